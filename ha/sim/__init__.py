@@ -1,21 +1,33 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The simulator: a whole cluster in one process, under virtual time, with the production cores.
 
-world        one virtual time, one seed, the twin of everything outside the cores
-node         one machine: power, clock, disk, shared memory, processes, what its agents have running
-process      one run of one worker: what the shell is in production
-agenda, clock, disk, links, network, agents, power, supervision, programs      the twins
-stack        the production cores, and the twins of their io adapters
-rings        a second cluster layer, with the same cores above it (docs/internals/cluster-layer.md)
-promises     the checkers of P1 to P4
-constraints  those of what is configured: orders and colocations
-cluster      an operator's hands: power off, cut, freeze, configure, wait until idle
-scenario     files in operators' words with their golden trace
-swarm        random faults by seed: safety, then heal and demand convergence
-plan         what a seed is about
-faults, administrators, disaster, turmoil      the swarm's troublemakers
-replay       events and effects as bytes: recordings of real processes, and their replay
+The simulated world, from the bottom up:
 
-Rules of this folder: nothing here decides for the cluster, but `rings` on its membership; no clock, no thread, no
-socket; chance comes from `World.chance`; a twin says which real thing it stands for and what it leaves out.
+  agenda, environment    virtual time, random numbers, the trace
+  clock, disk, agents    the parts of one machine, which `host` puts together
+  process, links, programs, process_table    workers and clients; `process` replaces `ha.shell`
+  workers, supervision, watchdog, node       the software of a node, its supervisors, its power
+  network, power, register                   media, fence devices, the tie-breaker
+  world                  all of these, and the hooks for checkers
+
+What runs in it:
+
+  stack, adapters        the production cores, and fakes of their I/O adapters
+  rings                  a second cluster layer below the same cores (docs/internals/cluster-layer.md)
+  guarantees             checkers of the guarantees
+  constraints            checkers of ordering and colocation constraints
+
+What drives it:
+
+  cluster                an operator's actions: power off, partition, configure, wait until idle
+  scenario               scripted tests with recorded traces; `configuration` reads their crm shell syntax
+  swarm, plan            random clusters under random faults, by seed
+  faults, administrators, closed_ports, disaster, targeted_faults    the swarm's fault injectors
+  replay                 replays recordings of real workers
+
+Rules:
+
+* Nothing here makes decisions for the cluster, except `rings` about membership.
+* There are no real clocks, threads or sockets, and all random numbers come from `Environment.chance`.
+* Each fake states which real component it replaces, and what it omits.
 """

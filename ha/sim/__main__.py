@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""python -m ha.sim: swarm, replay of a seed, scenarios, recordings.
+"""python -m ha.sim: runs the swarm, single seeds, scenarios and recordings.
 
-Exit codes: 0 all well; 1 a promise was broken, a trace differs or a cluster did not converge; 64 wrong usage;
-65 a file is not understood; 66 a file cannot be read.
+Exit codes: 0 success; 1 a guarantee was violated, a trace differs or a cluster did not converge; 64 wrong usage; 65 a
+file is invalid; 66 a file cannot be read.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pathlib import Path
 from ha.recording import RecordingError, read
 from ha.sim.replay import replay
 from ha.sim.scenario import Scenario, ScenarioError, printed
-from ha.sim.stack import GROUNDS, build_recorded, make_world, swarm_configuration
+from ha.sim.stack import CLUSTER_LAYERS, build_recorded, make_world, swarm_configuration
 from ha.sim.swarm import Result, Swarm
 
 EXIT_OK = 0
@@ -30,15 +30,15 @@ EXIT_DATA = 65
 EXIT_NO_INPUT = 66
 
 SHOWN_LINES = 60
-"""The end of a failed seed's trace that the swarm prints; replay prints all of it."""
+"""How many trace lines the swarm prints for a failed seed. `replay` prints all of them."""
 
 
-def run_seed(seed: int, ground: str = GROUNDS[0]) -> Result:
-    """One run, and only then what it left behind is collected: a world is small, and soon nothing of it is left."""
+def run_seed(seed: int, layer: str = CLUSTER_LAYERS[0]) -> Result:
+    """Run one seed of the swarm. For speed, garbage is collected only afterwards: one run needs little memory."""
     gc.freeze()
     gc.disable()
     try:
-        return Swarm(seed, make_world, swarm_configuration, ground).run()
+        return Swarm(seed, make_world, swarm_configuration, layer).run()
     finally:
         gc.enable()
         gc.collect()
@@ -46,7 +46,7 @@ def run_seed(seed: int, ground: str = GROUNDS[0]) -> Result:
 
 
 def commit() -> str:
-    """The commit a run belongs to; "unknown" outside of a checkout."""
+    """Return the current git commit, or "unknown" outside a checkout."""
     try:
         folder = Path(__file__).parent
         command = ["git", "rev-parse", "--short", "HEAD"]
@@ -67,8 +67,8 @@ def seeds(text: str) -> range:
     return chosen
 
 
-def _results(chosen: range, jobs: int, ground: str) -> Iterator[Result]:
-    run = partial(run_seed, ground=ground)
+def _results(chosen: range, jobs: int, layer: str) -> Iterator[Result]:
+    run = partial(run_seed, layer=layer)
     if jobs == 1:
         yield from map(run, chosen)
         return
@@ -79,7 +79,7 @@ def _results(chosen: range, jobs: int, ground: str) -> Iterator[Result]:
 def swarm(options: argparse.Namespace) -> int:
     begun = time.monotonic()
     failed: list[Result] = []
-    for number, result in enumerate(_results(options.seeds, options.jobs, options.ground), start=1):
+    for number, result in enumerate(_results(options.seeds, options.jobs, options.layer), start=1):
         if not result.ok:
             failed.append(result)
             _print_failure(result, SHOWN_LINES)
@@ -90,22 +90,22 @@ def swarm(options: argparse.Namespace) -> int:
             break
     print(f"{len(options.seeds)} seeds at commit {commit()}: {len(failed)} failed, {time.monotonic() - begun:.0f} s")
     if failed:
-        print("failed: " + " ".join(f"{result.seed}({result.promise})" for result in failed))
+        print("failed: " + " ".join(f"{result.seed}({result.guarantee})" for result in failed))
     return EXIT_BROKEN if failed else EXIT_OK
 
 
 def _print_failure(result: Result, last_lines: int) -> None:
     plan = result.plan
     print(f"\nseed {result.seed} at commit {commit()}: {result.failure}")
-    print(f"  {plan.nodes} nodes, fencing {'on' if plan.fencing else 'off'}, troubles: {plan.profile}")
-    ground = "" if plan.ground == GROUNDS[0] else f" --ground {plan.ground}"
-    print(f"  virtual time {result.virtual_ms / 1000:.3f} s; replay: python -m ha.sim replay {result.seed}{ground}")
+    print(f"  {plan.nodes} nodes, fencing {'on' if plan.fencing else 'off'}, faults: {plan.profile}")
+    layer = "" if plan.layer == CLUSTER_LAYERS[0] else f" --ground {plan.layer}"
+    print(f"  virtual time {result.virtual_ms / 1000:.3f} s; replay: python -m ha.sim replay {result.seed}{layer}")
     for line in result.trace[-last_lines:]:
         print("  " + line)
 
 
 def replay_seed(options: argparse.Namespace) -> int:
-    result = run_seed(options.seed, options.ground)
+    result = run_seed(options.seed, options.layer)
     if result.ok:
         print(f"seed {result.seed} at commit {commit()}: ok, fingerprint {result.fingerprint}")
         return EXIT_OK
@@ -153,8 +153,10 @@ def recording(options: argparse.Namespace) -> int:
     return status
 
 
-def _add_ground(command: argparse.ArgumentParser) -> None:
-    command.add_argument("--ground", choices=GROUNDS, default=GROUNDS[0], help="what the modules above ccm stand on")
+def _add_layer_option(command: argparse.ArgumentParser) -> None:
+    command.add_argument(
+        "--ground", dest="layer", choices=CLUSTER_LAYERS, default=CLUSTER_LAYERS[0], help="the cluster layer"
+    )
 
 
 def parser() -> argparse.ArgumentParser:
@@ -164,18 +166,18 @@ def parser() -> argparse.ArgumentParser:
     command.add_argument("--seeds", type=seeds, default=range(1, 201), metavar="A..B")
     command.add_argument("--jobs", type=int, default=2)
     command.add_argument("--stop", action="store_true", help="at the first failure")
-    _add_ground(command)
+    _add_layer_option(command)
     command.set_defaults(run=swarm)
     command = commands.add_parser("replay", help="one seed of the swarm, with its whole trace when it fails")
     command.add_argument("seed", type=int)
-    _add_ground(command)
+    _add_layer_option(command)
     command.set_defaults(run=replay_seed)
-    command = commands.add_parser("scenario", help="files in operators' words, compared with their golden trace")
+    command = commands.add_parser("scenario", help="run scenario files, and compare their traces")
     command.add_argument("files", type=Path, nargs="+", metavar="FILE")
     command.add_argument("--update", action="store_true", help="rewrite the trace in the file")
     command.add_argument("--show", action="store_true", help="print the file with the trace as it is now")
     command.set_defaults(run=scenario)
-    command = commands.add_parser("recording", help="give the cores what real processes were given (HA_RECORD)")
+    command = commands.add_parser("recording", help="replay recordings of real workers (HA_RECORD)")
     command.add_argument("files", type=Path, nargs="+", metavar="FILE")
     command.set_defaults(run=recording)
     return top

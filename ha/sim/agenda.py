@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Virtual time: what happens next, in one total order of (time, serial).
+"""Virtual time: the queue of future actions, totally ordered by time and then by the order of scheduling.
 
-Nothing else in the simulator orders events, so two runs that make the same decisions make them in the same order.
-Times are microseconds since the world began: finer than an Instant, so that cause and effect within one millisecond
-still have an order of their own.
+Nothing else in the simulator orders events, which makes runs repeatable. Times are microseconds since the start of the
+simulation. That is finer than an Instant, so that causes and effects within one millisecond are still ordered.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ Action = Callable[[], None]
 
 
 class Ticket:
-    """One appointment. Cancelled ones stay in the heap until their time, with nothing to do."""
+    """A handle for cancelling a scheduled action. A cancelled ticket stays in the heap until its time."""
 
     __slots__ = ("action",)
 
@@ -31,7 +30,7 @@ class Ticket:
 
 
 class Agenda:
-    """The event queue. `now_us` moves only in `advance`."""
+    """The queue of scheduled actions. `now_us` advances only in `run_until`."""
 
     def __init__(self) -> None:
         self.now_us = 0
@@ -49,7 +48,7 @@ class Agenda:
         return self.at(self.now_us + delay_us, action)
 
     def run_until(self, limit_us: int) -> None:
-        """Do everything due until `limit_us`, in order, and be there."""
+        """Run all actions that are due up to `limit_us`, in order, and advance the time to `limit_us`."""
         assert limit_us >= self.now_us, limit_us
         heap, pop = self._heap, heapq.heappop
         while heap and heap[0][0] <= limit_us:

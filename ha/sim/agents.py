@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of the resource agents of one node, and of what they manage.
+"""The simulated resource agents of one node, and the true state of the resources that they manage.
 
-What runs belongs to the node, not to any worker: it outlives lrmd, and dies with the power. An agent's action takes
-time and has its effect at the end, so a start in progress counts as "may be active" from its first instant and a stop
-as "still active" until its last (P1). Misbehaviour is ordered by rules, matched first to last.
+Resources outlive lrmd, and stop when the node loses power. An action takes time, and has its effect at its end. For the
+single instance guarantee, a resource counts as possibly active from the beginning of its start to the end of its stop.
+Misbehaviour rules make agents fail; the first matching rule applies.
 
-A live migration is pushed, as a hypervisor does it: half way through a migrate_to the resource leaves its node and is
-on the target in the same instant, whatever becomes of the agent after that. A stop on the target breaks off a
-migration that has reached it; a probe there sees nothing until the resource has come.
+Live migration works as with a hypervisor: halfway through migrate_to, the resource moves to the target in one instant,
+whatever happens to the agent afterwards. A stop on the target aborts an incoming migration. A probe on the target finds
+nothing until the resource has arrived.
 
-Source of the result codes: OCF resource agent API 1.1.
+Source of the exit codes: OCF resource agent API 1.1.
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ RUNNING_PROMOTED = 8
 State = Literal["stopped", "starting", "started", "promoted", "stopping"]
 
 DURATION_MS = {"start": 40, "stop": 30, "monitor": 10, "promote": 20, "demote": 20, "migrate_to": 200}
-"""What a well-behaved agent takes; other actions take OTHER_MS."""
+"""How long each action of a healthy agent takes. Other actions take OTHER_MS."""
 OTHER_MS = 10
 CONNECT_MS = 100
-"""From the beginning of a migrate_to until the target's hypervisor knows of it."""
+"""The time from the beginning of a migrate_to until the target's hypervisor knows of it."""
 
 
 class AgentCall(Struct, frozen=True):
@@ -45,12 +45,12 @@ class AgentCall(Struct, frozen=True):
     timeout_ms: int
     unique: bool = True
     target: str = ""
-    """Of a migrate_to: the node that takes the resource over."""
+    """For a migrate_to, the destination node."""
     promoted_max: int = 1
 
 
 class AgentOutcome(Struct, frozen=True):
-    """`timed_out`: killed at its timeout, `rc` has no meaning. `reason` is what ocf-exit-reason said."""
+    """The result of an agent call. If `timed_out`, `rc` is meaningless. `reason` is the agent's ocf-exit-reason."""
 
     rc: int
     timed_out: bool
@@ -59,18 +59,17 @@ class AgentOutcome(Struct, frozen=True):
 
 
 class Misbehaviour(Struct):
-    """How agents of a resource go wrong. "" matches every resource, operation or node; `count` None means for ever.
-
-    fails: rc 1, no effect. hangs: until its timeout. slow: takes `extra_ms` more. lies: rc 0, no effect.
-    """
+    """A rule that makes matching agent calls go wrong. "" matches every resource, operation or node."""
 
     kind: Literal["fails", "hangs", "slow", "lies"]
+    """fails: returns `rc`, no effect. hangs: times out. slow: takes `extra_ms` longer. lies: returns 0, no effect."""
     resource_id: str
     operation: str
     node: str = ""
     extra_ms: int = 0
     rc: int = FAILED
     count: int | None = None
+    """How many more calls the rule applies to. None means all."""
 
     def matches(self, node: str, call: AgentCall) -> bool:
         return (
@@ -98,7 +97,7 @@ class AgentHooks(Protocol):
 
 
 class Agents:
-    """The agents of one node between power-on and power-off."""
+    """Runs the agent calls of one node, and tracks the state of its resources."""
 
     def __init__(self, env: Environment, node: str, misbehaviours: list[Misbehaviour], hooks: AgentHooks) -> None:
         self._env = env
@@ -108,7 +107,7 @@ class Agents:
         self.states: dict[str, State] = {}
         self.running: dict[int, tuple[AgentCall, Ticket]] = {}
         self.incoming: dict[str, AgentCall] = {}
-        """Migrations to this node, by resource."""
+        """Live migrations towards this node, by resource."""
         self._serial = 0
 
     def state(self, resource_id: str) -> State:
@@ -118,16 +117,16 @@ class Agents:
         return self.state(resource_id) != "stopped"
 
     def may_be_promoted(self, resource_id: str) -> bool:
-        under_way = {(call.resource_id, call.operation) for call, _ in self.running.values()}
-        return self.state(resource_id) == "promoted" or (resource_id, "promote") in under_way
+        in_flight = {(call.resource_id, call.operation) for call, _ in self.running.values()}
+        return self.state(resource_id) == "promoted" or (resource_id, "promote") in in_flight
 
     def break_resource(self, resource_id: str) -> None:
-        """The service dies by itself; the next monitor will find it."""
+        """Make the service crash. The next monitor will detect that."""
         self.states[resource_id] = "stopped"
         self._log(resource_id, "dies by itself")
 
     def run(self, call: AgentCall, finish: Finish) -> int:
-        """Begin; `finish` is called once unless the power goes first. Returns a number for `kill`."""
+        """Start an agent call, and return its serial for `kill`. `finish` is called once, unless the power fails."""
         rule = self._misbehaviour(call)
         duration_ms = DURATION_MS.get(call.operation, OTHER_MS)
         if rule is not None and rule.kind == "slow":
@@ -165,7 +164,10 @@ class Agents:
         return serial
 
     def _connect(self, call: AgentCall) -> None:
-        """Unless the target cannot be reached. Later cuts do not matter: a migration may have its own network."""
+        """Announce a migration to its target, if that is reachable.
+
+        Later partitions do not abort it, because a migration may use its own network.
+        """
         target = self._hooks.running_agents(call.target)
         if target and self._hooks.are_connected(self._node, call.target):
             target.incoming[call.resource_id] = call
@@ -178,7 +180,7 @@ class Agents:
             self._log(call.resource_id, f"goes to {call.target}")
 
     def kill(self, serial: int) -> None:
-        """End the agent without a result; what it managed stays in doubt ("starting" may be active)."""
+        """Kill an agent without a result. The resource keeps its state, and "starting" counts as possibly active."""
         entry = self.running.pop(serial, None)
         if entry is not None:
             entry[1].cancel()
@@ -220,12 +222,12 @@ class Agents:
         else:
             outcome = AgentOutcome(self._effect(call), False, exec_ms)
         if call.operation == "stop" and self.state(call.resource_id) == "stopping":
-            self.states[call.resource_id] = "started"  # it was in vain
+            self.states[call.resource_id] = "started"  # the stop has failed
         self._log_end(call, outcome)
         return outcome
 
     def _effect(self, call: AgentCall) -> int:
-        """Do what the action is for; return its code."""
+        """Apply a successful action to the resource's state, and return the agent's exit code."""
         state = self.state(call.resource_id)
         match call.operation:
             case "start":
@@ -246,7 +248,7 @@ class Agents:
             case "migrate_from":
                 return FAILED if state == "stopped" else OK
             case "monitor":
-                # Of what is half started "not running" would be a lie: by the OCF API it means cleanly stopped.
+                # A half-started resource reports a failure, because NOT_RUNNING means cleanly stopped.
                 return {"stopped": NOT_RUNNING, "starting": FAILED, "promoted": RUNNING_PROMOTED}.get(state, OK)
         return OK
 

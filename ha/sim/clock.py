@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node's two clocks: CLOCK_BOOTTIME, which may run fast or slow, and the wall clock, which may be plain wrong."""
+"""The two clocks of a node: CLOCK_BOOTTIME, which may drift, and the wall clock, which may also be set wrongly."""
 
 from __future__ import annotations
 
@@ -8,18 +8,20 @@ from msgspec import Struct
 from ha.machine import Instant
 
 MAX_DRIFT_PPM = 500
-"""A quartz that is worse than this is broken (NTP refuses to correct more)."""
+"""The greatest drift that NTP corrects. A worse oscillator counts as broken."""
 
 EPOCH_MS = 1_700_000_000_000
-"""Unix time at which every simulated world begins (14 November 2023)."""
+"""The Unix time at which every simulation starts (14 November 2023)."""
 
 
 class NodeClock(Struct):
-    """`booted_us` is when the machine was switched on: BOOTTIME counts from there. `drift_ppm` bends both clocks."""
+    """Converts between the simulation's time and the clocks of one node."""
 
     booted_us: int = 0
+    """When the machine was powered on. CLOCK_BOOTTIME shows `uptime_ms` at that moment."""
     drift_ppm: int = 0
     skew_ms: int = 0
+    """The error of the wall clock."""
     uptime_ms: int = 10_000
 
     def __post_init__(self) -> None:
@@ -29,7 +31,7 @@ class NodeClock(Struct):
         return self.uptime_ms + (now_us - self.booted_us) * (1_000_000 + self.drift_ppm) // 1_000_000_000
 
     def reaches(self, deadline: Instant) -> int:
-        """The first microsecond of the world at which this clock shows `deadline` or more."""
+        """Return the first simulation time, in microseconds, at which this clock shows `deadline` or more."""
         rate = 1_000_000 + self.drift_ppm
         return self.booted_us + -(-(deadline - self.uptime_ms) * 1_000_000_000 // rate)
 

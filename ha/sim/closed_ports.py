@@ -1,47 +1,48 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Troublemakers by which a node hears that another one's port is closed: truly, or from somebody who lies.
+"""Fault injectors that make a node receive "port unreachable" for another node, either truthfully or forged.
 
-A lie may cost a silent node the time from the least deadtime to deadtime, and must cost nothing else.
+A forged report may only shorten the detection of a silent node, from deadtime to the minimum deadtime. It must have no
+other effect.
 """
 
 from __future__ import annotations
 
-from ha.sim.faults import Trouble, Troublemaker, mend, storm
+from ha.sim.faults import FaultContext, FaultInjector, heal_link, storm
 from ha.sim.network import UCAST_MEDIA
 from ha.sim.node import Node
 from ha.sim.world import World
 
 FORGERY_MS = (200, 6_000)
-"""How long a forger keeps at it."""
+"""The range for how long forged reports keep arriving."""
 FORGED_EVERY_MS = 20
-"""More often than keepalives come, in any profile: there is nearly always a hint that stands."""
+"""Shorter than the keepalive interval of any profile, so that a recent forged report nearly always exists."""
 
 
 def end_stack(world: World, node: Node) -> None:
-    """All processes of the cluster die, and none comes back. The kernel lives on, and so do the resources."""
+    """Kill all cluster processes of the node, without restart. The kernel and the resources keep running."""
     world.log(node.name, "crash", "all processes of the cluster die")
     node.supervisor.vanish()
     node.kill_all()
 
 
-def kill_stack(trouble: Trouble) -> None:
-    """Somebody boots the node when all is healed, unless it was fenced."""
-    node = trouble.node()
+def kill_stack(context: FaultContext) -> None:
+    """Kill all cluster processes of a random node. The swarm reboots it when it heals all faults."""
+    node = context.node()
     if node.processes and not node.paused:
-        end_stack(trouble.cluster.world, node)
+        end_stack(context.cluster.world, node)
 
 
-def kill_heartbeat(trouble: Trouble) -> None:
-    """Its port is closed for a few milliseconds: something is written just then, so that peers notice."""
-    node = trouble.node()
+def kill_heartbeat(context: FaultContext) -> None:
+    """Kill a heartbeat worker, and write to the CIB at that moment so that peers hit the closed port."""
+    node = context.node()
     if "heartbeat" in node.processes:
-        trouble.tell(f"property batch-limit={trouble.chance.randrange(10, 1_000)}")
-        trouble.cluster.kill(node.name, "heartbeat")
+        context.configure(f"property batch-limit={context.chance.randrange(10, 1_000)}")
+        context.cluster.kill(node.name, "heartbeat")
 
 
-def reject_packets(trouble: Trouble) -> None:
-    """A firewall on a healthy node, against one peer or all, on one medium or all."""
-    world, chance, name = trouble.cluster.world, trouble.chance, trouble.node().name
+def reject_packets(context: FaultContext) -> None:
+    """Put a rejecting firewall on a healthy node for a while: against one peer or all, on one medium or all."""
+    world, chance, name = context.cluster.world, context.chance, context.node().name
     others = [other for other in world.nodes if other != name]
     medium, both_ways = chance.choice(("", "", *UCAST_MEDIA)), chance.random() < 0.7
     for other in chance.choice((others, [chance.choice(others)])):
@@ -49,33 +50,33 @@ def reject_packets(trouble: Trouble) -> None:
         world.network.reject(other, name, medium)
         if both_ways:
             world.network.reject(name, other, medium)
-        trouble.later(100, 15_000, lambda other=other: mend(trouble, name, other))  # type: ignore[misc]
+        context.later(100, 15_000, lambda other=other: heal_link(context, name, other))  # type: ignore[misc]
 
 
-def forge_hints(trouble: Trouble) -> None:
-    """All are told, on all media, that a node's port is closed, whatever is true."""
-    world, victim = trouble.cluster.world, trouble.node()
+def forge_hints(context: FaultContext) -> None:
+    """Send all nodes forged "port unreachable" reports for one node, on all media."""
+    world, victim = context.cluster.world, context.node()
     world.log("network", "operator", f"forge closed ports of {victim.name}")
 
     def forge() -> None:
         for node in world.nodes.values():
             for medium in UCAST_MEDIA:
-                world.network.say_closed(node, victim, medium)
+                world.network.report_port_closed(node, victim, medium)
 
-    for at_ms in range(0, trouble.chance.randrange(*FORGERY_MS), FORGED_EVERY_MS):
-        trouble.at(at_ms, forge)
-
-
-def forge_in_storm(trouble: Trouble) -> None:
-    """Where packets are lost a lie may be believed."""
-    storm(trouble)
-    forge_hints(trouble)
+    for at_ms in range(0, context.chance.randrange(*FORGERY_MS), FORGED_EVERY_MS):
+        context.at(at_ms, forge)
 
 
-UNNOTICED: tuple[Troublemaker, ...] = (kill_heartbeat, forge_hints)
-"""P4 holds against these."""
+def forge_in_storm(context: FaultContext) -> None:
+    """Forge reports while packets are being lost, which is when they may be believed."""
+    storm(context)
+    forge_hints(context)
 
-HARMLESS: tuple[Troublemaker, ...] = (*UNNOTICED, reject_packets, forge_in_storm)
 
-WITH_FENCING: tuple[Troublemaker, ...] = (kill_stack,)
-"""Nobody is left to stop what runs there."""
+UNNOTICED: tuple[FaultInjector, ...] = (kill_heartbeat, forge_hints)
+"""Faults that must not restart any resource (worker recovery)."""
+
+HARMLESS: tuple[FaultInjector, ...] = (*UNNOTICED, reject_packets, forge_in_storm)
+
+WITH_FENCING: tuple[FaultInjector, ...] = (kill_stack,)
+"""Faults that need fencing, because no process is left to stop the node's resources."""

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""An operator's hands on a simulated cluster: what scenarios, the swarm and a user's rehearsal do to it.
+"""The actions of an operator on a simulated cluster, as used by scenarios and the swarm.
 
-Whatever asks a worker something and needs its answer runs the world until the answer is there: the operator waits.
+A method that needs an answer from a worker runs the simulation until the answer arrives.
 """
 
 from __future__ import annotations
@@ -25,29 +25,29 @@ from ha.sim.world import World
 from ha.stonith.msg import ConfirmFenced, FenceAction, Fenced, FenceNode
 
 ANSWER_LIMIT_MS = 30_000
-"""How long an operator waits for a program's answer."""
+"""The timeout for a worker's answer."""
 
 FORCE_POLL_MS = 100
-"""Between two questions whether nodes go on that were told to."""
+"""The polling interval of `go_on_without`."""
 
 QUIET_MS = 3_000
-"""So long without an act or a note of notice and above, and the cluster is looked at more closely."""
+"""After this long without activity in the trace, the crmds are asked whether they are idle."""
 
 IDLE_LIMIT_MS = 600_000
-"""A cluster that is not idle after so long never will be."""
+"""The default timeout for a cluster to become idle."""
 
 FOLLOWING = "S_NOT_DC"
-"""A member that has a DC has nothing of its own to do: the DC is asked."""
+"""The state of a crmd that is not the DC. It counts as idle if it knows a DC."""
 
 M = TypeVar("M", bound=Message)
 
 
 class OperatorError(Exception):
-    """The operator asked for something that cannot be done; the text says why."""
+    """An action of the operator is impossible, or got no answer. The message gives the reason."""
 
 
 class NotIdle(Exception):
-    """The cluster did not come to rest; the text says who is busy with what."""
+    """The cluster did not converge in time. The message names what is still busy or wrong."""
 
 
 class Cluster:
@@ -77,7 +77,7 @@ class Cluster:
             self.node(name).power_on()
 
     def start_workers(self, name: str) -> None:
-        """`systemctl start` on a machine that has stayed on since its workers ended."""
+        """Start the cluster software on a machine that is on, like `systemctl start`."""
         node = self.node(name)
         if not node.powered or node.processes:
             raise OperatorError(f"{name} is off, or its workers run")
@@ -85,7 +85,7 @@ class Cluster:
         node.supervisor.start()
 
     def power_off(self, name: str) -> None:
-        """Pull the plug, and keep it pulled until `start`."""
+        """Cut the node's power, and keep it off until `start`."""
         self.node(name).is_held_off = True
         self.node(name).power_off("by the operator")
 
@@ -95,13 +95,13 @@ class Cluster:
         self.node(node).supervisor.died(process)
 
     def restart(self, node: str, worker: str) -> None:
-        """In good order, by `supervisorctl restart`."""
+        """Restart a worker cleanly, like `supervisorctl restart`."""
         self.world.log(node, "operator", f"restart {worker}")
         process = self.process(node, worker)
         self.node(node).supervisor.restart(process)
 
     def crash(self, node: str, worker: str, effects: int) -> None:
-        """Let the worker die after it has carried out so many more effects."""
+        """Make the worker die after it has carried out this many more effects."""
         self.process(node, worker).crash_after = effects
 
     def freeze(self, node: str, worker: str) -> None:
@@ -134,7 +134,7 @@ class Cluster:
         self.world.misbehaviours.append(rule)
 
     def behave(self) -> None:
-        """Agents and fence devices are well again."""
+        """Remove all injected faults from agents and fence devices."""
         self.world.misbehaviours.clear()
         self.world.switch.faults.clear()
 
@@ -142,22 +142,22 @@ class Cluster:
         self.world.switch.faults.append(fault)
 
     def fence(self, target: str, at: str, action: FenceAction = "off") -> None:
-        """`stonith_admin --fence TARGET` (or --reboot) on the node `at`."""
+        """Run `stonith_admin --fence TARGET`, or `--reboot`, on the node `at`."""
         timeout_ms = ANSWER_LIMIT_MS - 1_000
         request = FenceNode(request_id=self.request_id(), target=target, action=action, timeout_ms=timeout_ms)
-        told = self.ask(at, "stonithd", request, Fenced)
-        assert told.ok, told.reason
+        result = self.ask(at, "stonithd", request, Fenced)
+        assert result.ok, result.reason
 
     def shut_down(self, name: str) -> None:
-        """Orderly: resources first. The machine stays on with its workers stopped."""
+        """Begin a clean shutdown of the node: resources first, then workers. The machine stays on."""
         self.node(name).supervisor.leave()
 
     def end_workers(self, name: str) -> None:
-        """rmd waits no longer for the crmd to leave: every worker is ended, whatever runs here."""
+        """Stop all workers without waiting for the crmd to stop the node's resources."""
         self.node(name).supervisor.left()
 
     def change_nodes(self, change: str, name: str, at: str) -> str:
-        """`ha node add NAME` or `ha node delete NAME` on the node `at`; what it answers."""
+        """Run `ha node add NAME` or `ha node delete NAME` on `at`. Return "done", or the reason for a refusal."""
         request: Message
         if change == "add":
             request = AddNode(request_id=self.request_id(), node=name)
@@ -167,7 +167,7 @@ class Cluster:
         return done.reason if done.rc else "done"
 
     def go_on_without(self, names: Sequence[str], at: str) -> str:
-        """`ha membership go-on-without NAME ...` on the node `at`; what it answers."""
+        """Run `ha membership go-on-without NAME ...` on the node `at`. Return "done", or the reason for a refusal."""
         request = GoOnWithout(nodes=tuple(names))
         limit_us = self.world.agenda.now_us + ANSWER_LIMIT_MS * 1000
         answer = self.ask(at, "ccm", replace(request, dry_run=True), GoingOn)
@@ -181,14 +181,16 @@ class Cluster:
         membership = self.ask(at, "ccm", GetMembership(), MembershipEvent)
         for name in names:
             while membership.view is not None and name not in membership.view.votes:
-                said = self.change_nodes("delete", name, at)
-                if said == "done" or self.world.agenda.now_us >= limit_us:
+                outcome = self.change_nodes("delete", name, at)
+                if outcome == "done" or self.world.agenda.now_us >= limit_us:
                     break
                 self.world.run_for(FORCE_POLL_MS)
         return "done"
 
     def clean_up(self, resource_id: str, at: str, *, only_failed: bool) -> str:
-        """`crm_resource --cleanup`, or `--refresh` of all history; "" is every resource. What it answers."""
+        """Run `crm_resource --cleanup` if `only_failed`, else `--refresh`, and return the answer. "" means all
+        resources.
+        """
         request = Cleanup(request_id=self.request_id(), resource_id=resource_id, only_failed=only_failed)
         return self.ask(at, "crmd", request, Done).reason
 
@@ -203,15 +205,17 @@ class Cluster:
         return f"operator-{self._requests}"
 
     def ask(self, node: str, worker: str, message: Message, answer: type[M]) -> M:
-        """One question, one answer of that type. Raises OperatorError when there is none in time."""
-        heard: list[Message | None] = []
-        program = Program("operator", self.process(node, worker), heard.append)
-        program.say(message)
+        """Send a request to a worker, and return its first reply of the type `answer`. Raises OperatorError if none
+        comes.
+        """
+        replies: list[Message | None] = []
+        program = Program("operator", self.process(node, worker), replies.append)
+        program.send(message)
         waiting = self.world.run_while(
-            lambda: not any(isinstance(m, answer) or m is None for m in heard), ANSWER_LIMIT_MS
+            lambda: not any(isinstance(m, answer) or m is None for m in replies), ANSWER_LIMIT_MS
         )
         program.hang_up()
-        for reply in heard:
+        for reply in replies:
             if isinstance(reply, answer):
                 return reply
         reason = "hung up" if waiting else "did not answer"
@@ -225,7 +229,7 @@ class Cluster:
         return written
 
     def configure(self, node: str, xml: str) -> Written:
-        """Merge a <configuration> into the CIB by way of a node."""
+        """Merge a <configuration> element into the CIB, through the cib of this node."""
         return self.write(node, self.merging(xml))
 
     def merging(self, xml: str) -> Write:
@@ -242,14 +246,14 @@ class Cluster:
     def state(self, node: str) -> State:
         return self.ask(node, "crmd", GetState(request_id=self.request_id()), State)
 
-    # Rest ------------------------------------------------------------------------------------------------------------
+    # Idleness --------------------------------------------------------------------------------------------------------
 
     def run_until_idle(self, limit_ms: int = IDLE_LIMIT_MS) -> None:
-        """Until nothing happens and every crmd says that nothing is left to do. Raises NotIdle."""
+        """Run until the trace is quiet and every crmd reports that it is idle. Raises NotIdle after `limit_ms`."""
         limit_us = self.world.agenda.now_us + limit_ms * 1000
         while True:
             left_ms = (limit_us - self.world.agenda.now_us) // 1000
-            quiet = self.world.run_while(lambda: not self.world.is_quiet(QUIET_MS), max(left_ms, 0), look_every_ms=50)
+            quiet = self.world.run_while(lambda: not self.world.is_quiet(QUIET_MS), max(left_ms, 0), poll_ms=50)
             busy = self.busy() if quiet else ["acts and notes go on"]
             if not busy:
                 return
@@ -258,7 +262,7 @@ class Cluster:
             self.world.run_for(500)
 
     def busy(self) -> list[str]:
-        """What keeps each crmd that runs from being idle; nothing when there are no crmds."""
+        """Return one description for each running crmd that is not idle."""
         found: list[str] = []
         for node in self.powered():
             if "crmd" not in node.processes or node.paused:
@@ -273,7 +277,7 @@ class Cluster:
         return found
 
     def places(self) -> dict[str, list[str]]:
-        """The truth: where each resource is or may be active, by its agents."""
+        """Return the nodes on which each resource may be active, according to the agents rather than the CIB."""
         places: dict[str, list[str]] = {}
         for node in self.powered():
             for resource_id in node.agents.states:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A cluster's configuration in a few words of the crm shell, for scenarios.
+"""Converts a small subset of the crm shell's syntax to CIB XML, for scenarios.
 
     property stonith-enabled=true no-quorum-policy=stop
     primitive web ocf:heartbeat:Dummy params fake=1 meta migration-threshold=3 op monitor interval=10s timeout=20s
@@ -13,7 +13,7 @@
     rsc_defaults resource-stickiness=100
     node n2 standby=on
 
-Source: crmsh's reference of `crm configure`; what is not above is not understood. Everything else can be given as XML.
+Source: crmsh's reference of `crm configure`. Only these forms are supported; a scenario can give anything else as XML.
 """
 
 from __future__ import annotations
@@ -27,15 +27,17 @@ SECTIONS = ("crm_config", "nodes", "resources", "constraints", "rsc_defaults")
 
 
 class ConfigurationError(ValueError):
-    """A line is not understood; the text names it."""
+    """A configuration line or an option of the simulation is invalid. The message names it."""
 
 
 NO_IDS: Mapping[str, str] = {}
 
 
 def to_xml(lines: list[str], node_ids: Mapping[str, str] = NO_IDS) -> str:
-    """The <configuration> element that the lines describe, sections in order. `node_ids` are the ids that nodes have in
-    the CIB; a node that it lacks gets its name for one. Raises ConfigurationError."""
+    """Return the <configuration> element that the lines describe. Raises ConfigurationError.
+
+    `node_ids` maps node names to their ids in the CIB. Any other node gets its name as its id.
+    """
     configuration = etree.Element("configuration")
     for name in SECTIONS:
         etree.SubElement(configuration, name)
@@ -57,7 +59,7 @@ def to_xml(lines: list[str], node_ids: Mapping[str, str] = NO_IDS) -> str:
 
 
 def node_ids(cib: str) -> dict[str, str]:
-    """Names to ids of the nodes in a CIB, or in a part of one."""
+    """Return the id of each node by name, from the XML of a CIB or of a part of one."""
     return {node.get("uname", ""): node.get("id", "") for node in etree.fromstring(cib).iterfind(".//node[@uname]")}
 
 
@@ -84,7 +86,7 @@ def _options(words: list[str]) -> dict[str, str]:
 
 
 def _clauses(words: list[str]) -> list[tuple[str, list[str]]]:
-    """Words up to the first keyword belong to "", the others to the keyword before them."""
+    """Split the words at `params`, `meta` and `op`, into (keyword, words) pairs. The first pair has the keyword ""."""
     clauses: list[tuple[str, list[str]]] = [("", [])]
     for word in words:
         if word in ("params", "meta", "op"):
@@ -143,7 +145,7 @@ def _clone(configuration: etree._Element, words: list[str]) -> None:
 
 
 def _collection(configuration: etree._Element, kind: str, words: list[str]) -> None:
-    """The members have been defined by earlier lines and move into the collection."""
+    """Add a group or clone, and move its members into it. Earlier lines must have defined them."""
     clauses = _clauses(words)
     identity, *members = clauses[0][1]
     resources = _section(configuration, "resources")

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A room burns with half of the nodes or more, and an operator has the others go on.
+"""Simulates the loss of half of the nodes or more, after which an operator forces the survivors to continue.
 
-What he vouches for is true: the lost nodes stay off until the network is whole and the others run. Then they are
-started together, and added again.
+The operator's confirmation is true: the lost nodes stay off until the network is healed and the survivors are running.
+Then they are started together, and added to the cluster again.
 """
 
 from __future__ import annotations
@@ -14,16 +14,16 @@ from ha.sim.agenda import MS
 from ha.sim.cluster import Cluster, OperatorError
 
 TRIES = 4
-"""So often he says it: the nodes that are left wait for the lost ones at first, and may be in trouble themselves."""
+"""How often the operator tries. The survivors refuse at first, and may be suffering other faults."""
 
 ALONE_MS = 15_000
-"""So long the lost nodes are there, and may do harm, before they are added."""
+"""How long the lost nodes run before they are added again, so that they have time to do harm."""
 
 ADDED_LIMIT_MS = 120_000
 
 
 def lose_most(cluster: Cluster, chance: Random) -> list[str]:
-    """Returns who is lost."""
+    """Power off half of the nodes or more, and force the others to continue. Return the names of the lost nodes."""
     names = list(cluster.world.nodes)
     lost = sorted(chance.sample(names, chance.randrange((len(names) + 1) // 2, len(names))))
     for name in lost:
@@ -33,24 +33,24 @@ def lose_most(cluster: Cluster, chance: Random) -> list[str]:
         cluster.world.run_for(chance.randrange(500, 10_000))
         node = chance.choice(left)
         try:
-            said = _go_on(cluster, node, lost)
+            answer = _go_on(cluster, node, lost)
         except OperatorError as error:
-            said = str(error)
-        cluster.world.log(node, "operator", f"go on without {' '.join(lost)}: {said}")
-        if said == "done":
+            answer = str(error)
+        cluster.world.log(node, "operator", f"go on without {' '.join(lost)}: {answer}")
+        if answer == "done":
             break
     return lost
 
 
 def _go_on(cluster: Cluster, node: str, lost: list[str]) -> str:
-    """Of the lost ones those are named that count."""
+    """Tell `node` to continue without those of the lost nodes that have votes. Return its answer."""
     view = cluster.ask(node, "ccm", GetMembership(), MembershipEvent).view
     named = [name for name in lost if view is not None and name in view.votes]
     return cluster.go_on_without(named, node) if named else "nobody is missed"
 
 
 def take_back(cluster: Cluster, lost: list[str]) -> None:
-    """By the ordinary way. Raises OperatorError when that is refused for long."""
+    """Start the lost nodes, and add them to the cluster again. Raises OperatorError if that is refused for too long."""
     world = cluster.world
     node = next(name for name in world.nodes if name not in lost)
     world.run_for(ALONE_MS)
@@ -58,9 +58,9 @@ def take_back(cluster: Cluster, lost: list[str]) -> None:
     world.run_for(ALONE_MS)
     limit_us = world.agenda.now_us + ADDED_LIMIT_MS * MS
     for name in lost:
-        while (said := _add(cluster, name, node)) != "done":
+        while (answer := _add(cluster, name, node)) != "done":
             if world.agenda.now_us >= limit_us:
-                raise OperatorError(f"{name} is not added: {said}")
+                raise OperatorError(f"{name} is not added: {answer}")
             world.run_for(1_000)
 
 

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of a node's disk: data is durable some time after it was written, or never, if the power goes first.
+"""A simulated disk: data becomes durable some time after it is written, or never if the power fails first.
 
-A write replaces the whole file (the production shell writes aside, syncs and renames), so a cut leaves the old or the
-new data, never a mixture. Which of the two is chance: the rename may have reached the platter before the answer did.
+As in production, a write is atomic: a power cut leaves either the old or the new data. Which of them is random, because
+the data may have reached the disk before the write returned.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ SLOW_SYNC_US = 80 * MS
 
 
 class Store(Protocol):
-    """Files that a module's io adapter keeps besides Persist."""
+    """Files that a module's I/O adapter keeps on the disk, in addition to those of Persist."""
 
     def process_died(self) -> None: ...
 
@@ -37,33 +37,34 @@ class Writer(Protocol):
 
 
 class Disk(Struct):
-    """`slow_share` of the writes take up to SLOW_SYNC_US, the others up to TYPICAL_SYNC_US. While `full`, what the CIB
-    writes fails; the small files of Persist still find room (the shell of a worker ends it when they do not). One
-    that `is_lazy` writes nothing back of itself: the power takes all that was not synced."""
+    """The disk of one node."""
 
     agenda: Agenda
     chance: Random
     is_lazy: bool = False
+    """The page cache is never written back by itself, so a power cut loses all unsynced data."""
     slow_share: float = 0.0
+    """The fraction of syncs that take up to SLOW_SYNC_US instead of TYPICAL_SYNC_US."""
     full: bool = False
+    """Writes of the CIB fail. The small files of Persist and Keep can still be written."""
     files: dict[str, dict[str, bytes]] = {}
     stores: dict[str, Store] = {}
-    """By the worker that owns them."""
+    """By the name of the worker that owns them."""
     _kept: dict[tuple[str, str], bytes] = {}
-    """The newest data of each worker's files that nothing waits for."""
-    _under_way: dict[Writer, tuple[str, bytes, Ticket]] = {}
+    """The newest data of each Keep, by worker and file name."""
+    _in_flight: dict[Writer, tuple[str, bytes, Ticket]] = {}
 
     def persisted(self, module: str) -> dict[str, bytes]:
         return dict(self.files.get(module, {}))
 
     def write(self, process: Writer, name: str, data: bytes) -> None:
-        assert process not in self._under_way, f"{process!r} writes twice at once"
+        assert process not in self._in_flight, f"{process!r} writes twice at once"
         assert name and "/" not in name, f"{process!r}: {name!r} is a path, not a name"
         ticket = self.agenda.after(self.sync_us(), lambda: self._synced(process))
-        self._under_way[process] = (name, data, ticket)
+        self._in_flight[process] = (name, data, ticket)
 
     def keep(self, process: Writer, name: str, data: bytes) -> None:
-        """Nobody waits for it, and who dies first has not written it."""
+        """Write a file in the background. The write is lost if the process dies before it completes."""
         self._kept[process.name, name] = data
 
         def synced() -> None:
@@ -73,20 +74,20 @@ class Disk(Struct):
         self.agenda.after(self.sync_us(), synced)
 
     def sync_us(self) -> int:
-        """What the next write to stable storage takes."""
+        """Draw a random duration for one sync."""
         slow = self.chance.random() < self.slow_share
         return self.chance.randrange(MS // 5, SLOW_SYNC_US if slow else TYPICAL_SYNC_US)
 
     def _synced(self, process: Writer) -> None:
-        name, data, _ = self._under_way.pop(process)
+        name, data, _ = self._in_flight.pop(process)
         self.files.setdefault(process.name, {})[name] = data
         process.written()
 
     def interrupted(self, process: Writer) -> None:
-        """The process has died, with its power or without: its write may have reached the disk, or not."""
+        """Handle the death of a process: its write in flight reaches the disk or is lost, at random."""
         if process.name in self.stores:
             self.stores[process.name].process_died()
-        entry = self._under_way.pop(process, None)
+        entry = self._in_flight.pop(process, None)
         if entry is None:
             return
         name, data, ticket = entry

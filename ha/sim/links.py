@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of the unix sockets between the workers of a node.
+"""Simulated Unix sockets between the workers of a node.
 
-A link is made soon after both ends live, carries bytes in order, and dies with either end: the survivor hears Lost
-after what the dead end had already written.
+A link is established soon after both ends exist, and delivers bytes in order. When one end dies, the other first
+receives what was already sent, and then Lost.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ from ha.machine import Event, Local, Lost
 from ha.sim.agenda import Agenda
 
 DIAL_US = 1_000
-"""From two living ends to a link that stands (both Hello and Welcome said)."""
+"""The time to establish a link, including Hello and Welcome."""
 
 CARRY_US = 30
-"""From a write on one end to the event on the other."""
+"""The time from a write at one end to the event at the other."""
 
 
 class Endpoint(Protocol):
@@ -31,7 +31,7 @@ class Endpoint(Protocol):
 
 
 class Connection:
-    """One link between two workers; `hang_up` ends it, and the next one is a new Connection."""
+    """One link between two workers. After `hang_up`, a restarted worker gets a new Connection."""
 
     __slots__ = ("_agenda", "_arrives_us", "dialler", "listener", "standing")
 
@@ -58,7 +58,7 @@ class Connection:
         self._agenda.at(self._arrival(sender), lambda: target.post((Local(sender.name), data)))
 
     def hang_up(self, end: Endpoint) -> None:
-        """`end` has died."""
+        """Close the link because the process `end` has died."""
         self.standing = False
         survivor = self.other(end)
         survivor.unlinked(end.name)
@@ -66,7 +66,7 @@ class Connection:
             self._agenda.at(self._arrival(end), lambda: survivor.post(Lost(Local(end.name))))
 
     def _arrival(self, sender: Endpoint) -> int:
-        """In order per direction; the agenda keeps the order of equal times."""
+        """Return when the sender's next message arrives, which is never before its previous one."""
         at_us = max(self._agenda.now_us + CARRY_US, self._arrives_us[sender.name])
         self._arrives_us[sender.name] = at_us
         return at_us

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of the media between heartbeat workers: delay, jitter, loss, duplication, reordering, cuts in one direction.
+"""The simulated network between heartbeat workers, with delay, jitter, loss, duplication, reordering and one-way cuts.
 
-Every node has one interface on every medium. A Wire without a peer reaches all others that listen on the medium; one
-with a peer reaches the node whose address it is (`ADDRESS:PORT`, the address alone counts).
+Every node has one interface on every medium. A Wire without a peer is a broadcast to all other nodes. A Wire with a
+peer (`ADDRESS:PORT`) reaches the node with that address, whatever the port.
 
-A machine that runs while its heartbeat does not answers a packet with ICMP's "port unreachable", which has the way back
-to go like any packet. As in `ha.heartbeat.io.udp`, only ucast media hear of it.
+A machine that is up while its heartbeat is down answers a packet with ICMP "port unreachable", which can be delayed or
+lost like any packet. As in `ha.heartbeat.io.udp`, only ucast media receive it.
 """
 
 from __future__ import annotations
@@ -21,29 +21,29 @@ from ha.sim.environment import Environment
 from ha.sim.node import Node
 
 MAX_PACKET_BYTES = 65_507
-"""The payload of a UDP datagram over IPv4; a longer one is a bug of the sender."""
+"""The maximum payload of a UDP datagram over IPv4. A longer packet is a bug in the sender."""
 
 PORT = 694
 
 UCAST_MEDIA = ("ucast eth0", "ucast eth1")
 
 PING_ADDRESS = "192.0.2.254"
-"""The router, where a configuration has a ping node."""
+"""The address of the ping node, in configurations that have one."""
 
 
 def address_of(number: int) -> str:
-    """Of the node with that number, on every medium."""
+    """Return the IP address of the node with this number, which is the same on every medium."""
     return f"10.0.0.{number}"
 
 
 def ucast_lines(nodes: tuple[str, ...], own: str, media: int) -> list[str]:
-    """For the ha.cf of one of the nodes, less the lines that name itself, which its daemon would pass over."""
+    """Return the `ucast` lines for the ha.cf of the node `own`: one for each other node on each medium."""
     others = [address_of(number) for number, name in enumerate(nodes, start=1) if name != own]
     return [f"{medium} {address}" for medium in UCAST_MEDIA[:media] for address in others]
 
 
-class Weather(Struct):
-    """How the network behaves while nothing is cut. Shares are probabilities per packet."""
+class LinkQuality(Struct):
+    """The quality of all links. `loss`, `duplication` and `reordering` are probabilities per packet."""
 
     delay_us: int = 300
     jitter_us: int = 0
@@ -54,7 +54,7 @@ class Weather(Struct):
 
     @property
     def calm(self) -> bool:
-        """Nothing is left to chance: all receivers have a packet at the same time."""
+        """True if nothing is random, so that all receivers get a packet at the same time."""
         return not (self.jitter_us or self.loss or self.duplication or self.reordering)
 
 
@@ -64,17 +64,17 @@ class Network:
         self._nodes = nodes
         self._addresses = {name: address_of(number) for number, name in enumerate(nodes, start=1)}
         self.chance = env.chance("network")
-        self.weather = Weather()
+        self.quality = LinkQuality()
         self.cuts: set[tuple[str, str, str]] = set()
-        """(from node, to node, medium or "" for all media): nothing passes."""
+        """Directions in which no packet passes, as (sender, receiver, medium). The medium "" stands for all media."""
         self.rejecting: set[tuple[str, str, str]] = set()
-        """Those of the cuts that a firewall makes which says that the port is closed."""
-        self.exiles: set[str] = set()
-        """Nodes that reach only each other, whatever is healed."""
+        """The cuts at which a firewall answers with "port unreachable"."""
+        self.minority: set[str] = set()
+        """Nodes in a long partition: they reach only each other, and healing the cuts does not change that."""
         self.silent_pings: set[str] = set()
         """Addresses of ping nodes that do not answer."""
         self.lossy_nodes: dict[str, float] = {}
-        """Nodes with a bad cable: the share of packets lost on it, to them and from them."""
+        """Nodes with a bad cable, and the fraction of their packets that is lost in each direction."""
         self._owners: dict[str, list[Node]] = {}
         self.sent = 0
         self.lost = 0
@@ -95,7 +95,7 @@ class Network:
         self.rejecting.clear()
 
     def is_cut(self, sender: str, receiver: str, medium: str) -> bool:
-        if (sender in self.exiles) != (receiver in self.exiles):
+        if (sender in self.minority) != (receiver in self.minority):
             return True
         return (sender, receiver, "") in self.cuts or (sender, receiver, medium) in self.cuts
 
@@ -109,49 +109,49 @@ class Network:
         self.sent += len(receivers)
         for node in receivers if self.rejecting else ():
             if not self.rejecting.isdisjoint((sender.name, node.name, medium) for medium in ("", wire.medium)):
-                self.say_closed(sender, node, wire.medium)
-        if self.cuts or self.exiles:
+                self.report_port_closed(sender, node, wire.medium)
+        if self.cuts or self.minority:
             reached = [node for node in receivers if not self.is_cut(sender.name, node.name, wire.medium)]
             self.lost += len(receivers) - len(reached)
             receivers = reached
         source, packet = Wire(wire.medium, self._endpoint(sender)), Packet(data=data)
-        if self.weather.calm and not self.lossy_nodes:
-            self._env.agenda.after(self.weather.delay_us, lambda: self._arrive(receivers, source, packet))
+        if self.quality.calm and not self.lossy_nodes:
+            self._env.agenda.after(self.quality.delay_us, lambda: self._arrive(receivers, source, packet))
             return
         for receiver in receivers:
-            if self.chance.random() < self.weather.loss or self._lost_on_cables(sender.name, receiver.name):
+            if self.chance.random() < self.quality.loss or self._lost_on_cables(sender.name, receiver.name):
                 self.lost += 1
                 continue
             self._carry(receiver, source, packet)
-            if self.weather.duplication and self.chance.random() < self.weather.duplication:
+            if self.quality.duplication and self.chance.random() < self.quality.duplication:
                 self._carry(receiver, source, packet)
 
-    def say_closed(self, hearer: Node, about: Node, medium: str) -> None:
-        """Somebody tells `hearer` that nobody listens at the port of `about`, be it true or not."""
+    def report_port_closed(self, receiver: Node, about: Node, medium: str) -> None:
+        """Send `receiver` a "port unreachable" for the node `about`, whether or not its port is really closed."""
         if medium.startswith(UNICAST):
-            self._carry(hearer, Wire(medium, self._endpoint(about)), PortClosed())
+            self._carry(receiver, Wire(medium, self._endpoint(about)), PortClosed())
 
     def _refuse(self, receiver: Node, source: Wire) -> None:
-        """The kernel's answer to a packet that no process takes."""
+        """Answer a packet with "port unreachable", as the kernel does when no process listens."""
         if not source.medium.startswith(UNICAST) or not receiver.powered or receiver.paused:
             return
         for sender in self._receivers(receiver, source):
-            is_lost = self.chance.random() < self.weather.loss or self._lost_on_cables(receiver.name, sender.name)
+            is_lost = self.chance.random() < self.quality.loss or self._lost_on_cables(receiver.name, sender.name)
             if not is_lost and not self.is_cut(receiver.name, sender.name, source.medium):
-                self.say_closed(sender, receiver, source.medium)
+                self.report_port_closed(sender, receiver, source.medium)
 
     def _lost_on_cables(self, sender: str, receiver: str) -> bool:
         lossy = self.lossy_nodes
         return bool(lossy) and any(self.chance.random() < lossy[name] for name in (sender, receiver) if name in lossy)
 
     def _echo(self, sender: Node, wire: Wire, data: bytes) -> None:
-        """A ping node answers with what it was sent, unless it is silent or the way to it is cut."""
+        """Return the packet from the ping node, unless that node is silent or unreachable."""
         self.sent += 1
         if wire.peer in self.silent_pings or self.is_cut(sender.name, wire.peer, wire.medium):
             self.lost += 1
             return
         packet = Packet(data=data)
-        self._env.agenda.after(2 * self.weather.delay_us, lambda: self._arrive([sender], wire, packet))
+        self._env.agenda.after(2 * self.quality.delay_us, lambda: self._arrive([sender], wire, packet))
 
     def _endpoint(self, node: Node) -> str:
         return f"{self._addresses[node.name]}:{PORT}"
@@ -166,11 +166,11 @@ class Network:
         return self._owners[wire.peer]
 
     def _carry(self, receiver: Node, source: Wire, packet: Message) -> None:
-        delay_us = self.weather.delay_us
-        if self.weather.jitter_us:
-            delay_us += self.chance.randrange(self.weather.jitter_us)
-        if self.weather.reordering and self.chance.random() < self.weather.reordering:
-            delay_us += self.chance.randrange(self.weather.reordering_us)
+        delay_us = self.quality.delay_us
+        if self.quality.jitter_us:
+            delay_us += self.chance.randrange(self.quality.jitter_us)
+        if self.quality.reordering and self.chance.random() < self.quality.reordering:
+            delay_us += self.chance.randrange(self.quality.reordering_us)
         self._env.agenda.after(delay_us, lambda: self._arrive([receiver], source, packet))
 
     def _arrive(self, receivers: list[Node], source: Wire, packet: Message) -> None:

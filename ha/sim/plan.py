@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a seed of the swarm is about. New kinds get new ranges: an old seed stays what it was when it found a bug."""
+"""Derives from a seed which cluster and which kinds of faults the swarm runs.
+
+A new kind of run gets a new range of seeds, so that a seed that once found a bug keeps its meaning.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +11,8 @@ from random import Random
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.sim import closed_ports, turmoil
-from ha.sim.administrators import ADMINISTRATORS, MECHANICS, WITH_FENCING, strike_at_migration
+from ha.sim import closed_ports, targeted_faults
+from ha.sim.administrators import ADMINISTRATORS, RESTARTS, WITH_FENCING, fail_during_migration
 from ha.sim.faults import (
     EVERYTHING,
     HARMLESS,
@@ -18,84 +21,82 @@ from ha.sim.faults import (
     SELF_FENCING,
     TIE_BREAKERS,
     WORKERS,
-    Troublemaker,
+    FaultInjector,
     break_agent,
     break_stop,
 )
 
 MAX_NODES = 5
 FAST_SHARE = 0.15
-"""Of the small clusters; the fast profile sends eight times as many packets."""
+"""The fraction of small clusters that use the fast profile, which sends eight times as many packets."""
 
 OLDER_SHARE = 0.2
-"""Clusters in the middle of a rolling upgrade."""
+"""The fraction of clusters that are in the middle of a rolling upgrade."""
 
 TIE_BREAKER_CHOICES = ("register", "register", "ping")
 TIE_BREAKER_SEEDS = (0, 3, 6)
-"""Of clusters with an even number of nodes those whose seed leaves this remainder by 7 have a tie-breaker: the others
-stay what they were when they found a bug."""
+"""A cluster with an even number of nodes has a tie-breaker if its seed modulo 7 is one of these."""
 
 WATCHDOG_MS = 10_000
 WATCHDOG_SEEDS = 1
-"""Of clusters without fencing those whose seed leaves this remainder by 3 fence themselves by watchdogs."""
+"""A cluster without fence devices has watchdogs if its seed modulo 3 is this."""
 
 ADAPTIVE_SEEDS = (1, 5)
-"""Clusters whose seed leaves this remainder by 11 have an adaptive detector."""
+"""A cluster uses the adaptive failure detector if its seed modulo 11 is one of these."""
 
 CHANGING_SEEDS = 6
-"""In clusters whose seed leaves this remainder by 13 nodes are added and deleted."""
+"""Nodes are added and deleted if the seed modulo 13 is this."""
 
-BURNING_SEEDS = 4_000_000
-"""In clusters of seeds from here on most nodes are lost at once, and an operator has the others go on."""
+DISASTER_SEEDS = 4_000_000
+"""From this seed on, half of the nodes or more are lost at once, and an operator forces the others to continue."""
 
 NEWCOMERS = 2
-"""So many nodes wait there to be added."""
+"""How many nodes wait to be added, in runs that change the node list."""
 
-BUSY_SEEDS = 1_000_000
-"""In clusters of seeds from here on operators are at work, too."""
+OPERATOR_SEEDS = 1_000_000
+"""From this seed on, operators change the configuration during the faults."""
 
 RECONFIGURED_SEEDS = 2_000_000
-"""In clusters of seeds from here on resources are reconfigured, too."""
+"""From this seed on, resources are also reconfigured."""
 
 MIGRATING_SEEDS = 3_000_000
-"""In clusters of seeds from here on a resource moves live, too."""
+"""From this seed on, one resource also migrates live."""
 
-SERVICED_SEEDS = 5_000_000
-"""Clusters of seeds from here on are as the first ones, and are restarted without a boot and probed anew, too."""
+RESTART_SEEDS = 5_000_000
+"""From this seed on, runs are like the first ones, plus restarts without a reboot and repeated probes."""
 
 PROMOTING_SEEDS = 6_000_000
-"""Those from here on have REPLICA, too: a resource that runs on all nodes, and is promoted on one."""
+"""From this seed on, there is also a promotable clone of REPLICA."""
 REPLICA = "replica"
 
-TURMOIL_SEEDS = 7_000_000
-"""From here on anything but a disaster may come together, and is aimed: see `ha.sim.turmoil`."""
+TARGETED_SEEDS = 7_000_000
+"""From this seed on, faults of any kind except a disaster are combined and targeted (`ha.sim.targeted_faults`)."""
 GENTLE_SHARE = 0.15
 
 GIVING_UP_SEEDS = 8_000_000
-"""From here on rmd gives workers up, too."""
+"""From this seed on, rmd also stops restarting workers."""
 
-EXILE_SEEDS = 9_000_000
-"""From here on one cut outlasts the takeover grace, and disks keep nothing that was not synced."""
+LONG_PARTITION_SEEDS = 9_000_000
+"""From this seed on, one partition outlasts the takeover grace, and a power cut loses all unsynced data."""
 
-HASTY_SEEDS = 10_000_000
-"""From here on there is no exile: agents are slow, and operators keep changing their minds."""
+RAPID_CHANGE_SEEDS = 10_000_000
+"""From this seed on, there is no long partition. Agents are slow, and the configuration changes rapidly."""
 
 UCAST_SEEDS = 11_000_000
-"""Clusters of seeds from here on are as the first ones, but speak by ucast and so hear of closed ports, truly or not:
-see `ha.sim.closed_ports`."""
+"""From this seed on, runs are like the first ones, but with ucast media and the faults of `ha.sim.closed_ports`."""
 UCAST_ADAPTIVE_SHARE = 0.8
 
 UNCONFIRMED_SEEDS = 12_000_000
-"""From here on as from EXILE_SEEDS, but the DC is cut off while what it would stop is changed."""
+"""From this seed on, the long partition isolates the DC during a change of what it would stop without quorum."""
 
 BLOCKING_SEEDS = 13_000_000
-"""From here on as from EXILE_SEEDS, but a resource with on-fail=block fails as its node is cut off."""
+"""From this seed on, a resource with on-fail=block fails just as the long partition isolates its node."""
 
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
 class Plan(Struct, frozen=True):
-    """What a seed is about. Drawn from a stream of its own, so that no change of a core changes it."""
+    """The cluster and the kinds of faults of one swarm run. It depends only on the seed, never on the cores."""
 
     nodes: int
     fencing: bool
@@ -105,88 +106,89 @@ class Plan(Struct, frozen=True):
     media: int = 1
     times: str = "default"
     older: int = 0
-    """The number of a node that runs an older release yet; 0: none."""
+    """The number of a node that still runs an older release, or 0."""
     tie_breaker: str = ""
-    """What decides between halves: register, ping, or nothing."""
+    """"register", "ping", or "" for none."""
 
     watchdog_ms: int = 0
-    """Without fence devices: the timeout of each node's watchdog, by which it fences itself; 0: there is none."""
+    """The timeout of each node's watchdog, or 0 for none. Only clusters without fence devices have watchdogs."""
 
     watchdogs_fence: bool = False
-    """stonith-enabled is true all the same: stonithd waits for the watchdogs, not the takeover grace."""
+    """With watchdogs, stonith-enabled is true: recovery waits for stonithd instead of the takeover grace."""
 
     detector: str = "fixed"
 
     newcomers: int = 0
-    """Nodes beside `nodes` that ha.cf does not name; 0: no node is added or deleted."""
+    """The number of further nodes that ha.cf does not name. If it is 0, no node is added or deleted."""
 
     autojoin: str = "none"
 
     operators: bool = False
-    """Somebody changes the configuration meanwhile."""
+    """Node attributes, constraints and cluster options are changed during the faults."""
 
     administrators: bool = False
-    """And that of the resources, too."""
+    """Resources are also reconfigured during the faults."""
 
     migrations: bool = False
-    """One resource can be moved live, and is, again and again."""
+    """One resource migrates live repeatedly."""
 
     disaster: bool = False
-    """Half of the nodes or more are lost at once, until all is healed."""
+    """Half of the nodes or more are lost at once, until all faults are healed."""
 
-    mechanics: bool = False
-    """The cluster is stopped and started on machines that stay on, and nodes go while they are probed."""
+    restarts: bool = False
+    """The cluster software is restarted without a reboot, and nodes are lost during probes."""
 
     promotions: bool = False
 
-    turmoil: bool = False
+    targeted_faults: bool = False
 
     gives_up: bool = False
+    """rmd stops restarting some workers."""
 
-    casualty: bool = False
-    """A node is lost and stays so: the others have to come to rest without it."""
+    permanent_loss: bool = False
+    """One node is lost permanently, and the others must converge without it."""
 
-    exile: bool = False
-    """A minority is cut off and lives on, until the others have taken over what they may."""
+    long_partition: bool = False
+    """A minority keeps running in a partition until the majority has recovered what it may."""
 
     unconfirmed: bool = False
-    """That minority has the DC, and changes of the configuration that were never acknowledged."""
+    """That minority includes the DC, with configuration changes that were never acknowledged."""
 
     blocking: bool = False
-    """That minority has a failure that blocks, of which the others may not have heard."""
+    """That minority has a failure with on-fail=block, which the majority may not know of."""
 
     chained: bool = True
-    """Three resources stop one after the other. The grace is made for that, and has time to spare on most nodes."""
+    """Three resources must stop in sequence. That lengthens the takeover grace, which then has slack on most nodes."""
 
     ucast: bool = False
 
     variations: tuple[str, ...] = ()
     """Lines that are merged into the configuration."""
 
-    ground: str = "heartbeat"
+    layer: str = "heartbeat"
 
     @property
-    def troublemakers(self) -> tuple[Troublemaker, ...]:
-        return self._of_its_kind() + MECHANICS * 3 * self.mechanics + self._with_closed_ports() * self.ucast
+    def injectors(self) -> tuple[FaultInjector, ...]:
+        return self._of_its_kind() + RESTARTS * 3 * self.restarts + self._with_closed_ports() * self.ucast
 
     @property
-    def banisher(self) -> Troublemaker:
+    def partitioner(self) -> FaultInjector:
         if self.blocking:
-            return turmoil.banish_as_it_blocks
-        return turmoil.banish_in_mid_change if self.unconfirmed else turmoil.banish
+            return targeted_faults.partition_during_blocking_failure
+        return targeted_faults.partition_dc_during_change if self.unconfirmed else targeted_faults.begin_long_partition
 
-    def _with_closed_ports(self) -> tuple[Troublemaker, ...]:
+    def _with_closed_ports(self) -> tuple[FaultInjector, ...]:
         if self.profile == "workers":
             return closed_ports.UNNOTICED
         return (closed_ports.HARMLESS + closed_ports.WITH_FENCING * self.fencing) * 3
 
-    def _of_its_kind(self) -> tuple[Troublemaker, ...]:
+    def _of_its_kind(self) -> tuple[FaultInjector, ...]:
         base = EVERYTHING + WITH_FENCING if self.fencing else SELF_FENCING if self.watchdog_ms else HARMLESS
-        if self.turmoil:
-            given_up = (turmoil.give_worker_up,) * 10 * self.gives_up
-            return base + OPERATORS + ADMINISTRATORS + MECHANICS + TIE_BREAKERS[self.tie_breaker] + given_up
+        if self.targeted_faults:
+            given_up = (targeted_faults.give_worker_up,) * 10 * self.gives_up
+            return base + OPERATORS + ADMINISTRATORS + RESTARTS + TIE_BREAKERS[self.tie_breaker] + given_up
         if self.administrators:
-            return base + OPERATORS + ADMINISTRATORS * 2 + (strike_at_migration,) * 10 * self.migrations
+            return base + OPERATORS + ADMINISTRATORS * 2 + (fail_during_migration,) * 10 * self.migrations
         if self.operators:
             return (EVERYTHING if self.fencing else HARMLESS) + OPERATORS * 2
         if self.newcomers:
@@ -200,45 +202,45 @@ class Plan(Struct, frozen=True):
 
     @property
     def options(self) -> dict[str, str]:
-        """Of `ha.sim.stack`."""
+        """The options for `ha.sim.stack.make_world`."""
         return {
             "media": str(self.media), "profile": self.times, "older": f"n{self.older}",
-            "tie_breaker": self.tie_breaker, "detector": self.detector, "ground": self.ground,
+            "tie_breaker": self.tie_breaker, "detector": self.detector, "ground": self.layer,
             **({"watchdog": str(self.watchdog_ms)} if self.watchdog_ms else {}),
             **({"medium": "ucast"} if self.ucast else {}),
-            **({"disks": "lazy"} if self.exile else {}),
+            **({"disks": "lazy"} if self.long_partition else {}),
             **({"listed": str(self.nodes), "autojoin": self.autojoin} if self.newcomers else {}),
         }  # fmt: skip
 
 
-def plan(seed: int, ground: str = "heartbeat") -> Plan:
-    """On `ha.sim.rings` a seed is about the same, less what that ground leaves out."""
+def plan(seed: int, layer: str = "heartbeat") -> Plan:
+    """Return the plan of this seed. For another cluster layer than the default, unsupported features are removed."""
     drawn = _drawn(seed)
-    if ground == drawn.ground:
+    if layer == drawn.layer:
         return drawn
-    return replace(drawn, ground=ground, tie_breaker="", newcomers=0, disaster=False, detector="fixed", ucast=False)
+    return replace(drawn, layer=layer, tie_breaker="", newcomers=0, disaster=False, detector="fixed", ucast=False)
 
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
     if seed >= BLOCKING_SEEDS:
-        return _blocking(chance)
+        return _with_blocking_failure(chance)
     if seed >= UNCONFIRMED_SEEDS:
-        return replace(_exile(chance), unconfirmed=True)
+        return replace(_with_long_partition(chance), unconfirmed=True)
     if seed >= UCAST_SEEDS:
         detector = "adaptive" if chance.random() < UCAST_ADAPTIVE_SHARE else "fixed"
-        return replace(plan(seed % BUSY_SEEDS), ucast=True, detector=detector, newcomers=0, autojoin="none")
-    if seed >= HASTY_SEEDS:
-        return _hasty(chance)
-    if seed >= EXILE_SEEDS:
-        return _exile(chance)
-    if seed >= TURMOIL_SEEDS:
-        return replace(_turmoil(chance), gives_up=seed >= GIVING_UP_SEEDS)
+        return replace(plan(seed % OPERATOR_SEEDS), ucast=True, detector=detector, newcomers=0, autojoin="none")
+    if seed >= RAPID_CHANGE_SEEDS:
+        return _with_rapid_changes(chance)
+    if seed >= LONG_PARTITION_SEEDS:
+        return _with_long_partition(chance)
+    if seed >= TARGETED_SEEDS:
+        return replace(_with_targeted_faults(chance), gives_up=seed >= GIVING_UP_SEEDS)
     nodes = chance.choice((2, 3, 3, 3, 4, MAX_NODES))
     fencing = chance.random() < 0.7
-    operators = BUSY_SEEDS <= seed < BURNING_SEEDS
-    disaster = BURNING_SEEDS <= seed < SERVICED_SEEDS
-    mechanics = seed >= SERVICED_SEEDS
+    operators = OPERATOR_SEEDS <= seed < DISASTER_SEEDS
+    disaster = DISASTER_SEEDS <= seed < RESTART_SEEDS
+    restarts = seed >= RESTART_SEEDS
     changing = seed % 13 == CHANGING_SEEDS and not operators and not disaster
     return Plan(
         nodes=nodes,
@@ -249,7 +251,7 @@ def _drawn(seed: int) -> Plan:
         administrators=operators and seed >= RECONFIGURED_SEEDS,
         migrations=operators and seed >= MIGRATING_SEEDS,
         disaster=disaster,
-        mechanics=mechanics,
+        restarts=restarts,
         promotions=seed >= PROMOTING_SEEDS,
         watchdog_ms=(
             WATCHDOG_MS
@@ -257,8 +259,8 @@ def _drawn(seed: int) -> Plan:
             else 0
         ),
         watchdogs_fence=seed // 3 % 2 == 0,
-        profile="workers" if chance.random() < 0.2 and seed < BURNING_SEEDS else "all",
-        faults=chance.randrange(MIN_FAULTS, MAX_FAULTS + 1) * (2 if RECONFIGURED_SEEDS <= seed < SERVICED_SEEDS else 1),
+        profile="workers" if chance.random() < 0.2 and seed < DISASTER_SEEDS else "all",
+        faults=chance.randrange(MIN_FAULTS, MAX_FAULTS + 1) * (2 if RECONFIGURED_SEEDS <= seed < RESTART_SEEDS else 1),
         drift_ppm=tuple(chance.choice((0, 0, chance.randrange(-200, 200))) for _ in range(nodes)),
         media=chance.choice((1, 1, 2)),
         times="fast" if chance.random() < FAST_SHARE and nodes <= 3 else "default",
@@ -268,36 +270,43 @@ def _drawn(seed: int) -> Plan:
     )
 
 
-def _hasty(chance: Random) -> Plan:
-    drawn = _turmoil(chance)
-    variations = tuple(dict.fromkeys(turmoil.ON_THE_PROMOTED * drawn.promotions + drawn.variations))
-    return replace(drawn, profile="hasty", casualty=False, variations=variations)
+def _with_rapid_changes(chance: Random) -> Plan:
+    drawn = _with_targeted_faults(chance)
+    variations = tuple(dict.fromkeys(targeted_faults.ON_THE_PROMOTED * drawn.promotions + drawn.variations))
+    return replace(drawn, profile="rapid", permanent_loss=False, variations=variations)
 
 
-def _exile(chance: Random) -> Plan:
-    """Mostly without fence devices, which soon put an end to it."""
+def _with_long_partition(chance: Random) -> Plan:
+    """Draw a plan with a long partition, usually without fence devices, which would end the partition early."""
     while True:
-        drawn = _turmoil(chance)
+        drawn = _with_targeted_faults(chance)
         if drawn.profile == "all" and (chance.random() < 0.3 or (drawn.nodes > 2 and not drawn.fencing)):
             chained = chance.random() < 0.2
-            return replace(drawn, exile=True, gives_up=True, casualty=False, chained=chained, faults=drawn.faults // 2)
+            return replace(
+                drawn,
+                long_partition=True,
+                gives_up=True,
+                permanent_loss=False,
+                chained=chained,
+                faults=drawn.faults // 2,
+            )
 
 
-def _blocking(chance: Random) -> Plan:
-    """Fencing, watchdogs and workers that are given up would all stop what is blocked."""
+def _with_blocking_failure(chance: Random) -> Plan:
+    """Draw a plan with a blocking failure, and without anything that would stop the blocked resource by force."""
     while True:
-        drawn = _exile(chance)
+        drawn = _with_long_partition(chance)
         if drawn.nodes > 2 and not drawn.fencing and not drawn.watchdog_ms:
-            variations = (*drawn.variations, turmoil.GUEST_BLOCKS)
+            variations = (*drawn.variations, targeted_faults.GUEST_BLOCKS)
             return replace(drawn, blocking=True, gives_up=False, variations=variations)
 
 
-def _turmoil(chance: Random) -> Plan:
-    """Small clusters mostly: they have the same bugs for less."""
+def _with_targeted_faults(chance: Random) -> Plan:
+    """Draw a plan with targeted faults. Most clusters are small, because these show the same bugs at less cost."""
     nodes = chance.choice((2, 2, 3, 3, 3, 3, 3, 3, 4, MAX_NODES))
     fencing, promotions = chance.random() < 0.4, chance.random() < 0.4
     is_gentle = chance.random() < GENTLE_SHARE
-    variations = () if is_gentle else turmoil.variations(chance, promotions=promotions)
+    variations = () if is_gentle else targeted_faults.variations(chance, promotions=promotions)
     return Plan(
         nodes=nodes,
         fencing=fencing,
@@ -310,9 +319,12 @@ def _turmoil(chance: Random) -> Plan:
         watchdogs_fence=chance.random() < 0.5,
         promotions=promotions,
         variations=variations,
-        casualty=nodes > 2 and not is_gentle and turmoil.WAITS_FOR_NODES not in variations and chance.random() < 0.5,
+        permanent_loss=nodes > 2
+        and not is_gentle
+        and targeted_faults.WAITS_FOR_NODES not in variations
+        and chance.random() < 0.5,
         operators=True,
         administrators=True,
         migrations=True,
-        turmoil=True,
+        targeted_faults=True,
     )

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of the fence devices: one power switch that every node reaches over a network of its own.
+"""The simulated fence device: one power switch, which every node reaches over a separate network.
 
-It may fail, be slow, or lie (say yes and cut nothing), by rules as for agents.
+SwitchFault rules make it fail, hang, answer slowly, or report success without cutting the power.
 """
 
 from __future__ import annotations
@@ -17,19 +17,21 @@ from ha.sim.host import Host
 from ha.sim.node import Node
 
 SWITCH_MS = 150
-"""What the switch takes from the order to the confirmed cut."""
+"""The time from a fencing request to its confirmation."""
 
-LOOK_MS = 20
-"""What it takes to say that it is there."""
+MONITOR_MS = 20
+"""The time that a monitor, status or list request takes."""
 
 
 class SwitchFault(Struct):
-    """ "" as node matches every target; `count` None means for ever. "late": it cuts in time, and tells it so late."""
+    """A rule that makes fencing of `node` go wrong, or of every node if that is ""."""
 
     kind: Literal["fails", "hangs", "slow", "lies", "late"]
+    """As for agents, and also "late": the power is cut in time, but the result arrives `extra_ms` later."""
     node: str = ""
     extra_ms: int = 0
     count: int | None = None
+    """How many more requests the rule applies to. None means all."""
 
 
 class SwitchOutcome(Struct, frozen=True):
@@ -44,10 +46,10 @@ class PowerSwitch:
         self._nodes = nodes
         self.faults: list[SwitchFault] = []
 
-    def order(
+    def fence(
         self, executor: Host, target: str, action: str, timeout_ms: int, finish: Callable[[SwitchOutcome], None]
     ) -> None:
-        """Cut, restore or cycle the power of `target`; `finish` hears of it while the executor has power."""
+        """Switch `target` on or off, or reboot it. `finish` gets the outcome, unless the executor loses power first."""
         self._env.log(executor.name, "fence", f"{action} {target}")
         fault = self._fault(target)
         duration_ms = SWITCH_MS + (fault.extra_ms if fault and fault.kind == "slow" else 0)
@@ -77,12 +79,12 @@ class PowerSwitch:
 
         self._env.agenda.after(duration_ms * MS, act)
 
-    def look(self, executor: Host, timeout_ms: int, finish: Callable[[SwitchOutcome], None]) -> None:
-        """Ask the switch whether it is there; hears nothing of a switch that hangs until the timeout."""
+    def monitor(self, executor: Host, timeout_ms: int, finish: Callable[[SwitchOutcome], None]) -> None:
+        """Check whether the switch responds. If it hangs, `finish` gets a timeout after `timeout_ms`."""
         fault = self._fault("")
         boot = executor.boot
         hangs = fault is not None and fault.kind == "hangs"
-        duration_ms = timeout_ms if hangs else LOOK_MS
+        duration_ms = timeout_ms if hangs else MONITOR_MS
 
         def end() -> None:
             if executor.is_up_since(boot):

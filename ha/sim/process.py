@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One run of one worker: what `ha.shell` is in production, under virtual time.
+"""One run of one worker under virtual time: the simulator's replacement for `ha.shell`.
 
-Rules of this file
+Rules:
 
-* One event, one step; the effects go to an outbox and leave it strictly in order. A Persist at its head holds all
-  later effects, also those of later steps, until the disk has the data. Steps themselves go on meanwhile.
-* Between any two effects the process may die (`crash_after` counts effects down).
-* A frozen process takes no step and carries nothing out; what arrives waits for it.
+* Each event causes one step, whose effects are queued and carried out strictly in order. A Persist holds back all later
+  effects, including those of later steps, until the disk has the data. Steps continue meanwhile.
+* The process can die between any two effects (`crash_after`).
+* A frozen process takes no step and carries out no effect. Its events wait.
 """
 
 from __future__ import annotations
@@ -46,13 +46,13 @@ from ha.sim.host import Host
 from ha.sim.links import Connection
 
 STEP_US = 20
-"""What a step costs: enough that a storm of messages takes time, too little to matter to any deadline."""
+"""The virtual time that a step takes: enough to slow a message storm down, and too little to affect any deadline."""
 
 MAX_UNSENT = 10_000
-"""Messages kept for a worker that is not linked; the production shell counts bytes (ha.ipc.limits)."""
+"""How many messages are queued for a disconnected worker. The production shell limits bytes (ha.ipc.limits)."""
 
 MAX_INBOX = 200_000
-"""A worker that falls this far behind shows a storm of messages: the run stops with a broken invariant."""
+"""A worker with this many waiting events indicates a message storm, which fails the run."""
 
 
 class ProcessHooks(Protocol):
@@ -80,7 +80,7 @@ class ConnectedProgram(Protocol):
 
 
 class Process:
-    """A worker that lives from its construction to `die`, which comes once."""
+    """One process of a worker, from its start until `die`. A restart creates a new Process."""
 
     def __init__(
         self, env: Environment, host: Host, name: str, machine: Machine, incarnation: str, hooks: ProcessHooks,
@@ -97,9 +97,10 @@ class Process:
         self.alive = True
         self.frozen = False
         self.ending = False
-        """It has heard Stopping: it exits when its last effects are carried out."""
+        """The core has received Stopping. The process exits when its last effects are carried out."""
         self.steps = 0
         self.crash_after: int | None = None
+        """If set, the process dies after it has carried out this many more effects."""
         self.connections: dict[str, Connection] = {}
         self.programs: dict[Client, ConnectedProgram] = {}
         self.unsent: dict[str, deque[bytes]] = {}
@@ -114,10 +115,10 @@ class Process:
     def __repr__(self) -> str:
         return self.label
 
-    # Life ------------------------------------------------------------------------------------------------------------
+    # Signals ---------------------------------------------------------------------------------------------------------
 
     def die(self) -> None:
-        """SIGKILL: nothing more is done, not even the effects already decided."""
+        """End the process at once, like SIGKILL. Queued effects are discarded."""
         assert self.alive, f"{self!r} dies twice"
         self.alive = False
         if self._turn is not None:
@@ -135,14 +136,14 @@ class Process:
         self.programs.clear()
 
     def freeze(self) -> None:
-        """SIGSTOP."""
+        """Suspend the process, like SIGSTOP."""
         self.frozen = True
         if self._turn is not None:
             self._turn.cancel()
             self._turn = None
 
     def thaw(self) -> None:
-        """SIGCONT."""
+        """Resume the process, like SIGCONT."""
         self.frozen = False
         self.carry_out()
         self._want_turn()
@@ -150,7 +151,7 @@ class Process:
     # Events ----------------------------------------------------------------------------------------------------------
 
     def post(self, event: Event | tuple[Local | Client, bytes]) -> None:
-        """Put an event at the end of the queue. A pair is a message still in its encoded form, from a socket."""
+        """Queue an event for the core. A tuple is a sender and a message that is still encoded."""
         if not self.alive:
             return
         self._inbox.append(event)
@@ -158,7 +159,7 @@ class Process:
         self._want_turn()
 
     def finish(self, operation: str, outcome: object) -> None:
-        """An Execute or Fence has ended. One that an earlier incarnation began is nobody's business any more."""
+        """Report the outcome of an Execute or Fence to the core. It is dropped if the process has died."""
         if self.alive and operation in self.running:
             del self.running[operation]
             self.post(Finished(operation, outcome))
@@ -170,7 +171,7 @@ class Process:
     def _take_turn(self) -> None:
         self._turn = None
         assert self.alive
-        assert self._inbox, f"{self!r} has a turn and nothing to hear"
+        assert self._inbox, f"{self!r} has a turn but no event"
         entry = self._inbox.popleft()
         event = self._from_socket(*entry) if isinstance(entry, tuple) else entry
         if event is not None:
@@ -181,7 +182,7 @@ class Process:
     def _from_socket(self, sender: Local | Client, data: bytes) -> Event:
         message = codec.decode(data)
         if isinstance(message, Deliver) and isinstance(sender, Local):
-            assert sender in ground.CARRIERS, f"{self!r}: only the ground delivers, not {sender}"
+            assert sender in ground.CARRIERS, f"{self!r}: only the cluster layer delivers, not {sender}"
             return Received(Remote(message.from_node, message.from_module), codec.decode(message.body))
         return Received(sender, message)
 
@@ -229,8 +230,8 @@ class Process:
             self.send_local(carrier, codec.encode(envelope))
 
     def send_local(self, module: str, data: bytes) -> None:
-        """To a worker of this node: over the link that stands, else kept for the next one."""
-        assert links.linked(self.name, module), f"{self!r} speaks to {module}, which ha.ipc.links forbids"
+        """Send an encoded message to a worker on this node, or queue it until that worker is connected."""
+        assert links.linked(self.name, module), f"{self!r} sends to {module}, which ha.ipc.links forbids"
         self.env.digest(data)
         connection = self.connections.get(module)
         if connection is not None:
@@ -241,7 +242,7 @@ class Process:
             waiting.append(data)
 
     def linked(self, connection: Connection, peer: str) -> None:
-        """A link stands: the machine hears of it, then what waited for it goes out."""
+        """Report a new link to the core, then send the messages that were queued for this peer."""
         self.connections[peer] = connection
         self.post(Connected(Local(peer)))
         for data in self.unsent.pop(peer, ()):
@@ -258,14 +259,14 @@ class Process:
     def _arm(self, effect: Arm) -> None:
         self._cancel(effect.timer)
         at_us = max(self.host.clock.reaches(effect.deadline), self.env.agenda.now_us)
-        self._timers[effect.timer] = self.env.agenda.at(at_us, lambda: self._ring(effect.timer))
+        self._timers[effect.timer] = self.env.agenda.at(at_us, lambda: self._expire(effect.timer))
 
     def armed(self) -> list[str]:
-        """Its timers."""
+        """Return the names of the core's armed timers."""
         return list(self._timers)
 
-    def _ring(self, timer: str) -> None:
-        self._timers[timer] = None  # it rang, and the machine has not heard it yet
+    def _expire(self, timer: str) -> None:
+        self._timers[timer] = None  # expired, but the core has not received Fired yet
         self.post(Fired(timer))
 
     def _disarm(self, effect: Disarm) -> None:
@@ -279,7 +280,7 @@ class Process:
             ticket.cancel()
         else:
             self._inbox = deque(e for e in self._inbox if not (isinstance(e, Fired) and e.timer == timer))
-            if not self._inbox and self._turn is not None:  # effects behind a Persist take it back before its turn
+            if not self._inbox and self._turn is not None:  # an effect behind a Persist has cancelled the only event
                 self._turn.cancel()
                 self._turn = None
 
@@ -291,7 +292,7 @@ class Process:
         self.host.disk.keep(self, effect.name, effect.data)
 
     def written(self) -> None:
-        """The disk has the data: go on with what waited."""
+        """Continue with the effects that waited for a Persist, whose data is now durable."""
         assert self._writing
         self._writing = False
         self.carry_out()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of a program (cibadmin, crm_mon ...): one connection to one worker, questions and answers."""
+"""A simulated client program, such as cibadmin or crm_mon, with one connection to one worker."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ ROOT_UID = 0
 
 
 class Program:
-    """`heard` is called with each answer, and once with None when the worker hangs up."""
+    """Calls `on_answer` with each reply of the worker, and once with None if the worker dies."""
 
-    def __init__(self, name: str, process: Process, heard: Callable[[Message | None], None]) -> None:
+    def __init__(self, name: str, process: Process, on_answer: Callable[[Message | None], None]) -> None:
         self.process = process
-        self.heard = heard
+        self.on_answer = on_answer
         self.client = Client(program=name, serial=process.env.next_serial(), uid=ROOT_UID, gid=0, pid=1)
         process.programs[self.client] = self
 
@@ -26,20 +26,20 @@ class Program:
     def connected(self) -> bool:
         return self.process.programs.get(self.client) is self
 
-    def say(self, message: Message) -> None:
+    def send(self, message: Message) -> None:
         data = codec.encode(message)
         self.process.env.digest(data)
         self.process.env.agenda.after(CARRY_US, lambda: self.process.post((self.client, data)))
 
     def answer(self, data: bytes) -> None:
-        """The worker replied."""
-        self.process.env.agenda.after(CARRY_US, lambda: self.heard(codec.decode(data)))
+        """Deliver an encoded reply from the worker."""
+        self.process.env.agenda.after(CARRY_US, lambda: self.on_answer(codec.decode(data)))
 
     def lose(self) -> None:
-        """The worker died."""
-        self.process.env.agenda.after(CARRY_US, lambda: self.heard(None))
+        """Report that the worker has died."""
+        self.process.env.agenda.after(CARRY_US, lambda: self.on_answer(None))
 
     def hang_up(self) -> None:
-        """The program ends."""
+        """Close the connection, as when the program exits."""
         if self.process.programs.pop(self.client, None) is not None:
             self.process.env.agenda.after(CARRY_US, lambda: self.process.post(Lost(self.client)))

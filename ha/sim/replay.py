@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Give a core what a real process was given, and see whether it decides the same."""
+"""Replays the recorded events of a real worker into a new core, and checks that it emits the same effects."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ha.recording import Header, Step
 
 
 class Difference(Struct, frozen=True):
-    """The first step at which the replayed core decided otherwise; `number` counts steps from 1."""
+    """The first step whose replayed effects differ from the recorded ones. `number` counts steps from 1."""
 
     number: int
     step: Step
@@ -28,7 +28,7 @@ class Difference(Struct, frozen=True):
 
 
 def replay(entries: Iterable[Header | Step], build: Callable[[Header], Machine]) -> tuple[int, Difference | None]:
-    """Steps replayed, and the first difference if there is one."""
+    """Replay a recording. Return the number of steps replayed, and the first difference or None."""
     machine: Machine | None = None
     number = 0
     for entry in entries:

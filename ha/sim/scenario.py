@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Scenarios: a sentence of purpose, operator's words in, the cluster's trace out.
+"""Scenario files: an operator's commands, each block followed by the trace that the cluster must produce.
 
-A scenario file is a sequence of blocks, separated by blank lines. A block is commands, a line of four dashes, and the
-trace they led to: every note of level notice and above, every act of agents, fence devices and power, with the time in
-seconds since the world began. Lines that begin with # are for the reader. Indented lines continue a command.
+Blocks are separated by blank lines. A block has commands, a line of four dashes, and the trace: all log lines of level
+notice and above, and all actions of agents, fence devices and power, with the virtual time in seconds. Lines that begin
+with # are comments. Indented lines continue a command.
 
-    # The node that runs the service loses power: fenced, then the service runs elsewhere.
-    cluster 3 fencing
+    # The node that runs the service loses power: it is fenced, then the service runs elsewhere.
+    cluster 3
     start n1 n2 n3
     configure
       primitive web ocf:heartbeat:Dummy op monitor interval=10s
@@ -15,7 +15,8 @@ seconds since the world began. Lines that begin with # are for the reader. Inden
         0.000 n1           power    on
     ...
 
-The trace is compared word by word. HA_UPDATE_GOLDEN=1 rewrites it: reviewing the difference is the test.
+The trace must match exactly. HA_UPDATE_GOLDEN=1 rewrites it; review the difference before committing it.
+
 Prior art: etcd's raft interaction tests (datadriven), Proxmox's ha-tester.
 """
 
@@ -32,9 +33,9 @@ from ha.cib.msg import Write
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster, NotIdle, OperatorError
 from ha.sim.configuration import ConfigurationError, to_xml
+from ha.sim.guarantees import EqualCibs, OneQuorum, SingleInstance
 from ha.sim.power import SwitchFault
 from ha.sim.programs import Program
-from ha.sim.promises import EqualCibs, OneCopy, OneQuorum
 from ha.sim.register import Register
 from ha.sim.world import Stack, Violation, World
 
@@ -48,19 +49,21 @@ StackChoice = Callable[[], Stack]
 
 
 class ScenarioError(Exception):
-    """A file or command is not understood; the text names the line."""
+    """A scenario is invalid, an `expect` has failed, or a guarantee was violated."""
 
 
 class Block(Struct):
-    """`lines` as written, comments included; `expected` is the trace after the divider, None when there is none yet."""
+    """One block of a scenario file."""
 
     number: int
     lines: list[str]
+    """The commands and comments, as written."""
     expected: list[str] | None = None
+    """The trace after the divider, or None if the block has none yet."""
     actual: list[str] = []
 
     def commands(self) -> list[list[str]]:
-        """Each command with its indented continuation lines."""
+        """Return each command as a list of its first line and its continuation lines."""
         commands: list[list[str]] = []
         for line in self.lines:
             if line.startswith("#"):
@@ -97,7 +100,7 @@ def parse(text: str) -> list[Block]:
 
 
 def printed(blocks: list[Block]) -> str:
-    """The file with the trace as it is now."""
+    """Return the text of the scenario file, with the actual traces in place of the expected ones."""
     parts: list[str] = []
     for block in blocks:
         lines = list(block.lines)
@@ -113,7 +116,7 @@ class Outcome(Struct):
 
     @property
     def differences(self) -> list[str]:
-        """For each block whose trace is another than expected: its first line that differs."""
+        """The first differing line of each block whose trace is not as expected."""
         found: list[str] = []
         for block in self.blocks:
             if block.commands() and block.actual != block.expected:
@@ -131,7 +134,7 @@ def _first_difference(expected: list[str], actual: list[str]) -> str:
 
 
 class Scenario:
-    """Carries the commands of one file out. `make_world` gets the number of nodes, the options and the seed."""
+    """Runs the commands of one scenario file. `make_world` takes the node names, the options and the seed."""
 
     def __init__(self, make_world: Callable[[list[str], dict[str, str], int], World], folder: Path) -> None:
         self.make_world = make_world
@@ -168,7 +171,7 @@ class Scenario:
         return new
 
     def leave_out(self) -> None:
-        """What happened in this block so far is told in another scenario."""
+        """Replace this block's trace so far by its line count, because another scenario already covers it."""
         self._left_out = True
 
     def _carry_out(self, command: list[str]) -> None:
@@ -229,27 +232,29 @@ def _start(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.start(_names(match["nodes"]))
 
 
-@verb(r"configure(?: (?P<file>\S+))?(?: on (?P<node>\w+))?(?P<hasty> without waiting)?")
+@verb(r"configure(?: (?P<file>\S+))?(?: on (?P<node>\w+))?(?P<no_wait> without waiting)?")
 def _configure(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    door = _door(scenario, match["node"])
+    entry_node = _entry_node(scenario, match["node"])
     if match["file"]:
         xml = (scenario.folder / match["file"]).read_text(encoding="utf-8")
     elif more and more[0].startswith("<"):
         xml = "".join(more)
     else:
-        ids = scenario.cluster.node_ids(door) if any(line.startswith("node ") for line in more) else {}
+        ids = scenario.cluster.node_ids(entry_node) if any(line.startswith("node ") for line in more) else {}
         xml = to_xml(more, ids)
-    if match["hasty"]:
-        scenario.note(f"configure on {door}")
-        Program("operator", scenario.cluster.process(door, "cib"), lambda _: None).say(scenario.cluster.merging(xml))
+    if match["no_wait"]:
+        scenario.note(f"configure on {entry_node}")
+        Program("operator", scenario.cluster.process(entry_node, "cib"), lambda _: None).send(
+            scenario.cluster.merging(xml)
+        )
     else:
-        scenario.cluster.configure(door, xml)
+        scenario.cluster.configure(entry_node, xml)
 
 
 @verb(r"delete (?P<xpath>\S+)(?: on (?P<node>\w+))?")
 def _delete(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     write = Write(request_id=scenario.cluster.request_id(), operation="delete", xpath=match["xpath"])
-    scenario.cluster.write(_door(scenario, match["node"]), write)
+    scenario.cluster.write(_entry_node(scenario, match["node"]), write)
 
 
 @verb(r"set (?P<name>[^\s=]+)=(?P<value>\S+) on (?P<node>\w+)")
@@ -258,8 +263,8 @@ def _set(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.ask(match["node"], "attrd", update, Updated)
 
 
-def _door(scenario: Scenario, node: str | None) -> str:
-    """The node by way of which the CIB is changed: the named one, or the first that is on."""
+def _entry_node(scenario: Scenario, node: str | None) -> str:
+    """Return the node through which to change the CIB: the named one, or else the first that is on."""
     powered = scenario.cluster.powered()
     if not powered and node is None:
         raise OperatorError("no node is on")
@@ -358,13 +363,13 @@ def _replace_register(scenario: Scenario, match: re.Match[str], more: list[str])
 @verb(r"(?P<what>allow|forbid) split brain")
 def _allow_split_brain(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     for watcher in scenario.world.watchers:
-        if isinstance(watcher, (OneCopy, OneQuorum, EqualCibs)):
+        if isinstance(watcher, (SingleInstance, OneQuorum, EqualCibs)):
             watcher.armed = match["what"] == "forbid"
 
 
 @verb(r"loss (?P<share>[\d.]+)%")
 def _loss(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    scenario.world.network.weather.loss = float(match["share"]) / 100
+    scenario.world.network.quality.loss = float(match["share"]) / 100
 
 
 @verb(r"(?P<what>kill|restart|freeze|thaw) (?P<node>\w+) (?P<worker>\w+)")
@@ -451,7 +456,7 @@ def _repair(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.behave()
 
 
-# Looking -------------------------------------------------------------------------------------------------------------
+# Queries -------------------------------------------------------------------------------------------------------------
 
 
 @verb(r"waits of (?P<node>\w+)")
@@ -489,7 +494,7 @@ def _expect_dc(scenario: Scenario, match: re.Match[str], more: list[str]) -> Non
     for name in names:
         dc = scenario.cluster.state(name).dc or "none"
         if dc != match["dc"]:
-            raise ScenarioError(f"the DC is {dc} by the word of {name}, not {match['dc']}")
+            raise ScenarioError(f"the DC is {dc} according to {name}, not {match['dc']}")
 
 
 @verb(r"show (?P<xpath>\S+) on (?P<node>\w+)")

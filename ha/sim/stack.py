@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The production stack: every worker's core, built as its daemon builds it, and the twins of the io adapters."""
+"""Assembles a simulated cluster from the production cores, built as their daemons build them, and the fake adapters."""
 
 from __future__ import annotations
 
@@ -26,21 +26,21 @@ from ha.sim import rings
 from ha.sim.adapters import cib, lrm, pe, register, stonith
 from ha.sim.administrators import LIVE
 from ha.sim.configuration import ConfigurationError
+from ha.sim.guarantees import all_checkers
 from ha.sim.network import PING_ADDRESS, ucast_lines
 from ha.sim.plan import REPLICA, Plan
-from ha.sim.promises import all_promises
 from ha.sim.workers import Setup, WorkerKind, Wrap
 from ha.sim.world import Service, Stack, World
 
 OLDER_FEATURE_SET = "3.1.0"
 KEYS = f"auth 1\n1 chacha20-poly1305 {bytes(range(32)).hex()}\n"
-"""Of the kind that `ha keys generate` makes."""
+"""An authkeys file of the kind that `ha keys generate` writes."""
 
 MEDIA = ("bcast eth0", "bcast eth1")
-"""Two rings, as an operator is told to have."""
+"""Two redundant media, as the manual recommends."""
 
-GROUNDS = ("heartbeat", "rings")
-"""What the modules above ccm may stand on: the production cores, or `ha.sim.rings`."""
+CLUSTER_LAYERS = ("heartbeat", "rings")
+"""The available cluster layers: the production heartbeat and ccm, or `ha.sim.rings`."""
 
 TIE_BREAKERS = {
     "": (),
@@ -62,9 +62,14 @@ def keys() -> AuthKeys:
 
 
 def settings(setup: Setup) -> HaCf:
-    """Options: `profile` default or fast, `media` 1 or 2, `tie_breaker` register or ping; `detector`, `deadtime`,
-    `warntime` and `autojoin` as in ha.cf. `listed`: so many nodes are in ha.cf; the others have the same one with
-    `autojoin any`. `weights`: as `n1:3,n2:0`. `medium`: ucast, else they are bcast."""
+    """Return the ha.cf of one node, built from the simulation's options.
+
+    * `profile`, `detector`, `deadtime`, `warntime`, `autojoin`: as in ha.cf.
+    * `media`: 1 or 2. They are bcast, unless `medium` is ucast.
+    * `tie_breaker`: register or ping.
+    * `listed`: how many of the nodes ha.cf names. The other nodes have the same file with `autojoin any`.
+    * `weights`: votes, such as `n1:3,n2:0`.
+    """
     listed = setup.nodes[: int(setup.options.get("listed", len(setup.nodes)))]
     options = setup.options if setup.node in listed else {**setup.options, "autojoin": "any"}
     if options.get("medium") == "ucast":
@@ -130,8 +135,10 @@ def _tengine(setup: Setup) -> Machine:
 
 
 class Listener:
-    """In a cluster of the ground alone it stands for all that is above: it hears of every view and lacks nothing, and
-    multicasts what programs tell it."""
+    """Replaces all modules above ccm when only the cluster layer is simulated.
+
+    It reports every view as synchronized at once, and multicasts the messages that clients send to it.
+    """
 
     def __init__(self) -> None:
         self._outbox = Outbox()
@@ -149,22 +156,22 @@ class Listener:
 CLASSIC_API: dict[type, Service] = dict.fromkeys(
     (ApiSend, ApiHangUp), lambda world, process, operation, request: process.finish(operation, None)
 )
-"""Nobody is connected to heartbeat's classic socket here."""
+"""Fake adapters for Heartbeat's classic client socket, which has no clients in the simulator."""
 
 
 def production(options: dict[str, str]) -> Stack:
-    """Options: `profile`, `media`, `tie_breaker`, `deadtime`, `detector`, `older` (the node that runs an older
-    release); `layers=ground` leaves all above ccm out.
+    """Return the stack of production workers, with the hang deadlines that their daemons set.
 
-    Deadlines are as the daemons set them: heartbeat's is a third of deadtime (design section 4).
+    Besides the options of `settings`, `older` names a node that runs an older release, and `layers=ground` omits all
+    workers above ccm.
     """
     shortest_ms = _ha_cf_of(("n1",), {**options, "weights": ""}).times.shortest_ms
-    ground = (
+    layer = (
         WorkerKind("heartbeat", _heartbeat, deadline_ms=shortest_ms // 3),
         WorkerKind("ccm", _ccm),
     )
     if options.get("layers") == "ground":
-        return Stack((*ground, WorkerKind("attrd", lambda setup: Listener())), register.SERVICES)
+        return Stack((*layer, WorkerKind("attrd", lambda setup: Listener())), register.SERVICES)
     above = (
         WorkerKind("cib", _cib),
         WorkerKind("stonithd", _stonithd),
@@ -174,19 +181,23 @@ def production(options: dict[str, str]) -> Stack:
         WorkerKind("pengine", _pengine, on_demand=True),
         WorkerKind("tengine", _tengine, on_demand=True),
     )
-    twins = (CLASSIC_API, cib.SERVICES, lrm.SERVICES, stonith.SERVICES, pe.SERVICES, register.SERVICES)
-    return Stack((*ground, *above), {kind: serve for services in twins for kind, serve in services.items()})
+    adapters = (CLASSIC_API, cib.SERVICES, lrm.SERVICES, stonith.SERVICES, pe.SERVICES, register.SERVICES)
+    return Stack((*layer, *above), {kind: serve for services in adapters for kind, serve in services.items()})
 
 
 def make_world(names: list[str], options: dict[str, str], seed: int, wrap: Wrap | None = None) -> World:
-    """Option `ground`: one of GROUNDS. Raises ConfigurationError for another, and for what it cannot do."""
+    """Build a world with the production stack and all checkers of guarantees.
+
+    The option `ground` selects one of CLUSTER_LAYERS. Raises ConfigurationError if it is unknown, or does not support
+    another of the options.
+    """
     world = World(production(options), names, seed=seed, options=options, wrap=wrap)
-    ground = options.get("ground", GROUNDS[0])
-    if ground not in GROUNDS:
-        raise ConfigurationError(f"there is no ground {ground}; there are {', '.join(GROUNDS)}")
-    if ground == "rings":
+    layer = options.get("ground", CLUSTER_LAYERS[0])
+    if layer not in CLUSTER_LAYERS:
+        raise ConfigurationError(f"there is no ground {layer}; there are {', '.join(CLUSTER_LAYERS)}")
+    if layer == "rings":
         _put_on_rings(world)
-    world.watch(*all_promises(world))
+    world.watch(*all_checkers(world))
     return world
 
 
@@ -196,13 +207,14 @@ def _put_on_rings(world: World) -> None:
         raise ConfigurationError(f"the ground rings knows no {lacking[0]}")
     config = _ha_cf_of(tuple(world.nodes), options)
     votes = {node: config.weights.get(node, 1) for node in config.nodes}
-    rings.put_beneath(world, votes=votes, media=MEDIA[: int(options.get("media", "1"))], deadtime_ms=config.deadtime_ms)
+    rings.install(world, votes=votes, media=MEDIA[: int(options.get("media", "1"))], deadtime_ms=config.deadtime_ms)
 
 
 def swarm_configuration(plan: Plan) -> list[str]:
-    """A single resource, a group, and what orders and keeps apart others.
+    """Return the resources and constraints of a swarm run, in crm shell syntax.
 
-    With watchdogs stops have so little time that the grace is shorter than the wait for a watchdog: that wait counts.
+    With watchdogs, stop timeouts are so short that the takeover grace ends before the watchdog timeout. The run then
+    tests the wait for the watchdog.
     """
     stop = " op stop timeout=2s" if plan.watchdog_ms else ""
     fencing = ["primitive fence stonith:fence_switch op monitor interval=60s"] if plan.fencing else []
@@ -223,7 +235,7 @@ def swarm_configuration(plan: Plan) -> list[str]:
 
 
 def _replicated(plan: Plan, stop: str) -> list[str]:
-    """Promoted on the first node that is there: so it goes back, too."""
+    """Return a promotable clone that prefers the lowest-numbered node for promotion, so that the role fails back."""
     monitors = "op monitor interval=10s role=Promoted op monitor interval=11s role=Unpromoted"
     numbers = range(1, plan.nodes + plan.newcomers + 1)
     return [
@@ -247,7 +259,7 @@ BUILDERS: dict[str, Callable[..., Machine]] = {
 
 
 def build_recorded(header: Header) -> Machine:
-    """The machine whose steps a recording holds, from the settings in its header. Raises RecordingError."""
+    """Build the core of a recorded worker from the settings in the recording's header. Raises RecordingError."""
     builder = BUILDERS.get(header.worker)
     if builder is None:
         raise RecordingError(f"no core of {header.worker!r} is known here; there are {', '.join(BUILDERS)}")

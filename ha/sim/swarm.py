@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The swarm: random clusters under random faults, by seed.
+"""The swarm: runs random clusters under random faults. A seed and a commit determine a run completely.
 
-Safety phase: troublemakers act, and no promise may break at any step. Then everything is healed, and the cluster must
-converge: all nodes in one quorate view, one DC, every resource running exactly once, nothing left to do, and every
-acknowledged write still there. A run is (seed, commit) and nothing else.
+In the safety phase, faults are injected, and the guarantees are checked at every step. Then all faults are healed, and
+the cluster must converge: all nodes in one quorate view, one DC, every resource running exactly once, no pending work,
+and every acknowledged write present.
 
 Prior art: TigerBeetle's VOPR, FoundationDB's simulation.
 """
@@ -23,46 +23,48 @@ from ha.cib.msg import Operation, Write, Written
 from ha.crm.model.status import GRACE, SHUTDOWN
 from ha.machine import Message
 from ha.pe.core.engine import schedule
-from ha.sim import turmoil
+from ha.sim import targeted_faults
 from ha.sim.adapters.cib import segments
-from ha.sim.administrators import EXTRA, as_it_was
+from ha.sim.administrators import EXTRA, revert_changes
 from ha.sim.cluster import Cluster, NotIdle, OperatorError
 from ha.sim.configuration import to_xml
 from ha.sim.constraints import constraints_of
 from ha.sim.disaster import lose_most, take_back
 from ha.sim.faults import (
     FAULT_PAUSE_US,
-    Trouble,
-    calm_weather,
+    FaultContext,
+    restore_link_quality,
 )
+from ha.sim.guarantees import AgreedViews, NoRestarts, OneQuorum
 from ha.sim.plan import REPLICA, Plan, plan
 from ha.sim.programs import Program
-from ha.sim.promises import AgreedViews, NoRestarts, OneQuorum
 from ha.sim.world import Violation, World
 from ha.stonith.msg import ConfirmFenced, Fenced
 
 SETTLE_LIMIT_MS = 240_000
-"""A healthy cluster that does not settle in that time never will: a liveness failure. Two graces fit in."""
+"""A healed cluster that has not converged after this long fails with "liveness". It allows for two takeover graces."""
 
 TAKEOVER_MS = 3_000
-"""Enough to notice a loss, and to begin with what follows."""
+"""Enough time to detect a lost node and to begin the recovery."""
 
-NEW_LIFE = ("on", "start workers")
-"""What the trace says of a node then."""
+NEW_INCARNATION = ("on", "start workers")
+"""The trace texts that mark a new node incarnation."""
 
 W = TypeVar("W")
 MakeWorld = Callable[[list[str], dict[str, str], int], World]
 
 
 class Result(Struct):
-    """`failure` is empty when all went well; `promise` names the broken one, "liveness" or "invariant"."""
+    """The result of one seed."""
 
     seed: int
     plan: Plan
     fingerprint: str
     virtual_ms: int
-    promise: str = ""
+    guarantee: str = ""
+    """The name of the violated guarantee, or "liveness", or "invariant" for a crash of a core."""
     failure: str = ""
+    """What went wrong, or "" if the run passed."""
     trace: list[str] = []
 
     @property
@@ -71,13 +73,13 @@ class Result(Struct):
 
 
 class Swarm:
-    """One seed's run. `configuration` is in the words of `ha.sim.configuration`."""
+    """Runs one seed. `configuration` returns the resources for a plan, in the syntax of `ha.sim.configuration`."""
 
     def __init__(
-        self, seed: int, make_world: MakeWorld, configuration: Callable[[Plan], list[str]], ground: str = "heartbeat"
+        self, seed: int, make_world: MakeWorld, configuration: Callable[[Plan], list[str]], layer: str = "heartbeat"
     ) -> None:
         self.seed = seed
-        self.plan = plan(seed, ground)
+        self.plan = plan(seed, layer)
         names = [f"n{number}" for number in range(1, self.plan.nodes + self.plan.newcomers + 1)]
         self.world = make_world(names, self.plan.options, seed)
         self.cluster = Cluster(self.world)
@@ -85,36 +87,36 @@ class Swarm:
         self.resources = tuple(
             line.split()[1] for line in self.configuration if line.startswith("primitive ") and "stonith:" not in line
         )
-        self.trouble = Trouble(self.cluster, self.world.chance("faults"), self.resources)
+        self.context = FaultContext(self.cluster, self.world.chance("faults"), self.resources)
         self.acknowledged: dict[str, str] = {}
         self._marks = 0
         self._lost: list[str] = []
-        self._casualty = ""
+        self._dead_node = ""
         self._is_one_leaving = False
 
     def run(self) -> Result:
         try:
             self._begin()
-            self._trouble()
-            if self.plan.exile:
-                self._outwait_exile()
+            self._inject_faults()
+            if self.plan.long_partition:
+                self._wait_out_partition()
             self._heal()
             self._check_replicas()
             self._check_writes()
             self._check_attributes()
         except Violation as violation:
-            return self._result(violation.promise, str(violation))
+            return self._result(violation.guarantee, str(violation))
         except (NotIdle, OperatorError) as error:
             return self._result("liveness", str(error))
-        except Exception as error:  # a worker that ends with a trace has broken an invariant, and the seed must be told
-            told = "".join(traceback.format_exception(error)[-6:])
-            return self._result("invariant", f"{type(error).__name__}: {error}\n{told}")
+        except Exception as error:  # a core has crashed: report that with the seed
+            details = "".join(traceback.format_exception(error)[-6:])
+            return self._result("invariant", f"{type(error).__name__}: {error}\n{details}")
         return self._result("", "")
 
-    def _result(self, promise: str, failure: str) -> Result:
+    def _result(self, guarantee: str, failure: str) -> Result:
         trace = [str(line) for line in self.world.trace] if failure else []
         now_ms = self.world.agenda.now_us // 1000
-        return Result(self.seed, self.plan, self.world.fingerprint, now_ms, promise, failure, trace)
+        return Result(self.seed, self.plan, self.world.fingerprint, now_ms, guarantee, failure, trace)
 
     # Phases ----------------------------------------------------------------------------------------------------------
 
@@ -131,67 +133,72 @@ class Swarm:
             assert written.outcome == "committed", f"the configuration is not accepted: {written.reason}"
         self._settle()
 
-    def _trouble(self) -> None:
-        chance = self.trouble.chance
-        trouble = self.trouble
+    def _inject_faults(self) -> None:
+        chance = self.context.chance
+        context = self.context
         watch = self._watcher(NoRestarts)
         watch.armed = self.plan.profile == "workers" and not (self.plan.newcomers or self.plan.operators)
         struck = chance.randrange(self.plan.faults) if self.plan.disaster else -1
-        troublemakers, pause_us = self.plan.troublemakers, turmoil.PAUSE_US if self.plan.turmoil else FAULT_PAUSE_US
+        injectors, pause_us = (
+            self.plan.injectors,
+            targeted_faults.PAUSE_US if self.plan.targeted_faults else FAULT_PAUSE_US,
+        )
         if self.plan.profile == "gentle":
-            troublemakers = turmoil.GENTLE
-            self.world.watch(turmoil.GuestLives())
-        elif self.plan.turmoil:
-            troublemakers = turmoil.few_of(troublemakers, chance, promotions=self.plan.promotions)
-        if self.plan.profile == "hasty":
-            turmoil.slow_agents(trouble)
-            troublemakers += turmoil.HASTY
-        troublemakers += (self.plan.banisher,) * self.plan.exile + (turmoil.waver,) * self.plan.unconfirmed
-        ambush = turmoil.Ambush(trouble, troublemakers, self.plan.faults if self.plan.turmoil else 0)
-        self.world.watch(ambush, turmoil.NoSpinning(), *constraints_of(self.plan, trouble))
-        if self.plan.casualty:
-            trouble.later(0, self.plan.faults * 1_000, self._lose_for_good)
+            injectors = targeted_faults.GENTLE
+            self.world.watch(targeted_faults.NoNeedlessRecovery())
+        elif self.plan.targeted_faults:
+            injectors = targeted_faults.few_of(injectors, chance, promotions=self.plan.promotions)
+        if self.plan.profile == "rapid":
+            targeted_faults.slow_agents(context)
+            injectors += targeted_faults.RAPID_CHANGES
+        injectors += (self.plan.partitioner,) * self.plan.long_partition + (
+            targeted_faults.change_what_stops,
+        ) * self.plan.unconfirmed
+        trigger = targeted_faults.AgentTrigger(context, injectors, self.plan.faults if self.plan.targeted_faults else 0)
+        self.world.watch(trigger, targeted_faults.NoSpinning(), *constraints_of(self.plan, context))
+        if self.plan.permanent_loss:
+            context.later(0, self.plan.faults * 1_000, self._lose_permanently)
         for number in range(self.plan.faults):
             if number == struck:
                 self._lost = lose_most(self.cluster, chance)
-                self.acknowledged.clear()  # what only they had is lost
-            chance.choice(troublemakers)(trouble)
+                self.acknowledged.clear()  # writes that only the lost nodes had are gone
+            chance.choice(injectors)(context)
             self._set_attribute(number)
             if chance.random() < 0.5:
                 self._write_mark(chance)
             self.world.run_until_us(self.world.agenda.now_us + chance.randrange(*pause_us))
-        ambush.left = 0
+        trigger.left = 0
 
-    def _outwait_exile(self) -> None:
+    def _wait_out_partition(self) -> None:
         world = self.world
-        self.plan.banisher(self.trouble)
-        world.run_until_us(max(world.agenda.now_us, self.trouble.undone_us))
+        self.plan.partitioner(self.context)
+        world.run_until_us(max(world.agenda.now_us, self.context.undone_us))
         world.run_for(TAKEOVER_MS)
-        world.run_while(self._is_grace_running, SETTLE_LIMIT_MS, look_every_ms=TAKEOVER_MS)
+        world.run_while(self._is_grace_running, SETTLE_LIMIT_MS, poll_ms=TAKEOVER_MS)
         world.run_for(TAKEOVER_MS)
-        world.network.exiles.clear()
+        world.network.minority.clear()
 
     def _is_grace_running(self) -> bool:
         crmds = [node.processes["crmd"] for node in self.world.nodes.values() if "crmd" in node.processes]
         return any(timer.startswith("grace/") for crmd in crmds for timer in crmd.armed())
 
-    def _lose_for_good(self) -> None:
-        self._casualty = self.trouble.node().name
-        self.world.nodes[self._casualty].is_held_off = True
-        self.world.nodes[self._casualty].power_off("broken for good")
+    def _lose_permanently(self) -> None:
+        self._dead_node = self.context.node().name
+        self.world.nodes[self._dead_node].is_held_off = True
+        self.world.nodes[self._dead_node].power_off("broken for good")
 
-    def _confirm_casualty(self) -> None:
-        request = ConfirmFenced(request_id=self.cluster.request_id(), target=self._casualty)
+    def _confirm_dead_node(self) -> None:
+        request = ConfirmFenced(request_id=self.cluster.request_id(), target=self._dead_node)
         self.cluster.ask(self.counted()[0], "stonithd", request, Fenced)
 
-    def _is_casualty_awaited(self) -> bool:
-        """Whether the status asks for an operator's word. Else the others have to go on by themselves."""
-        state = self._node_state(self.counted()[0], self._casualty)
+    def _needs_confirmation(self) -> bool:
+        """Return True if the status says that recovery from the lost node needs an operator's confirmation."""
+        state = self._node_state(self.counted()[0], self._dead_node)
         return state is not None and state.get("awaited", "") not in ("", GRACE)
 
     def _may_watchdog_be_unknown(self) -> bool:
-        """A node tells of it in each life, and may have been lost before anybody heard."""
-        starts = [line for line in self.world.trace if line.source == self._casualty and line.text in NEW_LIFE]
+        """Return True if the lost node may never have reported its watchdog, which each incarnation must do again."""
+        starts = [line for line in self.world.trace if line.source == self._dead_node and line.text in NEW_INCARNATION]
         return bool(self.plan.watchdog_ms) and self.plan.watchdogs_fence and len(starts) > 1
 
     def _node_state(self, at: str, of: str) -> etree._Element | None:
@@ -203,7 +210,7 @@ class Swarm:
         world.network.heal_all()
         world.network.silent_pings.clear()
         world.register.repair()
-        calm_weather(self.cluster)
+        restore_link_quality(self.cluster)
         self.cluster.behave()
         for node in world.nodes.values():
             node.disk.slow_share, node.disk.full = 0.0, False
@@ -212,32 +219,32 @@ class Swarm:
                 process.crash_after = None
                 if process.frozen:
                     self.cluster.thaw(node.name, process.name)
-        world.run_until_us(max(world.agenda.now_us, self.trouble.undone_us))
+        world.run_until_us(max(world.agenda.now_us, self.context.undone_us))
         self._switch_on()
         if self._may_watchdog_be_unknown():
             world.run_for(SETTLE_LIMIT_MS // 4)
             self._switch_on()
-            world.run_while(lambda: bool(self._wrong(resources=False)), SETTLE_LIMIT_MS, look_every_ms=1_000)
-            self._confirm_casualty()
+            world.run_while(lambda: bool(self._wrong(resources=False)), SETTLE_LIMIT_MS, poll_ms=1_000)
+            self._confirm_dead_node()
         if self._lost:
             take_back(self.cluster, self._lost)
         if self.configuration:
             self._settle(resources=False)
             self._take_nodes_back()
-        if self._casualty and self._is_casualty_awaited():
-            self._confirm_casualty()
+        if self._dead_node and self._needs_confirmation():
+            self._confirm_dead_node()
         self._settle()
 
     def _switch_on(self) -> None:
-        """Nodes that are off, and those that were told to leave and have left."""
+        """Boot the nodes that are off, and reboot those whose cluster software has stopped."""
         for node in self.world.nodes.values():
             if node.powered and not node.supervisor.wanted:
                 node.power_off("it had left the cluster")
             node.power_on()
 
     def _take_nodes_back(self) -> None:
-        """No node stays in standby, or in maintenance."""
-        first, *_ = counted = (*self.counted(), *filter(None, [self._casualty]))
+        """Take all nodes out of standby and maintenance, and revert the other injected changes."""
+        first, *_ = counted = (*self.counted(), *filter(None, [self._dead_node]))
         self._is_one_leaving = self.cluster.query(first, f"//nvpair[@name='{SHUTDOWN}']").rc == 0
         words = [f"node {name} standby=off" + " maintenance=off" * self.plan.operators for name in counted]
         words += ["property maintenance-mode=false"] * self.plan.administrators
@@ -252,58 +259,58 @@ class Swarm:
 
     def _take_changes_back(self, node: str) -> None:
         def write(operation: Operation, xpath: str, xml: str) -> None:
-            self._outwait_leaves()
+            self._wait_for_shutdowns()
             request = Write(
                 request_id=self.cluster.request_id(), operation=operation, xpath=xpath, xml=xml, allow_create=True
             )
             written = self.cluster.write(node, request)
             assert written.outcome == "committed", f"{operation} of {xpath} is refused: {written.reason}"
 
-        as_it_was(self.resources, write)
+        revert_changes(self.resources, write)
         self._settle(resources=False)
         self.cluster.clean_up("", node, only_failed=True)
 
-    def _outwait_leaves(self) -> None:
-        """A change may let a node go whose leave was blocked: that is not to happen in the middle of the next one."""
+    def _wait_for_shutdowns(self) -> None:
+        """Wait for pending shutdowns. A change may have unblocked one, which must not interrupt the next write."""
         if self._is_one_leaving:
             self._settle(resources=False)
 
     def _settle(self, *, resources: bool = True) -> None:
-        """Until the cluster is as it should be, or it is clear that it will not be."""
+        """Run until the cluster has converged. Raises NotIdle after SETTLE_LIMIT_MS."""
         limit_us = self.world.agenda.now_us + SETTLE_LIMIT_MS * 1000
         while True:
             left_ms = max((limit_us - self.world.agenda.now_us) // 1000, 1)
             self.cluster.run_until_idle(left_ms)
             self._switch_on()
-            wrong = self._wrong(resources) or self._left_undone()
+            wrong = self._wrong(resources) or self._missed_actions()
             if not wrong:
                 return
             if self.world.agenda.now_us >= limit_us:
                 raise NotIdle("; ".join(wrong))
             self.world.run_for(1_000)
 
-    # What must be so -------------------------------------------------------------------------------------------------
+    # Convergence -----------------------------------------------------------------------------------------------------
 
     def _wrong(self, resources: bool) -> list[str]:
         return [
             *self._wrong_membership(),
             *self._wrong_dc(),
-            *(self._wrong_places() + self._unwatched() if resources else ()),
+            *(self._wrong_places() + self._unmonitored() if resources else ()),
         ]
 
-    def _left_undone(self) -> list[str]:
-        """A DC that is idle has missed no news, and its status tells of no operation that has long ended."""
+    def _missed_actions(self) -> list[str]:
+        """Return the actions that an idle DC has missed: those that the scheduler still wants, or that are pending."""
         dcs = [node for node in self.cluster.powered() if "pengine" in node.processes]
         if not dcs:
             return []
-        shown, clock, now_us = segments(dcs[0].host), dcs[0].clock, self.world.agenda.now_us
-        cib = shown.kept[shown.newest].xml
+        shared, clock, now_us = segments(dcs[0].host), dcs[0].clock, self.world.agenda.now_us
+        cib = shared.kept[shared.newest].xml
         graph = schedule(cib, (clock.instant(now_us) + clock.wall_offset_ms(now_us)) // 1000).graph_xml
         root = etree.fromstring(cib)
         due = [each for each in etree.fromstring(graph).iterfind("synapse/action_set/rsc_op") if _is_work(each, root)]
         tasks = {each.get("operation") for each in due}
         if b"fail-count-" in cib or (tasks & {"stop", "demote"} and tasks & {"start", "promote", "migrate_to"}):
-            due = []  # the policy engine may have second thoughts on a place or a failure, as Pacemaker's has
+            due = []  # like Pacemaker's, the scheduler may reconsider a placement or a failure
         pending = root.iterfind(".//lrm_rsc_op[@op-status='-1']")
         return [
             f"{each.get('operation_key')} on {each.get('on_node')} is left undone"
@@ -330,34 +337,37 @@ class Swarm:
         if "crmd" not in self.world.installation.kinds:
             return []
         try:
-            said = {name: self.cluster.state(name).dc for name in self.counted()}
+            dcs = {name: self.cluster.state(name).dc for name in self.counted()}
         except OperatorError as error:
             return [str(error)]
-        return [] if len(set(said.values())) == 1 and "" not in said.values() else [f"DCs: {said}"]
+        return [] if len(set(dcs.values())) == 1 and "" not in dcs.values() else [f"DCs: {dcs}"]
 
     def _wrong_places(self) -> list[str]:
         places = self.cluster.places()
-        if REPLICA in places:  # of its instances the promoted one counts
+        if REPLICA in places:  # count only its promoted instance
             nodes = self.world.nodes
             places[REPLICA] = [name for name in places[REPLICA] if nodes[name].agents.may_be_promoted(REPLICA)]
         left_over = [f"{EXTRA} runs still on {node}" for node in places.get(EXTRA, ()) if not self._is_disowned(node)]
-        homeless = set()
-        if len(self.counted()) == 1:  # the others were deleted: what must be apart from something has no place
-            homeless = {line.split()[3] for line in self.configuration if " -inf: " in line}
+        unplaceable = set()
+        if len(self.counted()) == 1:  # on the only remaining node, an anti-colocated resource cannot run
+            unplaceable = {line.split()[3] for line in self.configuration if " -inf: " in line}
         return left_over + [
             f"{resource} is on {places.get(resource, [])}"
             for resource in self.resources
-            if len(places.get(resource, [])) != (resource not in homeless)
+            if len(places.get(resource, [])) != (resource not in unplaceable)
         ]
 
     def _is_disowned(self, node: str) -> bool:
-        """Deleted and refreshed, a resource is the cluster's no more: so one is taken out that is to run on."""
+        """Return True if EXTRA was deleted and refreshed on this node, after which it rightly runs on unmanaged."""
         state = self._node_state(node, node)
         entry = None if state is None else state.find(f".//lrm_resource[@id='{EXTRA}']")
         return entry is not None and len(entry) == 0
 
-    def _unwatched(self) -> list[str]:
-        """What runs has its recurring monitor. One that is just at work is seen with the next look."""
+    def _unmonitored(self) -> list[str]:
+        """Return a complaint for each active resource whose recurring monitor is not scheduled.
+
+        A monitor that is running at this moment is reported too, and passes the next check.
+        """
         return [
             f"{resource} is not monitored on {node.name}"
             for node in self.world.nodes.values()
@@ -368,9 +378,9 @@ class Swarm:
         ]
 
     def counted(self) -> tuple[str, ...]:
-        """The nodes that the cluster has now: those of the newest node list that anybody holds a view by."""
+        """Return the nodes that must be in the cluster: those of the newest node list, except a dead one."""
         if not self.plan.newcomers:
-            return tuple(name for name in self.world.nodes if name != self._casualty)
+            return tuple(name for name in self.world.nodes if name != self._dead_node)
         views = [view for view in self._watcher(OneQuorum).held.values() if view is not None]
         newest = max(views, key=lambda view: view.node_list, default=None)
         return tuple(self.world.nodes)[: self.plan.nodes] if newest is None else tuple(sorted(newest.votes))
@@ -381,7 +391,7 @@ class Swarm:
     # Writes ----------------------------------------------------------------------------------------------------------
 
     def _write_mark(self, chance: Random) -> None:
-        """Somebody writes a property by way of some node, and remembers whether it was acknowledged."""
+        """Set a cluster property through a random node, and record it if the write is acknowledged."""
         node = chance.choice(list(self.world.nodes.values()))
         process = node.processes.get("cib")
         if process is None:
@@ -393,39 +403,42 @@ class Swarm:
             f'<nvpair id="swarm-{name}" name="{name}" value="{value}"/></cluster_property_set></crm_config>'
         )
 
-        def heard(message: Message | None) -> None:
+        def on_answer(message: Message | None) -> None:
             if isinstance(message, Written) and message.outcome == "committed":
                 self.acknowledged[name] = value
 
-        program = Program("swarm", process, heard)
-        program.say(
+        program = Program("swarm", process, on_answer)
+        program.send(
             Write(request_id=f"swarm-{name}", operation="modify", scope="crm_config", xml=xml, allow_create=True)
         )
 
     def _set_attribute(self, number: int) -> None:
-        """Somebody sets one while nobody knows of the fault yet: its multicast may reach only some of the members."""
+        """Set a node attribute just after a fault, so that its multicast may reach only some of the members."""
         process = self.world.chance("attributes").choice(list(self.world.nodes.values())).processes.get("attrd")
         if process is not None:
             update = UpdateAttribute(request_id=f"swarm-{number}", name=f"mark-{number}", value="1", private=True)
-            Program("swarm", process, lambda answer: None).say(update)
+            Program("swarm", process, lambda answer: None).send(update)
 
     def _check_attributes(self) -> None:
-        """When all is at rest, every node knows the same attributes."""
+        """Check that all nodes of the converged cluster have the same attributes."""
         if not self.configuration:
             return
         query = QueryAttributes(request_id="swarm")
         known = {name: set(self.cluster.ask(name, "attrd", query, Attributes).attributes) for name in self.counted()}
         everything = set().union(*known.values())
         if lacks := {name: sorted(everything - some) for name, some in known.items() if some != everything}:
-            raise Violation("synchrony", f"at rest these attributes are not known to all: {lacks}")
+            raise Violation("synchrony", f"when idle, these attributes are not known to all: {lacks}")
 
     def _check_replicas(self) -> None:
-        """P3: when all is at rest, every node has the same CIB."""
+        """Check that all nodes of the converged cluster have the same CIB (durable configuration)."""
         if "cib" not in self.world.nodes[self.counted()[0]].processes:
             return
         whole = {name: self.cluster.query(name).xml for name in self.counted()}
         if len(set(whole.values())) > 1:
-            raise Violation("P3", f"at rest the CIBs differ: {[(name, len(xml)) for name, xml in whole.items()]}")
+            raise Violation(
+                "durable configuration",
+                f"when idle, the CIBs differ: {[(name, len(xml)) for name, xml in whole.items()]}",
+            )
 
     def _check_writes(self) -> None:
         if not self.acknowledged:
@@ -434,10 +447,15 @@ class Swarm:
             answer = self.cluster.query(node)
             for name, value in self.acknowledged.items():
                 if f'name="{name}" value="{value}"' not in answer.xml:
-                    raise Violation("P3", f"the acknowledged write of {name}={value} is gone on {node}")
+                    raise Violation(
+                        "durable configuration", f"the acknowledged write of {name}={value} is gone on {node}"
+                    )
 
 
 def _is_work(action: etree._Element, cib: etree._Element) -> bool:
-    """A monitor of which only its failure is left is cancelled by every decision, as by Pacemaker's."""
+    """Return False for the cancellation of a monitor that has only a failure entry in the status.
+
+    Like Pacemaker's, the scheduler emits that action in every run, so it is not missed work.
+    """
     entry = f"status/node_state[@uname='{action.get('on_node')}']//lrm_rsc_op[@id='{action.get('operation_key')}']"
     return action.get("operation") != "cancel" or cib.find(entry) is not None

@@ -29,11 +29,11 @@ _NAMES: dict[type, bytes] = {kind: kind.__name__.encode() for kind in get_args(E
 
 
 class Violation(Exception):
-    """A promise was broken. `promise` is its number in the design (P1 ...)."""
+    """A checker has found a broken guarantee. `guarantee` is its name, such as "single instance"."""
 
-    def __init__(self, promise: str, text: str) -> None:
-        super().__init__(f"{promise}: {text}")
-        self.promise = promise
+    def __init__(self, guarantee: str, text: str) -> None:
+        super().__init__(f"{guarantee}: {text}")
+        self.guarantee = guarantee
         self.text = text
 
 
@@ -42,14 +42,14 @@ Service = Callable[["World", Process, str, object], None]
 
 
 class Stack(Struct, frozen=True):
-    """The workers of every node, in start order, and what serves their Execute and Fence requests, by request type."""
+    """The workers of every node in their start order, and the fake adapters for their requests, by request type."""
 
     workers: tuple[WorkerKind, ...]
     services: dict[type, Service] = {}
 
 
 class Watcher:
-    """Sees everything; does nothing by default."""
+    """Base of the checkers and other observers of a simulation. Every hook does nothing by default."""
 
     def spawned(self, process: Process) -> None: ...
     def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None: ...
@@ -85,7 +85,7 @@ class World:
         return Host(name, disk, Agents(self.env, name, self.misbehaviours, self))
 
     def watch(self, *watchers: Watcher) -> None:
-        """Have them see everything from now on. Steps and effects are many: who does not look is not called."""
+        """Add watchers. For speed, the hooks for steps and effects are called only where they are overridden."""
         self.watchers += watchers
         self._watch_steps += [w.stepped for w in watchers if type(w).stepped is not Watcher.stepped]
         self._watch_effects += [w.carrying_out for w in watchers if type(w).carrying_out is not Watcher.carrying_out]
@@ -153,17 +153,17 @@ class World:
     def run_until_us(self, limit_us: int) -> None:
         self.agenda.run_until(limit_us)
 
-    def run_while(self, condition: Callable[[], bool], limit_ms: int, look_every_ms: int = 10) -> bool:
-        """Run until `condition()` is false, looking every so often. False when the limit came first."""
+    def run_while(self, condition: Callable[[], bool], limit_ms: int, poll_ms: int = 10) -> bool:
+        """Run while `condition()` is true, polling it at intervals. Return False if `limit_ms` passes first."""
         limit_us = self.agenda.now_us + limit_ms * MS
         while condition():
             if self.agenda.now_us >= limit_us:
                 return False
-            self.run_until_us(min(limit_us, self.agenda.now_us + look_every_ms * MS))
+            self.run_until_us(min(limit_us, self.agenda.now_us + poll_ms * MS))
         return True
 
     def is_quiet(self, quiet_ms: int) -> bool:
-        """Nothing was noted, run or switched for that long, and no agent but monitors is at work."""
+        """Return True if nothing above level info was traced for `quiet_ms`, and only monitors are running."""
         if self.agenda.now_us - self.env.last_activity_us < quiet_ms * MS:
             return False
         return not any(
@@ -171,6 +171,6 @@ class World:
         )
 
     def lines(self, level: Level = "notice") -> list[TraceLine]:
-        """The trace an operator reads: notes of notice and above, and every act of the outside world."""
+        """Return the trace without its debug and info lines."""
         assert level == "notice"
         return [line for line in self.trace if line.kind not in QUIET_LEVELS]

@@ -55,7 +55,7 @@ def run(seed: int, messages: int = MESSAGES) -> int:
             if process is not None:
                 message, program = senseless(chance, process.name), Program("fuzz", process, answers.append)
                 said.append(f"to {process}: {message!r:.600}")
-                program.say(message)
+                program.send(message)
                 world.agenda.after(chance.choice(PAUSES_MS) * 10_000, program.hang_up)
             world.run_for(chance.choice(PAUSES_MS))
         world.run_for(AFTERMATH_MS)

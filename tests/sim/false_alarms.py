@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Wrong accusations against time to notice a death: prints a table. `python -m tests.sim.false_alarms [--minutes 20]`
+"""Prints a table of false failure reports against detection time: `python -m tests.sim.false_alarms [--minutes 20]`
 
-The ground alone (heartbeat and ccm, the production cores) in the simulator. In each kind of trouble the same chances
-meet each detector. Counted are healthy nodes that a view with quorum left out: those that were silent for less than the
-shortest deadtime of the table, and apart from them those whose machine stood still for longer. Then the last node loses
-its power again and again while the trouble goes on: the time to the first view without it at the last of the others.
+It simulates only heartbeat and ccm. For each kind of fault, every detector gets the same random numbers. The table
+counts healthy nodes that were excluded from a quorate view, separately for those that were silent for less than the
+table's shortest deadtime and those that were frozen for longer. Then the last node loses power repeatedly while the
+fault continues, and the time until all others have a view without it is measured.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ BETWEEN_CRASHES_MS = 20_000
 
 
 class Removals(Watcher):
-    """Who was left out of a view with quorum, once for each view."""
+    """Records the nodes that were excluded from each quorate view."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -55,7 +55,7 @@ class Removals(Watcher):
 
 @dataclass
 class Standstills:
-    """Machines that stand still now and then. `waits` draws (ms until the next, which node, for how long)."""
+    """Freezes machines now and then. `waits` draws (ms until the next freeze, the node, the duration)."""
 
     cluster: Cluster
     chance: Random
@@ -107,18 +107,18 @@ class Figures:
     detection_ms: list[int]
 
 
-def measure(count: int, trouble: str, detector: str, minutes: int, crashes: int) -> Figures:
+def measure(count: int, context: str, detector: str, minutes: int, crashes: int) -> Figures:
     names = [f"n{number}" for number in range(1, count + 1)]
     world = make_world(names, {"layers": "ground", **DETECTORS[detector]}, 1)
-    world.network.weather.jitter_us = 200
+    world.network.quality.jitter_us = 200
     removals = Removals(world)
     world.watch(removals)
     cluster = Cluster(world)
     cluster.start(names)
     world.run_for(15_000)
-    loss, waits = TROUBLES[trouble]
-    world.network.weather.loss = loss
-    standstills = Standstills(cluster, Random(f"{trouble}/standstills"), waits or _pauses)
+    loss, waits = TROUBLES[context]
+    world.network.quality.loss = loss
+    standstills = Standstills(cluster, Random(f"{context}/standstills"), waits or _pauses)
     if waits is not None:
         standstills.next()
     world.run_for(LEARNING_MS)
@@ -133,13 +133,13 @@ def measure(count: int, trouble: str, detector: str, minutes: int, crashes: int)
 
 
 def _crash(cluster: Cluster, removals: Removals, names: list[str]) -> int:
-    """How long until all others are in a view without the last node, which is then started again."""
+    """Power off the last node, measure the time until all others have a view without it, and start it again."""
     world, last = cluster.world, names[-1]
     world.run_for(removals.world.chance("crashes").randrange(1_000))
     began_ms = world.agenda.now_us // 1000
     cluster.power_off(last)
     others = [name for name in names if name != last]
-    world.run_while(lambda: any(last in removals.told[name][1] for name in others), 60_000, look_every_ms=10)
+    world.run_while(lambda: any(last in removals.told[name][1] for name in others), 60_000, poll_ms=10)
     took_ms = max(removals.told[name][0] for name in others) - began_ms
     cluster.start([last])
     world.run_for(BETWEEN_CRASHES_MS)
@@ -156,12 +156,12 @@ def main(arguments: list[str]) -> int:
     options = parser.parse_args(arguments)
     print("| trouble | detector | wrongly removed | removed in longer pauses | death noticed after, ms | at worst |")
     print("|---|---|---|---|---|---|")
-    for trouble in TROUBLES:
+    for context in TROUBLES:
         for detector in DETECTORS:
-            if options.trouble in trouble and options.detector in detector:
-                row = measure(options.nodes, trouble, detector, options.minutes, options.crashes)
+            if options.context in context and options.detector in detector:
+                row = measure(options.nodes, context, detector, options.minutes, options.crashes)
                 median = f"{statistics.median(row.detection_ms):.0f} | {max(row.detection_ms)}"
-                print(f"| {trouble} | {detector} | {row.wrong} | {row.long_pauses} | {median} |", flush=True)
+                print(f"| {context} | {detector} | {row.wrong} | {row.long_pauses} | {median} |", flush=True)
     return 0
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Bugs on purpose: wrappers round production cores that misbehave as real bugs would. The swarm must find each.
+"""Deliberate bugs, as wrappers around production cores. The swarm must find each of them.
 
-A bug changes what its core hears or what it wants; the checkers see the world, not the wrapper.
+A bug changes the events or the effects of its core. The checkers observe only the simulation, never the wrapper.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ from ha.stonith.msg import Fenced, FenceNode, FencesItself
 
 
 class Planted:
-    """A machine with a bug: override `hears` (None: it misses the event) or `wants`."""
+    """A core with a bug. Override `filter_event`, which returns None to drop an event, or `filter_effects`."""
 
     worker = ""
     nodes: tuple[str, ...] | None = None
@@ -60,27 +60,27 @@ class Planted:
         self.chance = Random(node)
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
-        heard = self.hears(event)
-        return [] if heard is None else self.wants(heard, self.inner.step(heard, now), now)
+        heard = self.filter_event(event)
+        return [] if heard is None else self.filter_effects(heard, self.inner.step(heard, now), now)
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         return event
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         return effects
 
 
 @dataclass(frozen=True)
 class Plant:
-    """`promise` is what the swarm shall see broken, within `seeds` seeds; `ground` needs no layer above ccm.
+    """A planted bug, and the guarantee that the swarm must find violated within `seeds` seeds.
 
-    `likely` is a seed that has shown it before and is tried first: it saves minutes, and proves nothing by itself.
+    `likely` is a seed that has shown the bug before. It is tried first, to save time.
     """
 
     name: str
     bug: type[Planted]
-    promise: str
-    ground: bool = False
+    guarantee: str
+    cluster_layer_only: bool = False
     seeds: int = 60
     likely: int = 1
 
@@ -90,7 +90,7 @@ class Plant:
 
 
 def _miswritten(effects: list[Effect], right: str, wrong: str) -> list[Effect]:
-    """In what is written to the CIB."""
+    """Replace a text in the CIB writes among the effects."""
     return [
         Send(each.to, replace(each.message, xml=each.message.xml.replace(right, wrong)))
         if isinstance(each, Send) and isinstance(each.message, Write)
@@ -100,21 +100,21 @@ def _miswritten(effects: list[Effect], right: str, wrong: str) -> list[Effect]:
 
 
 class ForgetfulCcm(Planted):
-    """Does not find what it had persisted: its counter of views begins anew."""
+    """Loses its persisted state, so that its view numbers start again."""
 
     worker = "ccm"
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         return replace(event, persisted={}) if isinstance(event, Started) else event
 
 
 class EverQuorateCcm(Planted):
-    """n1's ccm tells its modules of quorum whatever the view."""
+    """n1's ccm reports quorum in every view."""
 
     worker = "ccm"
     nodes = ("n1",)
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         return [self._quorate(effect) for effect in effects]
 
     def _quorate(self, effect: Effect) -> Effect:
@@ -132,7 +132,7 @@ class FlatteredCcm(Planted):
 
     worker = "ccm"
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         if isinstance(event, Finished) and isinstance(event.outcome, Contents) and event.outcome.version:
             grant = replace(decode_grant(event.outcome.data), instance=0)
             return Finished(event.operation, Contents(event.outcome.version, encode_grant(grant)))
@@ -144,18 +144,18 @@ class CredulousCcm(Planted):
 
     worker = "ccm"
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         if isinstance(event, Finished) and isinstance(event.outcome, Outdated):
             return Finished(event.operation, Granted())
         return event
 
 
 class SecretiveCcm(Planted):
-    """Accepts a view without telling which multicasts it has delivered: nobody is given what it lacks."""
+    """Accepts a view without reporting which multicasts it has delivered, so that missing ones are not resent."""
 
     worker = "ccm"
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         if isinstance(event, Received) and isinstance(event.message, Accept):
             return replace(event, message=replace(event.message, delivered=None))
         return event
@@ -166,7 +166,7 @@ class TrustingCcm(Planted):
 
     worker = "ccm"
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         if isinstance(event, Received) and isinstance(event.message, Casts) and event.message.casts:
             stable = replace(event.message, stable=event.message.casts[-1].number, casts=())
             self.inner.step(replace(event, message=stable), now)
@@ -174,11 +174,11 @@ class TrustingCcm(Planted):
 
 
 class ContentAttrd(Planted):
-    """Compares no tables with members that may have heard other multicasts."""
+    """Does not compare its table with members that may have received other multicasts."""
 
     worker = "attrd"
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         if isinstance(event, Received) and isinstance(event.message, Table):
             return replace(event, message=replace(event.message, entries=[]))
         return event
@@ -193,7 +193,7 @@ class StutteringHeartbeat(Planted):
         super().__init__(inner, node)
         self.kept: Send | None = None
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         if self.kept is not None and self.chance.random() < 0.05:
             effects = [*effects, self.kept]
             self.kept = None
@@ -204,7 +204,7 @@ class StutteringHeartbeat(Planted):
 
 
 class StaleDc(Planted):
-    """The crmd of n1 does not take in new views: once DC, it stays DC of its old one."""
+    """n1's crmd ignores new views: once it is the DC, it stays the DC of its old view."""
 
     worker = "crmd"
     nodes = ("n1",)
@@ -213,7 +213,7 @@ class StaleDc(Planted):
         super().__init__(inner, node)
         self.seen = 0
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         if isinstance(event, Received) and isinstance(event.message, MembershipEvent):
             self.seen += 1
             return event if self.seen == 1 else None
@@ -221,12 +221,12 @@ class StaleDc(Planted):
 
 
 class UsurperCrmd(Planted):
-    """n2's crmd makes its cib the writer of every view it is told of, whoever is DC."""
+    """n2's crmd makes its cib the primary of every view, whichever node is the DC."""
 
     worker = "crmd"
     nodes = ("n2",)
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         if not isinstance(event, Received) or not isinstance(event.message, MembershipEvent):
             return effects
         view = event.message.view
@@ -236,7 +236,7 @@ class UsurperCrmd(Planted):
 
 
 class LosingCib(Planted):
-    """Tells a program that its write is committed, and forgets some of them."""
+    """Acknowledges some writes as committed without making them."""
 
     worker = "cib"
 
@@ -254,7 +254,7 @@ class SloppyCib(Planted):
     worker = "cib"
     nodes = ("n2",)
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         return [self._other(effect) for effect in effects]
 
     def _other(self, effect: Effect) -> Effect:
@@ -266,11 +266,11 @@ class SloppyCib(Planted):
 
 
 class HastyStonith(Planted):
-    """Says that a node is fenced before any device has confirmed it, and has the device told afterwards."""
+    """Reports a node as fenced before any device has confirmed that."""
 
     worker = "stonithd"
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         if isinstance(event, Received) and event.sender == Local("crmd") and isinstance(event.message, FenceNode):
             request = event.message
             fenced = Fenced(request_id=request.request_id, target=request.target, action=request.action, ok=True)
@@ -279,11 +279,11 @@ class HastyStonith(Planted):
 
 
 class CredulousStonith(Planted):
-    """Takes what its device says when it fails or hangs for a confirmation."""
+    """Takes a failure or timeout of its device for a confirmation."""
 
     worker = "stonithd"
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         if not isinstance(event, Finished) or not isinstance(event.outcome, FenceAgentResult):
             return event
         if event.outcome.fate in ("revoked", "not installed"):
@@ -292,7 +292,7 @@ class CredulousStonith(Planted):
 
 
 class PoliteHeartbeat(Planted):
-    """Says goodbye whenever it is stopped, whatever still runs on the node."""
+    """Sends a leave message whenever it is stopped, even if resources still run on the node."""
 
     worker = "heartbeat"
 
@@ -312,7 +312,7 @@ class RashHeartbeat(Planted):
         super().__init__(inner, node)
         self.told: dict[str, NodeStatus] = {}
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         for effect in effects:
             if isinstance(effect, Send) and isinstance(effect.message, NodeStatus):
                 self.told[f"{address_of(int(effect.message.node[1:]))}:{PORT}"] = effect.message
@@ -324,17 +324,17 @@ class RashHeartbeat(Planted):
 
 
 class GullibleHeartbeat(RashHeartbeat):
-    """Takes a closed port for proof that nothing runs there any more: no fence, no grace."""
+    """Takes a closed port for a clean shutdown, so that there is neither fencing nor a takeover grace."""
 
     verdict = "left"
 
 
 class TrustingCrmd(Planted):
-    """Takes every loss for a goodbye: no grace, no fencing."""
+    """Takes every lost node for cleanly shut down, so that there is neither fencing nor a takeover grace."""
 
     worker = "crmd"
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         if not isinstance(event, Received) or not isinstance(event.message, MembershipEvent):
             return event
         view = event.message.view
@@ -345,11 +345,11 @@ class TrustingCrmd(Planted):
 
 
 class ImpatientCrmd(Planted):
-    """Knows nothing of watchdogs that its peers have to be given time for."""
+    """Does not wait for the watchdogs of its peers."""
 
     worker = "crmd"
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         if not isinstance(event, Received) or not isinstance(event.message, Answer):
             return event
         xml = event.message.xml.replace('name="stonith-watchdog-timeout" value="-1"', 'name="forgotten" value="-1"')
@@ -357,11 +357,11 @@ class ImpatientCrmd(Planted):
 
 
 class HeedlessCrmd(Planted):
-    """Writes no pledges down: without quorum the newest configuration counts, whoever else has that."""
+    """Records no stop commitments: without quorum it follows its newest configuration, which others may not have."""
 
     worker = "crmd"
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         return _miswritten(effects, f'{pledges.POLICY}="', f'{pledges.POLICY}="no-')
 
 
@@ -370,7 +370,7 @@ class ImpatientStonith(Planted):
 
     worker = "stonithd"
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         if not isinstance(event, Received) or not isinstance(event.message, FencesItself):
             return event
         soon = replace(event.message, wait_ms=min(event.message.wait_ms, 1_000))
@@ -378,11 +378,11 @@ class ImpatientStonith(Planted):
 
 
 class TidyLrmd(Planted):
-    """A restarted LRM stops what its predecessor had started, to begin anew with a clean table."""
+    """After a restart, stops the resources that the previous lrmd had started."""
 
     worker = "lrmd"
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         if not isinstance(event, Finished) or not isinstance(event.outcome, Adopted):
             return effects
         records = [
@@ -413,7 +413,7 @@ class DeafLrmd(Planted):
 
     worker = "lrmd"
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         return [effect for effect in effects if not self._is_failed_monitor(effect)]
 
     def _is_failed_monitor(self, effect: Effect) -> bool:
@@ -422,11 +422,11 @@ class DeafLrmd(Planted):
 
 
 class ExpectsNobody(Planted):
-    """The target of a migration does not tell a new DC that a guest may have come."""
+    """The target of a migration does not report to a new DC that the resource may have arrived."""
 
     worker = "crmd"
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         if isinstance(event, Received) and isinstance(event.message, History):
             results = [replace(each, meta={}) if ARRIVES_FROM in each.meta else each for each in event.message.results]
             return Received(event.sender, replace(event.message, results=results))
@@ -434,11 +434,11 @@ class ExpectsNobody(Planted):
 
 
 class HidesWhatRunsOn(Planted):
-    """Records what is under way as Pacemaker does, whose DC would wait for it."""
+    """Records pending operations as Pacemaker does, whose DC would wait for them."""
 
     worker = "crmd"
 
-    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
         return _miswritten(effects, UNDER_WAY, "crmd")
 
 
@@ -447,36 +447,42 @@ class PloddingLrmd(Planted):
 
     worker = "lrmd"
 
-    def hears(self, event: Event) -> Event | None:
+    def filter_event(self, event: Event) -> Event | None:
         is_order = isinstance(event, Finished) and isinstance(event.outcome, StopOrder)
         return None if is_order else event
 
 
 PLANTS: tuple[Plant, ...] = (
-    Plant("view ids used twice", ForgetfulCcm, "P2", ground=True, likely=25),
-    Plant("quorum that only one node believes in", EverQuorateCcm, "P2", ground=True, likely=4),
-    Plant("a tie-breaker that both halves overwrite", FlatteredCcm, "P2", ground=True, likely=3),
-    Plant("a tie-breaker that refused taken for one that granted", CredulousCcm, "P2", ground=True, likely=3),
-    Plant("messages delivered twice", StutteringHeartbeat, "order", ground=True),
-    Plant("a view without a flush", SecretiveCcm, "synchrony", ground=True, likely=4),
-    Plant("multicasts forgotten before they are stable", TrustingCcm, "synchrony", ground=True, likely=4),
+    Plant("view ids used twice", ForgetfulCcm, "single DC", cluster_layer_only=True, likely=25),
+    Plant("quorum that only one node believes in", EverQuorateCcm, "single DC", cluster_layer_only=True, likely=4),
+    Plant("a tie-breaker that both halves overwrite", FlatteredCcm, "single DC", cluster_layer_only=True, likely=3),
+    Plant(
+        "a tie-breaker's refusal taken for a grant",
+        CredulousCcm,
+        "single DC",
+        cluster_layer_only=True,
+        likely=3,
+    ),
+    Plant("messages delivered twice", StutteringHeartbeat, "order", cluster_layer_only=True),
+    Plant("a view without a flush", SecretiveCcm, "synchrony", cluster_layer_only=True, likely=4),
+    Plant("multicasts forgotten before they are stable", TrustingCcm, "synchrony", cluster_layer_only=True, likely=4),
     Plant("no state transfer after a merge", ContentAttrd, "synchrony"),
-    Plant("a stale DC", StaleDc, "P2", likely=2),
-    Plant("two DCs in a view", UsurperCrmd, "P2"),
-    Plant("a lost acknowledgement", LosingCib, "P3", likely=4),
-    Plant("equal versions with different bytes", SloppyCib, "P3"),
-    Plant("a start before the fence is confirmed", HastyStonith, "P1", likely=5),
-    Plant("a fence device that failed taken for one that confirmed", CredulousStonith, "P1", likely=15),
-    Plant("a goodbye while resources run", PoliteHeartbeat, "P4", likely=8),
-    Plant("a closed port taken for death", RashHeartbeat, "P4", likely=11000008),
-    Plant("a closed port taken for a goodbye", GullibleHeartbeat, "P1", likely=11000011),
-    Plant("a loss taken for a goodbye", TrustingCrmd, "P1", likely=36),
-    Plant("a start before the watchdog has acted", ImpatientCrmd, "P1", likely=1006),
-    Plant("a fence before the watchdog has acted", ImpatientStonith, "P1", likely=73),
-    Plant("the target of a migration that expects nobody", ExpectsNobody, "P1", likely=8000620),
-    Plant("a start on top of what is still under way", HidesWhatRunsOn, "order", likely=10000011),
-    Plant("stops that outlast the grace", PloddingLrmd, "P1", likely=9000237),
-    Plant("stops left out for a change that nobody else knows", HeedlessCrmd, "P1", likely=12000006),
-    Plant("an LRM that begins anew", TidyLrmd, "P4", likely=8),
-    Plant("a failure that nobody hears of", DeafLrmd, "liveness", likely=9),
+    Plant("a stale DC", StaleDc, "single DC", likely=2),
+    Plant("two DCs in a view", UsurperCrmd, "single DC"),
+    Plant("a lost acknowledgement", LosingCib, "durable configuration", likely=4),
+    Plant("equal versions with different bytes", SloppyCib, "durable configuration"),
+    Plant("a start before the fence is confirmed", HastyStonith, "single instance", likely=5),
+    Plant("a fence device that failed taken for one that confirmed", CredulousStonith, "single instance", likely=15),
+    Plant("a leave message while resources run", PoliteHeartbeat, "worker recovery", likely=8),
+    Plant("a closed port taken for death", RashHeartbeat, "worker recovery", likely=11000008),
+    Plant("a closed port taken for a clean shutdown", GullibleHeartbeat, "single instance", likely=11000011),
+    Plant("a loss taken for a clean shutdown", TrustingCrmd, "single instance", likely=36),
+    Plant("a start before the watchdog has acted", ImpatientCrmd, "single instance", likely=1006),
+    Plant("a fence before the watchdog has acted", ImpatientStonith, "single instance", likely=73),
+    Plant("the target of a migration that expects nobody", ExpectsNobody, "single instance", likely=8000620),
+    Plant("a start on top of a pending operation", HidesWhatRunsOn, "order", likely=10000011),
+    Plant("stops that outlast the grace", PloddingLrmd, "single instance", likely=9000237),
+    Plant("stops left out for a change that nobody else knows", HeedlessCrmd, "single instance", likely=12000006),
+    Plant("an lrmd that stops everything when it restarts", TidyLrmd, "worker recovery", likely=8),
+    Plant("an unreported failure", DeafLrmd, "liveness", likely=9),
 )

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Membership under half-failures, 3 to 128 nodes: prints a table. `python -m tests.sim.stability [N ...] [--fast]`
+"""Prints a table of membership stability under partial failures: `python -m tests.sim.stability [N ...] [--fast]`
 
-The ground alone (heartbeat and ccm, the production cores) in the simulator, one medium, 0.3 ms a packet with 0.2 ms of
-jitter. Per cluster size and event: how many healthy nodes were ever left out of a view with quorum, how many views with
-quorum the healthy nodes were told (the most of any; one for an event that costs members, and one more where they
-return), the time from the event to the first agreed view at the last healthy node (detection by deadtime is part of
-it), and bytes a node sent per second, at rest and through the event.
+It simulates only heartbeat and ccm, on 3 to 128 nodes and one medium with 0.3 ms of delay and 0.2 ms of jitter. For
+each cluster size and fault, the table shows:
+
+* how many healthy nodes were ever excluded from a quorate view;
+* the most quorate views that a healthy node received (ideally one for a loss, and one more for the return);
+* the time from the fault until the last healthy node has an agreed view, including deadtime;
+* the bytes that a node sent per second, when idle and during the fault.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ START_LIMIT_MS = 15_000
 
 
 class Views(Watcher):
-    """What each node was told, and what each heartbeat has sent."""
+    """Records the views that each node has received, and the bytes that each heartbeat has sent."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -49,7 +51,7 @@ class Views(Watcher):
 
 @dataclass
 class Case:
-    """`act` begins the event on a cluster; `sick` are the nodes that it strikes; the run goes on for `lasts_ms`."""
+    """A fault: `act` injects it, `sick` are the affected nodes, and the run continues for `lasts_ms`."""
 
     name: str
     act: Callable[[Cluster], None]
@@ -70,7 +72,7 @@ def _names(cluster: Cluster) -> list[str]:
 
 
 def _one_way(cluster: Cluster) -> None:
-    """The last node is not heard by the first any more; it hears all."""
+    """Cut the link from the last node to the first, in that direction only."""
     names = _names(cluster)
     cluster.cut(names[-1], names[0], both_ways=False)
 
@@ -97,7 +99,7 @@ def _loss(name: str, rank: int) -> Case:
 
 
 def _crashes(cluster: Cluster) -> None:
-    """As many at once as leave a majority, at most a quarter."""
+    """Power off up to a quarter of the nodes at once, leaving a majority."""
     for name in _crashing(_names(cluster)):
         cluster.power_off(name)
 
@@ -108,10 +110,10 @@ def _crashing(names: list[str]) -> list[str]:
 
 def _switch_reboots(cluster: Cluster) -> None:
     """Nothing passes for 30 s."""
-    cluster.world.network.weather.loss = 1.0
+    cluster.world.network.quality.loss = 1.0
 
     def back() -> None:
-        cluster.world.network.weather.loss = 0.0
+        cluster.world.network.quality.loss = 0.0
 
     cluster.world.agenda.after(30_000_000, back)
 
@@ -127,10 +129,10 @@ CASES = (
 
 
 def settle(count: int, profile: str) -> tuple[Cluster, Views, float]:
-    """A cluster in one view, what watches it, and the bytes that a node sends in a second at rest."""
+    """Return a cluster with one view, its watcher, and the bytes that an idle node sends per second."""
     names = [f"n{number}" for number in range(1, count + 1)]
     world = make_world(names, {"layers": "ground", "profile": profile}, 1)
-    world.network.weather.jitter_us = 200
+    world.network.quality.jitter_us = 200
     views = Views(world)
     world.watch(views)
     cluster = Cluster(world)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A dead process on a live kernel, in the whole cluster: fencing begins early, and nothing else is cut short."""
+"""Dead cluster processes on a running kernel: fencing begins early, and no other wait is shortened."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ UNFENCED = ["property stonith-enabled=false", *WORDS[2:]]
 
 
 class Ears(Watcher):
-    """What n1 and n3 get from n2's address."""
+    """Records what n1 and n3 receive from n2's address."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.endpoint = f"{address_of(2)}:{PORT}"
@@ -51,10 +51,10 @@ def serving(options: dict[str, str], words: list[str] = WORDS, seed: int = 1) ->
     cluster.world.run_for(1_000)
     configure(cluster, "n3", words)
     cluster.run_until_idle()
-    weather = cluster.world.network.weather
-    weather.loss = 1.0
+    quality = cluster.world.network.quality
+    quality.loss = 1.0
     cluster.world.run_for(OUTAGE_MS)
-    weather.loss, weather.jitter_us = 0.05, 20_000
+    quality.loss, quality.jitter_us = 0.05, 20_000
     cluster.world.run_for(LEARN_MS)
     assert cluster.places() == {"web": ["n2"]}
     return cluster
@@ -69,7 +69,7 @@ def power_fails(cluster: Cluster) -> None:
 
 
 def failover_ms(cluster: Cluster, fault: Callable[[Cluster], None], *acts: str) -> list[int]:
-    """When each act first happens, counted from the last packet of n2 to whom has missed it longest."""
+    """Return when each action first happens, counted from the oldest of the survivors' last packets from n2."""
     world, ears = cluster.world, Ears(cluster)
     world.run_for(DEADTIME_MS)
     lines = len(world.trace)
@@ -95,7 +95,7 @@ def test_a_fixed_deadtime_is_waited_for() -> None:
 
 
 def test_without_fencing_the_grace_is_kept_for_a_node_whose_firewall_lies() -> None:
-    """It is given up at the least deadtime, notices only at deadtime that it is alone, and has stopped in time."""
+    """It is declared dead at the minimum deadtime, notices the partition only at deadtime, and still stops in time."""
 
     def rejects(cluster: Cluster) -> None:
         for other in ("n1", "n3"):

@@ -63,7 +63,7 @@ def test_equal_seeds_are_equal_runs_under_any_hash_seed() -> None:
 @pytest.mark.parametrize("worker", WORKERS)
 @pytest.mark.parametrize("effects", [0, 1, 2, 3, 5, 8, 13, 21])
 def test_a_crash_between_any_two_effects_while_a_service_starts(node: str, worker: str, effects: int) -> None:
-    """Whatever dies, the service comes up, exactly once, and nothing is left to do. P1 to P4 are checked all along."""
+    """Whichever worker dies, the service starts exactly once and the cluster converges, with all checkers on."""
     world = make_world(NODES, {}, 3)
     cluster = Cluster(world)
     cluster.start(NODES)

@@ -25,7 +25,7 @@ NODES = ["n1", "n2", "n3", "n4"]
 
 
 class Group(Watcher):
-    """A cluster at rest. `heard`: by node, the words and views that its module was told since."""
+    """An idle cluster. `heard` holds, by node, the messages and views that its module has received since."""
 
     def __init__(self, seed: int = 1, wrap: Wrap | None = None) -> None:
         self.world = make_world(NODES, {"layers": "ground"}, seed, wrap)
@@ -45,16 +45,16 @@ class Group(Watcher):
             case "ccm", Received(Remote(), message):
                 self.between_ccms[type(message).__name__] += 1
 
-    def say(self, node: str, *words: str) -> None:
+    def send(self, node: str, *words: str) -> None:
         program = Program("test", self.cluster.process(node, "attrd"), lambda answer: None)
         for word in words:
-            program.say(ClearNode(node=word))
+            program.send(ClearNode(node=word))
 
 
 def test_all_hear_all_in_order_beyond_the_window_and_then_there_is_silence() -> None:
     group, words = Group(), [str(number) for number in range(2 * WINDOW + 5)]
-    group.world.network.weather.loss = 0.1
-    group.say("n2", *words)
+    group.world.network.quality.loss = 0.1
+    group.send("n2", *words)
     group.world.run_for(10_000)
     assert group.heard == dict.fromkeys(NODES, words)
     group.between_ccms.clear()
@@ -69,7 +69,7 @@ def test_last_words_that_one_has_heard_reach_all_survivors_before_the_view(sende
     for node in survivors:
         if node != witness:
             group.cluster.cut(sender, node)
-    group.say(sender, "last", "words")
+    group.send(sender, "last", "words")
     group.world.run_for(5)
     assert set(group.heard) == {sender, witness}
     group.cluster.power_off(sender)
@@ -80,7 +80,7 @@ def test_last_words_that_one_has_heard_reach_all_survivors_before_the_view(sende
 def test_what_all_have_costs_a_change_of_view_nothing() -> None:
     group = Group()
     group.cluster.power_off("n4")
-    group.say("n2", "never stable")
+    group.send("n2", "never stable")
     group.world.run_for(2_000)
     assert group.heard == {node: ["never stable", "view of 3"] for node in NODES[:3]}
     assert (group.between_ccms["Accept"], group.between_ccms["Flush"]) == (2, 0)
@@ -92,7 +92,7 @@ def test_what_is_said_while_a_view_is_agreed_is_heard_in_it() -> None:
     group.world.run_for(700)
     group.cluster.freeze("n3", "ccm")
     assert group.world.run_while(lambda: not group.between_ccms["Accept"], 800)
-    group.say("n2", "meanwhile")
+    group.send("n2", "meanwhile")
     group.world.run_for(2_000)
     assert group.heard["n1"] == group.heard["n2"] == ["view of 3", "meanwhile"]
 
@@ -100,14 +100,14 @@ def test_what_is_said_while_a_view_is_agreed_is_heard_in_it() -> None:
 @pytest.mark.parametrize("worker", ["heartbeat", "ccm"])
 def test_what_dies_with_a_worker_of_the_receiver_is_cast_again(worker: str) -> None:
     group = Group()
-    group.say("n2", "before")
+    group.send("n2", "before")
     group.world.run_for(50)
     group.cluster.freeze("n3", worker)
-    group.say("n2", "lost")
+    group.send("n2", "lost")
     group.world.run_for(50)
     group.cluster.kill("n3", worker)
     group.world.run_for(100)
-    group.say("n2", "after")
+    group.send("n2", "after")
     group.world.run_for(2_000)
     assert [word for word in group.heard["n3"] if word != "view of 4"] == ["before", "lost", "after"]
 
@@ -116,7 +116,7 @@ def test_a_flood_is_cut_off_and_told_of_once(monkeypatch: pytest.MonkeyPatch) ->
     monkeypatch.setattr(multicast, "MAX_WAITING", 10)
     group, words = Group(), [str(number) for number in range(WINDOW + 50)]
     group.cluster.power_off("n4")
-    group.say("n2", *words)
+    group.send("n2", *words)
     group.world.run_for(2_000)
     assert group.heard["n1"] == [*words[:WINDOW], "view of 3", *words[WINDOW : WINDOW + 10]]
     assert sum("dropping messages of attrd" in line.text for line in group.world.trace) == 1
@@ -127,7 +127,7 @@ def test_streams_of_ccms_that_are_long_gone_are_forgotten(monkeypatch: pytest.Mo
     group = Group()
     for word in "abcd":
         group.cluster.kill("n2", "ccm")
-        group.say("n2", word)
+        group.send("n2", word)
         group.world.run_for(1_000)
     assert group.heard["n1"] == list("abcd")
     assert len(group.cluster.process("n1", "ccm").machine.multicaster._streams) == 2
@@ -148,7 +148,7 @@ class OlderN3(Planted):
 def test_a_member_of_an_older_release_hears_it_too() -> None:
     group = Group(wrap=lambda node, worker, machine: OlderN3(machine, node) if worker == "ccm" else machine)
     words = [str(number) for number in range(WINDOW + 5)]
-    group.say("n2", *words)
+    group.send("n2", *words)
     group.world.run_for(2_000)
     assert group.heard == dict.fromkeys(NODES, words)
 
@@ -158,10 +158,10 @@ def test_all_speak_while_links_and_workers_come_and_go(seed: int, monkeypatch: p
     if seed % 2:
         monkeypatch.setattr(review, "NODES_PER_REVIEW_MS", 1)  # news is gathered, as in a large cluster
     group, chance = Group(seed), Random(seed)
-    group.world.network.weather.loss, group.world.network.weather.jitter_us = 0.05, 5_000
+    group.world.network.quality.loss, group.world.network.quality.jitter_us = 0.05, 5_000
     for number in range(300):
         one, other = chance.sample(NODES, 2)
-        group.say(chance.choice(NODES), str(number))
+        group.send(chance.choice(NODES), str(number))
         if number % 25 == 0:
             group.cluster.cut(one, other, both_ways=chance.random() < 0.5)
         elif number % 70 == 0:
@@ -174,6 +174,6 @@ def test_all_speak_while_links_and_workers_come_and_go(seed: int, monkeypatch: p
         for process in group.cluster.node(node).processes.values():
             process.crash_after = None
     group.world.run_for(20_000)
-    group.say("n1", "the end")
+    group.send("n1", "the end")
     group.world.run_for(2_000)
     assert [group.heard[node][-1] for node in NODES] == ["the end"] * len(NODES)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The production cores above ccm keep their promises on the second ground, too (docs/internals/cluster-layer.md)."""
+"""The production cores keep their guarantees on the second cluster layer too (docs/internals/cluster-layer.md)."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ import pytest
 from ha.ccm.msg import MembershipEvent
 from ha.machine import Effect, Event, Instant, Machine, Received
 from ha.sim.__main__ import parser, run_seed
-from ha.sim.plan import EXILE_SEEDS, GIVING_UP_SEEDS
+from ha.sim.plan import GIVING_UP_SEEDS, LONG_PARTITION_SEEDS
 from ha.sim.scenario import Scenario, ScenarioError
 from ha.sim.stack import make_world
 
 SCENARIOS = Path(__file__).parents[1] / "scenarios"
-SEEDS = (*range(1, 18), GIVING_UP_SEEDS, GIVING_UP_SEEDS + 1, EXILE_SEEDS)
+SEEDS = (*range(1, 18), GIVING_UP_SEEDS, GIVING_UP_SEEDS + 1, LONG_PARTITION_SEEDS)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -35,7 +35,7 @@ def test_a_seed_is_replayed_to_the_same_run_and_is_another_on_the_first_ground(
 
 
 class Late:
-    """A ccm that keeps the loss of a quorum to itself, as long as the partition lasts."""
+    """A ccm that does not report the loss of quorum while the partition lasts."""
 
     def __init__(self, door: Machine) -> None:
         self.door = door
@@ -52,7 +52,7 @@ def test_without_fencing_p1_rests_on_the_time_that_the_page_promises() -> None:
         return Late(machine) if worker == "ccm" else machine
 
     scenario = Scenario(lambda names, options, seed: make_world(names, options, seed, wrap), SCENARIOS)
-    with pytest.raises(ScenarioError, match="P1: web starts on n2 while it is started on n1"):
+    with pytest.raises(ScenarioError, match="single instance: web starts on n2 while it is started on n1"):
         scenario.run((SCENARIOS / "rings-partition.txt").read_text(encoding="utf-8"))
 
 

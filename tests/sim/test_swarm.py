@@ -10,52 +10,66 @@ from pathlib import Path
 
 import pytest
 
-from ha.sim.plan import BLOCKING_SEEDS, EXILE_SEEDS, GIVING_UP_SEEDS, HASTY_SEEDS, UCAST_SEEDS, UNCONFIRMED_SEEDS
+from ha.sim.plan import (
+    BLOCKING_SEEDS,
+    GIVING_UP_SEEDS,
+    LONG_PARTITION_SEEDS,
+    RAPID_CHANGE_SEEDS,
+    UCAST_SEEDS,
+    UNCONFIRMED_SEEDS,
+)
 
 ROOT = Path(__file__).parents[2]
 SEEDS = int(os.environ.get("HA_SIM_SEEDS", "300"))
-LATER_KINDS = (GIVING_UP_SEEDS, EXILE_SEEDS, HASTY_SEEDS, UCAST_SEEDS, UNCONFIRMED_SEEDS, BLOCKING_SEEDS)
+LATER_KINDS = (
+    GIVING_UP_SEEDS,
+    LONG_PARTITION_SEEDS,
+    RAPID_CHANGE_SEEDS,
+    UCAST_SEEDS,
+    UNCONFIRMED_SEEDS,
+    BLOCKING_SEEDS,
+)
 
 FOUND = (
-    319,  # a rejoin while a slow stop runs made the DC believe that the resource was gone: two copies (P1)
-    615,  # a member had led and reported to itself meanwhile: the DC waited for ever for results it was never told
-    730,  # of two nodes one that had not the last man's CIB yet became the cluster by fencing him (P3)
-    2197,  # a node lost while it was leaving and starting a service was not fenced before that started elsewhere (P1)
-    613,  # a timer's ring was taken back between ring and turn, by effects that had waited for the disk
-    10437,  # of two nodes with a tie-breaker one that had come back without the CIB of the other was granted alone (P3)
-    5091,  # without fencing, what a lost node was just starting was in nobody's status, and started elsewhere (P1)
-    5219,  # a deleted node that came back waited for ever for those who do not speak to it
-    70,  # the grace of an old loss let a node start what the lost one had started in the other partition since (P1)
-    315,  # a view without quorum was split, the next one waited for the tie-breaker, and both sides had a DC (P2)
+    319,  # a rejoin while a slow stop runs made the DC believe that the resource was gone, and start it again
+    615,  # a member had led and reported to itself meanwhile: the DC waited for ever for results it never received
+    730,  # of two nodes the one without the survivor's CIB fenced it and took over
+    2197,  # a node lost while it was leaving and starting a service was not fenced before that started elsewhere
+    613,  # an expired timer was cancelled before its event, by effects that had waited for the disk
+    10437,  # of two nodes with a tie-breaker one that had come back without the CIB of the other was granted alone
+    5091,  # without fencing, what a lost node was just starting was in nobody's status, and started elsewhere
+    5219,  # a deleted node that came back waited for ever for nodes that ignore it
+    70,  # the grace of an old loss let a node start what the lost one had started in the other partition since
+    315,  # a view without quorum was split, the next one waited for the tie-breaker, and both sides had a DC
     770,  # a new attrd's question for the tables overtook what its predecessor had multicast
-    3850,  # a cut-off node took a stop that had failed for the end of its service, and kept its watchdog quiet (P1)
-    3000122,  # the source of a migration had a late clock: an old stop on the target seemed to have come after it (P1)
-    3000279,  # a migration was killed for an urgent stop when its guest had gone over, and nobody looked there (P1)
-    3001053,  # what a node was allowed to leave running was managed again before it had gone (P1)
-    3002942,  # a start waited behind a stop, whose end told a new DC that the service was stopped (P1)
-    3003172,  # the source of a migration was cut off, stopped, and came back as DC: nobody knew of the guest (P1)
-    3003178,  # a node left running what waited for another node, and a later DC did not know (P1)
-    3004207,  # the source of a migration booted, and the DC was lost: nobody knew of the guest (P1)
+    3850,  # a partitioned node took a stop that had failed for the end of its service, and kept its watchdog quiet
+    3000122,  # the source of a migration had a late clock: an old stop on the target seemed to have come after it
+    3000279,  # a migration was killed for an urgent stop when its guest had gone over, and nobody looked there
+    3001053,  # what a node was allowed to leave running was managed again before it had gone
+    3002942,  # a start waited behind a stop, whose end told a new DC that the service was stopped
+    3003172,  # the source of a migration was partitioned, stopped, and came back as DC: nobody knew of the guest
+    3003178,  # a node left running what waited for another node, and a later DC did not know
+    3004207,  # the source of a migration booted, and the DC was lost: nobody knew of the guest
     7004111,  # a guest that was wanted elsewhere before its source was cleaned up was restarted
     7007712,  # a newcomer that had not heard of a lost node's watchdog made the others forget it
-    7007941,  # the source of a migration was out of reach, and was told to stop for ever
+    7007941,  # the source of a migration was unreachable, and was told to stop for ever
     7008364,  # a failure expired before it was acted on, and the dead service counted as running
-    7009597,  # stonithd spoke during an election, and the former DC wrote to the CIB
+    7009597,  # stonithd sent a result during an election, and the former DC wrote to the CIB
     7009949,  # by its node's late clock every failure had expired already, and nothing was recovered
-    7021569,  # a probe found that a guest had not arrived, as it was expected to: nothing was decided anew
-    8000676,  # a node without a ccm was cut off, and made itself DC of the view that it had (P2)
-    8001529,  # a node joined anew before it had done a refresh: the status kept a monitor that had ended
-    8003334,  # a new DC went on without a member whose crmd was gone, and started what that had just begun (P1)
-    8003640,  # a start that was killed left no trace in the status (P1)
-    8004123,  # a node without a heartbeat made itself DC of the view that it had (P2)
-    8004124,  # a node that had to leave stopped a guest that had not come yet (P1)
+    7021569,  # a probe found that a guest had not arrived, as it was expected to: the scheduler did not run again
+    8000676,  # a node without a ccm was partitioned, and made itself DC of the view that it had
+    8001529,  # a node rejoined before it had done a refresh: the status kept a monitor that had ended
+    8003334,  # a new DC went on without a member whose crmd was gone, and started what that had just begun
+    8003640,  # a start that was killed left no trace in the status
+    8004123,  # a node without a heartbeat made itself DC of the view that it had
+    8004124,  # a node that had to leave stopped a guest that had not come yet
     8021852,  # a resource was deleted while it was probed: it was forgotten, and ran on
     8600193,  # the simulator's own fault: the scheduler cancels a failed monitor for ever, as Pacemaker's does
-    9021569,  # a cut-off DC left running what it alone had been told not to manage (P1)
-    9021667,  # the same with its node's maintenance (P1)
-    10001221,  # a monitor that was called off before its first result stayed in the status as pending
-    12100164,  # a frozen DC gave a start whose record it had committed alone (P1)
-    13000026,  # a monitor failed with on-fail=block just after the cut: the guest ran on (P1)
+    9021569,  # a partitioned DC left running what it alone had been told not to manage
+    9021667,  # the same with its node's maintenance
+    10001221,  # a monitor that was cancelled before its first result stayed in the status as pending
+    12100164,  # a frozen DC sent a start whose record it had committed alone
+    13000026,  # a monitor failed with on-fail=block just after the partition: the guest ran on
 )
 
 

@@ -43,10 +43,10 @@ def test_a_one_way_cut_cuts_one_way() -> None:
 
 def test_loss_duplication_and_reordering_happen() -> None:
     world = started(pulse_stack(), ["n1", "n2"])
-    world.network.weather.loss = 0.3
-    world.network.weather.duplication = 0.3
-    world.network.weather.reordering = 0.3
-    world.network.weather.reordering_us = 500_000
+    world.network.quality.loss = 0.3
+    world.network.quality.duplication = 0.3
+    world.network.quality.reordering = 0.3
+    world.network.quality.reordering_us = 500_000
     world.run_for(10_000)
     heard = [int(value) for node, value in pulse(world, "n2").heard if node == "n1"]
     assert world.network.lost > 0
@@ -157,7 +157,7 @@ def test_a_ring_is_taken_back_by_effects_that_waited_for_the_disk() -> None:
     world = started(script_stack([[]], made), ["n1"])
     world.run_for(1_000)
     process = world.nodes["n1"].processes["attrd"]
-    process._ring("a")
+    process._expire("a")
     process._disarm(Disarm("a"))
     world.run_for(1_000)
     assert made[0].fired() == []
@@ -235,8 +235,8 @@ def test_agents_misbehave_as_told(kind: str, rc: int, timed_out: bool, state: st
 
 def faulty_run(seed: int) -> str:
     world = started(pulse_stack(), ["n1", "n2", "n3"], seed=seed)
-    world.network.weather.loss = 0.1
-    world.network.weather.jitter_us = 2_000
+    world.network.quality.loss = 0.1
+    world.network.quality.jitter_us = 2_000
     chance = world.chance("faults")
     for _ in range(20):
         world.run_for(chance.randrange(200))

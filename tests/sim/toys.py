@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Toy machines that prove the world itself, before and beside the production cores."""
+"""Toy cores for testing the simulator itself."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class ToyPacket(msgspec.Struct):
 
 
 class ToyHeartbeat:
-    """Carries without any reliability: what the network loses is lost."""
+    """A heartbeat without retransmission."""
 
     def __init__(self, node: str) -> None:
         self.node = node
@@ -67,7 +67,7 @@ class ToyHeartbeat:
 
 @dataclass
 class Pulse:
-    """Says its count to every node each 100 ms, persisting it first; keeps what it hears and every event's type."""
+    """Persists a counter and broadcasts it every 100 ms, and records the messages and events that it receives."""
 
     node: str
     heard: list[tuple[str, str]] = field(default_factory=list)
@@ -120,7 +120,7 @@ def pulse_stack() -> Stack:
 
 
 def script_stack(steps: Iterable[list[Effect]], made: list[Script] | None = None) -> Stack:
-    """One worker `attrd` that follows the script anew in each incarnation; `made` collects its machines."""
+    """Return a stack of one worker, `attrd`, that runs the script after every start. `made` collects its cores."""
     prepared = [list(step) for step in steps]
 
     def build(setup: Setup) -> Machine:

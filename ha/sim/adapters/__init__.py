@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twins of the modules' io adapters: each serves the requests that a production adapter of the same name serves.
+"""Fakes of the modules' I/O adapters. Each serves the same requests as the production adapter of its name.
 
-Requests and outcomes are the modules' own (`ha.lrm.model.execution` ...), so the cores cannot tell the difference.
+They use the modules' own types for requests and outcomes, so the cores cannot tell the difference.
 """

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of `ha.cib.io`: cib.xml, its journal, and the generations in shared memory.
+"""A fake of `ha.cib.io`: cib.xml, its journal, and the generations in shared memory.
 
-The journal is appended to; what was not synced survives the worker, not the power. A checkpoint replaces cib.xml and
-then the journal: a death between the two leaves the new document with the old journal. Left out: torn records (the
-adapter drops them by their checksums), damaged files, a full disk.
+Unsynced journal records survive the death of the worker, but not a power cut. A checkpoint replaces cib.xml and then
+the journal, so a crash in between leaves the new document with the old journal. Not simulated: torn records, which the
+real adapter drops by their checksums, and damaged files.
 """
 
 from __future__ import annotations
@@ -28,46 +28,46 @@ STORE = "cib"
 MEMORY = "cib"
 
 KEPT_GENERATIONS = 4
-"""As in production: older segments are unlinked."""
+"""How many generations stay in shared memory, as in production."""
 
 PUBLISH_US = MS // 10
 WRITE_US = MS // 20
-"""A write to the page cache, without a sync."""
+"""The duration of a write to the page cache, without a sync."""
 
 
 class CibStore(Struct):
-    """The files of one node. `cached` are journal records that were written and not synced."""
+    """The CIB files of one node. `cached` holds the journal records that are written but not synced."""
 
     disk: Disk
     xml: bytes = b""
     journal: list[bytes] = []
     cached: list[bytes] = []
     dropped: list[bytes] = []
-    _under_way: tuple[Ticket, tuple[bytes, ...]] | None = None
+    _in_flight: tuple[Ticket, tuple[bytes, ...]] | None = None
 
     def records(self) -> tuple[bytes, ...]:
         return (*self.journal, *self.cached)
 
     def begin(self, delay_us: int, records: tuple[bytes, ...], done: Callable[[], None]) -> None:
-        """`records` may reach the disk if we are interrupted, the first ones first."""
+        """Start a write that calls `done` after `delay_us`. On a crash, a prefix of `records` is written."""
 
         def end() -> None:
-            self._under_way = None
+            self._in_flight = None
             done()
 
-        assert self._under_way is None, "one write at a time"
-        self._under_way = (self.disk.agenda.after(delay_us, end), records)
+        assert self._in_flight is None, "one write at a time"
+        self._in_flight = (self.disk.agenda.after(delay_us, end), records)
 
     def process_died(self) -> None:
-        if self._under_way is None:
+        if self._in_flight is None:
             return
-        ticket, records = self._under_way
-        self._under_way = None
+        ticket, records = self._in_flight
+        self._in_flight = None
         ticket.cancel()
         self.cached += records[: self.disk.chance.randrange(len(records) + 1)]
 
     def power_lost(self) -> None:
-        """Some of what was only cached may have been on its way to the disk."""
+        """Keep a random prefix of the unsynced records, which the kernel may have written back, and lose the rest."""
         if not self.disk.is_lazy:
             self.journal += self.cached[: self.disk.chance.randrange(len(self.cached) + 1)]
         self.cached.clear()
@@ -78,7 +78,7 @@ class CibStore(Struct):
 
 
 class Segments(Struct):
-    """Shared memory: the newest generation and those before it that are still kept."""
+    """The CIB in a node's shared memory: the newest generation and a few earlier ones."""
 
     newest: int = 0
     kept: dict[int, CibCopy] = {}
@@ -126,15 +126,15 @@ def no_space() -> OSError:
 
 
 def _load(process: Process, operation: str) -> None:
-    found, shown = store(process.host), segments(process.host)
-    copy = shown.kept.get(shown.newest)
+    found, shared = store(process.host), segments(process.host)
+    copy = shared.kept.get(shared.newest)
     loaded = LoadedCib(
         xml=found.xml,
         records=found.records(),
-        generation=shown.newest,
+        generation=shared.newest,
         published=copy.xml if copy is not None else b"",
         term=copy.term if copy is not None else 0,
-        requests=shown.requests,
+        requests=shared.requests,
     )
     process.env.agenda.after(MS, lambda: process.finish(operation, loaded))
 
@@ -176,25 +176,25 @@ def _publish(process: Process, operation: str, request: PublishCib) -> None:
     def done() -> None:
         if not process.alive:
             return
-        shown = segments(process.host)
-        assert request.generation > shown.newest, "a generation is published once"
-        shown.newest, shown.requests = request.generation, request.requests
-        shown.kept[request.generation] = CibCopy(
+        shared = segments(process.host)
+        assert request.generation > shared.newest, "a generation is published once"
+        shared.newest, shared.requests = request.generation, request.requests
+        shared.kept[request.generation] = CibCopy(
             request.generation, request.version, b"".join(request.parts), request.term
         )
-        shown.diffs[request.generation] = request.diffs
-        shown.diffs.pop(request.generation - MAX_STEPS_BY_DIFF, None)
-        for generation in [g for g in shown.kept if g <= request.generation - KEPT_GENERATIONS]:
-            del shown.kept[generation]
+        shared.diffs[request.generation] = request.diffs
+        shared.diffs.pop(request.generation - MAX_STEPS_BY_DIFF, None)
+        for generation in [g for g in shared.kept if g <= request.generation - KEPT_GENERATIONS]:
+            del shared.kept[generation]
         process.finish(operation, None)
 
     process.env.agenda.after(PUBLISH_US, done)
 
 
 def _read(process: Process, operation: str, request: ReadCib) -> None:
-    shown = segments(process.host)
-    copy = shown.kept.get(request.generation or shown.newest)
-    gone = CibGone("nothing is published yet" if not shown.newest else f"the newest is {shown.newest}")
+    shared = segments(process.host)
+    copy = shared.kept.get(request.generation or shared.newest)
+    gone = CibGone("nothing is published yet" if not shared.newest else f"the newest is {shared.newest}")
     process.finish(operation, copy if copy is not None else gone)
 
 

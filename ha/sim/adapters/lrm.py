@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of `ha.lrm.io` and of the runners under it: agents outlive lrmd, their results wait for its successor.
+"""A fake of `ha.lrm.io` and its runners. Agents outlive lrmd, and their results wait for the restarted lrmd.
 
-Left out: output of agents, processes of resources (they are polled), meta-data beyond the least that is well-formed,
-agents that are not installed.
+Not simulated: the output of agents, watching the processes of resources, detailed metadata, and missing agents.
 """
 
 from __future__ import annotations
@@ -42,10 +41,10 @@ from ha.sim.process import Process
 from ha.sim.world import Service, World
 
 CLAIM_US = 1 * MS
-"""From the order to the runner that has taken it. A worker that dies meanwhile may leave an order nobody took."""
+"""The time until a runner claims a job. If lrmd dies meanwhile, the job may stay unclaimed."""
 
 ALERT_US = 10 * MS
-"""What an alert agent takes."""
+"""The duration of an alert agent."""
 
 METADATA = (
     '<?xml version="1.0"?><resource-agent name="{0}" version="1.0"><version>1.1</version>'
@@ -59,7 +58,7 @@ MEMORY = "lrm spool"
 
 
 class Job(Struct):
-    """An order in the spool. `result` comes when the agent has ended; `serial` is the agent's while it runs."""
+    """An agent call in the spool. `serial` is set while the agent runs, and `result` when it has exited."""
 
     request: RunAgent
     began_ms: int = 0
@@ -77,7 +76,7 @@ class Job(Struct):
 
 
 class Spool(Struct):
-    """What lies in the run directory: it outlives every worker and dies with the power."""
+    """lrmd's files in the run directory. They outlive every worker, and are lost with the power."""
 
     records: dict[str, bytes] = {}
     jobs: dict[str, Job] = {}
@@ -118,8 +117,10 @@ def serve(world: World, process: Process, operation: str, request: object) -> No
         case FindAgents():
             process.finish(operation, AgentsFound(("Dummy",)))
         case ReadStopOrder():
-            shown = segments(process.host)
-            process.finish(operation, stop_order(shown.kept[shown.newest].xml) if shown.newest else FileNotFoundError())
+            shared = segments(process.host)
+            process.finish(
+                operation, stop_order(shared.kept[shared.newest].xml) if shared.newest else FileNotFoundError()
+            )
         case RunAlertAgent():
             _alert(process, operation, request)
         case _:
@@ -127,13 +128,13 @@ def serve(world: World, process: Process, operation: str, request: object) -> No
 
 
 def _alert(process: Process, operation: str, request: RunAlertAgent) -> None:
-    """What the agent is told goes into the log, without what is the same in every alert."""
-    said = {
+    """Simulate an alert agent by writing its CRM_alert_* variables to the trace."""
+    variables = {
         name.removeprefix("CRM_alert_"): value
         for name, value in sorted(request.environment.items())
         if name.startswith("CRM_alert_") and name != "CRM_alert_version"
     }
-    text = " ".join(f"{name}={value!r}" for name, value in said.items())
+    text = " ".join(f"{name}={value!r}" for name, value in variables.items())
     process.env.log(process.host.name, "alert", f"{request.path} {text}")
     result = AgentResult(rc=OK, exec_ms=ALERT_US // MS)
     process.env.agenda.after(ALERT_US, lambda: process.finish(operation, result))
@@ -163,7 +164,10 @@ def _begin(env: Environment, host: Host, job: Job) -> None:
 
 
 def agent_call(request: RunAgent) -> AgentCall:
-    """Instances of anonymous clones, which may run everywhere, carry the clone's meta attributes and no number."""
+    """Convert lrmd's request into a call of a simulated agent.
+
+    An instance of an anonymous clone is recognised by having the clone's meta attributes, but no instance number.
+    """
     clone = "clone" in request.meta or "CRM_meta_clone" in request.meta
     return AgentCall(
         request.resource.id, request.operation, request.interval_ms, request.timeout_ms,

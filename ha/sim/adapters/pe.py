@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of `ha.pe.io`: the policy engine decides at once and its answer takes a fixed time; inputs are not saved.
+"""A fake of `ha.pe.io`: it runs the real scheduler at once, and delivers the result after a fixed virtual time.
 
-It keeps its model by diffs, as in production. Each decision that has looked at a part only is held against the text's.
+As in production, the incremental scheduler follows the CIB by diffs. Every partial run is checked against a full run on
+the same CIB. Scheduler inputs are not saved.
 """
 
 from __future__ import annotations
@@ -22,23 +23,23 @@ from ha.sim.process import Process
 from ha.sim.world import Service, Violation, World
 
 DECIDE_US = 8 * MS
-"""Median of the conformance cases in one process (design section 11)."""
+"""The virtual duration of a scheduler run: the median of the conformance cases."""
 
 
 MEMORY = "pengine"
 
 
-class Kept:
-    """Twin of `KeptCib`, for one run of the worker."""
+class CachedScheduler:
+    """The cached CIB and scheduler model of one pengine process."""
 
     def __init__(self, process: Process, request: Decide) -> None:
         self.process, self.generation = process, request.generation
         self.document = Document.from_bytes(request.cib_xml)
         self.model = IncrementalScheduler(self.document.root)
-        self.model.share = 1  # of so few resources any part would be too large to be worth it
+        self.model.share = 1  # always allow partial runs, although these clusters are too small to gain
 
     def follow(self, generation: int) -> bool:
-        """False where diffs do not lead there."""
+        """Apply the diffs up to this generation. Return False if they are not available."""
         steps = [segments(self.process.host).diffs.get(each, ()) for each in range(self.generation + 1, generation + 1)]
         if generation < self.generation or not all(steps):
             return False
@@ -52,12 +53,12 @@ class Kept:
 
 def _schedule(process: Process, request: Decide) -> Decision:
     kept = process.host.memory.get(MEMORY)
-    if not (isinstance(kept, Kept) and kept.process is process and kept.follow(request.generation)):
-        kept = process.host.memory[MEMORY] = Kept(process, request)
+    if not (isinstance(kept, CachedScheduler) and kept.process is process and kept.follow(request.generation)):
+        kept = process.host.memory[MEMORY] = CachedScheduler(process, request)
     partial = kept.model.partial
     decision = kept.model.schedule(request.now_s)
     if kept.model.partial > partial and decision.graph_xml != schedule(request.cib_xml, request.now_s).graph_xml:
-        raise Violation("P6", f"{process!r} decides otherwise by diffs than by the text of {request.generation}")
+        raise Violation("determinism", f"{process!r}: partial and full run differ for {request.generation}")
     return decision
 
 

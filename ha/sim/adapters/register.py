@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of `ha.ccm.io`: one register for all nodes, with compare-and-swap."""
+"""A fake of `ha.ccm.io`: one compare-and-swap register for all nodes."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from ha.sim.world import Service, World
 
 URL = "http://192.0.2.253/ha/grant"
 TIMEOUT_US = 2 * SECOND
-"""As the real one, which gives up after the time in ha.cf."""
+"""The timeout of a request. The real adapter takes it from ha.cf."""
 
 
 def serve(world: World, process: Process, operation: str, request: object) -> None:
-    """Carried out half way through: what the asker dies of later is done all the same."""
+    """Carry out the request after half of the round trip, even if the requesting process has died by then."""
     assert isinstance(request, (ReadRegister, WriteRegister))
     register = world.register
     if register.is_dead or process.host.name in register.unreachable:

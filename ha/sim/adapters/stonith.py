@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of `ha.stonith.io` and of the runners under it: one fence agent, `fence_switch`, at the power switch.
+"""A fake of `ha.stonith.io` and its runners, with one fence agent, `fence_switch`, which operates the power switch.
 
-An agent that was begun goes on when stonithd dies; its result waits for the successor. Left out: agents that are not
-installed, targets that a device does not know.
+A running agent outlives stonithd, and its result waits for the restarted stonithd. Not simulated: missing agents, and
+targets that a device does not know.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers
 
 MEMORY = "fence spool"
 SBD_DISKS = "sbd disks"
-"""The key in a node's memory of the disks that its sbd watches."""
+"""The key in `Host.memory` for the set of disks that the node's sbd watches."""
 AGENT = "fence_switch"
 PARAMETERS = ("action", "plug", "port", "nodename", "ip", "username", "password")
 ACTIONS = ("on", "off", "reboot", "status", "list", "monitor", "metadata")
@@ -102,13 +102,15 @@ def _run(world: World, process: Process, operation: str, request: RunFenceAgent)
     found.jobs[request.job] = job
     target = request.options.get("plug") or request.options.get("port") or request.target
     if request.action in ("on", "off", "reboot"):
-        world.switch.order(process.host, target, request.action, request.timeout_ms, lambda o: job.end(_result(o)))
+        world.switch.fence(process.host, target, request.action, request.timeout_ms, lambda o: job.end(_result(o)))
     else:
         if request.action == "status" and target in world.nodes:
-            world.switch.look(process.host, request.timeout_ms, lambda o: job.end(_power(o, world.nodes[target].host)))
+            world.switch.monitor(
+                process.host, request.timeout_ms, lambda o: job.end(_power(o, world.nodes[target].host))
+            )
             return
         output = "".join(f"{name},\n" for name in world.nodes) if request.action == "list" else ""
-        world.switch.look(process.host, request.timeout_ms, lambda outcome: job.end(_result(outcome, output)))
+        world.switch.monitor(process.host, request.timeout_ms, lambda outcome: job.end(_result(outcome, output)))
 
 
 def _result(outcome: SwitchOutcome, output: str = "") -> FenceAgentResult:

@@ -1,39 +1,40 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A second cluster layer in the manner of corosync. It implements docs/internals/cluster-layer.md and no more.
+"""A second cluster layer in the manner of corosync, which implements only docs/internals/cluster-layer.md.
 
-sight        who runs, in which life, and who reaches whom: read from the world, not found out by packets
-membership   rings of nodes that all reach each other: their views, quorum and multicasts
-channels     point to point, broadcast, and which namesakes are there
-doors        the workers called heartbeat and ccm, which only pass on between their node's modules and that service
+  connectivity  which nodes run and reach each other, read directly from the simulation instead of from packets
+  membership    rings of fully connected nodes: their views, quorum and multicasts
+  channels      unicast and broadcast between peer daemons, and reports of which peer daemons are up
+  gateways      the workers named heartbeat and ccm, which only relay between local modules and this service
 
-It is here to show that the page is enough. So it shares nothing with the cores of heartbeat and ccm, and where the page
-leaves a choice it gives less than they do: no doubt is told, nothing is kept for a module that is away, a lone node has
-a view at once, instances leap, and the last of two nodes waits for the other after a boot.
+It exists to show that the documented interface is sufficient. It therefore shares no code with heartbeat and ccm, and
+offers less than they do wherever the interface allows: it never reports a view as in doubt, queues nothing for an
+absent module, gives a lone node a view at once, skips view numbers, and makes the last of two nodes wait for its peer
+after a boot.
 
-Left out: tie-breakers, changes of the node list, what tools ask, lost packets, limits of queues.
+Not implemented: tie-breakers, changes of the node list, queries of tools, packet loss, queue limits.
 """
 
 from __future__ import annotations
 
 from ha.sim.rings.channels import Channels
-from ha.sim.rings.doors import CcmDoor, HeartbeatDoor
+from ha.sim.rings.connectivity import Connectivity
+from ha.sim.rings.gateways import CcmGateway, HeartbeatGateway
 from ha.sim.rings.membership import Membership
-from ha.sim.rings.sight import Sight
 from ha.sim.world import World
 
-LOOKS_PER_DEADTIME = 10
+POLLS_PER_DEADTIME = 10
 
 
-def put_beneath(world: World, *, votes: dict[str, int], media: tuple[str, ...], deadtime_ms: int) -> None:
-    """Take the place of heartbeat and ccm in a world whose nodes are all off still."""
-    sight = Sight(world, media, deadtime_ms)
-    channels, membership = Channels(sight), Membership(sight, votes)
-    world.installation.replace_core("heartbeat", lambda setup: HeartbeatDoor(setup.node, channels))
-    world.installation.replace_core("ccm", lambda setup: CcmDoor(setup.node, membership))
+def install(world: World, *, votes: dict[str, int], media: tuple[str, ...], deadtime_ms: int) -> None:
+    """Replace heartbeat and ccm by this cluster layer. All nodes of the world must still be off."""
+    connectivity = Connectivity(world, media, deadtime_ms)
+    channels, membership = Channels(connectivity), Membership(connectivity, votes)
+    world.installation.replace_core("heartbeat", lambda setup: HeartbeatGateway(setup.node, channels))
+    world.installation.replace_core("ccm", lambda setup: CcmGateway(setup.node, membership))
 
-    def look() -> None:
-        channels.look()
-        membership.look()
-        world.agenda.after(sight.deadtime_us // LOOKS_PER_DEADTIME, look)
+    def poll() -> None:
+        channels.poll()
+        membership.poll()
+        world.agenda.after(connectivity.deadtime_us // POLLS_PER_DEADTIME, poll)
 
-    look()
+    poll()

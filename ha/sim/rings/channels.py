@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Messages between namesakes, whatever the views are: a channel from each node to each that it has reached of late."""
+"""Messages between peer daemons, independent of views. Each node has a channel to every recently reached node."""
 
 from __future__ import annotations
 
@@ -9,41 +9,44 @@ from msgspec import Struct
 
 from ha.heartbeat.msg import Deliver, ModuleStatus, Transmit
 from ha.machine import Message, Remote
-from ha.sim.rings.sight import Sight
+from ha.sim.rings.connectivity import Connectivity
 
 
 class Channel(Struct):
-    """One way, between two lives. `waiting`, by module, is what was said while they did not reach each other."""
+    """A one-way channel between two node incarnations."""
 
-    lives: tuple[str, str]
+    incarnations: tuple[str, str]
     reached_us: int
     waiting: list[tuple[str, Message]] = []
+    """The messages, with their modules, that were sent while the nodes could not reach each other."""
 
 
 class Channels:
-    def __init__(self, sight: Sight) -> None:
-        self.sight = sight
-        self.signed_on: dict[str, list[str]] = {node: [] for node in sight.world.nodes}
+    def __init__(self, connectivity: Connectivity) -> None:
+        self.connectivity = connectivity
+        self.signed_on: dict[str, list[str]] = {node: [] for node in connectivity.world.nodes}
         self._channels: dict[tuple[str, str], Channel] = {}
 
-    def look(self) -> None:
-        sight = self.sight
+    def poll(self) -> None:
+        connectivity = self.connectivity
         for pair in permutations(self.signed_on, 2):
-            lives = sight.life(pair[0]), sight.life(pair[1])
-            channel, is_reached = self._channels.get(pair), sight.reach(*pair)
+            incarnations = connectivity.incarnation(pair[0]), connectivity.incarnation(pair[1])
+            channel, is_reached = self._channels.get(pair), connectivity.reach(*pair)
             if channel is None:
                 if is_reached:
-                    self._open(*pair, lives)
-            elif channel.lives != lives or (not is_reached and sight.now_us - channel.reached_us >= sight.deadtime_us):
+                    self._open(*pair, incarnations)
+            elif channel.incarnations != incarnations or (
+                not is_reached and connectivity.now_us - channel.reached_us >= connectivity.deadtime_us
+            ):
                 self._close(*pair)
                 if is_reached:
-                    self._open(*pair, lives)
+                    self._open(*pair, incarnations)
             elif is_reached:
-                channel.reached_us = sight.now_us
+                channel.reached_us = connectivity.now_us
                 self._flush(*pair)
 
-    def _open(self, sender: str, receiver: str, lives: tuple[str, str]) -> None:
-        self._channels[sender, receiver] = Channel(lives, self.sight.now_us)
+    def _open(self, sender: str, receiver: str, incarnations: tuple[str, str]) -> None:
+        self._channels[sender, receiver] = Channel(incarnations, self.connectivity.now_us)
         for module in self.signed_on[sender]:
             self._send(sender, receiver, module, ModuleStatus(node=sender, module=module, up=True))
 
@@ -51,7 +54,7 @@ class Channels:
         del self._channels[sender, receiver]
         for module in self.signed_on[receiver]:
             gone = ModuleStatus(node=sender, module=module, up=False)
-            self.sight.tell(receiver, "heartbeat", Remote(sender, module), gone)
+            self.connectivity.deliver(receiver, "heartbeat", Remote(sender, module), gone)
 
     def sign(self, node: str, module: str, *, up: bool) -> None:
         self.signed_on[node] = [name for name in self.signed_on[node] if name != module] + [module] * up
@@ -61,21 +64,24 @@ class Channels:
                 self._send(other, node, module, ModuleStatus(node=other, module=module, up=True))
 
     def transmit(self, node: str, module: str, message: Transmit) -> None:
-        assert message.to_module == module, f"{module} speaks to {message.to_module}, which is not its namesake"
+        assert message.to_module == module, f"{module} sends to {message.to_module}, which is not its peer daemon"
         delivery = Deliver(from_node=node, from_module=module, body=message.body)
         for receiver in self.signed_on if message.to_node is None else [message.to_node]:
             self._send(node, receiver, module, delivery)
 
     def _send(self, sender: str, receiver: str, module: str, message: Message) -> None:
         if sender == receiver:
-            self.sight.tell(receiver, "heartbeat", Remote(sender, module), message)
+            self.connectivity.deliver(receiver, "heartbeat", Remote(sender, module), message)
         elif channel := self._channels.get((sender, receiver)):
             channel.waiting.append((module, message))
             self._flush(sender, receiver)
 
     def _flush(self, sender: str, receiver: str) -> None:
-        sight, channel = self.sight, self._channels[sender, receiver]
-        if sight.reach(sender, receiver) and channel.lives == (sight.life(sender), sight.life(receiver)):
+        connectivity, channel = self.connectivity, self._channels[sender, receiver]
+        if connectivity.reach(sender, receiver) and channel.incarnations == (
+            connectivity.incarnation(sender),
+            connectivity.incarnation(receiver),
+        ):
             for module, message in channel.waiting:
-                sight.tell(receiver, "heartbeat", Remote(sender, module), message)
+                connectivity.deliver(receiver, "heartbeat", Remote(sender, module), message)
             channel.waiting.clear()

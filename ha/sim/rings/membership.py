@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Rings, as Totem has them: one is whole while all its members reach each other, and only then carries multicasts, to
-all at once. When it has not been whole for a deadtime it breaks, and who reach each other then form the next ones."""
+"""Membership by rings, as in the Totem protocol.
+
+A ring is intact while all its members reach each other. Only then does it deliver multicasts, to all members at once. A
+ring that has not been intact for deadtime breaks up, and the nodes that reach each other form new rings.
+"""
 
 from __future__ import annotations
 
@@ -12,24 +15,26 @@ from msgspec.structs import replace
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId, lives
 from ha.heartbeat.msg import Deliver
 from ha.machine import Remote
-from ha.sim.rings.sight import Sight
+from ha.sim.rings.connectivity import Connectivity
 
 COORDINATOR = "rings"
-"""Of every view: there is one counter for the whole world."""
+"""The coordinator in every view id. One counter numbers the views of the intact simulation."""
 
 
 class Ring(Struct):
     view: View
-    whole_us: int
+    intact_us: int
 
 
-class Seat(Struct):
-    """What the service has of one life of a node. `view`: as it was told last. `known`: the latest life of each node
-    that was in a view with it. `is_complete`: its cib was synchronized in a view of all nodes."""
+class NodeState(Struct):
+    """The membership state of one node incarnation."""
 
     view: View | None = None
+    """The latest view that was reported to the node."""
     known: dict[str, str] = {}
+    """The latest incarnation of each node that has shared a view with it."""
     is_complete: bool = False
+    """Its CIB has been synchronized in a view of all nodes."""
     unsent: list[Deliver] = []
 
 
@@ -38,67 +43,77 @@ def event_of(view: View) -> MembershipEvent:
 
 
 class Membership:
-    def __init__(self, sight: Sight, votes: dict[str, int]) -> None:
-        self.sight = sight
+    def __init__(self, connectivity: Connectivity, votes: dict[str, int]) -> None:
+        self.connectivity = connectivity
         self._votes = votes
         self._rings: list[Ring] = []
-        self._seats: dict[str, Seat] = {}
+        self._states: dict[str, NodeState] = {}
         self._instance = 0
 
-    def _seat(self, node: str) -> Seat:
-        return self._seats.setdefault(self.sight.life(node), Seat())
+    def _state(self, node: str) -> NodeState:
+        return self._states.setdefault(self.connectivity.incarnation(node), NodeState())
 
-    # What the nodes say ----------------------------------------------------------------------------------------------
+    # Requests of nodes -----------------------------------------------------------------------------------------------
 
     def view_of(self, node: str) -> View | None:
-        """None when its ring has broken, and it is in no other yet."""
-        view = self._seat(node).view
+        """Return the node's current view, or None if its ring has broken up and it has not joined another yet."""
+        view = self._state(node).view
         return view if view is not None and any(ring.view.id == view.id for ring in self._rings) else None
 
     def multicast(self, node: str, delivery: Deliver) -> None:
-        self._seat(node).unsent.append(delivery)
+        self._state(node).unsent.append(delivery)
         view = self.view_of(node)
-        if view is not None and self._is_whole(view):
-            self._carry(view)
+        if view is not None and self._is_intact(view):
+            self._deliver_multicasts(view)
 
     def synchronized(self, node: str, view_id: ViewId) -> None:
-        seat = self._seat(node)
-        if seat.view is not None and seat.view.id == view_id and len(seat.view.members) == len(self._votes):
-            seat.is_complete = True
+        state = self._state(node)
+        if state.view is not None and state.view.id == view_id and len(state.view.members) == len(self._votes):
+            state.is_complete = True
 
     def confirmed_down(self, node: str, target: str) -> None:
-        """It names no life: the one that `node` knows is meant, unless that is in reach, and so began after it."""
-        life = self._seat(node).known.get(target)
-        if life is not None and not (life == self.sight.life(target) and self.sight.reach(node, target)):
-            self.sight.end(target, life, "fenced")
+        """Mark the incarnation of `target` that `node` last knew as fenced.
+
+        The confirmation names no incarnation. If the known one is reachable, it began after the fencing, and is left
+        alone.
+        """
+        life = self._state(node).known.get(target)
+        if life is not None and not (
+            life == self.connectivity.incarnation(target) and self.connectivity.reach(node, target)
+        ):
+            self.connectivity.end(target, life, "fenced")
 
     # Rings -----------------------------------------------------------------------------------------------------------
 
-    def look(self) -> None:
-        sight = self.sight
-        whole, limping = [], []
+    def poll(self) -> None:
+        connectivity = self.connectivity
+        intact, damaged = [], []
         for ring in self._rings:
-            has_ended = any(member.life in sight.ended for member in ring.view.members)
-            if self._is_whole(ring.view):
-                whole.append(ring.view)
-            elif not has_ended and sight.now_us - ring.whole_us < sight.deadtime_us:
-                limping.append(ring)
-        bound = {node for ring in limping for node in ring.view.names()}
-        standing = {(frozenset(view.names()), view.quorate): view for view in whole}
-        self._rings = limping
-        for group in self._groups([node for node in self._votes if node not in bound and sight.runs(node, "ccm")]):
+            has_ended = any(member.life in connectivity.ended for member in ring.view.members)
+            if self._is_intact(ring.view):
+                intact.append(ring.view)
+            elif not has_ended and connectivity.now_us - ring.intact_us < connectivity.deadtime_us:
+                damaged.append(ring)
+        bound = {node for ring in damaged for node in ring.view.names()}
+        standing = {(frozenset(view.names()), view.quorate): view for view in intact}
+        self._rings = damaged
+        for group in self._groups(
+            [node for node in self._votes if node not in bound and connectivity.runs(node, "ccm")]
+        ):
             view = standing.get((frozenset(group), self._is_quorate(group))) or self._install(group)
-            self._rings.append(Ring(view, sight.now_us))
-            self._carry(view)
+            self._rings.append(Ring(view, connectivity.now_us))
+            self._deliver_multicasts(view)
 
-    def _is_whole(self, view: View) -> bool:
-        sight = self.sight
-        are_there = all(sight.life(m.node) == m.life and sight.runs(m.node, "ccm") for m in view.members)
-        return are_there and all(sight.reach(*pair) for pair in combinations(view.names(), 2))
+    def _is_intact(self, view: View) -> bool:
+        connectivity = self.connectivity
+        are_there = all(
+            connectivity.incarnation(m.node) == m.life and connectivity.runs(m.node, "ccm") for m in view.members
+        )
+        return are_there and all(connectivity.reach(*pair) for pair in combinations(view.names(), 2))
 
     def _groups(self, nodes: list[str]) -> list[list[str]]:
-        """In each all reach each other. Who reaches most has the first choice."""
-        reached = {node: {other for other in nodes if self.sight.reach(node, other)} for node in nodes}
+        """Split the nodes into fully connected groups, placing the best connected nodes first."""
+        reached = {node: {other for other in nodes if self.connectivity.reach(node, other)} for node in nodes}
         groups: list[list[str]] = []
         for node in sorted(nodes, key=lambda node: -len(reached[node])):
             fitting = next((group for group in groups if reached[node].issuperset(group)), None)
@@ -109,21 +124,25 @@ class Membership:
         return groups
 
     def _is_quorate(self, group: list[str]) -> bool:
-        """A majority; or one of two that had the other's CIB in this life, and knows that the other's life is over."""
+        """Return True if the group has a majority of the votes, or is the survivor of a two-node cluster.
+
+        The survivor must have synchronized its CIB with its peer in this incarnation, and know that the peer has left
+        or been fenced.
+        """
         ours, total = sum(self._votes[node] for node in group), sum(self._votes.values())
         if len(self._votes) == 2 and 2 * ours == total:
-            seat = self._seat(group[0])
-            others = [life for node, life in seat.known.items() if node not in group]
-            return seat.is_complete and all(life in self.sight.ended for life in others)
+            state = self._state(group[0])
+            others = [life for node, life in state.known.items() if node not in group]
+            return state.is_complete and all(life in self.connectivity.ended for life in others)
         return 2 * ours > total
 
-    def _carry(self, view: View) -> None:
+    def _deliver_multicasts(self, view: View) -> None:
         for sender in view.names():
-            seat = self._seat(sender)
-            for delivery in seat.unsent:
+            state = self._state(sender)
+            for delivery in state.unsent:
                 for node in view.names():
-                    self.sight.tell(node, "ccm", Remote(sender, delivery.from_module), delivery)
-            seat.unsent.clear()
+                    self.connectivity.deliver(node, "ccm", Remote(sender, delivery.from_module), delivery)
+            state.unsent.clear()
 
     # Views -----------------------------------------------------------------------------------------------------------
 
@@ -131,22 +150,24 @@ class Membership:
         self._instance += 1
         view = View(ViewId(self._instance, COORDINATOR), self._members(group), self._is_quorate(group))
         for node in group:
-            seat = self._seat(node)
-            seat.view = self._as_seen(view, seat.view)
-            seat.known.update(lives(view.members))
-            self.sight.tell(node, "ccm", Remote(node, "ccm"), event_of(seat.view))
+            state = self._state(node)
+            state.view = self._as_seen(view, state.view)
+            state.known.update(lives(view.members))
+            self.connectivity.deliver(node, "ccm", Remote(node, "ccm"), event_of(state.view))
         return view
 
     def _members(self, group: list[str]) -> tuple[Member, ...]:
-        """Those who come from the latest view, one with quorum if there is any, keep their ages."""
-        before = {node: view for node in group if (view := self._seat(node).view) is not None}
+        """Return the members of a new view, oldest first. Those of the latest view, preferably quorate, keep their
+        ages.
+        """
+        before = {node: view for node in group if (view := self._state(node).view) is not None}
         base = max(before.values(), key=lambda view: (view.quorate, view.id), default=None)
         kept = [m for m in base.members if m.node in before and before[m.node].id == base.id] if base else []
-        born = [Member(node, self._instance, self.sight.life(node)) for node in sorted(group)]
+        born = [Member(node, self._instance, self.connectivity.incarnation(node)) for node in sorted(group)]
         return (*kept, *(member for member in born if member.node not in lives(kept)))
 
     def _as_seen(self, view: View, before: View | None) -> View:
-        """By a member that held `before`."""
+        """Return the view with `joined`, `lost` and `left` filled in for a member whose previous view was `before`."""
         former, present = lives(before.members if before else ()), lives(view.members)
         gone = {node: life for node, life in former.items() if present.get(node) != life}
         away = set(before.lost) - set(before.left) if before and not before.quorate and not view.quorate else set()
@@ -154,6 +175,6 @@ class Membership:
             view,
             joined=tuple(node for node, life in present.items() if former.get(node) != life),
             lost=tuple(sorted(gone.keys() | (away - present.keys()))),
-            left=tuple(node for node, life in gone.items() if self.sight.ended.get(life) == "left"),
+            left=tuple(node for node, life in gone.items() if self.connectivity.ended.get(life) == "left"),
             votes=self._votes,
         )

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A small cluster around real crmd and tengine cores, under virtual time: their neighbours are scripted stand-ins.
+"""Simulates a small cluster with real crmd and tengine cores, and scripted fakes of all other modules.
 
-Every stand-in does the least its module's messages promise: the cib applies and publishes writes, the lrmd runs
-operations with given results, the policy engine answers from a script. Time advances from event to event.
+Each fake does the minimum that its module's messages require: the cib applies and publishes writes, lrmd runs
+operations with given results, and the scheduler answers from a script.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Attrds of some nodes under virtual time, with one CIB (the cib's own operations) and links that work unless told."""
+"""Simulates the attrds of several nodes, with one shared CIB and a reliable network."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ class World(Simulation):
             etree.SubElement(status, "node_state", {"id": (ids or {}).get(name, name), "uname": name})
 
     def start(self, *names: str, boot: bool = True) -> None:
-        """A new life, after a boot or a leave; then one view with all that run."""
+        """Start a new incarnation of these nodes, then announce one view of all running nodes."""
         for name in names:
             node = self.nodes[name]
             node.boots += boot
@@ -120,7 +120,7 @@ class World(Simulation):
         self.step(name, Received(sender, message))
 
     def ask(self, name: str, message: Message, duration_ms: int = 50) -> Updated | None:
-        """As the crmd; the answer, if it came in time."""
+        """Send a request as the crmd, and return the answer if it comes in time."""
         self.say(name, message)
         self.run(duration_ms)
         wanted = getattr(message, "request_id", "")

@@ -23,8 +23,8 @@ from ha.ccm.msg import ChangeNodes, Member, View, ViewId
 from ha.machine import Local, Received
 from ha.sim.adapters import register as twin
 from ha.sim.cluster import Cluster
+from ha.sim.guarantees import OneQuorum
 from ha.sim.network import PING_ADDRESS
-from ha.sim.promises import OneQuorum
 from ha.sim.stack import make_world
 from ha.sim.world import World
 

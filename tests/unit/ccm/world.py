@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A small world for ccm cores: nodes with power, a heartbeat each, a crmd that listens, links that can be cut.
+"""Simulates the ccms of several nodes, each with a fake heartbeat and crmd, and links that can be cut.
 
-Time is virtual, in ms; all chance comes from one seed. Messages are kept in order per sender and receiver; they wait
-while a link is cut and are dropped when either worker or heartbeat dies, or the receiver has declared the sender dead.
-Every effect is carried out on its own, so a crash may fall between any two.
+All random numbers come from one seed. Messages stay in order per sender and receiver. They wait while a link is cut,
+and are dropped when a ccm or heartbeat dies, or when the receiver has declared the sender dead.
 """
 
 from __future__ import annotations
@@ -59,7 +58,7 @@ OPERATOR = Client("ha", 1, 0)
 
 
 class Broken(AssertionError):
-    """A promise was broken; the text says which and where."""
+    """A guarantee of the membership protocol was violated."""
 
 
 @dataclass
@@ -189,7 +188,7 @@ class World(Simulation):
                 self._look(other, name)
 
     def leave(self, name: str) -> None:
-        """The stack is stopped in order: the signed goodbye reaches whom the links reach."""
+        """Shut the node down cleanly. Its leave message reaches the nodes that it is connected to."""
         node = self.nodes[name]
         if not node.powered or node.core is None:
             return
@@ -249,7 +248,7 @@ class World(Simulation):
             self._flush(sender, receiver)
 
     def fence(self, by: str, victim: str, *, confirm_ms: int = 5) -> None:
-        """`by` has the victim's power cut and hears of it, if it lives on."""
+        """Power off the victim, and confirm that to the ccm of `by` if it is still running."""
         actor = self.nodes[by]
         self.power_off(victim)
         boots = actor.boots
@@ -262,7 +261,7 @@ class World(Simulation):
         self.after(confirm_ms, confirmed)
 
     def go_on(self, by: str, *, without: str) -> str:
-        """An operator asks the ccm of `by` until that is done. Why not, or ""."""
+        """Ask the ccm of `by` to continue without these nodes until it does. Return the reason for a refusal, or ""."""
         answer = GoingOn()
         for _ in range(100):
             assert self.nodes[by].core is not None
@@ -314,7 +313,7 @@ class World(Simulation):
                     self._tell_status(name, other)
 
     def _look(self, listener: str, speaker: str) -> None:
-        """Something about this path has changed: see what heartbeat makes of it."""
+        """Schedule heartbeat's reaction to a change of the path from `speaker` to `listener`."""
         if self.reachable(listener, speaker):
             self.after(self.random.randint(1, KEEPALIVE_MS), lambda: self._seen(listener, speaker))
         else:
@@ -524,7 +523,7 @@ class World(Simulation):
         self._check_difference(node, view)
 
     def _check_promises(self, node: Node, view: View) -> None:
-        """Before anyone is told, every member that still lives that life has promised durably."""
+        """Check that every member has durably accepted the view before any node reports it."""
         for member in view.members:
             data = self.nodes[member.node].durable.get(STATE_NAME)
             kept = decode(data) if data is not None else None
@@ -567,7 +566,7 @@ class World(Simulation):
         return "".join(told.view.names()) + mark
 
     def at_rest(self) -> bool:
-        """Whether no ccm waits for anything."""
+        """Return True if no ccm is waiting for anything."""
         return all(
             node.core is not None and node.joined and not any(timer == "repeat" for timer in node.timers)
             for node in self.nodes.values()
@@ -575,7 +574,7 @@ class World(Simulation):
         )
 
     def agreement(self, members: str, among: str | None = None) -> bool:
-        """Whether all of `among` (default: the members) hold the same view, of `members`, with quorum, and rest."""
+        """Return True if all of `among` (default: the members) are idle and hold the same quorate view of `members`."""
         names = among or members
         told = [self.nodes[n].told for n in names]
         views = {event.view.id if event is not None and event.view is not None else None for event in told}

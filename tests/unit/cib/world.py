@@ -102,8 +102,7 @@ class Node(Worker):
                 super().carry_out(effect)
 
     def _judge_shown(self, message: Message) -> None:
-        """What is acknowledged is shown in shared memory, unless that is full or this node has not caught up yet and
-        would not answer a query with it either."""
+        """Check that an acknowledged write is published in shared memory, unless that is full or the node is behind."""
         if isinstance(message, Written) and message.outcome == "committed" and not self.disk.is_full:
             assert self.core is not None
             shown, known = version_of(parse(self.disk.shown)), self.core.version
@@ -169,7 +168,7 @@ class World(Simulation):
     # What must always hold -------------------------------------------------------------------------------------------
 
     def saw(self, node: str, version: Version, digest: str) -> None:
-        """P3: equal version, equal bytes, wherever and whenever it is shown."""
+        """Check durable configuration: equal versions have equal digests, on all nodes and at all times."""
         first, known = self.seen.setdefault(version, (node, digest))
         assert known == digest, f"CIB {version} is {known} on {first}, and {digest} on {node}"
 
@@ -192,7 +191,7 @@ class World(Simulation):
         return view.id
 
     def introduce(self, name: str) -> None:
-        """What ccm and crmd tell a cib when the view changes, or when it has connected."""
+        """Send a cib the messages that ccm and crmd send after a change of view or a reconnection."""
         known = self.views.get(name)
         if known is None:
             return
@@ -221,7 +220,7 @@ class World(Simulation):
     # Time ------------------------------------------------------------------------------------------------------------
 
     def connected(self, one: str, other: str) -> bool:
-        """Nodes speak when they are in the same view."""
+        """Return True if the two nodes are in the same view, which lets them exchange messages."""
         return one in self.views and other in self.views and self.views[one][0] == self.views[other][0]
 
     def choices(self) -> list[tuple[str, str]]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""logd's decisions: what is written where, what is dropped, what is said about it afterwards."""
+"""logd's core: where lines are written, which are dropped, and how drops are reported."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""logd shows other nodes what this one has to show: in parts, few at once, and takes nothing else from them."""
+"""logd sends its report to other nodes in parts, limits concurrent reports, and ignores other remote messages."""
 
 from __future__ import annotations
 

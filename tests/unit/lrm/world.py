@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""An LRM in virtual time: its machine, a spool that survives it, agents that take as long as told, and a crmd's ear.
+"""Simulates one lrmd, with a spool that survives it and agents whose durations and results the test sets.
 
-The world can kill the machine after any effect. Agents go on meanwhile, as under real runners.
+The test can kill lrmd after any effect. Agents keep running meanwhile, as under real runners.
 """
 
 from __future__ import annotations
@@ -126,7 +126,7 @@ class World(Worker):
         self.give(Wall(WALL_OFFSET_MS))
 
     def restart(self) -> None:
-        """As after SIGKILL: what was not begun is not begun; agents run on."""
+        """Restart lrmd as after SIGKILL: running agents continue, and unclaimed jobs never begin."""
         self.effects_left = None
         self.start()
 
@@ -304,7 +304,7 @@ def resource(resource_id: str, agent_class: str = "ocf") -> Resource:
 
 
 def order(resource_id: str, operation: str, key: str = "", **more: object) -> RunOperation:
-    """An order whose user_data is `key`, by default resource and operation."""
+    """Return an operation request whose user_data is `key`, by default "resource:operation"."""
     more.setdefault("timeout_ms", 20_000)
     kind = str(more.pop("agent_class", "ocf"))
     fields = {"resource": resource(resource_id, kind), "operation": operation, **more}
@@ -312,7 +312,7 @@ def order(resource_id: str, operation: str, key: str = "", **more: object) -> Ru
 
 
 def told(world: World) -> list[str]:
-    """The results told to the crmd, short: "web start 0 done"."""
+    """Return the results that the crmd has received, in the short form "web start 0 done"."""
     return [f"{r.resource.id} {r.operation} {r.rc} {r.status}" for r in world.results()]
 
 

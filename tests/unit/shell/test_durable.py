@@ -64,8 +64,8 @@ def test_a_power_cut_in_a_write_leaves_the_version_before(tmp_path: Path) -> Non
             assert pair_file.read(spoilt)[1] == b"version %d" % (number - 1)
 
 
-def test_a_spoilt_file_has_no_data(tmp_path: Path) -> None:
-    """Its reader says what that means."""
+def test_a_corrupt_file_has_no_data(tmp_path: Path) -> None:
+    """The core that reads the empty data decides what that means."""
     (tmp_path / f"view{pair_file.SUFFIX}").write_bytes(os.urandom(9000))
     assert durable.load(tmp_path) == {"view": b""}
     Store(tmp_path).save(Persist("view", b"new"))
@@ -96,8 +96,8 @@ def test_a_removed_file_comes_back(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["ccm", "ccm/state"])
-def test_what_cannot_be_looked_at_is_no_empty_state(tmp_path: Path, name: str) -> None:
-    """A loop of links stands for a disk that fails. Numbers that were promised would be used again."""
+def test_an_unreadable_directory_is_not_an_empty_state(tmp_path: Path, name: str) -> None:
+    """A symlink loop simulates a failing disk. With an empty state, view numbers would be reused."""
     (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / name).symlink_to(tmp_path / name)
     with pytest.raises(OSError, match="symbolic links"):

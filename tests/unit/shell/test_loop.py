@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The loop's promises about timers and beats, in one process and without waiting."""
+"""The timers and heartbeats of a worker's loop, tested in one process without waiting."""
 
 from __future__ import annotations
 

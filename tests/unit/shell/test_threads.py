@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Calls beside the loop, which the test plays."""
+"""The pool of I/O threads. The test acts as the loop."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""stonithds of several nodes in virtual time, with fence agents that do as told and spools that outlive a kill."""
+"""Simulates the stonithds of several nodes, with scripted fence agents and spools that survive a restart."""
 
 from __future__ import annotations
 
@@ -278,7 +278,7 @@ class World(Simulation):
         self.settle()
 
     def lose(self, name: str) -> None:
-        """Its stonithd says and hears nothing any more; the others agree on a view without it."""
+        """Freeze and disconnect the node's stonithd, and give the others a view without it."""
         self.nodes[name].up = False
         self.new_view(*(member for member in self.members if member != name))
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Properties of the smallest parts: the agenda's order, clocks that drift, the words of the configuration."""
+"""Properties of the simulator's smallest parts: the agenda's order, drifting clocks, the configuration syntax."""
 
 from __future__ import annotations
 

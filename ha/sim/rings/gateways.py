@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The two workers that the modules link to. They may be killed and frozen as any: only what is under way is lost.
+"""The two workers that the modules connect to. Killing one loses only the messages in flight.
 
-What a module says that docs/internals/cluster-layer.md does not name is a broken invariant.
+A message from a module that docs/internals/cluster-layer.md does not list fails an assertion.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from ha.sim.rings.membership import Membership, event_of
 FIXED_NODES = "on this ground the nodes are those of ha.cf"
 
 
-class HeartbeatDoor:
+class HeartbeatGateway:
     def __init__(self, node: str, channels: Channels) -> None:
         self._node = node
         self._outbox = Outbox()
@@ -48,13 +48,13 @@ class HeartbeatDoor:
                 if module in channels.signed_on[node]:
                     self._outbox.send(Local(module), message)
             case Received(Local(module), message):
-                raise AssertionError(f"{module} tells heartbeat {message}")
+                raise AssertionError(f"{module} sends heartbeat an unexpected {message}")
             case Stopping() if self._nothing_runs:
-                channels.sight.end(node, channels.sight.life(node), "left")
+                channels.connectivity.end(node, channels.connectivity.incarnation(node), "left")
         return self._outbox.take()
 
 
-class CcmDoor:
+class CcmGateway:
     def __init__(self, node: str, membership: Membership) -> None:
         self._node = node
         self._outbox = Outbox()
@@ -81,10 +81,10 @@ class CcmDoor:
                 if module in self._linked:
                     self._outbox.send(Local(module), message)
             case Received(Local(module), message):
-                self._told(module, message)
+                self._on_local_message(module, message)
         return self._outbox.take()
 
-    def _told(self, module: str, message: object) -> None:
+    def _on_local_message(self, module: str, message: object) -> None:
         node, membership = self._node, self._membership
         match module, message:
             case _, Multicast(to_module=to_module, body=body) if to_module == module:
@@ -98,4 +98,4 @@ class CcmDoor:
             case "crmd", ChangeNodes(request_id=request_id):
                 self._outbox.send(Local(module), NodesChanged(request_id=request_id, refused=FIXED_NODES))
             case _:
-                raise AssertionError(f"{module} tells ccm {message}")
+                raise AssertionError(f"{module} sends ccm an unexpected {message}")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Clusters of the ground alone: heartbeat and ccm, and a listener in the place of all that is above."""
+"""Builds simulations of only the cluster layer: heartbeat and ccm, with a stub in place of all other modules."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ha.sim.swarm import Result, Swarm
 from ha.sim.world import World
 
 
-def make_ground(names: list[str], options: dict[str, str], seed: int) -> World:
+def make_cluster_layer(names: list[str], options: dict[str, str], seed: int) -> World:
     return make_world(names, {**options, "layers": "ground"}, seed)
 
 
@@ -17,5 +17,5 @@ def nothing(plan: Plan) -> list[str]:
     return []
 
 
-def ground_run(seed: int) -> Result:
-    return Swarm(seed, make_ground, nothing).run()
+def cluster_layer_run(seed: int) -> Result:
+    return Swarm(seed, make_cluster_layer, nothing).run()

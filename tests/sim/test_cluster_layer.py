@@ -17,46 +17,46 @@ from ha.machine import Effect, Everyone, Remote, Send
 from ha.sim.agenda import MS
 from ha.sim.cluster import Cluster
 from ha.sim.disk import Disk
+from ha.sim.guarantees import AgreedViews
 from ha.sim.plan import CHANGING_SEEDS, plan
 from ha.sim.process import Process
-from ha.sim.promises import AgreedViews
 from ha.sim.stack import ha_cf, make_world
 from ha.sim.world import Watcher
-from tests.sim.ground import ground_run, make_ground
+from tests.sim.cluster_layer import cluster_layer_run, make_cluster_layer
 
 NODES = ["n1", "n2", "n3"]
-MAX_WORDS_PER_S = 8
+MAX_MESSAGES_PER_S = 8
 """Most of 30 runs stay below 4.5; about one in seven, where the node comes back once more, has up to 7.3."""
 
 
-class Words(Watcher):
-    """How often each ccm speaks to another node; to everybody counts for each."""
+class CcmMessages(Watcher):
+    """Counts the messages of each ccm to other nodes. A broadcast counts once for each receiver."""
 
     def __init__(self, nodes: int) -> None:
         self.nodes = nodes
-        self.said: Counter[str] = Counter()
+        self.sent: Counter[str] = Counter()
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
         if process.name == "ccm" and isinstance(effect, Send) and isinstance(effect.to, (Remote, Everyone)):
             others = self.nodes - 1
-            self.said[process.host.name] += others if isinstance(effect.to, Everyone) else 1
+            self.sent[process.host.name] += others if isinstance(effect.to, Everyone) else 1
 
 
 @pytest.mark.parametrize("seed", range(1, 21))
 def test_membership_under_random_faults(seed: int) -> None:
-    result = ground_run(seed)
-    assert result.ok, f"{result.failure}\nreplay: tests.sim.ground.ground_run({seed})"
+    result = cluster_layer_run(seed)
+    assert result.ok, f"{result.failure}\nreplay: tests.sim.cluster_layer.cluster_layer_run({seed})"
 
 
 @pytest.mark.parametrize("seed", [CHANGING_SEEDS + 13 * number for number in range(2, 7)])
 def test_nodes_are_added_and_deleted_under_random_faults(seed: int) -> None:
     assert plan(seed).newcomers
-    result = ground_run(seed)
-    assert result.ok, f"{result.failure}\nreplay: tests.sim.ground.ground_run({seed})"
+    result = cluster_layer_run(seed)
+    assert result.ok, f"{result.failure}\nreplay: tests.sim.cluster_layer.cluster_layer_run({seed})"
 
 
 def test_equal_seeds_are_equal_runs_under_any_hash_seed() -> None:
-    program = "from tests.sim.ground import ground_run; print(ground_run(11).fingerprint)"
+    program = "from tests.sim.cluster_layer import cluster_layer_run; print(cluster_layer_run(11).fingerprint)"
     prints = {
         subprocess.run(
             [sys.executable, "-c", program],
@@ -68,15 +68,15 @@ def test_equal_seeds_are_equal_runs_under_any_hash_seed() -> None:
         ).stdout.strip()
         for hash_seed in ("0", "1", "777")
     }
-    assert prints == {ground_run(11).fingerprint}
-    assert prints != {ground_run(12).fingerprint}
+    assert prints == {cluster_layer_run(11).fingerprint}
+    assert prints != {cluster_layer_run(12).fingerprint}
 
 
 @pytest.mark.parametrize("worker", ["heartbeat", "ccm"])
 @pytest.mark.parametrize("effects", range(0, 60, 2))
 def test_a_crash_between_any_two_effects_of_a_join(worker: str, effects: int) -> None:
     """n3 joins while a worker of n2, its peer, dies after so many more effects: one view of all three comes of it."""
-    world = make_ground(NODES, {}, 5)
+    world = make_cluster_layer(NODES, {}, 5)
     cluster = Cluster(world)
     cluster.start(["n1", "n2"])
     world.run_for(15_000)
@@ -90,39 +90,41 @@ def test_a_crash_between_any_two_effects_of_a_join(worker: str, effects: int) ->
 
 
 def test_a_node_with_a_bad_cable_does_not_make_the_others_talk() -> None:
-    """It comes and goes all the time, and everybody passes on what it says of everybody."""
+    """The node keeps leaving and joining, and every node forwards its connectivity reports."""
     names = [*NODES, "n4", "n5", "n6"]
-    world = make_ground(names, {}, 5)
-    words = Words(len(names))
-    world.watch(words)
+    world = make_cluster_layer(names, {}, 5)
+    messages = CcmMessages(len(names))
+    world.watch(messages)
     Cluster(world).start(names)
     world.run_for(15_000)
-    words.said.clear()
+    messages.sent.clear()
     world.network.lossy_nodes["n6"] = 0.8
     world.run_for(30_000)
-    assert all(words.said[name] < 30 * MAX_WORDS_PER_S for name in names[:-1]), words.said
+    assert all(messages.sent[name] < 30 * MAX_MESSAGES_PER_S for name in names[:-1]), messages.sent
 
 
 def test_of_nodes_that_crash_together_the_others_speak_once() -> None:
-    """Their last keepalives came at different moments, so they are given up one after the other. Each ccm says whom it
-    hears, and which view it holds; the coordinator proposes one, and each accepts it."""
+    """The nodes are declared dead one after the other, because their last keepalives came at different times.
+
+    Each ccm sends one report, the coordinator proposes one view, and each ccm accepts it.
+    """
     names = [*NODES, "n4", "n5", "n6", "n7"]
-    world = make_ground(names, {}, 5)
-    words = Words(len(names))
-    world.watch(words)
+    world = make_cluster_layer(names, {}, 5)
+    messages = CcmMessages(len(names))
+    world.watch(messages)
     cluster = Cluster(world)
     for name in names:
         cluster.start([name])
         world.run_for(45)
     world.run_for(15_000)
-    words.said.clear()
+    messages.sent.clear()
     for name in names[4:]:
         cluster.power_off(name)
     world.run_for(3_000)
     views = next(watcher for watcher in world.watchers if isinstance(watcher, AgreedViews))
     assert {node for node, _ in views.views[views.newest["n1"]].members} == set(names[:4])
     others = len(names) - 1
-    assert all(words.said[name] <= 2 * others + 3 for name in names[:4]), words.said
+    assert all(messages.sent[name] <= 2 * others + 3 for name in names[:4]), messages.sent
 
 
 @pytest.mark.parametrize("profile", ["default", "fast"])
@@ -132,7 +134,7 @@ def test_nodes_that_crash_together_are_lost_in_one_view(profile: str, victims: t
     """Their keepalives are out of step, and the crash falls anywhere between them."""
     names = [*NODES, "n4", "n5", "n6", "n7"]
     keepalive_ms = ha_cf(tuple(names), profile, 1).keepalive_ms
-    world = make_ground(names, {"profile": profile}, 5)
+    world = make_cluster_layer(names, {"profile": profile}, 5)
     cluster = Cluster(world)
     for name in names:
         cluster.start([name])
@@ -151,7 +153,7 @@ def test_nodes_that_crash_together_are_lost_in_one_view(profile: str, victims: t
 
 
 def test_a_heavy_node_outweighs_two_light_ones() -> None:
-    world = make_ground(NODES, {"weights": "n3:3"}, 5)
+    world = make_cluster_layer(NODES, {"weights": "n3:3"}, 5)
     cluster = Cluster(world)
     cluster.start(NODES)
     world.run_for(2_000)
@@ -165,12 +167,12 @@ def test_a_heavy_node_outweighs_two_light_ones() -> None:
 
 @pytest.mark.parametrize("seed", range(1, 7))
 def test_any_cuts_among_many_nodes_end_in_agreed_views_and_silence(seed: int) -> None:
-    """With so many, only some pass a report on, a flood has not all of them, and news is reviewed together."""
+    """In a cluster this large, only some nodes forward a report, and changes are reviewed in batches."""
     names = [f"n{number}" for number in range(1, 12)]
-    chance, words = Random(seed), Words(len(names))
-    world = make_ground(names, {}, seed)
-    world.network.weather.jitter_us = 2_000
-    world.watch(words)
+    chance, messages = Random(seed), CcmMessages(len(names))
+    world = make_cluster_layer(names, {}, seed)
+    world.network.quality.jitter_us = 2_000
+    world.watch(messages)
     cluster = Cluster(world)
     cluster.start(names)
     world.run_for(1_000)
@@ -184,9 +186,9 @@ def test_any_cuts_among_many_nodes_end_in_agreed_views_and_silence(seed: int) ->
         members = {node for node, _ in views.views[view].members}
         assert {views.newest[node] for node in members} == {view}
         assert not any(members.issuperset(cut) for cut in cuts)
-    words.said.clear()
+    messages.sent.clear()
     world.run_for(2_000)
-    assert not words.said
+    assert not messages.sent
 
 
 def test_a_slow_disk_costs_nobody_its_place_when_a_node_is_added(monkeypatch: pytest.MonkeyPatch) -> None:
