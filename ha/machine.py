@@ -49,7 +49,7 @@ class Local(msgspec.Struct, frozen=True, order=True):
 
 
 class Remote(msgspec.Struct, frozen=True, order=True):
-    """The address of a module on a named node, reached through heartbeat. Messages to the local node are looped back."""
+    """The address of a module on a named node, reached through heartbeat. It may name the local node."""
 
     node: str
     module: str
@@ -137,13 +137,13 @@ class Connected(msgspec.Struct, frozen=True):
 
 
 class Lost(msgspec.Struct, frozen=True):
-    """A worker on this node or a client has disconnected. For a worker, Connected follows when it has been restarted."""
+    """A worker on this node or a client has disconnected. For a worker, Connected follows after its restart."""
 
     peer: Local | Client
 
 
 class Received(msgspec.Struct, frozen=True):
-    """A validated message has arrived. The sender is authenticated: Local and Client by the kernel, Remote by authkeys."""
+    """A valid message has arrived. Its sender is verified: Local and Client by the kernel, Remote by authkeys."""
 
     sender: Local | Remote | Client | Wire
     message: Message
@@ -227,7 +227,7 @@ class Execute(msgspec.Struct, frozen=True):
 
 
 class Fence(msgspec.Struct, frozen=True):
-    """Run a fence agent. It works like Execute, and is a separate type so that tests and checkers can observe fencing."""
+    """Run a fence agent. It works like Execute, and is a separate type so that checkers can observe fencing."""
 
     operation: str
     request: object

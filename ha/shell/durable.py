@@ -26,7 +26,7 @@ class DurableError(RuntimeError):
 
 
 def load(folder: Path) -> dict[str, bytes]:
-    """Return all persisted data, sorted by name. A missing directory is an empty state. Raises DurableError, OSError."""
+    """Return all persisted data, sorted by name. A missing directory counts as empty. Raises DurableError, OSError."""
     if not whole_file.exists(folder) or not folder.is_dir():
         return {}
     state: dict[str, bytes] = {}

@@ -74,7 +74,7 @@ class EffectQueue:
         self._carry_out()
 
     def _carry_out(self) -> None:
-        """Carry out queued effects until a Persist blocks. Messages between two EXTERNAL_EFFECTS are sent as one batch."""
+        """Carry out queued effects until a Persist blocks. Messages between two EXTERNAL_EFFECTS are batched."""
         self._progress.reached(ACTING, len(self._effects))
         while self._effects and self._persisting is None:
             effect = self._effects.popleft()

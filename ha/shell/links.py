@@ -256,14 +256,14 @@ class Switchboard:
             self.loop.note(level, text)
 
     def summarize(self) -> None:
-        """Log how many lines the rate limit has suppressed. Called periodically, so that the end of a flood is counted."""
+        """Log how many lines the rate limit has suppressed. Call it periodically, to count the end of a flood."""
         if left_out := self._peer_errors.summary(self.loop.now()):
             self.loop.note("warning", left_out)
 
     # Sending ---------------------------------------------------------------------------------------------------------
 
     def to_worker(self, name: str, message: Message) -> None:
-        """Send the message, or queue it until the worker connects. A full queue drops new messages, and logs that once."""
+        """Send the message, or queue it until the worker connects. A full queue drops new ones, with one warning."""
         link = self.workers.get(name)
         if link is not None:
             link.send(message)
