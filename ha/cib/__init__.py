@@ -2,7 +2,7 @@
 """The cluster information base (CIB): the configuration and status of the cluster, as one XML document on every node.
 
     caller ── Write ──► cib ── Forward ──► the CIB primary (the DC's cib)
-                                             apply, validate, number             model/judge, core/writer
+                                             apply, validate, number             core/admission, core/writer
                                              Propose ──► every member's cib      core/member, core/journal
                                              all have it on disk: Commit         core/commits
     caller ◄── Written ────────────────────┘     │

@@ -33,7 +33,7 @@ class Pending(Struct, frozen=True):
     entry: Entry | None
     snapshot: Snapshot
     term: int
-    """See `PublishCib`."""
+    """The instance number of the last view with quorum that changed this version."""
 
 
 class Mismatch(Exception):
