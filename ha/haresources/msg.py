@@ -45,8 +45,9 @@ class GetHolding(Message, frozen=True, kw_only=True):
 
 
 class GroupLine(ha.machine.Message, frozen=True, kw_only=True, tag="haresources.GroupLine"):
-    """One group on this node. `state` is stopped, starting, running, stopping, failed, or stuck if it cannot be
-    stopped.
+    """One group on this node.
+
+    `state` is stopped, starting, running, stopping, failed, or stuck if it cannot be stopped.
     """
 
     key: str

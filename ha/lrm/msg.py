@@ -101,8 +101,9 @@ class OperationResult(Message, frozen=True, kw_only=True):
 
     @property
     def is_killed_start(self) -> bool:
-        """Return True for a start whose agent was killed for an urgent stop. One cancelled while waiting has no call
-        id.
+        """Return True for a start whose agent was killed for an urgent stop.
+
+        One cancelled while waiting has no call id.
         """
         return (self.operation, self.status) == ("start", "cancelled") and self.call_id > 0 and not self.deleted
 
@@ -203,7 +204,9 @@ class RunAlert(Message, frozen=True, kw_only=True):
     at_ms: int
     """The Unix time of the event."""
     environment: dict[str, str] = {}
-    """The alert's parameters and the CRM_alert_* variables. lrmd adds the timestamps and the node's base environment.
+    """The alert's parameters and the CRM_alert_* variables.
+
+    lrmd adds the timestamps and the node's base environment.
     """
 
 

@@ -23,7 +23,9 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     stdin: bytes = b""
     timeout_ms: int
     term_grace_ms: int = 0
-    """The time between SIGTERM and SIGKILL to the agent's process group at the timeout. 0 skips SIGTERM, as OCF asks.
+    """The time between SIGTERM and SIGKILL to the agent's process group at the timeout.
+
+    0 skips SIGTERM, as OCF asks.
     """
     max_stdout_bytes: int = MAX_OUTPUT_BYTES
     max_stderr_bytes: int = MAX_OUTPUT_BYTES
@@ -79,8 +81,9 @@ class AdoptedJob(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Adopted(msgspec.Struct, frozen=True, kw_only=True):
-    """The records and jobs that a restarted worker finds in the spool. `complaints` has a log line for each invalid
-    file.
+    """The records and jobs that a restarted worker finds in the spool.
+
+    `complaints` has a log line for each invalid file.
     """
 
     records: dict[str, bytes]

@@ -77,8 +77,9 @@ class Runners:
         self._check_fork_server(job.id, FORK_CHECKS)
 
     def await_end(self, job_id: str, on_end: OnEnd) -> None:
-        """Wait for a job of an earlier worker. It may be running or finished; if no runner has claimed it, it is
-        revoked.
+        """Wait for a job of an earlier worker.
+
+        It may be running or finished; if no runner has claimed it, it is revoked.
         """
         assert job_id not in self._requested
         assert job_id not in self._pidfds
@@ -211,8 +212,9 @@ class Runners:
             self.kill(job_id)
 
     def _ended(self, job_id: str, on_end: OnEnd) -> None:
-        """Deliver the result of a job whose runner has exited. Without a result, the job is lost and its agent is
-        killed.
+        """Deliver the result of a job whose runner has exited.
+
+        Without a result, the job is lost and its agent is killed.
         """
         try:
             end = self.spool.result(job_id)

@@ -31,7 +31,9 @@ MAX_PACKET_BYTES = 512
 EX_SOFTWARE = 70
 
 SPARE_AFTER_MS = 20
-"""After this idle time following a job, a spare runner is forked. The fork is most of the delay in starting an agent.
+"""After this idle time following a job, a spare runner is forked.
+
+The fork is most of the delay in starting an agent.
 """
 SPARE_TITLE = "ha-spare-runner"
 

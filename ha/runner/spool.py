@@ -46,8 +46,9 @@ class SpoolError(Exception):
 
 
 class Spool:
-    """The spool in `directory`, which is created if it is missing. Jobs hold passwords, so only the owner can read
-    them.
+    """The spool in `directory`, which is created if it is missing.
+
+    Jobs hold passwords, so only the owner can read them.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -109,8 +110,9 @@ class Spool:
         return self._decode(self._path(job_id, "result"), MAX_RESULT_BYTES, _END)
 
     def drop(self, job_id: str) -> None:
-        """Delete a job whose result has been saved. The job file goes first, so that `sweep` removes the rest after a
-        crash.
+        """Delete a job whose result has been saved.
+
+        The job file goes first, so that `sweep` removes the rest after a crash.
         """
         for suffix in ("job", "result", "claim"):
             self._path(job_id, suffix).unlink(missing_ok=True)
@@ -173,8 +175,9 @@ class Spool:
             raise
 
     def _create(self, path: Path, data: bytes) -> None:
-        """Create a file, and release the reserve if the disk is full. A stop that failed for lack of space would fence
-        the node.
+        """Create a file, and release the reserve if the disk is full.
+
+        A stop that failed for lack of space would fence the node.
         """
         try:
             _create(path, data)

@@ -149,7 +149,9 @@ class RunDevice(Message, frozen=True, kw_only=True):
     timeout_ms: int
     view: ViewId | None = None
     confirms: bool = False
-    """A success of this step fences the target. The executor announces that if the coordinator is the target or gone.
+    """A success of this step fences the target.
+
+    The executor announces that if the coordinator is the target or gone.
     """
     then_on: tuple[str, ...] = ()
     """The devices that the executor must switch on again if it announces the fencing itself."""
@@ -242,8 +244,9 @@ class SbdReport(msgspec.Struct, frozen=True):
 
 
 class SbdStatus(Message, frozen=True, kw_only=True):
-    """Gives the local crmd the sbd reports of all nodes, on connecting and on each change. Not sent while there are
-    none.
+    """Gives the local crmd the sbd reports of all nodes, on connecting and on each change.
+
+    Not sent while there are none.
     """
 
     reports: list[SbdReport]

@@ -344,8 +344,9 @@ class Conversation:
     # Work ------------------------------------------------------------------------------------------------------------
 
     def take(self, kinds: Hold, why: str) -> None:
-        """Hold the groups of these kinds and start those that do not run. This is saved first, so a restart continues
-        it.
+        """Hold the groups of these kinds and start those that do not run.
+
+        This is saved first, so a restart continues it.
         """
         self.set_phase("taking")
         if kinds - self.owned:

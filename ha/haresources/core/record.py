@@ -22,8 +22,9 @@ class Record(msgspec.Struct, frozen=True):
     """The phase and groups of a handover with a Heartbeat 3.0.6, which cannot be asked again after a restart."""
     lent: bool = False
     pair_id: str = ""
-    """Identifies the rmd and apphbd. After both were gone the peer may have taken over, so only running groups stay
-    held.
+    """The id of the supervisor pair (rmd and apphbd) under which the record was saved.
+
+    If it has changed, the peer may have taken over, so only groups that still run here stay held.
     """
     peer_file: str = ""
     """The digest of the peer's haresources file, as last known."""

@@ -166,8 +166,9 @@ class Work:
                 self._outbox.log("notice", f"group {group.key}: released")
 
     def _stop(self, group: Group, resource: Resource) -> Procedure:
-        """Stop one resource, with retries, unless another active group uses it. If it keeps running, its group is
-        stuck.
+        """Stop one resource, with retries, unless another active group uses it.
+
+        If it keeps running, its group is stuck.
         """
         if self.active(self._others_with(resource, group)):
             return
@@ -195,8 +196,9 @@ class Work:
             self._outbox.log("error", f"{text}: fix the script so that stopping a stopped resource succeeds")
 
     def _others_with(self, resource: Resource, group: Group) -> list[Group]:
-        """Return the other groups that list this resource. A shared resource, such as apache2, runs while any of them
-        does.
+        """Return the other groups that list this resource.
+
+        A shared resource, such as apache2, runs while any of them does.
         """
         return [
             other for other in self._settings.haresources.groups if other is not group and resource in other.resources

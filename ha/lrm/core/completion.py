@@ -189,8 +189,9 @@ class Completion:
         self.on_job_ended(message.request_id, outcome)
 
     def _cancel_monitors_after_migration(self, queue: ResourceQueue) -> None:
-        """Cancel the monitors that were requested during a migration. They would report the resource's absence as a
-        failure.
+        """Cancel the monitors that were requested during a migration.
+
+        They would report the resource's absence as a failure.
         """
         withdrawn = self._recurring.withdraw_all(queue)
         if withdrawn:

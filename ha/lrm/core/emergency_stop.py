@@ -90,8 +90,9 @@ class EmergencyStop:
             self._resources.discard_fallback_stop(resource_id)
 
     def begin(self) -> None:
-        """Handle StopResources: reject all further requests and read the stop order. A repeat is answered once all is
-        done.
+        """Handle StopResources: reject all further requests and read the stop order.
+
+        A repeat is answered once all is done.
         """
         if self._begun:
             if not (self._is_waiting or self._round is not None):
@@ -144,8 +145,9 @@ class EmergencyStop:
         self.proceed()
 
     def _begin_round(self, names: list[str], waits_for: Mapping[str, list[str]]) -> None:
-        """Build the dependencies for stopping `names`. Those that `waits_for` lacks stop one at a time, in reverse
-        order.
+        """Build the dependencies for stopping `names`.
+
+        Those that `waits_for` lacks stop one at a time, in reverse order.
         """
         self._round, self._left = TopologicalSorter(waits_for), set(names)
         unknown: list[str] = []

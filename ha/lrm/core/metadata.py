@@ -37,8 +37,9 @@ class MetadataCache:
         self._serial = 0
 
     def ask(self, request: GetMetadata, requester: Requester) -> tuple[int, ReadMetadata] | None:
-        """Register a request. Return the serial number and the read to execute, or None if that read is already
-        running.
+        """Register a request.
+
+        Return the serial number and the read to execute, or None if that read is already running.
         """
         key = (request.agent_class, request.provider, request.agent_type)
         for reading in self._readings.values():

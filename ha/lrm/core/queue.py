@@ -117,7 +117,9 @@ class ResourceQueue(Struct, eq=False):
     It must be stopped with these, even if the configuration has changed since.
     """
     runs_by: Resource | None = None
-    """The agent of that operation. The same agent must stop the resource: another would wrongly report it as stopped.
+    """The agent with which the resource was last started, reloaded or found running.
+
+    The same agent must stop it, since another would wrongly report it as stopped.
     """
 
     # Tasks -----------------------------------------------------------------------------------------------------------
@@ -242,8 +244,9 @@ class ResourceQueue(Struct, eq=False):
             self.runs_with, self.runs_by = result.parameters, result.resource
 
     def agent_and_parameters(self, request: RunOperation) -> tuple[Resource, dict[str, str]]:
-        """Return the agent and parameters for a request. A stop or demote uses those that the resource was started
-        with.
+        """Return the agent and parameters for a request.
+
+        A stop or demote uses those that the resource was started with.
         """
         if request.operation not in STOPS or self.runs_with is None:
             return request.resource, request.parameters

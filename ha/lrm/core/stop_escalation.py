@@ -26,7 +26,9 @@ MAX_RETRY_TIMEOUT_MS = 10_000
 """The longest timeout of the second stop and the monitor. It is short, because the processes are already killed."""
 
 INSPECTION_TIMEOUT_MS = 10_000
-"""The time for saving evidence and killing together. Both can hang on the same cause as the stop, such as a dead disk.
+"""The time for saving evidence and killing together.
+
+Both can hang on the same cause as the stop, such as a dead disk.
 """
 
 KILL_ATTRIBUTE = "kill_if_stop_fails"
@@ -97,8 +99,9 @@ class StopEscalation:
         return replace(outcome, rc=rc, exit_reason=f"not stopped, although {text}: {asked} returned {details}")
 
     def on_overdue(self, job: str) -> AgentResult | None:
-        """Give up an evidence or kill step that hangs, and return the failed stop's result. Return None for any other
-        job.
+        """Give up an evidence or kill step that hangs, and return the failed stop's result.
+
+        Return None for any other job.
         """
         if job not in self._failed:
             return None
@@ -108,8 +111,9 @@ class StopEscalation:
         return outcome
 
     def on_evidence_saved(self, job: str, kept: EvidenceKept | OSError) -> AgentResult | None:
-        """Kill the resource's processes and return None, or return the failed stop's result if the kill is
-        not allowed.
+        """Continue the escalation by killing the resource's processes.
+
+        If the kill is not allowed, return the failed stop's result instead.
         """
         if job not in self._failed:
             return None  # the time limit has passed

@@ -277,8 +277,9 @@ class AgentAdapter:
     def _finish(
         self, operation: str, agent_class: str, action: str, end: End, stamp: int = 0, limited: str = ""
     ) -> None:
-        """Pass an agent's result to the core. If it failed, any limits that the resource `limited` has hit are added to
-        the reason.
+        """Pass an agent's result to the core.
+
+        `limited` is a resource id. After a failure, the limits that this resource has hit are added to the exit reason.
         """
         result = agent_result(agent_class, action, end)
         if limited and result.rc not in RUNNING and (reached := self._cgroups.describe_enforcement(limited)):

@@ -81,8 +81,9 @@ class Cgroups:
         return str(path)
 
     def limit(self, resource_id: str, limits: Mapping[str, str]) -> list[str]:
-        """Write the resource's limits (content by file name), and lift all others. Return a message for each that
-        failed.
+        """Write the resource's limits (content by file name), and lift all others.
+
+        Return a message for each that failed.
         """
         if self.directory is None:
             return [f"{file}: control groups are not available ({self.why_not})" for file in limits]

@@ -59,8 +59,9 @@ class Members:
         return marks
 
     def gather(self, request: GatherEvidence) -> EvidenceKept:
-        """Write an evidence file on the resource's processes and on all others in uninterruptible sleep. Raises
-        OSError.
+        """Write an evidence file on the resource's processes and on all others in uninterruptible sleep.
+
+        Raises OSError.
         """
         members = sorted(self.of(request.resource_id))
         parts = [request.text, f"{len(members)} processes of {request.resource_id}: {members}"]

@@ -124,8 +124,9 @@ def ocf_code(agent_class: str, operation: str, exit_code: int, stdout: str) -> i
 
 
 def heartbeat_status(exit_code: int, stdout: str) -> int:
-    """Return the OCF code for `status` of a Heartbeat script. Its output decides, except for exit code 5 (not
-    installed).
+    """Return the OCF code for `status` of a Heartbeat script.
+
+    Its output decides, except for exit code 5 (not installed).
     """
     if exit_code == codes.ERR_INSTALLED:
         return codes.ERR_INSTALLED

@@ -284,9 +284,7 @@ class FenceManager:
         self._log.add(message.event)
 
     def _on_peer_started(self, node: str) -> None:
-        """Send a stonithd that has just started its pending steps, and the reports and history that it may
-        have missed.
-        """
+        """Bring a stonithd that has just started up to date: resend its pending steps, the reports and the history."""
         self._coordinator.on_peer_started(node)
         if node == self._node:
             return

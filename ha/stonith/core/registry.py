@@ -153,8 +153,9 @@ class Registry:
         return self.sbd.objection(self.device(device_id), target, action)
 
     def self_fencing_ms(self, device_id: str, target: str) -> int:
-        """Return how long after its loss the target's watchdog has reset it, or 0 if this device does not
-        fence it so.
+        """Return the time that the target's watchdog needs to reset it after its loss.
+
+        Return 0 if `device_id` is not the watchdog device, or if that does not cover the target.
         """
         watchdog = self.configuration.watchdog
         if device_id != watchdog.id or not self.configuration.options.watchdog_wait_ms:

@@ -55,8 +55,9 @@ class Watchdogs:
     # Reports ---------------------------------------------------------------------------------------------------------
 
     def report_own(self, wait_ms: int) -> None:
-        """Store and broadcast this node's wait, as the local crmd reports it. 0 means that the watchdog is not
-        reliable.
+        """Store and broadcast the local crmd's report of how long this node's watchdog needs to reset it.
+
+        0 means that peers must not rely on the watchdog.
         """
         if wait_ms == self._own_ms:
             return
