@@ -1,52 +1,53 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Heartbeat: a high-availability cluster manager for Linux. This page is the map.
+"""Heartbeat: a high-availability cluster manager for Linux. This is the map of the code.
 
     systemd / init
-       └─ rmd ─────────── forks, restarts, stops every worker, with a spare fork at hand; embeds `supervisor`
-           ├─ apphbd ──── takes a beat from every worker's loop, pets /dev/watchdog; rmd and it watch each other
-           ├─ logd ────── takes every worker's log lines, never waited for; shows them to other nodes' programs
-           ├─ heartbeat ─ the only one with a network: signed, ordered messages between the nodes
-           ├─ ccm ─────── agrees with its peers which nodes form the cluster (views, quorum); multicasts to them
-           ├─ cib ─────── the configuration and status as XML, replicated; in shared memory for readers
-           ├─ stonithd ── shoots nodes with fence agents           (package ha.stonith)
-           ├─ lrmd ────── runs resource agents                     (package ha.lrm)
-           ├─ attrd ───── transient node attributes
-           ├─ crmd ────── the brain: elects the DC, joins members, moves information (package ha.crm)
-           ├─ pengine, tengine ─ state -> graph, graph -> orders; on the DC only (packages ha.pe, ha.te)
-           └─ toolsd ──── has loaded what tools need, and forks them
+       └─ rmd ─────────── starts, restarts and stops every worker; embeds `supervisor`
+           ├─ apphbd ──── detects hung workers and feeds /dev/watchdog; it and rmd watch each other
+           ├─ logd ────── writes the workers' logs, and serves them to other nodes
+           ├─ heartbeat ─ sends authenticated, ordered messages between nodes, and detects dead nodes
+           ├─ ccm ─────── agrees on membership views and quorum, and multicasts to the members
+           ├─ cib ─────── replicates the configuration and status, and publishes them in shared memory
+           ├─ stonithd ── fences nodes                                       (package ha.stonith)
+           ├─ lrmd ────── runs resource agents                               (packages ha.lrm, ha.runner)
+           ├─ attrd ───── keeps transient node attributes and fail counts
+           ├─ crmd ────── elects the DC, and carries out the DC's actions    (package ha.crm)
+           ├─ pengine ─── on the DC: computes a transition graph from the CIB (package ha.pe)
+           ├─ tengine ─── on the DC: releases the graph's actions in order   (package ha.te)
+           ├─ toolsd ──── forks commands from a preloaded image
+           └─ mgmtd ───── serves the HTTP API and the web console; off by default
 
-Two nodes may do without a CRM (`crm off` and a haresources file): `haresources` runs then instead of ccm to tengine.
+With `crm off` and a haresources file, the worker `haresources` replaces those from ccm to tengine.
 
-Who speaks to whom on a node is one table, `ha.ipc.links`. Between nodes everything goes through heartbeat, module to
-module of the same name:
+`ha.ipc.links` lists which worker connects to which on a node. Messages between nodes go through heartbeat, to the
+worker of the same name.
 
-    crmd ──► lrmd stonithd attrd cib ccm rmd heartbeat        pengine, tengine ──► crmd (and nobody else)
+    crmd ──► lrmd stonithd attrd cib ccm rmd heartbeat        pengine, tengine ──► crmd
     cib attrd stonithd ──► ccm heartbeat       attrd stonithd ──► cib       ccm ──► heartbeat
     every worker ──► logd, apphbd (datagrams)      lrmd ──► rmd stonithd      heartbeat ──► logd
-    programs ──► the module they ask
 
-Around the workers:
+The other packages:
 
     cli         the commands: `ha`, and Pacemaker's and Heartbeat's tools
-    mgmtd       the HTTP API and the web console; a program of its own, off by default
-    client      the Python API that they call
+    client      the Python API that commands and mgmtd call
     config      the YAML form, validation and conversion
     playground  real nodes on one machine
     sim         whole clusters under virtual time
+    shell       the event loop that runs a worker's core in a process
 
-The same five words in every module's folder (a file, or a folder when it grows):
+Every worker's package has the same five parts, each a file or a folder:
 
-    model   knows: typed values, parsing and printing                            pure
-    msg     says: its messages, the only face other modules see                  pure
-    core    decides: `build(...)` makes its Machine (ha.machine)                 pure
-    io      touches: one adapter per device, no decisions
-    daemon  is the process: `main(root) -> int` builds core and io and gives them to ha.shell
+    model   typed values and their formats                             pure
+    msg     its messages, which are all that other workers import      pure
+    core    its decisions: `build(...)` returns a Machine (ha.machine) pure
+    io      adapters for sockets, files and devices; no decisions
+    daemon  the process: `main(root) -> int` gives the core and the adapters to ha.shell
 
-Imports point down only:
+Imports point down and form no cycle:
 
     toolsd > cli > mgmtd > playground > client > config > sim
         > crm > pe | te | lrm | stonith | attrd > cib > ccm > heartbeat | logd
-        > shell > rmd > apphbd > ipc > every module's msg > whole_file > sbd
+        > shell > rmd > apphbd > runner > ipc > every worker's msg > whole_file > sbd
         > directives | machine | root > escaping | log_events | saved_text | system_calls
 """
 
