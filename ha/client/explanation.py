@@ -20,9 +20,8 @@ from ha.pe.explain.causes import Cause, root_causes, sentence
 from ha.pe.explain.search import Found, OutOfTime, Search
 from ha.pe.explain.trial import Judgement, homes, judge, present, reaches
 from ha.pe.io.collector import paused_collector
+from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.document import CibError, lxml_tree
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
 from ha.pe.view import primitives
 from ha.root import Root
 

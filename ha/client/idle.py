@@ -44,7 +44,7 @@ def await_idle(
         active_at = time.monotonic()
         while time.monotonic() < deadline:
             with contextlib.suppress(TimedOut):  # for example, if the DC has just failed
-                state = crmd.ask_patiently(GetState(request_id=crmd.new_request_id(), node="dc"), ASK_TIMEOUT_MS)
+                state = crmd.ask_with_retry(GetState(request_id=crmd.new_request_id(), node="dc"), ASK_TIMEOUT_MS)
                 if isinstance(state, State) and state.idle and state.version is not None:
                     decided = _number(state.version)
                     if wanted <= decided <= _version_here(cib, timeout_ms):
@@ -60,7 +60,7 @@ def await_idle(
 
 
 def _version_here(cib: Connection, timeout_ms: int) -> tuple[int, int, int]:
-    answer = cib.ask_patiently(Query(request_id=cib.new_request_id(), xpath="/cib", no_children=True), timeout_ms)
+    answer = cib.ask_with_retry(Query(request_id=cib.new_request_id(), xpath="/cib", no_children=True), timeout_ms)
     if not isinstance(answer, Answer) or answer.version is None:
         raise NotConnected(f"the cib answered {type(answer).__name__} without a version")
     return _number(answer.version)

@@ -31,7 +31,7 @@ from ha.client.status.resources import resource_statuses
 from ha.client.workers import require_running_cluster
 from ha.config.form.export import resource_data
 from ha.pe import view
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Resource
 from ha.root import Root
 
 SECRET_MARK = "lrm://"

@@ -144,7 +144,7 @@ def _write(root: Root, operation: Operation, xpath: str, xml: str = "") -> None:
     try:
         with Connection.open(root, "cib", program=_PROGRAM) as cib:
             write = Write(request_id=cib.new_request_id(), operation=operation, xpath=xpath, xml=xml, durable=True)
-            answer = cib.ask_patiently(write, DEFAULT_TIMEOUT_MS)
+            answer = cib.ask_with_retry(write, DEFAULT_TIMEOUT_MS)
     except NotConnected as error:
         raise ClientError(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED, str(error)) from error
     if not isinstance(answer, Written):

@@ -15,8 +15,7 @@ from ha.cib.language.node_names import node_key
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.cib.language.values import interval_ms
 from ha.pe.core.status.failcounts import base_name
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.view import primitives
 
 Trap = tuple[str, str]

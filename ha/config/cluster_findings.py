@@ -10,8 +10,7 @@ from ha.cib.language.values import milliseconds
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import nearest, with_suggestion
 from ha.lrm.model.limits import LIMITS, LimitError, read_limits
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.roles import Role, parse_role
 
 TYPO_SIMILARITY = 0.85

@@ -16,7 +16,7 @@ from ha.root import Root
 def watchdog_concerns(root: Root) -> list[Concern]:
     """Return what the running apphbd found for these settings, or else what sysfs predicts.
 
-    An invalid apphbd.cf and an unusable device give nothing here: `ha.rmd.io.trial.problems` reports them as errors.
+    An invalid apphbd.cf and an unusable device give nothing here: `ha.rmd.io.config_check` reports them as errors.
     """
     try:
         settings = read_settings(root)

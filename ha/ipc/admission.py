@@ -6,7 +6,7 @@ from __future__ import annotations
 from ha.ipc import credentials
 from ha.ipc.credentials import Peer
 from ha.ipc.hello import PROTOCOL, Hello
-from ha.ipc.links import PROGRAMS_MAY_DIAL, allowed
+from ha.ipc.links import ACCEPTS_PROGRAMS, allowed
 from ha.machine import Message
 
 MAX_NAME_LENGTH = 64
@@ -23,7 +23,7 @@ def refusal(message: Message, peer: Peer, listener: str) -> str:
         return "its name is empty, too long or unprintable"
     if message.kind == "worker":
         return _worker_refusal(message.name, peer, listener)
-    if listener not in PROGRAMS_MAY_DIAL:
+    if listener not in ACCEPTS_PROGRAMS:
         return f"{listener} does not accept client connections"
     if not credentials.trusted_as_program(peer):
         return f"uid {peer.uid} is neither root nor in group {credentials.CLUSTER_GROUP}"

@@ -22,7 +22,7 @@ from ha.ipc.limits import CLIENT_READ_BYTES, CONNECT_TIMEOUT_MS, MAX_FRAME_BYTES
 from ha.machine import Message
 from ha.root import Root
 
-ONLY_ASKS = "HA_ONLY_ASKS"
+READ_ONLY_VARIABLE = "HA_ONLY_ASKS"
 """The environment variable that restricts a program to read-only requests. `ha plan` sets it for its commands."""
 READ_ONLY_PREFIXES = ("Hello", "Get", "Query", "List", "Watch", "Subscribe")
 """Name prefixes of the message types that change nothing."""
@@ -30,7 +30,7 @@ READ_ONLY_PREFIXES = ("Hello", "Get", "Query", "List", "Watch", "Subscribe")
 ROOT_PAIR = ("rmd", "apphbd")
 """While either of these daemons runs, a dead worker will be restarted."""
 RECONNECT_INTERVAL_S = 0.01
-MAX_SUCCESSORS = 3
+MAX_RESENDS = 3
 """How many restarted workers get the same request again. The limit stops a request that crashes each of them."""
 
 
@@ -110,7 +110,7 @@ class Connection:
             raise kind(f"the cluster is not running on this node: no {worker} at {path}") from error
         except PermissionError as error:
             stream.close()
-            if ONLY_ASKS in os.environ:
+            if READ_ONLY_VARIABLE in os.environ:
                 raise NotConnected(f"the {worker} of the running cluster is not available under 'ha plan'") from error
             raise NotConnected(
                 f"no permission to connect to {worker} ({path}): run as root or as a member of group haclient"
@@ -144,7 +144,7 @@ class Connection:
 
     def send(self, message: Message) -> None:
         """Send a message. Raises NotConnected."""
-        if ONLY_ASKS in os.environ and not type(message).__name__.startswith(READ_ONLY_PREFIXES):
+        if READ_ONLY_VARIABLE in os.environ and not type(message).__name__.startswith(READ_ONLY_PREFIXES):
             raise NotConnected(
                 f"this command cannot be planned: it does not edit the CIB, and {self.worker} of the running cluster "
                 "would execute it immediately"
@@ -193,12 +193,12 @@ class Connection:
         finally:
             self._arrived.extendleft(reversed(passed))
 
-    def ask_patiently(self, request: Message, timeout_ms: int) -> Message:
+    def ask_with_retry(self, request: Message, timeout_ms: int) -> Message:
         """Send a request and return its reply; if the worker dies first, resend it to the restarted worker.
 
         Use it only for requests that are idempotent, or that the worker deduplicates by their id.
         """
-        for _ in range(MAX_SUCCESSORS):
+        for _ in range(MAX_RESENDS):
             try:
                 return self.ask(request, timeout_ms)
             except Gone:

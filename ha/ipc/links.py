@@ -32,7 +32,7 @@ DIALS: dict[str, tuple[str, ...]] = {
 }
 """Worker -> the workers that it connects to. pengine and tengine communicate only through the crmd."""
 
-PROGRAMS_MAY_DIAL: frozenset[str] = frozenset(
+ACCEPTS_PROGRAMS: frozenset[str] = frozenset(
     {"rmd", "apphbd", "logd", "heartbeat", "ccm", "cib", "stonithd", "lrmd", "attrd", "crmd", "haresources"}
 )
 """Workers that accept connections from programs such as cibadmin and crm_mon."""

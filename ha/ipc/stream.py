@@ -60,7 +60,7 @@ class MessageStream(ABC):
         """Handle the end of the connection. `reason` is empty if the peer closed it."""
 
     @abstractmethod
-    def misspoke(self, text: str) -> None:
+    def on_invalid_data(self, text: str) -> None:
         """Handle invalid data from the peer. The connection is closed right afterwards."""
 
     def send(self, message: Message) -> None:
@@ -145,5 +145,5 @@ class MessageStream(ABC):
                 if self.closed:
                     return
         except (FrameError, codec.CodecError) as error:
-            self.misspoke(str(error))
+            self.on_invalid_data(str(error))
             self.close()

@@ -12,8 +12,8 @@ from collections.abc import Collection, Sequence
 
 import msgspec
 
-from ha.cib.io.glance import newest_xml
 from ha.cib.io.layout import SharedMemoryError
+from ha.cib.io.read_once import newest_xml
 from ha.cib.language.parse import parse_own
 from ha.client import explanation
 from ha.client.dependencies import dependencies

@@ -13,8 +13,8 @@ import time
 
 from msgspec import Struct
 
-from ha.cib.io.glance import newest_xml
 from ha.cib.io.layout import SharedMemoryError
+from ha.cib.io.read_once import newest_xml
 from ha.cib.msg import Version
 from ha.client.health.model import Answers, Evidence, Placement, Silent
 from ha.client.health.placement import placement_of

@@ -69,7 +69,7 @@ def is_there(node: Node) -> bool:
     An unreachable node is displayed as offline, although the scheduler may treat it as online because it may still run
     resources.
     """
-    return node.online and not node.out_of_reach
+    return node.online and not node.is_unreachable
 
 
 def is_in_maintenance(node: Node) -> bool:
@@ -77,7 +77,7 @@ def is_in_maintenance(node: Node) -> bool:
 
     `node.maintenance` is not enough, because the scheduler also sets it for an unreachable node.
     """
-    return is_true(node.attributes.get("maintenance")) if node.out_of_reach else node.maintenance
+    return is_true(node.attributes.get("maintenance")) if node.is_unreachable else node.maintenance
 
 
 def instances(resource: Resource) -> Iterator[Resource]:

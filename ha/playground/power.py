@@ -55,7 +55,7 @@ def signal_all(pids: list[int], number: int) -> None:
             os.kill(pid, number)
 
 
-def stop_family(ancestor: int) -> list[int]:
+def stop_process_tree(ancestor: int) -> list[int]:
     """Send SIGSTOP to the process and all its descendants, including those forked meanwhile, and return their pids."""
     stopped: list[int] = []
     for _ in range(MAX_SWEEPS):
@@ -104,17 +104,17 @@ class PowerSupply:
         if node not in self._inits:
             return
         if init := self._running_init(node):
-            members = stop_family(init.pid)
+            members = stop_process_tree(init.pid)
             signal_all(members, signal.SIGKILL)
             init.wait()
             self._await_exit(members)
         del self._inits[node]
         self.frozen.discard(node)
-        forget_memory(self._layout.root(node))
+        clear_volatile_state(self._layout.root(node))
 
     def freeze(self, node: str) -> None:
         if init := self._running_init(node):
-            stop_family(init.pid)
+            stop_process_tree(init.pid)
             self.frozen.add(node)
 
     def thaw(self, node: str) -> None:
@@ -147,7 +147,7 @@ def segments(root: Root) -> Iterator[Path]:
     yield from sorted(Path("/dev/shm").glob(f"sem.{prefix}*"))
 
 
-def forget_memory(root: Root) -> None:
+def clear_volatile_state(root: Root) -> None:
     """Delete what a machine loses with its power: shared memory and everything below /run."""
     for path in segments(root):
         path.unlink(missing_ok=True)

@@ -25,6 +25,7 @@ from ha.directives import ConfigError
 from ha.rmd.core.handover import Handover
 from ha.rmd.io import handover, image, pidfile
 from ha.rmd.io.announcement import announce
+from ha.rmd.io.config_check import refused, verify
 from ha.rmd.io.configuration import read_settings
 from ha.rmd.io.directories import KEPT_STANZAS, DirectoryError, keep_stanzas, prepare, stanzas
 from ha.rmd.io.loop import RootSupervisor
@@ -34,7 +35,6 @@ from ha.rmd.io.pacemaker import running_pacemaker
 from ha.rmd.io.pidfile import AlreadyRunning, PidFile
 from ha.rmd.io.stopping import STOP_ASKED, TAKEOVER_WAIT_MS, running_rmd, stop_and_wait
 from ha.rmd.io.systemd import Systemd
-from ha.rmd.io.trial import refused, verify
 from ha.rmd.model import Settings
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import NAME_IN_USE, Root, RootError

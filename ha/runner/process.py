@@ -118,7 +118,7 @@ def kill_session(leader: Holder) -> None:
                 os.kill(int(entry), signal.SIGKILL)
 
 
-def share_the_risk() -> None:
+def drop_oom_protection() -> None:
     """Reset this process's oom_score_adj to 0, so that it and its children lose the cluster's OOM protection.
 
     heartbeat.service protects the cluster's daemons. A leaking service that inherited this would get everything else
@@ -145,7 +145,7 @@ def keep_only(descriptor: int) -> int:
 def detach() -> Holder:
     """Prepare a new fork as a runner, with its own session and signal handling, and return its identity."""
     os.setsid()
-    share_the_risk()
+    drop_oom_protection()
     for name in IGNORED_SIGNALS:
         signal.signal(name, signal.SIG_IGN)
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)

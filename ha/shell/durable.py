@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ha import whole_file
 from ha.ipc.limits import MAX_PERSISTED_BYTES
-from ha.ipc.moderation import Trouble
+from ha.ipc.log_limits import Trouble
 from ha.machine import Keep, Persist
 from ha.shell import pair_file
 from ha.shell.loop import Loop

@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from functools import partial
 
 from ha.apphbd.io.progress import ACTING, DONE, Progress
-from ha.ipc import ground
-from ha.ipc.moderation import Trouble
+from ha.ipc import cluster_layer
+from ha.ipc.log_limits import Trouble
 from ha.machine import (
     Arm,
     Disarm,
@@ -115,7 +115,7 @@ class EffectQueue:
                 assert self._media, f"{self._loop.worker} has no medium"
                 self._media[0].send(to, message)
             case _:
-                self._board.to_worker(*ground.envelope(to, message))
+                self._board.to_worker(*cluster_layer.envelope(to, message))
 
     def _persist(self, effect: Persist) -> None:
         self._persisting = effect

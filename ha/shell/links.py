@@ -13,7 +13,7 @@ from collections import deque
 from msgspec import Struct
 
 from ha.heartbeat.msg import Deliver
-from ha.ipc import codec, credentials, ground
+from ha.ipc import cluster_layer, codec, credentials
 from ha.ipc.admission import refusal
 from ha.ipc.frames import HEADER, frame
 from ha.ipc.hello import PROTOCOL, Hello, Refused, Welcome
@@ -27,9 +27,9 @@ from ha.ipc.limits import (
     MAX_PROGRAM_QUEUED_BYTES,
     MAX_QUEUED_BYTES,
 )
-from ha.ipc.links import DIALS, PROGRAMS_MAY_DIAL, allowed
+from ha.ipc.links import ACCEPTS_PROGRAMS, DIALS, allowed
 from ha.ipc.listener import Listener
-from ha.ipc.moderation import Moderation
+from ha.ipc.log_limits import Moderation
 from ha.ipc.stream import MessageStream
 from ha.machine import Client, Connected, Instant, Level, Local, Lost, Message, Received, Remote
 from ha.shell.loop import Loop
@@ -73,7 +73,7 @@ class Link(MessageStream):
     def gone(self, reason: str) -> None:
         self.board.gone(self, reason)
 
-    def misspoke(self, text: str) -> None:
+    def on_invalid_data(self, text: str) -> None:
         self.board.log_peer_error(f"link to {self.name} closed: {text}")
 
 
@@ -110,7 +110,7 @@ class Switchboard:
             self._listener.close()
 
     def _listen(self) -> None:
-        if self.worker in PROGRAMS_MAY_DIAL or any(self.worker in heard for heard in DIALS.values()):
+        if self.worker in ACCEPTS_PROGRAMS or any(self.worker in heard for heard in DIALS.values()):
             self._listener = Listener(self.root.socket(self.worker), self.loop, self._on_accepted, MAX_LINKS)
 
     def _on_accepted(self, stream: socket.socket) -> None:
@@ -159,7 +159,7 @@ class Switchboard:
             self._on_hello(link, message)
 
     def _post_received(self, peer: Local | Client, message: Message) -> None:
-        if isinstance(message, Deliver) and peer in ground.CARRIERS:
+        if isinstance(message, Deliver) and peer in cluster_layer.CARRIERS:
             try:
                 body = codec.decode(message.body)
             except codec.CodecError as error:

@@ -16,7 +16,7 @@ from ha.cib.model.store import PublishCib
 from ha.cib.msg import Changed, Follow, Lead, Version
 from ha.crm.msg import JoinRelease
 from ha.heartbeat.msg import Deliver, Transmit
-from ha.ipc import codec, ground
+from ha.ipc import cluster_layer, codec
 from ha.lrm.msg import RunOperation
 from ha.machine import Connected, Effect, Event, Everyone, Execute, Local, Received, Remote, Send, Started
 from ha.rmd.msg import LeftCluster
@@ -264,7 +264,7 @@ class OrderedMessages(Watcher):
         node = process.host.name
         message = effect.message
         if isinstance(effect.to, (Remote, Everyone)):
-            _, message = ground.envelope(effect.to, message)
+            _, message = cluster_layer.envelope(effect.to, message)
         if isinstance(message, Transmit):
             self._sent.setdefault((node, process.name), []).append((message.to_node, message.to_module, message.body))
         elif isinstance(message, Deliver) and isinstance(effect.to, Local) and process.name == "heartbeat":

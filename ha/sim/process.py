@@ -15,7 +15,7 @@ from collections import deque
 from typing import Any, Protocol
 
 from ha.heartbeat.msg import Deliver
-from ha.ipc import codec, ground, links
+from ha.ipc import cluster_layer, codec, links
 from ha.machine import (
     Arm,
     Client,
@@ -182,7 +182,7 @@ class Process:
     def _from_socket(self, sender: Local | Client, data: bytes) -> Event:
         message = codec.decode(data)
         if isinstance(message, Deliver) and isinstance(sender, Local):
-            assert sender in ground.CARRIERS, f"{self!r}: only the cluster layer delivers, not {sender}"
+            assert sender in cluster_layer.CARRIERS, f"{self!r}: only the cluster layer delivers, not {sender}"
             return Received(Remote(message.from_node, message.from_module), codec.decode(message.body))
         return Received(sender, message)
 
@@ -226,7 +226,7 @@ class Process:
             assert isinstance(effect.message, Packet), f"{self!r}: only packets travel on a wire"
             self._hooks.transmit(self, to, effect.message.data)
         else:
-            carrier, envelope = ground.envelope(to, effect.message)
+            carrier, envelope = cluster_layer.envelope(to, effect.message)
             self.send_local(carrier, codec.encode(envelope))
 
     def send_local(self, module: str, data: bytes) -> None:

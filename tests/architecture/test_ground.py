@@ -17,7 +17,7 @@ from tests.architecture.test_house import HOUSE
 ABOVE = ("cib", "attrd", "stonith", "lrm", "crm", "pe", "te")
 GROUND = {module.__name__: module for module in (ccm_msg, heartbeat_msg)}
 CARRIERS = {"Transmit", "Multicast", "Deliver"}
-"""What `ha.ipc.ground` makes of a module's Send: a ground serves them, the modules above never see them."""
+"""What `ha.ipc.cluster_layer` makes of a module's Send: a ground serves them, the modules above never see them."""
 
 
 def documented() -> set[str]:

@@ -20,10 +20,9 @@ from ha.pe.core.engine import schedule
 from ha.pe.core.graph.causes import causes_of
 from ha.pe.explain.search import Search
 from ha.pe.explain.trial import judge, reaches
-from ha.pe.model.action import ADDED_TO_GRAPH, Action
-from ha.pe.model.node import Node
+from ha.pe.model.action import ADDED_TO_GRAPH
+from ha.pe.model.cluster import Action, Node, Resource
 from ha.pe.model.reasons import Reasons, fold
-from ha.pe.model.resource import Resource
 from tests.conformance import checker
 from tests.conformance.cases import CASES, NO_CASES, case_folders, part_of
 

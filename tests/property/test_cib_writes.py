@@ -12,7 +12,7 @@ from ha.cib.language.refusal import Refusal
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
-from ha.cib.model.judge import apply_write
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load
 from tests.unit.cib.test_operations import CIB

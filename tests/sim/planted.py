@@ -41,7 +41,7 @@ from ha.machine import (
     Stopping,
     Wire,
 )
-from ha.pe.model import pledges
+from ha.pe.model import commitments
 from ha.runner.model import Adopted
 from ha.sim.network import PORT, address_of
 from ha.stonith.model.execution import FenceAgentResult
@@ -362,7 +362,7 @@ class HeedlessCrmd(Planted):
     worker = "crmd"
 
     def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
-        return _miswritten(effects, f'{pledges.POLICY}="', f'{pledges.POLICY}="no-')
+        return _miswritten(effects, f'{commitments.POLICY}="', f'{commitments.POLICY}="no-')
 
 
 class ImpatientStonith(Planted):

@@ -15,7 +15,7 @@ from ha.ipc.admission import refusal
 from ha.ipc.hello import PROTOCOL, Hello, Refused, Welcome
 from ha.ipc.limits import MAX_HELLO_BYTES, MAX_PROGRAM_FRAME_BYTES
 from ha.ipc.listener import Listener
-from ha.ipc.moderation import Moderation
+from ha.ipc.log_limits import Moderation
 from ha.ipc.stream import MessageStream
 from ha.machine import Client, Instant, Local, Message
 from ha.root import Root
@@ -60,7 +60,7 @@ class Peer(MessageStream):
     def gone(self, reason: str) -> None:
         self.server.gone(self, reason)
 
-    def misspoke(self, text: str) -> None:
+    def on_invalid_data(self, text: str) -> None:
         self.server.complain(f"connection closed: {text}")
 
 

@@ -19,11 +19,11 @@ from ha.cib.core.replies import Replies, Requester
 from ha.cib.core.storage import Disks
 from ha.cib.core.users import PRIVILEGED_NAMES
 from ha.cib.language.refusal import Rc, Refusal
-from ha.cib.model.acl import Permissions, User, is_judged
+from ha.cib.model.acl import Permissions, User, acls_apply_to
 from ha.cib.model.edit import Transaction
-from ha.cib.model.judge import apply_write
 from ha.cib.model.operations import stamp
 from ha.cib.model.schema import Schema
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import OPENING, Forward, Written
 
 
@@ -166,5 +166,5 @@ def _user_of(forward: Forward) -> User:
 
 def _visible_xml(root: etree._Element, user: User) -> str:
     """Return the parts of the CIB that the ACLs let `user` read, as text."""
-    visible = Permissions(root, user).visible() if is_judged(root, user) else root
+    visible = Permissions(root, user).visible() if acls_apply_to(root, user) else root
     return etree.tostring(visible, encoding="unicode") if visible is not None else ""

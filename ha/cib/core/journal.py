@@ -13,7 +13,7 @@ from ha.cib.core.context import Context
 from ha.cib.core.replica import Replica
 from ha.cib.model.store import MAX_JOURNAL_BYTES, AppendRecords, Change, CheckpointCib, Record, encode_record
 from ha.cib.msg import Entry
-from ha.ipc.moderation import Trouble
+from ha.ipc.log_limits import Trouble
 from ha.machine import Instant
 
 RETRY_MS = 500

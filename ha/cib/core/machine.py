@@ -45,7 +45,7 @@ from ha.cib.msg import (
     Write,
 )
 from ha.cib.schema import load
-from ha.ipc.moderation import Trouble
+from ha.ipc.log_limits import Trouble
 from ha.machine import (
     Client,
     Connected,

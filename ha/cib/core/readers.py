@@ -14,13 +14,13 @@ from msgspec import Struct
 from ha.cib.core.context import Caller, Context
 from ha.cib.core.replica import Pending, Replica
 from ha.cib.language.refusal import Rc, Refusal
-from ha.cib.model.acl import Permissions, User, is_judged
+from ha.cib.model.acl import Permissions, User, acls_apply_to
 from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.query import answer
 from ha.cib.model.sections import SECTIONS
 from ha.cib.model.store import PublishCib, encode_requests
 from ha.cib.msg import Answer, Changed, Entry, Query, Version, Written
-from ha.ipc.moderation import Trouble
+from ha.ipc.log_limits import Trouble
 
 MAX_SUBSCRIBERS = 512
 RETRY_MS = 500
@@ -193,7 +193,7 @@ class Readers:
         restricted = [caller for caller, user in self._subscribers.items() if not user.privileged]
         root = self._document(self._replica.published).root if restricted else None
         for caller in restricted:
-            if root is not None and is_judged(root, self._subscribers[caller]):
+            if root is not None and acls_apply_to(root, self._subscribers[caller]):
                 self._context.log("notice", f"ending the CIB subscription of {caller}: ACLs are enabled")
                 del self._subscribers[caller]
 
@@ -214,7 +214,7 @@ class Readers:
 
     def _join(self, caller: Caller, user: User, shown: Snapshot) -> None:
         """Register a subscriber and send it the whole CIB, unless ACLs apply to its user."""
-        if not user.privileged and is_judged(self._document(shown).root, user):
+        if not user.privileged and acls_apply_to(self._document(shown).root, user):
             self._context.log("notice", f"{caller} may not subscribe: ACLs apply to {user.name!r}")
             return
         self._subscribers[caller] = user
@@ -274,7 +274,7 @@ class Readers:
 
 def _seen_by(root: etree._Element, user: User) -> etree._Element:
     """Return the part of the CIB that the user may read. Raises Refusal (4) if that is nothing."""
-    if not is_judged(root, user):
+    if not acls_apply_to(root, user):
         return root
     seen = Permissions(root, user).visible()
     if seen is None:

@@ -55,7 +55,7 @@ class User(Struct, frozen=True):
 WORKER = User(privileged=True)
 
 
-def is_judged(root: etree._Element, user: User) -> bool:
+def acls_apply_to(root: etree._Element, user: User) -> bool:
     """Return True if ACLs are enabled in this CIB and the user is not privileged."""
     return not user.privileged and any(is_true(value) for value in cast("list[str]", _switches(root)))
 

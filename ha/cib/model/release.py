@@ -32,7 +32,7 @@ def too_new(xml: bytes) -> str:
     )
 
 
-def why_not_to_decide(xml: bytes) -> str:
+def why_not_schedulable(xml: bytes) -> str:
     """Return why the scheduler must not run on this CIB, or "".
 
     A too new CIB is still scheduled if it has no quorum.

@@ -37,7 +37,7 @@ def homes(configuration: etree._Element) -> dict[str, list[str]]:
     }
 
 
-def spell_out(configuration: etree._Element) -> None:
+def inline_references(configuration: etree._Element) -> None:
     """Replace each `id-ref` element of the configuration with a copy of its target, in place."""
     for kind in REFERRING:
         references = configuration.findall(f".//{kind}[@id-ref]")

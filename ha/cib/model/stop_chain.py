@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from ha.cib.language.parse import parse
 from ha.cib.language.values import boolean, integer, interval_ms
-from ha.cib.model.resource_tree import CONTAINERS, homes, outermost, spell_out, templates
+from ha.cib.model.resource_tree import CONTAINERS, homes, inline_references, outermost, templates
 
 DEFAULT_STOP_TIMEOUT_MS = 20_000  # Pacemaker's default-action-timeout
 
@@ -49,7 +49,7 @@ def stop_order(cib: bytes) -> StopOrder:
     """Return the stop order and timeouts of a published CIB, for an LRM that must stop all resources without a DC."""
     configuration = parse(cib, is_own=True).find("configuration")
     assert configuration is not None, "the schema asks for it"
-    spell_out(configuration)
+    inline_references(configuration)
     timeouts = _Timeouts(configuration)
     edges = _orders(configuration, homes(configuration))
     timeouts_ms: dict[str, dict[str, int]] = {}

@@ -120,7 +120,7 @@ def _delay_ms(options: argparse.Namespace) -> int:
 
 
 def _refresh(attrd: Connection) -> None:
-    _expect_updated(attrd, attrd.ask_patiently(Refresh(request_id=attrd.new_request_id()), TIMEOUT_MS))
+    _expect_updated(attrd, attrd.ask_with_retry(Refresh(request_id=attrd.new_request_id()), TIMEOUT_MS))
 
 
 def _query(attrd: Connection, options: argparse.Namespace) -> list[Attribute]:
@@ -133,7 +133,7 @@ def _query(attrd: Connection, options: argparse.Namespace) -> list[Attribute]:
 
 
 def _known(attrd: Connection, name: str, node: str) -> list[Attribute]:
-    answer = attrd.ask_patiently(QueryAttributes(request_id=attrd.new_request_id(), name=name, node=node), TIMEOUT_MS)
+    answer = attrd.ask_with_retry(QueryAttributes(request_id=attrd.new_request_id(), name=name, node=node), TIMEOUT_MS)
     if not isinstance(answer, Attributes):
         raise Failed(
             Exit.PROTOCOL, f"unexpected reply {type(answer).__name__} from attrd: it may belong to another release"

@@ -23,7 +23,7 @@ from ha.client.source.cib import open_cib
 from ha.client.source.nodes import node_entries, query_elements
 from ha.crm.msg import Done, RemoveNode
 from ha.escaping import printable
-from ha.ipc.client import ONLY_ASKS, Connection, NotConnected, TimedOut
+from ha.ipc.client import READ_ONLY_VARIABLE, Connection, NotConnected, TimedOut
 from ha.root import Root, RootError
 
 PROGRAM = "crm_node"
@@ -73,7 +73,7 @@ def _run(root: Root, options: argparse.Namespace) -> int:
     if options.command == "name" and (in_agent := os.environ.get("OCF_RESKEY_CRM_meta_on_node")):
         print(in_agent)
         return Exit.OK
-    name, members, is_quorate = _planned_membership(root) if ONLY_ASKS in os.environ else _membership(root)
+    name, members, is_quorate = _planned_membership(root) if READ_ONLY_VARIABLE in os.environ else _membership(root)
     if options.command == "name" or (options.command, options.operand) == ("name-for-id", "0"):
         print(name)
     elif options.command == "quorum":

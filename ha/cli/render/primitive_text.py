@@ -13,8 +13,7 @@ from ha.client.exit_codes import words
 from ha.escaping import printable
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.status.history_facts import masks_probe_failure
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.roles import Role, parse_role
 from ha.pe.view import displayed_role, is_in_maintenance
 

@@ -11,10 +11,11 @@ from ha.cli.render.primitive_text import code_words, failed_probe, is_internal, 
 from ha.cli.render.status_style import EVERYTHING, Style, is_listed, replica_parts
 from ha.escaping import printable
 from ha.pe.core.configuration.resources import is_disabled
-from ha.pe.core.kinds.bundle import Bundle, Replica
+from ha.pe.core.instances.replicas import Replica
+from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.core.kinds.clone import Clone
-from ha.pe.model.node import Node, by_name
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Node, Resource
+from ha.pe.model.node import by_name
 from ha.pe.model.roles import Role, parse_role
 
 

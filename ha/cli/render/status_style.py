@@ -7,9 +7,9 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from ha.pe.core.kinds.bundle import Bundle, Replica
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.core.instances.replicas import Replica
+from ha.pe.core.kinds.bundle import Bundle
+from ha.pe.model.cluster import Node, Resource
 
 
 class Style(Struct, kw_only=True):

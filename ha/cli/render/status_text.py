@@ -13,9 +13,8 @@ from ha.cli.render.status_style import EVERYTHING, Style, is_listed, parts_of
 from ha.escaping import printable
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.placement.health import health_grade
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import FEATURE_SET_ATTRIBUTE, Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.pe.model.roles import Role
 from ha.pe.view import is_in_maintenance, is_there
 
@@ -79,7 +78,7 @@ def feature_set(node: Node) -> str:
 
 def node_state(node: Node) -> str:
     """Return a node's state as crm_mon shows it, such as "online" or "UNCLEAN (offline)"."""
-    if node.out_of_reach:
+    if node.is_unreachable:
         if is_in_maintenance(node):
             return "OFFLINE (maintenance)"
         return "OFFLINE (pending recovery)" if node.awaited else "OFFLINE"

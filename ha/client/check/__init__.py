@@ -108,7 +108,7 @@ def _node_findings(root: Root, ha_cf: HaCf | None, data: bytes | None) -> Iterat
 
 def _slow_findings(root: Root, ha_cf: HaCf | None, known_errors: list[str]) -> Iterator[Finding]:
     # Imported here to keep supervisor out of mgmtd and of the tools that only read a status.
-    from ha.rmd.io.trial import problems
+    from ha.rmd.io.config_check import problems
 
     if ha_cf is not None and ha_cf.tie_breaker is not None:
         for what, remedy in tie_breaker_errors(root, ha_cf.tie_breaker):

@@ -10,8 +10,8 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
-from ha.cib.model.judge import apply_write
 from ha.cib.model.query import answer
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Operation, Write, Written
 from ha.cib.schema import load as load_schema
 from ha.client.errors import SourceError

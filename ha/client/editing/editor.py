@@ -15,9 +15,8 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
 from ha.client.source.cib import CibSource
-from ha.pe.model.cluster import Cluster
+from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.document import CibError
-from ha.pe.model.resource import Resource
 from ha.pe.view import view_of
 
 

@@ -16,7 +16,7 @@ from ha.client.editing.editor import Editor
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.durations import parse_duration
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Resource
 from ha.pe.model.roles import Role, parse_role
 from ha.pe.view import MAX_SECONDS, promoted_nodes, running_nodes
 

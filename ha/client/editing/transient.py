@@ -38,7 +38,7 @@ def set_transient(
 
 
 def _names(attrd: Connection, node: str) -> list[str]:
-    known = attrd.ask_patiently(QueryAttributes(request_id=attrd.new_request_id(), node=node), ASK_TIMEOUT_MS)
+    known = attrd.ask_with_retry(QueryAttributes(request_id=attrd.new_request_id(), node=node), ASK_TIMEOUT_MS)
     if not isinstance(known, Attributes):
         raise ClientError(Exit.PROTOCOL, f"attrd answered {type(known).__name__}")
     return [each.name for each in known.attributes]

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from ha.cib.language.element import Element, children
 from ha.cib.language.xml_text import quoteattr
 from ha.client.editing.editor import Editor
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Resource
 
 PARAMETERS, META, UTILIZATION = "instance_attributes", "meta_attributes", "utilization"
 

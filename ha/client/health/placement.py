@@ -10,9 +10,7 @@ from ha.cib.model.version import COUNTERS
 from ha.cib.msg import Version
 from ha.client.health.model import Part, Placement
 from ha.pe.core.kinds.clone import Clone
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import is_there, primitives
 

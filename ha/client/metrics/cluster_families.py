@@ -16,8 +16,7 @@ from ha.cib.language.element import children
 from ha.cib.language.scores import INFINITY
 from ha.client.metrics.family import Family
 from ha.client.source.operation_history import histories_of, resource_entries, states_online
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.view import agent_name, is_in_maintenance, is_shown, is_there, primitives, role_text
 
 PREFIX = "ha_cluster_pacemaker"

@@ -21,7 +21,7 @@ from ha.crm.msg import GetState, State
 from ha.haresources.msg import GetHolding, Holding
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import Connection, NotConnected
-from ha.ipc.links import PROGRAMS_MAY_DIAL, WORKERS
+from ha.ipc.links import ACCEPTS_PROGRAMS, WORKERS
 from ha.machine import Message
 from ha.rmd.msg import GetWorkers, Workers
 from ha.root import Root
@@ -29,7 +29,7 @@ from ha.stonith.msg import FenceHistory, GetFenceHistory
 
 ANSWER_TIMEOUT_MS = 2_000
 """The timeout for connecting to a worker, and again for its answer. Prometheus allows 10 s for a whole scrape."""
-ASKED = tuple(worker for worker in WORKERS if worker in PROGRAMS_MAY_DIAL)
+ASKED = tuple(worker for worker in WORKERS if worker in ACCEPTS_PROGRAMS)
 STATES = ("starting", "well", "late", "hung")
 """The states of an apphbd client, from best to worst. A `starting` client has not sent a heartbeat yet."""
 

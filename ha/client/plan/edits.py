@@ -19,7 +19,7 @@ from ha.cib.language.refusal import Refusal
 from ha.cib.model.diff import diff_of
 from ha.cib.model.document import Document
 from ha.cib.model.edit import PASSING_ATTRIBUTES
-from ha.cib.model.judge import apply_write
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load as load_schema
 from ha.client.errors import SourceError

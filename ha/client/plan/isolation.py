@@ -17,7 +17,7 @@ from pathlib import Path
 from ha.client.exit_codes import Exit
 from ha.client.plan import pcs, sandbox
 from ha.client.plan.model import PlanError
-from ha.ipc.client import ONLY_ASKS
+from ha.ipc.client import READ_ONLY_VARIABLE
 from ha.root import Root
 
 _EDITING_TOOLS = ("cibadmin", "crm_attribute", "crm_master", "crm_resource", "crm_standby", "crm_ticket")
@@ -60,7 +60,7 @@ def _environment(copy: Path) -> dict[str, str]:
     """Return an environment in which our tools are found first, and nothing names the live CIB or a shadow of it."""
     given = {name: value for name, value in os.environ.items() if not name.startswith("CIB_")}
     path = os.pathsep.join([*_own_folders(), os.environ.get("PATH", os.defpath)])
-    return {**given, "CIB_file": str(copy), "PATH": path, "TMPDIR": str(copy.parent), ONLY_ASKS: "1"}
+    return {**given, "CIB_file": str(copy), "PATH": path, "TMPDIR": str(copy.parent), READ_ONLY_VARIABLE: "1"}
 
 
 def _redirect_pcs(folder: Path, environment: dict[str, str]) -> None:
@@ -75,7 +75,7 @@ def _redirect_pcs(folder: Path, environment: dict[str, str]) -> None:
 
 
 def _is_editing_tool(command: Sequence[str], path: str) -> bool:
-    """Return True for our tools that honour CIB_file and ONLY_ASKS, unless they are to run an agent (--force-stop)."""
+    """Return True for our tools that honour CIB_file and only read, unless they run an agent (--force-stop)."""
     folder, name = os.path.split(shutil.which(command[0], path=path) or "")
     runs_agent = any(argument.startswith("--force-") for argument in command)
     return name in _EDITING_TOOLS and os.path.abspath(folder) in _own_folders() and not runs_agent

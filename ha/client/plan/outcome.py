@@ -11,8 +11,7 @@ from lxml.etree import _Element as Element
 from ha.cib.language.values import integer
 from ha.client.plan.model import Plan, Step
 from ha.pe import view
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Resource
 
 _PENDING = "-1"
 

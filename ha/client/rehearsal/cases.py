@@ -21,8 +21,7 @@ from ha.client.rehearsal.outcomes import Census, compare, instances_by_id, reaso
 from ha.crm.model.configuration import read_configuration
 from ha.pe.core.engine import schedule
 from ha.pe.explain.trial import Judgement, judge
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.simulate.edited_cib import EditedCib, Result
 from ha.pe.simulate.failures import count_failure
 

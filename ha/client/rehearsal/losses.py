@@ -109,7 +109,7 @@ class Membership:
         """Without fencing, release only the resources that the lost node would have stopped by itself."""
         state = cib.node_state(name)
         histories = dict(cib.histories(state))
-        why = self._configuration.why_it_stops_nothing(name)
+        why = self._configuration.why_nothing_stops_on(name)
         why = why or ("maintenance" if is_true(cib.transient(state, "maintenance")) else "")
         kept = [id for id in histories if why or base_name(id) in self._configuration.left_running]
         if not kept or self._configuration.takeover_grace_ms == 0 or (why and not self._grace_ms()):

@@ -10,8 +10,7 @@ from ha.client.rehearsal.model import DOWN, Outcome, Placement, Reason, Recovery
 from ha.client.rehearsal.timed_player import Elapsed, Performed, latest
 from ha.pe.explain.causes import root_causes, sentence
 from ha.pe.explain.trial import Judgement
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import is_there, primitives
 

@@ -21,7 +21,7 @@ from ha.directives import ConfigError
 from ha.heartbeat.io.config import load as load_ha_cf
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.ipc.client import listens
-from ha.pe.model import pledges
+from ha.pe.model import commitments
 from ha.pe.model.document import CibError, lxml_tree
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.root import Root
@@ -65,7 +65,9 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
         cib = _parsed(read_cib(root, changes.PROGRAM) if content is None else content)
     edited = EditedCib(etree.tostring(cib))
     etree.strip_elements(edited.root, etree.Comment)
-    etree.strip_attributes(edited.status, *pledges.ATTRIBUTES)  # an idle cluster's commitments match its configuration
+    etree.strip_attributes(
+        edited.status, *commitments.ATTRIBUTES
+    )  # an idle cluster's commitments match its configuration
     _complete_history(edited.status)
     nodes = _cluster_nodes(edited.root)
     if not nodes:

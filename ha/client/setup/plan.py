@@ -13,8 +13,8 @@ from ha.cib.language.node_names import node_key
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.xml_text import quoteattr
 from ha.cib.model.document import Document
-from ha.cib.model.judge import apply_write
 from ha.cib.model.schema import Schema
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Write
 from ha.heartbeat.model.ha_cf import MAX_NODES, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from lxml import etree
 
 from ha.cib.language.xml_text import quoteattr
-from ha.cib.model.acl import Permissions, User, is_judged
+from ha.cib.model.acl import Permissions, User, acls_apply_to
 from ha.cib.model.document import attributes_of
 
 _ACCESS = {"write": "writable", "read": "readable", "deny": "denied", "": "denied"}
@@ -22,7 +22,7 @@ def marked_lines(cib: etree._Element, shown: etree._Element, user: User, form: s
 
     Colours mark every line. The other forms mark only the elements whose access differs from their parent's.
     """
-    permissions = Permissions(cib, user) if is_judged(cib, user) else None
+    permissions = Permissions(cib, user) if acls_apply_to(cib, user) else None
     access = {each: _ACCESS[permissions.right_on(each)] if permissions else "writable" for each in shown.iter()}
 
     def lines(element: etree._Element, indent: str, inherited: str) -> Iterator[str]:

@@ -14,7 +14,7 @@ def change(attrd: Connection, request: UpdateAttribute, timeout_ms: int) -> Mess
     If attrd dies, a plain update is resent to its replacement. An increment is not, because it might be applied twice.
     """
     if not _is_increment(request.value):
-        return attrd.ask_patiently(request, timeout_ms)
+        return attrd.ask_with_retry(request, timeout_ms)
     try:
         return attrd.ask(request, timeout_ms)
     except Gone as gone:

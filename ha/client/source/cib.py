@@ -14,8 +14,8 @@ from typing import Protocol
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.cib.io.glance import newest_xml
 from ha.cib.io.layout import SharedMemoryError
+from ha.cib.io.read_once import newest_xml
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
@@ -152,7 +152,7 @@ class LiveCib:
         """
         link = self._connection(timeout_ms)
         try:
-            return link.ask_patiently(request(link.new_request_id()), timeout_ms)
+            return link.ask_with_retry(request(link.new_request_id()), timeout_ms)
         except TimedOut as error:
             raise SourceError(Exit.TIMEOUT, str(error)) from error
         except NotConnected as error:

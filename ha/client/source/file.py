@@ -15,10 +15,10 @@ from ha.cib.io.users import named_user
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.saved_xml import compress, compression_of
-from ha.cib.model.acl import Permissions, User, is_judged
+from ha.cib.model.acl import Permissions, User, acls_apply_to
 from ha.cib.model.document import Document
-from ha.cib.model.judge import apply_write
 from ha.cib.model.query import answer
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Operation, Write, Written
 from ha.cib.schema import load as load_schema
 from ha.client.errors import SourceError
@@ -86,7 +86,7 @@ def _visible_part(cib: Element) -> Element:
     if not os.environ.get("CIB_user"):
         return cib
     user = _acl_user()
-    visible = Permissions(cib, user).visible() if is_judged(cib, user) else cib
+    visible = Permissions(cib, user).visible() if acls_apply_to(cib, user) else cib
     if visible is None:
         raise SourceError(Exit.NO_PRIVILEGE, f"user {user.name!r} may see nothing of the CIB (ACLs are on)")
     return visible

@@ -11,9 +11,7 @@ from ha.cib.language.element import Element, children
 from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import integer
 from ha.pe.core.status.failcounts import fail_count
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Node, Resource
 
 
 class ResourceHistory(Struct):

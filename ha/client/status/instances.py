@@ -11,9 +11,7 @@ from __future__ import annotations
 from ha.cib.language.scores import INFINITY, add
 from ha.pe.core.constraints.section import read_constraints
 from ha.pe.core.kinds.clone import Clone
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import is_there, primitives
 

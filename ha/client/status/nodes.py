@@ -9,8 +9,7 @@ from ha.cib.language.node_names import node_key
 from ha.client.fencing import history
 from ha.client.source.sbd import sbd_node_findings
 from ha.client.status.model import NodeState, NodeStatus, Problem, error, warning
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
+from ha.pe.model.cluster import Cluster, Node
 from ha.pe.view import disabled, is_in_maintenance, is_there
 from ha.stonith.msg import FenceEvent
 
@@ -29,7 +28,7 @@ def _status(node: Node, left: set[str]) -> NodeStatus:
         "standby": node.standby,
         "maintenance": is_in_maintenance(node),
         "shutdown": node.shutdown and is_there(node),
-        "pending-recovery": node.out_of_reach,
+        "pending-recovery": node.is_unreachable,
     }
     return NodeStatus(
         name=node.name,
@@ -58,7 +57,7 @@ def _cleanly_left(cluster: Cluster) -> set[str]:
 def _was_shut_down(node: Node, left: set[str]) -> bool:
     if node.remote is not None:
         return disabled(node.remote.launcher or node.remote)
-    return node_key(node.name) in left and not node.out_of_reach
+    return node_key(node.name) in left and not node.is_unreachable
 
 
 def node_problems(cluster: Cluster, fences: Mapping[str, FenceEvent], *, skip: str) -> Iterator[Problem]:

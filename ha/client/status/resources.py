@@ -11,9 +11,7 @@ from ha.client.status.model import Problem, ResourceState, ResourceStatus, error
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.status.failcounts import fail_count, has_fail_counts
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import agent_name, is_there, primitives, reason_of
 
@@ -80,7 +78,7 @@ def _is_running(instance: Resource) -> bool:
 
 def _is_unmanaged(resource: Resource) -> bool:
     """Return True if the configuration makes the resource unmanaged, not merely the loss of its node."""
-    return not resource.managed and not any(node.out_of_reach for node in resource.active)
+    return not resource.managed and not any(node.is_unreachable for node in resource.active)
 
 
 def _state(instances: Sequence[Resource], running: int) -> ResourceState:

@@ -65,14 +65,14 @@ def impact_of(
     changed: Changed,
     own: bool,
     gone: Collection[str] = (),
-    is_heeded: Callable[[AttributeChange], bool] = _always,
+    affects_scheduling: Callable[[AttributeChange], bool] = _always,
 ) -> ChangeImpact:
     """Return what a change has touched, from its diff in the v2 patch format. A change without a diff touches
     everything.
 
     `own` means that this crmd made the change, and so already knows its effect on the status. `gone` are the ids of
-    nodes outside the cluster, whose attributes are irrelevant. `is_heeded` returns True for an attribute that the
-    scheduler reads.
+    nodes outside the cluster, whose attributes are irrelevant. `affects_scheduling` returns True for an attribute that
+    the scheduler reads.
     """
     if not changed.diff:
         return ChangeImpact(configuration=True, history=True, attributes=True, text="the CIB was replaced")
@@ -94,7 +94,7 @@ def impact_of(
             kind = "bookkeeping"
         if kind == "attributes":
             written += found
-        if kind in ("configuration", "attributes") and _are_notes(path, change, is_heeded):
+        if kind in ("configuration", "attributes") and _are_notes(path, change, affects_scheduling):
             kind = "bookkeeping"
         mattering = kind != "bookkeeping" and not (own and kind == "history")
         if mattering and not first:
@@ -137,7 +137,7 @@ def _kind(path: str, change: etree._Element) -> str:
     return "everything"
 
 
-def _are_notes(path: str, change: etree._Element, is_heeded: Callable[[AttributeChange], bool]) -> bool:
+def _are_notes(path: str, change: etree._Element, affects_scheduling: Callable[[AttributeChange], bool]) -> bool:
     """Return True if the change touches only node attributes that the scheduler ignores, or only an agent's own option.
 
     Agents keep private state in attributes, and PostgreSQL's agent uses permanent ones. A change that includes a rule,
@@ -153,4 +153,4 @@ def _are_notes(path: str, change: etree._Element, is_heeded: Callable[[Attribute
     if change.find("change-list/change-attr[@name='name']") is not None:
         return False  # it had another name before
     found = _attributes(path, change)
-    return bool(found) and not any(map(is_heeded, found))
+    return bool(found) and not any(map(affects_scheduling, found))

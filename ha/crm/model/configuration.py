@@ -18,12 +18,12 @@ from ha.cib.language.option_sets import cluster_options, possible_values
 from ha.cib.language.options import option_value
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean, integer, milliseconds
-from ha.cib.model.resource_tree import spell_out
+from ha.cib.model.resource_tree import inline_references
 from ha.cib.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
 from ha.crm.model.priorities import priorities
 from ha.crm.model.unmanaged import blocking_operations, left_running, stops_that_may_fail, ties
-from ha.pe.model.heeded import attributes_named
-from ha.pe.model.pledges import POLICIES, Pledge, policy_within
+from ha.pe.model.commitments import POLICIES, StopCommitment, strictest_policy
+from ha.pe.model.relevant_attributes import attributes_named
 from ha.stonith.model.configuration import parse_configuration
 from ha.stonith.model.sbd import sbd_devices
 
@@ -112,12 +112,12 @@ class Configuration(Struct, frozen=True):
     def no_quorum_policy(self) -> str:
         return self.options.get("no-quorum-policy", "stop").lower()
 
-    def restricted_by(self, commitments: Iterable[Pledge]) -> Configuration:
+    def restricted_by(self, commitments: Iterable[StopCommitment]) -> Configuration:
         """Return the configuration that a partition without quorum must follow under these stop commitments.
 
         Fencing counts as disabled, because the other partition does not fence these nodes but waits for them.
         """
-        options = {**self.options, "no-quorum-policy": policy_within(self.no_quorum_policy, commitments)}
+        options = {**self.options, "no-quorum-policy": strictest_policy(self.no_quorum_policy, commitments)}
         return replace(self, stonith_enabled=False, options=options)
 
     @property
@@ -127,6 +127,12 @@ class Configuration(Struct, frozen=True):
     @property
     def freezes(self) -> bool:
         return self.no_quorum_policy == "freeze"
+
+    def why_nothing_stops_on(self, node: str) -> str:
+        """Return the setting that keeps the node from stopping any resource when it loses quorum, or ""."""
+        if self.freezes:
+            return "no-quorum-policy=freeze"
+        return "maintenance" if self.is_in_maintenance(node) else ""
 
     @property
     def maintenance_mode(self) -> bool:
@@ -167,7 +173,7 @@ def _structure_of(configuration: etree._Element) -> _Structure:
 def _structure(sections: bytes, cut_off: int) -> _Structure:
     text = b"<configuration>%s</configuration>" % sections
     configuration = parse_own(text)
-    spell_out(configuration)
+    inline_references(configuration)
     tied = ties(configuration)
     return _Structure(
         longest_stop_chain_ms(configuration, cut_off),
@@ -186,7 +192,7 @@ def read_configuration(configuration: etree._Element) -> Configuration:
     """Read a <configuration> element that cib has validated. An option with an invalid value gets its default."""
     if configuration.xpath("crm_config//@id-ref | nodes//@id-ref"):
         configuration = copy.deepcopy(configuration)
-        spell_out(configuration)
+        inline_references(configuration)
     options = cluster_options(configuration)
     policies = {word.lower() for word in possible_values(configuration, "no-quorum-policy")}
     flag, structure = _Options(options), _structure_of(configuration)

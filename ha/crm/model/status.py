@@ -18,7 +18,7 @@ from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean
 from ha.crm.model.history import call_id, changed_s, leaves_active
 from ha.lrm.msg import Resource
-from ha.pe.model.pledges import Pledge, read_pledge
+from ha.pe.model.commitments import StopCommitment, read_commitment
 
 JoinState = Literal["member", "pending", "down"]
 
@@ -171,8 +171,8 @@ class NodeRecord(Struct):
         return "" if why == GRACE else why
 
     @property
-    def commitment(self) -> Pledge | None:
-        return read_pledge(self.attributes.get)
+    def commitment(self) -> StopCommitment | None:
+        return read_commitment(self.attributes.get)
 
     @property
     def is_lost(self) -> bool:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from ha.cib.io.glance import newest_xml
+from ha.cib.io.read_once import newest_xml
 from ha.cib.model.stop_chain import StopOrder, stop_order
 from ha.lrm.io.alerts import ALERT_JOB_PREFIX, alert_job
 from ha.lrm.io.cgroups import Cgroups

@@ -12,7 +12,7 @@ import time
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from ha.cib.io.glance import newest_xml
+from ha.cib.io.read_once import newest_xml
 from ha.cib.io.reader import CibReader
 from ha.client.tokens import Token, matching_hash, stored_tokens
 from ha.mgmtd.errors import ApiError

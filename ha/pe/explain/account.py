@@ -43,7 +43,7 @@ def whereabouts(judged: Judgement, resource: Resource) -> str:
     """Return one sentence that says where the resource runs now, and where it will run."""
     here = present(resource)
     there = homes(judged.cluster, resource)
-    lost = [node.name for node in judged.cluster.nodes if node.name in here and (node.unclean or node.out_of_reach)]
+    lost = [node.name for node in judged.cluster.nodes if node.name in here and (node.unclean or node.is_unreachable)]
     if lost and lost == here:
         elsewhere = ", ".join(name for name in there if name not in lost)
         outlook = f"it will start on {elsewhere} once that is safe" if elsewhere else "it cannot be recovered yet"

@@ -118,7 +118,7 @@ def _lost_nodes(judged: Judgement) -> Iterator[Cause]:
                 f"node {node.name} is unclean: it may still run resources and has not been fenced yet",
                 f"see why with `ha fencing history`; if no device can fence it, {confirm}",
             )
-        elif node.out_of_reach:
+        elif node.is_unreachable:
             yield Cause(f"node {node.name} is unreachable and may still run resources", f"bring it back; or {confirm}")
 
 
@@ -236,7 +236,7 @@ def _on_node(judged: Judgement, part: Resource, node: Node) -> Iterator[Cause | 
 
 def _node_state(node: Node) -> Iterator[Cause]:
     name = node.name
-    if node.unclean or node.out_of_reach:
+    if node.unclean or node.is_unreachable:
         return  # `_lost_nodes` reports this
     if node.pending:
         yield Cause("the node is still joining the cluster", "wait; if it takes long, run there: ha status")

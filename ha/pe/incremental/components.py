@@ -26,7 +26,7 @@ from ha.pe.incremental.stable_placements import relevant_nodes_of, unprobed_node
 from ha.pe.model.action import ADDED_TO_GRAPH, OPTIONAL
 from ha.pe.model.assignment_counts import CountChanges
 from ha.pe.model.cluster import Action, Cluster, Resource
-from ha.pe.model.heeded import PER_RESOURCE, attributes_named
+from ha.pe.model.relevant_attributes import PER_RESOURCE, attributes_named
 
 RESOURCE_REFERENCES = ("rsc", "with-rsc", "first", "then")
 """The attributes of a constraint that name a resource, a template or a tag."""

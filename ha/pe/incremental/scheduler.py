@@ -35,7 +35,7 @@ from ha.pe.incremental.probes import ProbePlan, ProbePlanner
 from ha.pe.incremental.state_changes import attributes_of, changes_between, text_without_history
 from ha.pe.incremental.synapses import ByComponent, SynapseSorter
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.heeded import attributes_named
+from ha.pe.model.relevant_attributes import attributes_named
 from ha.pe.model.reporter import Reporter
 
 IGNORED_ROOT_ATTRIBUTES = frozenset((
@@ -310,7 +310,7 @@ class IncrementalScheduler:
         self._node_histories = {}
         self._touched = {}
         self._altered = set()
-        if decision.cluster.document.root is self.root and not decision.cluster.pledges:
+        if decision.cluster.document.root is self.root and not decision.cluster.commitments:
             self._components = find_components(decision.cluster)
         self._texts = {}
         self._precomputation = None

@@ -12,12 +12,12 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language.parse import parse_own
-from ha.pe.model import pledges
-from ha.pe.model.heeded import PER_RESOURCE
+from ha.pe.model import commitments
+from ha.pe.model.relevant_attributes import PER_RESOURCE
 
 MEMBERSHIP_ATTRIBUTES = ("crmd", "expected", "in_ccm", "join")
 """The attributes of a node_state that describe the node itself. Their effect is compared in `node_states`."""
-IGNORED_ATTRIBUTES = ("crm-debug-origin", *pledges.ATTRIBUTES)
+IGNORED_ATTRIBUTES = ("crm-debug-origin", *commitments.ATTRIBUTES)
 """Stop commitments can be ignored here, because every run is a full one while they are in effect."""
 NODE_MODE_ATTRIBUTES = frozenset(("maintenance", "shutdown", "standby", "terminate"))
 """The transient attributes that take a node out of service."""

@@ -8,9 +8,9 @@ import gc
 import time
 import traceback
 
-from ha.cib.model.release import why_not_to_decide
+from ha.cib.model.release import why_not_schedulable
+from ha.pe.io.cached_cib import CachedCib
 from ha.pe.io.collector import paused_collector
-from ha.pe.io.kept_cib import KeptCib
 from ha.pe.io.saved_inputs import SavedInputs
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide, Decided, LookAhead, LookedAhead
@@ -29,7 +29,7 @@ class DecisionAdapter:
 
     def __init__(self, inputs: SavedInputs, root: Root | None = None) -> None:
         self._inputs = inputs
-        self._kept = KeptCib(root)
+        self._kept = CachedCib(root)
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
@@ -47,7 +47,7 @@ class DecisionAdapter:
         self._kept.close()
 
 
-def decide(request: Decide, inputs: SavedInputs, kept: KeptCib) -> Decided:
+def decide(request: Decide, inputs: SavedInputs, kept: CachedCib) -> Decided:
     """Save the input and run the scheduler on it. If the disk is full, the scheduler still runs."""
     with paused_collector():
         outcome = _decide(request, inputs, kept)
@@ -57,8 +57,8 @@ def decide(request: Decide, inputs: SavedInputs, kept: KeptCib) -> Decided:
         return outcome
 
 
-def _decide(request: Decide, inputs: SavedInputs, kept: KeptCib) -> Decided:
-    if why := why_not_to_decide(request.cib_xml):
+def _decide(request: Decide, inputs: SavedInputs, kept: CachedCib) -> Decided:
+    if why := why_not_schedulable(request.cib_xml):
         return Decided(error=why, is_too_new=True)  # a setting that we would ignore might forbid a start
     began = time.monotonic_ns()
     try:
@@ -86,6 +86,6 @@ def _decide(request: Decide, inputs: SavedInputs, kept: KeptCib) -> Decided:
     )
 
 
-def look_ahead(request: LookAhead, kept: KeptCib) -> LookedAhead:
+def look_ahead(request: LookAhead, kept: CachedCib) -> LookedAhead:
     with paused_collector():
         return LookedAhead(kept.look_ahead(request.now_s), kept.fault)

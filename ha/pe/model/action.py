@@ -8,9 +8,7 @@ from __future__ import annotations
 
 from enum import IntEnum
 
-from ha.pe.model.cluster import Action as Action
-from ha.pe.model.cluster import Place, Resource
-from ha.pe.model.cluster import Relation as Relation
+from ha.pe.model.cluster import Action, Place, Resource
 
 # Flags of an action (Action.flags) -------------------------------------------------------------------------------
 

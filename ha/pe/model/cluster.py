@@ -39,10 +39,36 @@ class Node:
     """
 
     __slots__ = (
-        "assigned_count", "attributes", "awaited", "count", "digests", "discovery", "expected_up", "fail_standby",
-        "id", "is_remote_kind", "maintenance", "name", "node", "online", "out_of_reach", "pending", "priority",
-        "probes_allowed", "remote", "remote_fenced", "remote_maintenance", "remote_reset", "running", "score", "seen",
-        "shutdown", "standby", "unclean", "unpacked", "utilization",
+        "assigned_count",
+        "attributes",
+        "awaited",
+        "count",
+        "digests",
+        "discovery",
+        "expected_up",
+        "fail_standby",
+        "id",
+        "is_remote_kind",
+        "is_unreachable",
+        "maintenance",
+        "name",
+        "node",
+        "online",
+        "pending",
+        "priority",
+        "probes_allowed",
+        "remote",
+        "remote_fenced",
+        "remote_maintenance",
+        "remote_reset",
+        "running",
+        "score",
+        "seen",
+        "shutdown",
+        "standby",
+        "unclean",
+        "unpacked",
+        "utilization",
     )  # fmt: skip
 
     def __init__(self, id: str, name: str, is_remote_kind: bool, score: int) -> None:
@@ -60,7 +86,7 @@ class Node:
         self.remote: Resource | None = None
         self.online = self.unclean = self.shutdown = self.standby = self.maintenance = self.pending = False
         self.fail_standby = self.expected_up = self.seen = self.unpacked = False
-        self.awaited = self.out_of_reach = False
+        self.awaited = self.is_unreachable = False
         self.remote_fenced = self.remote_maintenance = self.remote_reset = False
         self.probes_allowed = True
         self.priority = 0
@@ -69,7 +95,7 @@ class Node:
     @property
     def is_in_other_partition(self) -> bool:
         """True if the node is unreachable and our partition must stop everything. Its failures must not block that."""
-        return self.out_of_reach and not self.awaited
+        return self.is_unreachable and not self.awaited
 
     @property
     def lacks_sbd(self) -> bool:

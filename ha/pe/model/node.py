@@ -6,11 +6,7 @@ from __future__ import annotations
 from functools import cmp_to_key
 
 from ha.cib.language.values import compare_names
-from ha.pe.model.cluster import SBD_ATTRIBUTE as SBD_ATTRIBUTE
-from ha.pe.model.cluster import SBD_MISSING as SBD_MISSING
-from ha.pe.model.cluster import Candidate as Candidate
-from ha.pe.model.cluster import CandidateTable
-from ha.pe.model.cluster import Node as Node
+from ha.pe.model.cluster import Candidate, CandidateTable, Node
 
 FEATURE_SET_ATTRIBUTE = "#feature-set"
 """The transient attribute that holds a node's feature set, as in Pacemaker. Only rules use it."""

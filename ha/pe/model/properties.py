@@ -8,8 +8,8 @@ from ha.cib.language.element import Element
 from ha.cib.language.options import option_value
 from ha.cib.language.rules import RuleInput
 from ha.cib.language.values import is_true
+from ha.pe.model.commitments import StopCommitment
 from ha.pe.model.document import Document
-from ha.pe.model.pledges import Pledge
 from ha.pe.model.ticket import Ticket
 
 NEVER = 253_402_300_800
@@ -20,12 +20,41 @@ class ClusterProperties:
     """The base of `Cluster`: the state that refers to no node, resource or action."""
 
     __slots__ = (
-        "cancel_removed_actions", "concurrent_fencing", "curtailed", "document", "fence_action",
-        "fence_remote_without_quorum", "fencing_enabled", "have_fencing", "have_remote_nodes", "health_colours",
-        "in_maintenance", "no_quorum_policy", "node_pending_ms", "now", "op_defaults", "options", "placement_strategy",
-        "pledges", "priority_fencing_ms", "probe_resources", "quorate", "recheck_by", "rsc_defaults", "sanitized",
-        "shutdown_lock", "shutdown_lock_ms", "start_failure_fatal", "startup_fencing", "stop_all",
-        "stop_removed_resources", "symmetric", "tags", "templates", "tickets", "unfencing",
+        "cancel_removed_actions",
+        "commitments",
+        "concurrent_fencing",
+        "curtailed",
+        "document",
+        "fence_action",
+        "fence_remote_without_quorum",
+        "fencing_enabled",
+        "have_fencing",
+        "have_remote_nodes",
+        "health_colours",
+        "in_maintenance",
+        "no_quorum_policy",
+        "node_pending_ms",
+        "now",
+        "op_defaults",
+        "options",
+        "placement_strategy",
+        "priority_fencing_ms",
+        "probe_resources",
+        "quorate",
+        "recheck_by",
+        "rsc_defaults",
+        "sanitized",
+        "shutdown_lock",
+        "shutdown_lock_ms",
+        "start_failure_fatal",
+        "startup_fencing",
+        "stop_all",
+        "stop_removed_resources",
+        "symmetric",
+        "tags",
+        "templates",
+        "tickets",
+        "unfencing",
     )  # fmt: skip
 
     def __init__(self, document: Document, now: int) -> None:
@@ -45,7 +74,7 @@ class ClusterProperties:
         self.have_fencing = self.have_remote_nodes = self.unfencing = False
         self.sanitized = False
         self.quorate = False
-        self.pledges: dict[str, Pledge] = {}
+        self.commitments: dict[str, StopCommitment] = {}
         """Without quorum, the stop commitments of the reachable nodes, by node id. Empty with quorum."""
         self.no_quorum_policy = "stop"
         self.health_colours: dict[str, int] = {}

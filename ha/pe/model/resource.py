@@ -5,8 +5,7 @@ from __future__ import annotations
 
 from enum import IntEnum
 
-from ha.pe.model.cluster import Node
-from ha.pe.model.cluster import Resource as Resource
+from ha.pe.model.cluster import Node, Resource
 
 MAX_INSTANCES = 1024
 """The most instances that one clone gets, even if its definition asks for more."""

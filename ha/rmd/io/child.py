@@ -29,7 +29,7 @@ from setproctitle import setproctitle
 from ha.apphbd.io.rmd import Takeover
 from ha.rmd.io import takeover
 from ha.root import Root
-from ha.runner.process import share_the_risk
+from ha.runner.process import drop_oom_protection
 
 PR_SET_PDEATHSIG = 1
 
@@ -73,7 +73,7 @@ def begin(*, executes: bool) -> None:
     for number in HANDLED_BY_RMD:
         signal.signal(number, signal.SIG_DFL)
     if executes:
-        share_the_risk()
+        drop_oom_protection()
     else:
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     signal.pthread_sigmask(signal.SIG_SETMASK, set())

@@ -29,13 +29,13 @@ from ha.rmd.core.lifecycle import (
     TimePassed,
 )
 from ha.rmd.io import clock
+from ha.rmd.io.config_check import ConfigCheck
 from ha.rmd.io.lease import LeaseKeeper
 from ha.rmd.io.log import Log
 from ha.rmd.io.options import RootOptions
 from ha.rmd.io.reset import reset_machine
 from ha.rmd.io.rmd_socket import RmdSocket
 from ha.rmd.io.stopping import STOP_ASKED
-from ha.rmd.io.trial import ConfigCheck
 from ha.rmd.io.workers import WorkerTable
 from ha.rmd.model import Settings
 from ha.rmd.msg import ResetNode

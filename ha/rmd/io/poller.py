@@ -11,7 +11,7 @@ from typing import Any
 
 from supervisor.medusa import asyncore_25 as asyncore
 
-from ha.ipc.moderation import Moderation
+from ha.ipc.log_limits import Moderation
 from ha.rmd.io import clock
 from ha.rmd.io.log import Log
 

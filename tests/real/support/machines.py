@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ha.playground.layout import free_udp_ports
-from ha.playground.power import family, forget_memory, signal_all
+from ha.playground.power import clear_volatile_state, family, signal_all
 from ha.root import Root
 from tests.real.support.cluster import AGENT
 
@@ -70,7 +70,7 @@ class Machines:
             while members := family(init.pid)[1:]:
                 signal_all(members, signal.SIGKILL)
             init.wait(60)
-            forget_memory(self.root(name))
+            clear_volatile_state(self.root(name))
 
 
 @contextlib.contextmanager

@@ -17,7 +17,7 @@ from typing import Any
 
 from supervisor.xmlrpc import SupervisorTransport
 
-from ha.playground.power import signal_all, stop_family
+from ha.playground.power import signal_all, stop_process_tree
 from ha.rmd.io.pidfile import holder
 from ha.root import Root
 from tests.real.support.waiting import wait_for
@@ -113,7 +113,7 @@ class Node:
         """End everything of the node; all of it frozen first, so that nothing is started again meanwhile. An apphbd
         that is about to take rmd's place holds no lock yet: it is known by its environment."""
         while known := self._processes():
-            pids = [pid for ancestor in sorted(known) for pid in stop_family(ancestor)]
+            pids = [pid for ancestor in sorted(known) for pid in stop_process_tree(ancestor)]
             signal_all(pids, signal.SIGKILL)
             wait_for(lambda pids=pids: not any(map(alive, pids)), f"{pids} end")
         if self.process is not None:

@@ -10,12 +10,12 @@ from lxml import etree
 
 from ha.cib.io.users import find_user
 from ha.cib.language.refusal import Rc, Refusal
-from ha.cib.model.acl import WORKER, Permissions, User, is_judged
+from ha.cib.model.acl import WORKER, Permissions, User, acls_apply_to
 from ha.cib.model.acl_xpath import MAX_LEGS, selected
 from ha.cib.model.document import Document
-from ha.cib.model.judge import apply_write
 from ha.cib.model.query import select
 from ha.cib.model.store import FindUser
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Changed, Query, Subscribe, Write, Written
 from ha.cib.schema import load
 from ha.machine import Client
@@ -62,9 +62,9 @@ def attempt(document: Document, operation: str, user: User = ALICE, **fields: ob
 
 
 def test_nobody_is_judged_while_acls_are_off_and_root_never_is() -> None:
-    assert not is_judged(cib(on=False).root, ALICE)
-    assert is_judged(cib().root, ALICE)
-    assert not is_judged(cib().root, WORKER)
+    assert not acls_apply_to(cib(on=False).root, ALICE)
+    assert acls_apply_to(cib().root, ALICE)
+    assert not acls_apply_to(cib().root, WORKER)
 
 
 SPELLINGS = [("true", True), ("TRUE", True), ("on", True), ("1", True), ("no", False)]
@@ -74,7 +74,7 @@ SPELLINGS = [("true", True), ("TRUE", True), ("on", True), ("1", True), ("no", F
 def test_the_switch_has_the_spellings_of_a_boolean(value: str, judged: bool) -> None:
     document = cib()
     document.root.xpath("//nvpair[@name='enable-acl']")[0].set("value", value)  # type: ignore[index,union-attr]
-    assert is_judged(document.root, ALICE) is judged
+    assert acls_apply_to(document.root, ALICE) is judged
 
 
 def test_who_has_no_role_sees_and_changes_nothing() -> None:

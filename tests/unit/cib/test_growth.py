@@ -9,7 +9,7 @@ from lxml import etree
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
-from ha.cib.model.judge import apply_write
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load
 from ha.client.plan.foresight import foresee

@@ -7,7 +7,7 @@ import pytest
 from lxml import etree
 
 from ha.cib.language.ids import derive_id
-from ha.cib.model import judge
+from ha.cib.model import validated_write
 from ha.cib.model.document import Document
 from ha.cib.msg import Write
 from ha.cib.schema import load as load_schema
@@ -62,7 +62,7 @@ def test_a_second_spelling_is_merged_into_the_running_node():
 def test_entries_that_release_0_1_0_stored_twice_are_merged_by_the_next_primary(monkeypatch):
     world = cluster()
     with monkeypatch.context() as release:
-        release.setattr(judge, "fold_node_names", lambda transaction: None)
+        release.setattr(validated_write, "fold_node_names", lambda transaction: None)
         write(world, "nodes", f'<node id="1" uname="N1">{attributes("b", site="x")}</node><node id="4" uname="n1"/>')
         write(world, "status", '<node_state id="1" uname="N1"/><node_state id="4" uname="n1"/>')
     assert len(entries(world, "configuration/nodes/node")) == 2
@@ -76,7 +76,7 @@ def test_entries_that_release_0_1_0_stored_twice_are_merged_by_the_next_primary(
 def test_a_file_keeps_its_spelling():
     document = Document.empty()
     order = Write(request_id="r", operation="create", scope="nodes", xml='<node id="1" uname="N1"/>')
-    judge.apply_write(document, order, load_schema())
+    validated_write.apply_write(document, order, load_schema())
     assert document.root.find(".//node").get("uname") == "N1"
 
 

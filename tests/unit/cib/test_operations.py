@@ -9,9 +9,9 @@ from lxml import etree
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.acl import User
 from ha.cib.model.document import Document
-from ha.cib.model.judge import apply_write
 from ha.cib.model.operations import perform
 from ha.cib.model.schema import RNG, UNITS
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Version, Write
 from ha.cib.schema import load
 

@@ -8,7 +8,7 @@ from lxml import etree
 
 from ha.cib.model.acl import Permissions, User
 from ha.cib.model.document import SCHEMA_DEFAULT, Document
-from ha.cib.model.judge import apply_write
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load
 

@@ -6,7 +6,7 @@ import pytest
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.acl import User
 from ha.cib.model.document import Document
-from ha.cib.model.judge import apply_write
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load
 from ha.cli.report.masking import mask_cib

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from ha.cib.model.document import Document
-from ha.cib.model.judge import apply_write
+from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load as load_schema
 from ha.cli.manuals.content import DAEMON_METADATA, Manual, commands, manual

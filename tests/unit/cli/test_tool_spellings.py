@@ -13,7 +13,7 @@ import pytest
 from lxml import etree
 
 from ha.cli.compat import crm_node
-from ha.ipc.client import ONLY_ASKS
+from ha.ipc.client import READ_ONLY_VARIABLE
 
 CIB = """\
 <cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" admin_epoch="0" epoch="5" num_updates="0" have-quorum="1">
@@ -179,7 +179,7 @@ def test_crm_node_runs_its_last_command(monkeypatch: pytest.MonkeyPatch, capsys:
 
 
 def test_crm_node_reads_the_cib_in_a_plan(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    monkeypatch.setenv(ONLY_ASKS, "1")
+    monkeypatch.setenv(READ_ONLY_VARIABLE, "1")
     assert run("crm_node -p ; crm_node -q") == 0
     assert capsys.readouterr().out == "alpha\n1\n"
 

@@ -9,7 +9,7 @@ from lxml import etree
 from ha.cib.language.option_sets import cluster_options
 from ha.cib.model.stop_chain import longest_stop_chain_ms, stop_order
 from ha.crm.model.configuration import read_configuration
-from ha.pe.model.heeded import is_heeded
+from ha.pe.model.relevant_attributes import affects_scheduling
 from ha.stonith.model.options import read_options
 
 
@@ -244,7 +244,7 @@ def test_op_defaults_count_for_stops_without_a_timeout() -> None:
 )
 def test_a_constraint_may_ask_for_feature_sets(constraint: str, asked: bool) -> None:
     asks_for = read_configuration(configuration(constraints=constraint)).referenced_attributes
-    assert is_heeded("#feature-set", asks_for) == asked
+    assert affects_scheduling("#feature-set", asks_for) == asked
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ from ha.crm.model.priorities import priorities, weight_of
 from ha.crm.model.status import ResourceRecord, Status, xpath_literal
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import ExecutionStatus, OperationResult, Resource, RunOperation
-from ha.pe.model.heeded import is_heeded
+from ha.pe.model.relevant_attributes import affects_scheduling
 
 A = Resource(id="A", agent_class="ocf", agent_type="Dummy", provider="heartbeat")
 
@@ -337,14 +337,14 @@ def test_an_attribute_that_nobody_heeds_is_no_reason_to_decide_anew() -> None:
     def heeded(change: AttributeChange) -> bool:
         return change.name == "pingd"
 
-    noted = impact_of(written("db-last-commit"), own=False, is_heeded=heeded)
+    noted = impact_of(written("db-last-commit"), own=False, affects_scheduling=heeded)
     assert not noted.needs_scheduling
     assert noted.written, "alerts tell of it all the same"
-    assert impact_of(written("db-last-commit", "pingd"), own=False, is_heeded=heeded).attributes
+    assert impact_of(written("db-last-commit", "pingd"), own=False, affects_scheduling=heeded).attributes
     assert impact_of(written("db-last-commit"), own=False).attributes
     state = '<node_state id="1"><lrm/><transient_attributes id="1"><nvpair id="a" name="a"/></transient_attributes>'
     whole = f'<change operation="create" path="/cib/status">{state}</node_state></change>'
-    assert impact_of(changed(whole), own=False, is_heeded=heeded).needs_scheduling, "its history came, too"
+    assert impact_of(changed(whole), own=False, affects_scheduling=heeded).needs_scheduling, "its history came, too"
 
 
 @pytest.mark.parametrize(
@@ -362,10 +362,14 @@ def test_what_agents_note_on_a_node_for_good_is_no_reason_to_decide_anew(path: s
         f'<instance_attributes id="nodes-1"><nvpair id="nodes-1-{name}" name="{name}" value="1"/></instance_attributes>'
         "</change>"
     )
-    meaning = impact_of(changed(written), own=False, is_heeded=lambda change: is_heeded(change.name, ()))
+    meaning = impact_of(
+        changed(written), own=False, affects_scheduling=lambda change: affects_scheduling(change.name, ())
+    )
     assert meaning.configuration == meaning.needs_scheduling == matters
     renamed = written.replace("<instance", '<change-list><change-attr name="name"/></change-list><instance')
-    assert impact_of(changed(renamed), own=False, is_heeded=lambda change: is_heeded(change.name, ())).needs_scheduling
+    assert impact_of(
+        changed(renamed), own=False, affects_scheduling=lambda change: affects_scheduling(change.name, ())
+    ).needs_scheduling
     removed = written.replace("modify", "delete").replace("create", "delete")
     assert impact_of(changed(removed), own=False).configuration
 

@@ -19,7 +19,7 @@ from ha.crm.core.takeover.verdict import (
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.status import GRACE, Status
 from ha.lrm.msg import Resource
-from ha.pe.model.pledges import Pledge
+from ha.pe.model.commitments import StopCommitment
 
 LOST = Loss(since=1_000, was_clean=False)
 AUTO_MS = 2_000 + 1_500 + 20_000
@@ -69,23 +69,23 @@ def waits(grace_ms, *left_running):
         (LOST, node(), [unfenced(takeover_grace_ms=5_000)], waits(5_000)),
         (LOST, node(), [unfenced(takeover_grace_ms=500)], RecoverNow(500, ())),
         (LOST, node(), [unfenced(options=IGNORE)], RecoverNow(0, ())),
-        (LOST, node(Pledge()), [unfenced(options=IGNORE)], waits(AUTO_MS)),
+        (LOST, node(StopCommitment()), [unfenced(options=IGNORE)], waits(AUTO_MS)),
         # The wait never shrinks.
         (LOST, node(is_probed=True), [unfenced()], waits(AUTO_MS + 7_000)),
         (LOST, node(), [unfenced(stop_chain_ms=1), unfenced()], waits(AUTO_MS)),
-        (LOST, node(Pledge(stops_ms=20_000)), [unfenced(stop_chain_ms=1)], waits(AUTO_MS)),
+        (LOST, node(StopCommitment(stops_ms=20_000)), [unfenced(stop_chain_ms=1)], waits(AUTO_MS)),
         (LOST, node(awaited=GRACE, awaited_ms="90000"), [unfenced()], waits(90_000)),
         (replace(LOST, grace_ms=60_000), node(), [unfenced()], waits(60_000)),
         # The node stops nothing, by the current configuration, an earlier one or its commitment.
         (LOST, node(), [unfenced(options=FREEZE)], NeedsConfirmation("no-quorum-policy=freeze")),
         (LOST, node(), [unfenced(), unfenced(in_maintenance=frozenset({"n2"}))], NeedsConfirmation("maintenance")),
-        (LOST, node(Pledge("freeze")), [unfenced()], NeedsConfirmation("no-quorum-policy=freeze")),
-        (LOST, node(Pledge(maintenance=True)), [unfenced()], NeedsConfirmation("maintenance")),
+        (LOST, node(StopCommitment("freeze")), [unfenced()], NeedsConfirmation("no-quorum-policy=freeze")),
+        (LOST, node(StopCommitment(maintenance=True)), [unfenced()], NeedsConfirmation("maintenance")),
         (LOST, node(awaited="maintenance"), [unfenced()], NeedsConfirmation("maintenance")),
         (LOST, node(), [unfenced(options=FREEZE, takeover_grace_ms=0)], RecoverNow(0, ())),
         # The node leaves single resources running.
         (LOST, node(), [unfenced(left_running=frozenset({"web"}))], waits(AUTO_MS, "web")),
-        (LOST, node(Pledge(unmanaged=frozenset({"web"}))), [unfenced()], waits(AUTO_MS, "web")),
+        (LOST, node(StopCommitment(unmanaged=frozenset({"web"}))), [unfenced()], waits(AUTO_MS, "web")),
         (LOST, node(has_failed=True), [unfenced(blocking=BLOCKS)], waits(AUTO_MS, "web")),
         (LOST, node(has_failed=True), [unfenced()], waits(AUTO_MS)),
         (LOST, node(awaited=GRACE), [unfenced(left_running=frozenset({"web"}))], waits(AUTO_MS)),
@@ -106,17 +106,22 @@ def test_the_automatic_grace_is_at_least_the_wait_for_the_watchdog(options):
 @pytest.mark.parametrize(
     ("record", "configuration", "with_new_failures", "expected"),
     [
-        (node(), unfenced(), True, Pledge(stops_ms=20_000)),
-        (node(), Configuration(stop_chain_ms=20_000), True, Pledge(with_fencing=True)),
-        (node(), unfenced(mildest_policy="freeze"), True, Pledge("freeze", stops_ms=20_000)),
-        (node(), unfenced(may_manage_nothing=True), True, Pledge(maintenance=True, stops_ms=20_000)),
-        (node(has_failed=True), unfenced(blocking=BLOCKS), True, Pledge("stop", False, frozenset({"web"}), 20_000)),
-        (node(has_failed=True), unfenced(blocking=BLOCKS), False, Pledge(stops_ms=20_000)),
+        (node(), unfenced(), True, StopCommitment(stops_ms=20_000)),
+        (node(), Configuration(stop_chain_ms=20_000), True, StopCommitment(with_fencing=True)),
+        (node(), unfenced(mildest_policy="freeze"), True, StopCommitment("freeze", stops_ms=20_000)),
+        (node(), unfenced(may_manage_nothing=True), True, StopCommitment(maintenance=True, stops_ms=20_000)),
+        (
+            node(has_failed=True),
+            unfenced(blocking=BLOCKS),
+            True,
+            StopCommitment("stop", False, frozenset({"web"}), 20_000),
+        ),
+        (node(has_failed=True), unfenced(blocking=BLOCKS), False, StopCommitment(stops_ms=20_000)),
         (
             node(),
             unfenced(options={"stop-removed-resources": "false"}),
             False,
-            Pledge("stop", False, frozenset({"web"}), 20_000),
+            StopCommitment("stop", False, frozenset({"web"}), 20_000),
         ),
     ],
 )

@@ -13,7 +13,7 @@ import pytest
 from ha.attrd.msg import UpdateAttribute, Updated
 from ha.client.source.attributes import change
 from ha.ipc import codec
-from ha.ipc.client import MAX_SUCCESSORS, Connection, NotConnected
+from ha.ipc.client import MAX_RESENDS, Connection, NotConnected
 from ha.ipc.frames import FrameReader, frame
 from ha.ipc.hello import PROTOCOL, Welcome
 from ha.ipc.limits import MAX_FRAME_BYTES
@@ -109,7 +109,7 @@ def test_a_successor_is_asked_the_same_again(short_path: Path) -> None:
 
 
 def test_a_request_that_kills_every_worker_ends(short_path: Path) -> None:
-    answer, _ = ask_mortals(Root.choose(short_path), ["dies"] * (1 + MAX_SUCCESSORS), value="5")
+    answer, _ = ask_mortals(Root.choose(short_path), ["dies"] * (1 + MAX_RESENDS), value="5")
     assert "closed the connection" in str(answer)
 
 

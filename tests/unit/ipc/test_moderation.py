@@ -6,7 +6,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.ipc.moderation import Moderation
+from ha.ipc.log_limits import Moderation
 
 
 def test_the_first_lines_are_told_and_the_rest_counted() -> None:

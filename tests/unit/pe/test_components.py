@@ -14,7 +14,7 @@ from lxml.etree import _Element as Element
 from ha.pe.core.engine import schedule
 from ha.pe.incremental.components import Components, find_components
 from ha.pe.model.cluster import Node
-from ha.pe.model.heeded import attributes_named, is_heeded
+from ha.pe.model.relevant_attributes import affects_scheduling, attributes_named
 from tests.conformance import checker
 from tests.conformance.cases import CASES, NO_CASES
 from tests.unit.pe.following import Follower
@@ -424,7 +424,7 @@ def test_every_node_attribute_that_is_asked_for_is_known(monkeypatch: pytest.Mon
             assert configuration is not None
             named = attributes_named(configuration)
             for name in Asked.names:
-                assert is_heeded(name, named), f"{case.name}: {name}"
+                assert affects_scheduling(name, named), f"{case.name}: {name}"
             seen |= Asked.names
     finally:
         cases.close()

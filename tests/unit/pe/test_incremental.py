@@ -22,7 +22,7 @@ from ha.cib.model.document import Document
 from ha.cib.model.store import PublishCib
 from ha.pe.core.engine import schedule
 from ha.pe.incremental.components import Components
-from ha.pe.io.kept_cib import KeptCib
+from ha.pe.io.cached_cib import CachedCib
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide
 from ha.root import Root
@@ -95,7 +95,7 @@ def publish(publisher: Publisher, documents: list[Document], number: int) -> byt
 
 
 def test_the_pengine_follows_generations(root: Root) -> None:
-    documents, publisher, kept = versions(), Publisher(root), KeptCib(root)
+    documents, publisher, kept = versions(), Publisher(root), CachedCib(root)
     graphs = set()
     for number in range(1, len(documents) + 1):
         text = publish(publisher, documents, number)
@@ -108,7 +108,7 @@ def test_the_pengine_follows_generations(root: Root) -> None:
 
 def test_the_diffs_are_what_is_read(root: Root) -> None:
     """With the kept tree at the generation before, the text is not looked at."""
-    documents, publisher, kept = versions(), Publisher(root), KeptCib(root)
+    documents, publisher, kept = versions(), Publisher(root), CachedCib(root)
     kept.schedule(Decide(publish(publisher, documents, 1), NOW, 1))
     text = publish(publisher, documents, 2)
     assert kept.schedule(Decide(b"not looked at", NOW, 2)).graph_xml == schedule(text, NOW).graph_xml
@@ -116,7 +116,7 @@ def test_the_diffs_are_what_is_read(root: Root) -> None:
 
 
 def test_generations_that_are_gone_are_read_as_text(root: Root) -> None:
-    documents, publisher, kept = versions(), Publisher(root), KeptCib(root)
+    documents, publisher, kept = versions(), Publisher(root), CachedCib(root)
     kept.schedule(Decide(publish(publisher, documents, 1), NOW, 1))
     text = documents[3].snapshot().to_bytes()
     assert kept.schedule(Decide(text, NOW, 40)).graph_xml == schedule(text, NOW).graph_xml
@@ -124,7 +124,7 @@ def test_generations_that_are_gone_are_read_as_text(root: Root) -> None:
 
 
 def test_what_is_no_cib_is_refused_and_the_next_one_decided(root: Root) -> None:
-    documents, publisher, kept = versions(), Publisher(root), KeptCib(root)
+    documents, publisher, kept = versions(), Publisher(root), CachedCib(root)
     kept.schedule(Decide(publish(publisher, documents, 1), NOW, 1))
     with pytest.raises(CibError):
         kept.schedule(Decide(b"<cib", NOW, 30))
@@ -134,7 +134,7 @@ def test_what_is_no_cib_is_refused_and_the_next_one_decided(root: Root) -> None:
 
 
 def test_a_fault_in_what_is_kept_costs_no_decision(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
-    documents, publisher, kept = versions(), Publisher(root), KeptCib(root)
+    documents, publisher, kept = versions(), Publisher(root), CachedCib(root)
     with monkeypatch.context() as patched:
         patched.setattr(Components, "record_decision", lambda *_: {}["a fault"])
         text = publish(publisher, documents, 1)

@@ -13,8 +13,8 @@ from ha.cib.msg import CibCopy, CibGone, ReadCib, Version
 from ha.machine import Arm, Connected, Effect, Execute, Finished, Fired, Local, Machine, Note, Received, Send
 from ha.pe.core import build
 from ha.pe.io import decisions, saved_inputs
+from ha.pe.io.cached_cib import CachedCib
 from ha.pe.io.decisions import decide
-from ha.pe.io.kept_cib import KeptCib
 from ha.pe.io.saved_inputs import SavedInputs, newest_first
 from ha.pe.model.cluster import Resource
 from ha.pe.model.requests import Decide, Decided, LookAhead, LookedAhead
@@ -121,23 +121,23 @@ def inputs(folder: Path) -> SavedInputs:
 
 def test_a_decision_is_kept_with_its_date(tmp_path: Path) -> None:
     kept = inputs(tmp_path)
-    result = decide(Decide(cib(resources=primitive("A")), NOW), kept, KeptCib(None))
+    result = decide(Decide(cib(resources=primitive("A")), NOW), kept, CachedCib(None))
     assert result.saved_as == str(tmp_path / "inputs" / "pe-input-0.xml")
     assert result.error == ""
     assert "A_start_0" in result.graph
     text = Path(result.saved_as).read_bytes()
     assert f'execution-date="{NOW}"'.encode() in text
-    assert decide(Decide(text, NOW), kept, KeptCib(None)).graph == result.graph
+    assert decide(Decide(text, NOW), kept, CachedCib(None)).graph == result.graph
 
 
 def test_what_cannot_be_decided_is_kept_too(tmp_path: Path) -> None:
-    result = decide(Decide(b"<cib", NOW), inputs(tmp_path), KeptCib(None))
+    result = decide(Decide(b"<cib", NOW), inputs(tmp_path), CachedCib(None))
     assert "XML" in result.error
     assert Path(result.saved_as).read_bytes()
 
 
 def test_a_missing_folder_costs_the_copy_only(tmp_path: Path) -> None:
-    result = decide(Decide(cib(resources=primitive("A")), NOW), SavedInputs(tmp_path / "no"), KeptCib(None))
+    result = decide(Decide(cib(resources=primitive("A")), NOW), SavedInputs(tmp_path / "no"), CachedCib(None))
     assert (result.saved_as, result.error) == ("", "")
 
 
@@ -169,7 +169,7 @@ def test_a_new_pengine_goes_on_with_the_inputs_of_the_last_one(tmp_path: Path) -
     """What it decides on first is what somebody will want to see."""
     text = cib(options={"pe-input-series-max": "3"})
     for number in range(6):
-        decide(Decide(text, NOW + number), inputs(tmp_path), KeptCib(None))
+        decide(Decide(text, NOW + number), inputs(tmp_path), CachedCib(None))
     assert [path.name for path in newest_first(tmp_path / "inputs")] == [f"pe-input-{i}.xml" for i in (5, 4, 3)]
 
 
@@ -183,7 +183,7 @@ def test_the_newest_input_is_the_last_one_whatever_the_clock_said(tmp_path: Path
 @pytest.mark.parametrize(("schema", "is_too_new"), [("pacemaker-4.1", False), ("none", False), ("pacemaker-5.0", True)])
 def test_nothing_is_decided_on_the_cib_of_a_later_release(tmp_path: Path, schema: str, is_too_new: bool) -> None:
     text = cib().replace(b"pacemaker-3.9", schema.encode())
-    decided = decide(Decide(text, NOW), inputs(tmp_path), KeptCib(None))
+    decided = decide(Decide(text, NOW), inputs(tmp_path), CachedCib(None))
     assert (decided.is_too_new, schema in decided.error, not decided.graph) == (is_too_new,) * 3
 
 
@@ -192,7 +192,7 @@ def test_a_disk_that_removes_nothing_costs_no_decision(tmp_path: Path, monkeypat
         raise PermissionError
 
     monkeypatch.setattr(Path, "unlink", refused)
-    result = decide(Decide(cib(options={"pe-input-series-max": "0"}), NOW), inputs(tmp_path), KeptCib(None))
+    result = decide(Decide(cib(options={"pe-input-series-max": "0"}), NOW), inputs(tmp_path), CachedCib(None))
     assert result.graph
 
 
@@ -230,8 +230,8 @@ def test_a_request_that_is_repeated_gets_the_answer_that_was_under_way() -> None
 
 def test_a_fault_of_the_engine_is_an_answer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Else every pengine would end by the same input, and the cluster would not know why nothing is decided."""
-    monkeypatch.setattr("ha.pe.io.kept_cib.schedule", lambda *_: {}["a fault"])
-    assert "a fault" in decide(Decide(cib(), NOW), inputs(tmp_path), KeptCib(None)).error
+    monkeypatch.setattr("ha.pe.io.cached_cib.schedule", lambda *_: {}["a fault"])
+    assert "a fault" in decide(Decide(cib(), NOW), inputs(tmp_path), CachedCib(None)).error
 
 
 def test_a_disk_without_room_for_the_folder_costs_no_decision(tmp_path: Path) -> None:
@@ -254,5 +254,5 @@ def test_a_decision_leaves_no_garbage(tmp_path: Path) -> None:
 
     gc.collect()
     before = resources()
-    decide(Decide(text, NOW), inputs(tmp_path), KeptCib(None))
+    decide(Decide(text, NOW), inputs(tmp_path), CachedCib(None))
     assert resources() == before

@@ -11,8 +11,8 @@ import pytest
 
 from ha import whole_file
 from ha.rmd.daemon import _read_stanzas
+from ha.rmd.io.config_check import verify
 from ha.rmd.io.directories import DirectoryError
-from ha.rmd.io.trial import verify
 from ha.root import Root
 
 STANZA = "[program:x]\ncommand=/bin/true\n"

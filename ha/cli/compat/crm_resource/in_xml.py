@@ -20,9 +20,7 @@ from ha.client.exit_codes import Exit
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.constraints.section import read_constraints
 from ha.pe.core.placement.health import health_grade
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import moment, primitives, running_nodes
 

@@ -17,7 +17,7 @@ from ha.cli.render.primitive_text import primitive_text
 from ha.cli.render.resource_text import resource_lines
 from ha.cli.render.status_style import Style, parts_of
 from ha.client.exit_codes import Exit
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import instances, moment, primitives
 

@@ -18,8 +18,7 @@ from ha.crm.model import FEATURE_SET
 from ha.lrm.model.classes import CallError, Surroundings, call, ocf_code
 from ha.lrm.msg import Resource as Agent
 from ha.pe.core.configuration.operations import find_operation, parameters
-from ha.pe.model.node import Candidate
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Candidate, Resource
 from ha.pe.view import running_nodes
 from ha.runner.places import agent_environment
 from ha.runner.secrets import SecretError, substitute

@@ -12,8 +12,7 @@ from ha.client.editing.values import META, PARAMETERS, UTILIZATION, Values, find
 from ha.client.exit_codes import Exit
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.constraints.section import read_constraints
-from ha.pe.model.node import Candidate
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Candidate, Resource
 
 NAME = re.compile(r"[A-Za-z_][\w.-]{0,255}")
 

@@ -11,8 +11,7 @@ from ha.client.editing.editor import Editor
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import CibSource, open_cib
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Resource
 from ha.root import Root
 
 PROGRAM = "crm_resource"

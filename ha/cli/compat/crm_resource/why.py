@@ -12,7 +12,7 @@ from ha.client.exit_codes import Exit
 from ha.client.source.waits import told_waits
 from ha.pe.explain.account import circumstances, planned, promotions, verdict, whereabouts
 from ha.pe.explain.trial import Judgement, judge, reaches
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Resource
 
 
 def why(session: Session) -> int:

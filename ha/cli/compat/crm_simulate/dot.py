@@ -7,15 +7,8 @@ from collections.abc import Iterator
 
 from ha.cib.language.history import notify_key, operation_key
 from ha.escaping import printable
-from ha.pe.model.action import (
-    ADDED_TO_GRAPH,
-    IF_ON_SAME_NODE_OR_TARGET,
-    NONE,
-    OPTIONAL,
-    PSEUDO,
-    Action,
-)
-from ha.pe.model.cluster import Cluster
+from ha.pe.model.action import ADDED_TO_GRAPH, IF_ON_SAME_NODE_OR_TARGET, NONE, OPTIONAL, PSEUDO
+from ha.pe.model.cluster import Action, Cluster
 
 
 def dot_text(cluster: Cluster, all_actions: bool = False, numbers: bool = False) -> str:

@@ -4,9 +4,8 @@
 from __future__ import annotations
 
 from ha.cib.language.scores import readable
-from ha.pe.model.node import Node
+from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.reporter import Reporter
-from ha.pe.model.resource import Resource
 from ha.pe.simulate.item import Item
 
 

@@ -9,8 +9,7 @@ from msgspec import Struct
 
 from ha.cli.render.monitor.sections import Sections
 from ha.pe.core.constraints.section import read_constraints
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
+from ha.pe.model.cluster import Cluster, Node
 from ha.pe.model.roles import Role
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ha.cib.language.values import integer
 from ha.pe.core.configuration.operations import parameters
-from ha.pe.model.node import Candidate, Node
+from ha.pe.model.cluster import Candidate, Node
 
 PING_AGENTS = ("ping", "pingd")
 

@@ -9,8 +9,7 @@ from ha.cib.language.element import Element
 from ha.cli.render.status_style import EVERYTHING, Style
 from ha.client.source.operation_history import ResourceHistory, histories_of, is_probe, resource_entries, states_online
 from ha.pe.core.status.history_facts import masks_probe_failure
-from ha.pe.model.cluster import Cluster, FailedOperation
-from ha.pe.model.node import Node
+from ha.pe.model.cluster import Cluster, FailedOperation, Node
 
 
 def histories(cluster: Cluster, style: Style = EVERYTHING) -> Iterator[tuple[Node, list[ResourceHistory]]]:

@@ -25,9 +25,7 @@ from ha.cli.render.status_text import feature_set, resource_counts
 from ha.client.source.operation_history import ResourceHistory
 from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.core.placement.health import health_grade
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.view import (
     RC_WORDS,
     agent_name,

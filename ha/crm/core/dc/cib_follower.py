@@ -16,7 +16,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.model.alerts import attribute_event
 from ha.crm.model.change import AttributeChange, ChangeImpact, impact_of
 from ha.crm.model.configuration import read_configuration
-from ha.pe.model.heeded import is_heeded
+from ha.pe.model.relevant_attributes import affects_scheduling
 
 
 class CibFollower:
@@ -111,7 +111,7 @@ class CibFollower:
     def _affects_scheduling(self, change: AttributeChange) -> bool:
         """Return False for an attribute that the scheduler does not read, such as an agent's own note."""
         name = self._name_of(change)
-        return not name or is_heeded(name, self._configuration.current.referenced_attributes)
+        return not name or affects_scheduling(name, self._configuration.current.referenced_attributes)
 
     def _name_of(self, change: AttributeChange) -> str:
         return change.name or self._attribute_names.get((change.node_id, change.pair_id), "")

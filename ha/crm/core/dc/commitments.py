@@ -12,7 +12,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.takeover.commitments import commitments_for
 from ha.crm.model.status import NodeRecord
-from ha.pe.model.pledges import in_force
+from ha.pe.model.commitments import in_force
 
 
 class Commitments:

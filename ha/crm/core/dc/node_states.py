@@ -13,7 +13,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.model.alerts import node_event
 from ha.crm.model.status import GRACE
-from ha.pe.model.pledges import ATTRIBUTES, Pledge
+from ha.pe.model.commitments import ATTRIBUTES, StopCommitment
 
 MEMBER = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member", "crm-debug-origin": JOIN}
 JOINING = {"in_ccm": "true", "crmd": "offline", "join": "down", "crm-debug-origin": "view"}
@@ -79,7 +79,7 @@ class NodeStates:
         self._status.copy.drop_history(node)
         self._status.copy.drop_transient(node)
 
-    def set_commitment(self, node: str, commitment: Pledge | None) -> None:
+    def set_commitment(self, node: str, commitment: StopCommitment | None) -> None:
         record = self._status.copy.nodes[node]
         if commitment == record.commitment:
             return

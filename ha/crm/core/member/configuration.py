@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 from ha.crm.model.configuration import Configuration
 from ha.machine import Instant
-from ha.pe.model.pledges import Pledge
+from ha.pe.model.commitments import StopCommitment
 
 MAX_REPLACED = 100
 """More changes than administrators can make in the time that it takes to detect a lost node."""
@@ -39,7 +39,7 @@ class KnownConfiguration:
         """Return the current configuration, followed by those that were replaced at or after `since`."""
         return (self.current, *(each for until, each in self._replaced if until >= since))
 
-    def restrict(self, commitments: Iterable[Pledge]) -> None:
+    def restrict(self, commitments: Iterable[StopCommitment]) -> None:
         """Apply the members' stop commitments, in a partition without quorum."""
         self.current, self.is_restricted = self.current.restricted_by(commitments), True
 

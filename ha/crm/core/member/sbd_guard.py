@@ -11,7 +11,7 @@ from collections.abc import Set
 
 from ha.attrd.msg import UpdateAttribute
 from ha.crm.core.member.context import Context
-from ha.pe.model.node import SBD_ATTRIBUTE, SBD_MISSING
+from ha.pe.model.cluster import SBD_ATTRIBUTE, SBD_MISSING
 from ha.stonith.msg import SbdReport, SbdStatus
 
 

@@ -7,7 +7,7 @@ majority assumes is stopped. A failure with on-fail=block is such a change too.
 
 Rule. While it has quorum, the DC records each member's commitment in the CIB status, from committed changes only.
 
-* The minority keeps a resource running only if both its commitment and its CIB allow it (`ha.pe.model.pledges`).
+* The minority keeps a resource running only if both its commitment and its CIB allow it (`ha.pe.model.commitments`).
 * The majority assumes that a resource still runs if either the commitment or its own CIB allows it (`verdict`).
 
 The first set is always a subset of the second, so no resource runs twice. Commitments are also recorded while fencing
@@ -20,12 +20,12 @@ from collections.abc import Sequence
 
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.status import NodeRecord
-from ha.pe.model.pledges import Pledge
+from ha.pe.model.commitments import StopCommitment
 
 
 def commitments_for(
     members: Sequence[NodeRecord], configuration: Configuration, *, with_new_failures: bool
-) -> dict[str, Pledge]:
+) -> dict[str, StopCommitment]:
     """Return the stop commitment that the configuration and the status imply for each member.
 
     Pass `with_new_failures` only if the status is committed. An uncommitted failure may exist on one side of a
@@ -33,7 +33,7 @@ def commitments_for(
     """
     unmanaged = configuration.left_running | _removed_but_active(members, configuration)
     return {
-        node.name: Pledge(
+        node.name: StopCommitment(
             configuration.mildest_policy,
             configuration.may_manage_nothing or configuration.is_in_maintenance(node.name) or bool(node.maintenance),
             unmanaged | _blocked_on(node, configuration, with_new_failures),
@@ -57,7 +57,7 @@ def _removed_but_active(members: Sequence[NodeRecord], configuration: Configurat
 
 
 def _blocked_on(node: NodeRecord, configuration: Configuration, with_new_failures: bool) -> frozenset[str]:
-    committed = (node.commitment or Pledge()).unmanaged
+    committed = (node.commitment or StopCommitment()).unmanaged
     if not node.is_history_parsed:
         return committed  # it is parsed when the node joins; parsing all histories at once would take too long
     blocked = configuration.blocked_by(node.failures())

@@ -27,7 +27,7 @@ from ha.crm.model.configuration import Configuration
 from ha.crm.model.status import NodeRecord
 from ha.crm.model.takeover import HUNG_WORKER_MS
 from ha.machine import Instant
-from ha.pe.model.pledges import Pledge
+from ha.pe.model.commitments import StopCommitment
 
 
 class Loss(Struct, frozen=True):
@@ -128,7 +128,9 @@ def takeover_grace_ms(loss: Loss, node: NodeRecord, settings: RecoverySettings) 
         return settings.watchdog_wait_ms  # the node stops nothing, by the operator's choice
     if loss.grace_ms:
         return loss.grace_ms
-    stops_ms = max((node.commitment or Pledge()).stops_ms, *(each.stop_chain_ms for each in settings.configurations))
+    stops_ms = max(
+        (node.commitment or StopCommitment()).stops_ms, *(each.stop_chain_ms for each in settings.configurations)
+    )
     probe_ms = settings.current.probe_ms if node.has_pending_probe() else 0
     computed_ms = max(settings.skew_ms + HUNG_WORKER_MS + stops_ms, settings.watchdog_wait_ms) + probe_ms
     recorded = node.attributes.get("awaited_ms", "")
@@ -148,7 +150,7 @@ def resources_left_running(
 
     Unreachable nodes may form a partition and wait for each other's stops, so the failures of all of them count.
     """
-    exempt = set[str]().union(*((each.commitment or Pledge()).unmanaged for each in unreachable))
+    exempt = set[str]().union(*((each.commitment or StopCommitment()).unmanaged for each in unreachable))
     failures = [failure for each in unreachable for failure in each.failures()]
     if node.is_pending_recovery:  # the list was recorded at the loss, and only a failed stop can add to it
         exempt |= settings.current.blocked_by((name, task) for name, task in failures if task == "stop")
@@ -164,11 +166,9 @@ def _why_nothing_stops(node: NodeRecord, settings: RecoverySettings) -> str:
     if node.maintenance:
         return "maintenance"
     for configuration in settings.configurations:
-        if configuration.freezes:
-            return "no-quorum-policy=freeze"
-        if configuration.is_in_maintenance(node.name):
-            return "maintenance"
-    commitment = node.commitment or Pledge()
+        if reason := configuration.why_nothing_stops_on(node.name):
+            return reason
+    commitment = node.commitment or StopCommitment()
     if commitment.policy == "freeze":
         return "no-quorum-policy=freeze"
     return "maintenance" if commitment.maintenance else ""

@@ -11,8 +11,8 @@ from ha.cib.language.values import integer, interval_ms, is_true
 from ha.pe.core.configuration.resources import contains_remote_connection, unpack_resource
 from ha.pe.core.placement.health import read_health_colours
 from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.model.commitments import in_force, read_commitments, strictest_policy
 from ha.pe.model.node import by_name
-from ha.pe.model.pledges import in_force, policy_within, read_commitments
 
 
 def read_configuration(cluster: Cluster) -> None:
@@ -27,7 +27,7 @@ def read_configuration(cluster: Cluster) -> None:
     if resources is not None:
         implied = _read_remote_nodes(cluster, resources)
         _read_resources(cluster, [*resources, *implied])
-    if binding := [commitment.unmanaged for commitment in cluster.pledges.values() if commitment.binds]:
+    if binding := [commitment.unmanaged for commitment in cluster.commitments.values() if commitment.binds]:
         _manage_all_but(cluster.resources, frozenset.intersection(*binding))
     _read_tags(cluster, cluster.document.section("tags"))
 
@@ -59,10 +59,10 @@ def _read_options(cluster: Cluster) -> None:
     cluster.have_fencing = cluster.flag("have-watchdog")
     cluster.unfencing = _mentions_unfencing(cluster)
     if not cluster.quorate:
-        cluster.pledges = in_force(
+        cluster.commitments = in_force(
             read_commitments(cluster.document.section("status")), cluster.flag("fencing-enabled")
         )
-    cluster.fencing_enabled = cluster.flag("fencing-enabled") and not cluster.pledges
+    cluster.fencing_enabled = cluster.flag("fencing-enabled") and not cluster.commitments
     cluster.fence_action = cluster.option("fencing-action")
     cluster.concurrent_fencing = cluster.flag("concurrent-fencing")
     cluster.priority_fencing_ms = interval_ms(cluster.option("priority-fencing-delay"))
@@ -71,7 +71,7 @@ def _read_options(cluster: Cluster) -> None:
     cluster.no_quorum_policy = _quorum_policy(cluster)
     cluster.stop_removed_resources = cluster.flag("stop-removed-resources")
     cluster.cancel_removed_actions = cluster.flag("cancel-removed-actions")
-    is_bound = any(commitment.binds for commitment in cluster.pledges.values())
+    is_bound = any(commitment.binds for commitment in cluster.commitments.values())
     cluster.in_maintenance = cluster.flag("maintenance-mode") and not is_bound
     cluster.start_failure_fatal = cluster.flag("start-failure-is-fatal")
     cluster.startup_fencing = cluster.fencing_enabled and cluster.flag("startup-fencing")
@@ -85,8 +85,8 @@ def _read_options(cluster: Cluster) -> None:
 
 def _quorum_policy(cluster: Cluster) -> str:
     policy = cluster.option("no-quorum-policy").lower()
-    if cluster.pledges:
-        policy = policy_within(policy, cluster.pledges.values())
+    if cluster.commitments:
+        policy = strictest_policy(policy, cluster.commitments.values())
     if policy in ("ignore", "freeze", "demote"):
         return policy
     if policy in ("fence", "suicide") and cluster.fencing_enabled:

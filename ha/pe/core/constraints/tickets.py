@@ -86,7 +86,9 @@ def _apply_loss_policy(resource: Resource, dependency: TicketDependency) -> None
             ban_everywhere(resource, cause)
             for node in resource.active:
                 fence_node(resource.cluster, node, "deadman ticket was lost")
-        elif not any(commitment.binds for commitment in resource.cluster.pledges.values()):  # others rely on our stops
+        elif not any(
+            commitment.binds for commitment in resource.cluster.commitments.values()
+        ):  # others rely on our stops
             resource.managed = False
             resource.blocked = True
 

@@ -21,8 +21,7 @@ from ha.pe.core.configuration.resources import unpack_resource
 from ha.pe.core.constraints import colocation as colocations
 from ha.pe.core.constraints import location as locations
 from ha.pe.core.instances import collective_actions, distribution, order, promotion
-from ha.pe.core.instances.replicas import Replica as Replica
-from ha.pe.core.instances.replicas import assign_replica, create_parts, create_replicas
+from ha.pe.core.instances.replicas import Replica, assign_replica, create_parts, create_replicas
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.placement import assignment, colocation_scores, instance_search
 from ha.pe.model.action import (

@@ -84,7 +84,7 @@ def _assume_active_if_in_doubt(resource: Resource, node: Node, history: Resource
     That is the case on the target of a live migration, and on an unreachable node if its state there is unknown. This
     extension protects the single instance guarantee.
     """
-    if node.out_of_reach:
+    if node.is_unreachable:
         if history.arrival is not None or (history.operations and resource.orig_role is Role.UNKNOWN):
             set_active(resource)
     elif history.arrival is not None and node.online and read_arrival(resource, node, history.arrival):
@@ -162,7 +162,7 @@ def _removed_resource(cluster: Cluster, entry: Element, id: str) -> Resource | N
     resource.removed = True
     cluster.resources.append(resource)
     if cluster.stop_removed_resources or any(
-        commitment.stops(base_name(id)) for commitment in cluster.pledges.values()
+        commitment.stops(base_name(id)) for commitment in cluster.commitments.values()
     ):
         ban_everywhere(resource, "removed from the configuration")
     else:

@@ -306,7 +306,7 @@ def _mask_probe_failure(entry: Entry, findings: Findings) -> None:
 
 def _record_pending(entry: Entry, last_failure: Element | None) -> None:
     resource = entry.resource
-    if entry.element.get("crm-debug-origin") == UNDER_WAY and not entry.node.out_of_reach:
+    if entry.element.get("crm-debug-origin") == UNDER_WAY and not entry.node.is_unreachable:
         resource.in_flight += ((entry.task, entry.node),)
     if _failure_is_newer(entry, last_failure):
         return
@@ -368,11 +368,11 @@ def _is_committed_to_stop(entry: Entry) -> bool:
     An extension that prevents split brain: the partition with quorum does not know of the failure, and will start the
     resource.
     """
-    pledges, primitive_id = entry.resource.cluster.pledges, entry.resource.xml.get("id") or ""
-    own = pledges.get(entry.node.id)
+    commitments, primitive_id = entry.resource.cluster.commitments, entry.resource.xml.get("id") or ""
+    own = commitments.get(entry.node.id)
     if own is not None and primitive_id in own.unmanaged:
         return False
-    return any(commitment.stops(primitive_id) for commitment in pledges.values())
+    return any(commitment.stops(primitive_id) for commitment in commitments.values())
 
 
 def _handle_failure(entry: Entry, parent: Resource, findings: Findings) -> None:

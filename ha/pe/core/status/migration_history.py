@@ -167,7 +167,7 @@ def _read_announced_source(entry: Entry, target: str) -> None:
         add_node_score(resource, node, INFINITY, "live migration")
     if last == "migrate_from":
         resource.orig_role = Role.STOPPED
-        if not entry.node.out_of_reach:
+        if not entry.node.is_unreachable:
             resource.dangling_sources.append(entry.node)
         return
     resource.orig_role = Role.STARTED

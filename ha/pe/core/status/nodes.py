@@ -78,16 +78,16 @@ def _read_node_state(cluster: Cluster, element: Element) -> None:
         return
     read_node_attributes(cluster, element.find("transient_attributes"), node, overwrite=True)
     _read_standby_and_maintenance(node)
-    if cluster.pledges:
+    if cluster.commitments:
         _apply_commitment(cluster, node)
     node.unclean = False
     node.seen = True
-    node.out_of_reach = bool(element.get("awaited"))
-    if node.out_of_reach and not cluster.stops_everything:
+    node.is_unreachable = bool(element.get("awaited"))
+    if node.is_unreachable and not cluster.stops_everything:
         # An extension: leave the unreachable node's resources alone, and send it no probes.
         node.awaited = node.maintenance = True
         node.probes_allowed = False
-    elif node.out_of_reach:
+    elif node.is_unreachable:
         node.maintenance = False  # otherwise a guest that migrated here from that node would not be stopped
     _set_online_state(cluster, element, node)
     if not cluster.quorate and node.online and cluster.no_quorum_policy == "fence":
@@ -106,7 +106,7 @@ def _apply_commitment(cluster: Cluster, node: Node) -> None:
 
     As a result, the cluster's maintenance-mode may apply to only some of its nodes.
     """
-    commitment = cluster.pledges.get(node.id)
+    commitment = cluster.commitments.get(node.id)
     is_wanted = node.maintenance or (cluster.flag("maintenance-mode") and not cluster.in_maintenance)
     node.maintenance = is_wanted and (commitment is None or not commitment.binds)
 

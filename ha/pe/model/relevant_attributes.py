@@ -28,7 +28,7 @@ def attributes_named(definition: Element) -> set[str]:
     return found
 
 
-def is_heeded(name: str, named: Collection[str]) -> bool:
+def affects_scheduling(name: str, named: Collection[str]) -> bool:
     """Return True if the node attribute `name` can affect a scheduler decision.
 
     `named` holds the attribute names that the configuration refers to. A name with a % placeholder may match any

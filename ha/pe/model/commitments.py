@@ -23,7 +23,7 @@ POLICIES = ("stop", "freeze", "ignore")
 """The values of no-quorum-policy, from strictest to most lenient. All other values count as "stop"."""
 
 
-class Pledge(msgspec.Struct, frozen=True):
+class StopCommitment(msgspec.Struct, frozen=True):
     """A node's commitment to stop its resources when it loses quorum."""
 
     policy: str = POLICIES[0]
@@ -45,7 +45,7 @@ class Pledge(msgspec.Struct, frozen=True):
     def stops(self, primitive_id: str) -> bool:
         return self.binds and primitive_id not in self.unmanaged
 
-    def covers(self, other: Pledge) -> bool:
+    def covers(self, other: StopCommitment) -> bool:
         """Return True if this commitment leaves running at least everything that `other` leaves running."""
         is_as_mild = POLICIES.index(self.policy) >= POLICIES.index(other.policy)
         return is_as_mild and self.maintenance >= other.maintenance and self.unmanaged >= other.unmanaged
@@ -61,12 +61,12 @@ class Pledge(msgspec.Struct, frozen=True):
         }
 
 
-def read_pledge(attribute: Callable[[str], str | None]) -> Pledge | None:
+def read_commitment(attribute: Callable[[str], str | None]) -> StopCommitment | None:
     """Return the stop commitment stored in a node_state, or None. `attribute` looks up the element's attributes."""
     policy = attribute(POLICY)
     if policy is None or policy not in POLICIES:
         return None
-    return Pledge(
+    return StopCommitment(
         policy,
         is_true(attribute(MAINTENANCE)),
         frozenset((attribute(UNMANAGED) or "").split()),
@@ -75,29 +75,31 @@ def read_pledge(attribute: Callable[[str], str | None]) -> Pledge | None:
     )
 
 
-def in_force(pledges: dict[str, Pledge], fencing_enabled: bool) -> dict[str, Pledge]:
+def in_force(commitments: dict[str, StopCommitment], fencing_enabled: bool) -> dict[str, StopCommitment]:
     """Return the stop commitments that apply to a partition without quorum.
 
     All apply, unless both the CIB and every commitment have fencing enabled. Then none does, as the partition will be
     fenced.
     """
-    return {} if fencing_enabled and all(commitment.with_fencing for commitment in pledges.values()) else pledges
+    return (
+        {} if fencing_enabled and all(commitment.with_fencing for commitment in commitments.values()) else commitments
+    )
 
 
-def read_commitments(status: Element | None) -> dict[str, Pledge]:
+def read_commitments(status: Element | None) -> dict[str, StopCommitment]:
     """Return the stop commitments of the reachable members in the status section, by node id."""
-    pledges: dict[str, Pledge] = {}
+    commitments: dict[str, StopCommitment] = {}
     for state in children(status, "node_state") if status is not None else ():
-        commitment = read_pledge(state.get)
+        commitment = read_commitment(state.get)
         if commitment is not None and is_true(state.get("in_ccm")) and not state.get("awaited"):
-            pledges[state.get("id") or ""] = commitment
-    return pledges
+            commitments[state.get("id") or ""] = commitment
+    return commitments
 
 
-def policy_within(configured: str, pledges: Iterable[Pledge]) -> str:
+def strictest_policy(configured: str, commitments: Iterable[StopCommitment]) -> str:
     """Return the no-quorum-policy to apply: the strictest of the configured one and those in the stop commitments.
 
     Commitments can differ from each other if a node has been away for a long time.
     """
-    allowed = min(POLICIES.index(commitment.policy) for commitment in pledges)
+    allowed = min(POLICIES.index(commitment.policy) for commitment in commitments)
     return POLICIES[allowed] if configured in POLICIES[allowed:] else configured

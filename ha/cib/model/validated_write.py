@@ -12,7 +12,7 @@ from ha.cib.language import parse
 from ha.cib.language.limits import MAX_NESTING, MAX_TAG_BYTES, has_long_tag
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model import acl, alerts
-from ha.cib.model.acl import WORKER, Permissions, User, is_judged
+from ha.cib.model.acl import WORKER, Permissions, User, acls_apply_to
 from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.edit import Transaction
 from ha.cib.model.node_entries import fold_node_names
@@ -43,7 +43,7 @@ def apply_write(
     lower case and whose tokens are protected.
     """
     before = document.snapshot()
-    permissions = Permissions(document.root, user) if is_judged(document.root, user) else None
+    permissions = Permissions(document.root, user) if acls_apply_to(document.root, user) else None
     if permissions is not None and write.operation in WHOLE_CIB_OPERATIONS:
         whole = permissions.refusal_of_whole()
         if whole is not None:

@@ -17,7 +17,7 @@ from ha.pe.model.requests import Decide
 from ha.root import Root
 
 
-class KeptCib:
+class CachedCib:
     """One worker's cached CIB and incremental scheduler. Without a `root`, nothing is cached. Not thread-safe."""
 
     def __init__(self, root: Root | None) -> None:
