@@ -137,7 +137,7 @@ def _mapping(pairs: list[Any], depth: int) -> dict[Any, Any]:
 def _enumeration(values: list[Any], depth: int) -> enum.Enum:
     kind = _type(values[0])
     if not issubclass(kind, enum.Enum):
-        raise RecordingError(f"{values[0]} is no enumeration")
+        raise RecordingError(f"{values[0]} is not an enumeration")
     return kind(_unpack(values[1], depth))
 
 
@@ -145,7 +145,7 @@ def _object(values: list[Any], depth: int) -> Any:
     kind = _type(values[0])
     items = [_unpack(value, depth) for value in values[1:]]
     if not issubclass(kind, msgspec.Struct):
-        raise RecordingError(f"{values[0]} is no Struct")
+        raise RecordingError(f"{values[0]} is not a Struct")
     names = kind.__struct_fields__
     # A recording of an earlier release lacks the fields that were added since; they have defaults.
     if not len(names) - len(kind.__struct_defaults__) <= len(items) <= len(names):
@@ -167,17 +167,19 @@ _UNPACKERS = {
 
 def _name(kind: type) -> str:
     if not kind.__module__.startswith("ha."):
-        raise RecordingError(f"{kind.__module__}.{kind.__qualname__} is no type of ours and cannot be recorded")
+        raise RecordingError(
+            f"{kind.__module__}.{kind.__qualname__} is not a type of the package ha and cannot be recorded"
+        )
     return f"{kind.__module__}:{kind.__qualname__}"
 
 
 def _type(name: str) -> type:
     module, _, path = name.partition(":")
     if not module.startswith("ha."):
-        raise RecordingError(f"{name} is no type of ours")
+        raise RecordingError(f"{name} is not a type of the package ha")
     value: Any = importlib.import_module(module)
     for part in path.split("."):
         value = getattr(value, part)
     if not isinstance(value, type):
-        raise RecordingError(f"{name} is no type")
+        raise RecordingError(f"{name} is not a type")
     return value

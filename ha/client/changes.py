@@ -37,9 +37,9 @@ from ha.client.exit_codes import Exit
 from ha.client.idle import Stalled, await_idle
 from ha.client.plan import deletion, edits
 from ha.client.plan.differences import differences
-from ha.client.plan.foresight import foresee
 from ha.client.plan.model import Plan, PlanError
 from ha.client.plan.outcome import Outcome, Progress, outcome_of, progress_of
+from ha.client.plan.prediction import predict
 from ha.client.source.cib import CibSource, LiveCib, chosen_file, open_cib, read_cib
 from ha.ipc.admission import MAX_NAME_LENGTH
 from ha.ipc.client import NotConnected
@@ -135,10 +135,10 @@ def refresh(root: Root, plan: Plan) -> Plan:
 
 def plan_between(before: bytes, after: bytes, now_s: int) -> Plan:
     """Return the plan that turns one CIB into another. It is valid for exactly the revision of `before`."""
-    with paused_collector():  # foresee collects between its transitions
+    with paused_collector():  # predict collects between its transitions
         edit = edits.edit_between(before, after)
         try:
-            seen = foresee(edit.cib, now_s)
+            seen = predict(edit.cib, now_s)
         except CibError as error:
             raise PlanError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
         return Plan(

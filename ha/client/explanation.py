@@ -17,8 +17,8 @@ from ha.client.source.waits import dc_waits
 from ha.config.spelling import nearest, with_suggestion
 from ha.pe.explain import account
 from ha.pe.explain.causes import Cause, root_causes, sentence
+from ha.pe.explain.recorded_run import Judgement, judge, planned_nodes, present, reaches
 from ha.pe.explain.search import Found, OutOfTime, Search
-from ha.pe.explain.trial import Judgement, homes, judge, present, reaches
 from ha.pe.io.collector import paused_collector
 from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.document import CibError, lxml_tree
@@ -101,7 +101,7 @@ def explain_cib(
         resource=resource.id,
         summary=account.whereabouts(judged, resource),
         runs_on=tuple(present(resource)),
-        will_run_on=tuple(homes(judged.cluster, resource)),
+        will_run_on=tuple(planned_nodes(judged.cluster, resource)),
         causes=tuple(causes),
         notes=(*circumstances, *account.planned(judged, resource), *account.promotions(judged, resource)),
         nodes=tuple(verdicts),

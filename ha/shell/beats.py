@@ -107,7 +107,7 @@ class Beater:
         if self._pulse is not None and self._is_ready:
             self._pulse.beat(now)
 
-    def goodbye(self) -> None:
+    def announce_exit(self) -> None:
         """Report a clean exit to apphbd."""
         self._send(Goodbye(module=self._worker, pid=os.getpid()))
 

@@ -180,7 +180,7 @@ class Worker:
         for adapter in self._adapters:
             adapter.close()
         self._board.close()
-        self._beater.goodbye()
+        self._beater.announce_exit()
         self._loop.flush_log()
         self._loop.threads.close()
 

@@ -61,7 +61,7 @@ def seeds(text: str) -> range:
     try:
         chosen = range(int(first), int(last if dots else first) + 1)
     except ValueError:
-        raise argparse.ArgumentTypeError(f"{text!r} is no range of seeds such as 1..200") from None
+        raise argparse.ArgumentTypeError(f"invalid seeds {text!r}: expected a range such as 1..200") from None
     if not chosen:
         raise argparse.ArgumentTypeError(f"{text!r} is empty")
     return chosen

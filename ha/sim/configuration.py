@@ -45,7 +45,7 @@ def to_xml(lines: list[str], node_ids: Mapping[str, str] = NO_IDS) -> str:
         words = line.split()
         builder = _BUILDERS.get(words[0])
         if builder is None:
-            raise ConfigurationError(f"{line!r}: {words[0]!r} is none of {', '.join(_BUILDERS)}")
+            raise ConfigurationError(f"{line!r}: invalid word {words[0]!r}: expected one of {', '.join(_BUILDERS)}")
         try:
             builder(configuration, words[1:])
         except (IndexError, ValueError) as error:
@@ -77,7 +77,7 @@ def _nvpairs(parent: etree._Element, kind: str, owner: str, words: list[str]) ->
     for word in words:
         name, equals, value = word.partition("=")
         if not equals:
-            raise ValueError(f"{word!r} is no NAME=VALUE")
+            raise ValueError(f"invalid argument {word!r}: expected NAME=VALUE")
         etree.SubElement(pairs, "nvpair", id=f"{identity}-{name}", name=name, value=value)
 
 
@@ -162,7 +162,7 @@ def _collection(configuration: etree._Element, kind: str, words: list[str]) -> N
 
 def _score(word: str) -> str:
     if not word.endswith(":"):
-        raise ValueError(f"{word!r} is no score: it ends with a colon")
+        raise ValueError(f"invalid score {word!r}: expected a colon at its end")
     return SCORES.get(word[:-1].lower(), word[:-1])
 
 

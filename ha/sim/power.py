@@ -112,4 +112,4 @@ class PowerSwitch:
             case "monitor" | "status" | "list":
                 pass
             case _:
-                raise AssertionError(f"the power switch knows no {action!r}")
+                raise AssertionError(f"the power switch does not support {action!r}")

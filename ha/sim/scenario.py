@@ -180,7 +180,7 @@ class Scenario:
             if match:
                 self._guarded(act, match, command)
                 return
-        raise ScenarioError(f"{command[0]!r} is no command; see docs/internals/simulator.md")
+        raise ScenarioError(f"unknown command {command[0]!r}; see docs/internals/simulator.md")
 
     def _guarded(self, act: Act, match: re.Match[str], command: list[str]) -> None:
         try:
@@ -220,7 +220,7 @@ def _names(text: str) -> list[str]:
 def _cluster(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     count = int(match["count"])
     if not 1 <= count <= MAX_NODES or scenario._cluster is not None:
-        raise ScenarioError(f"one cluster of 1 to {MAX_NODES} nodes, once")
+        raise ScenarioError(f"a scenario needs exactly one `cluster` command, with 1 to {MAX_NODES} nodes")
     options = dict(word.split("=", 1) for word in _names(match["options"]))
     names = [f"n{number}" for number in range(1, count + 1)]
     seed = int(options.pop("seed", DEFAULT_SEED))

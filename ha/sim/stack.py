@@ -194,7 +194,7 @@ def make_world(names: list[str], options: dict[str, str], seed: int, wrap: Wrap 
     world = World(production(options), names, seed=seed, options=options, wrap=wrap)
     layer = options.get("ground", CLUSTER_LAYERS[0])
     if layer not in CLUSTER_LAYERS:
-        raise ConfigurationError(f"there is no ground {layer}; there are {', '.join(CLUSTER_LAYERS)}")
+        raise ConfigurationError(f"unknown cluster layer {layer}: expected one of {', '.join(CLUSTER_LAYERS)}")
     if layer == "rings":
         _put_on_rings(world)
     world.watch(*all_checkers(world))
@@ -204,7 +204,7 @@ def make_world(names: list[str], options: dict[str, str], seed: int, wrap: Wrap 
 def _put_on_rings(world: World) -> None:
     options = world.options
     if lacking := [name for name in ("tie_breaker", "listed") if options.get(name)]:
-        raise ConfigurationError(f"the ground rings knows no {lacking[0]}")
+        raise ConfigurationError(f"the cluster layer rings does not support {lacking[0]}")
     config = _ha_cf_of(tuple(world.nodes), options)
     votes = {node: config.weights.get(node, 1) for node in config.nodes}
     rings.install(world, votes=votes, media=MEDIA[: int(options.get("media", "1"))], deadtime_ms=config.deadtime_ms)

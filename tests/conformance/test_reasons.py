@@ -18,8 +18,8 @@ from lxml import etree
 
 from ha.pe.core.engine import schedule
 from ha.pe.core.graph.causes import causes_of
+from ha.pe.explain.recorded_run import judge, reaches
 from ha.pe.explain.search import Search
-from ha.pe.explain.trial import judge, reaches
 from ha.pe.model.action import ADDED_TO_GRAPH
 from ha.pe.model.cluster import Action, Node, Resource
 from ha.pe.model.reasons import Reasons, fold

@@ -71,10 +71,10 @@ def test_words_become_the_cib_schema() -> None:
 @pytest.mark.parametrize(
     ("line", "reason"),
     [
-        ("frobnicate web", "none of property"),
+        ("frobnicate web", "expected one of property"),
         ("group g nobody", "nobody is not defined"),
         ("primitive web", "values to unpack"),
-        ("location l web inf n1", "no score"),
+        ("location l web inf n1", "invalid score"),
         ("primitive web lsb:web params x", "no NAME=VALUE"),
     ],
 )

@@ -59,9 +59,9 @@ def test_without_fencing_p1_rests_on_the_time_that_the_page_promises() -> None:
 @pytest.mark.parametrize(
     ("options", "refusal"),
     [
-        ("ground=rings tie_breaker=ping", "knows no tie_breaker"),
-        ("ground=rings listed=1", "knows no listed"),
-        ("ground=sand", "there is no ground sand"),
+        ("ground=rings tie_breaker=ping", "does not support tie_breaker"),
+        ("ground=rings listed=1", "does not support listed"),
+        ("ground=sand", "unknown cluster layer sand"),
     ],
 )
 def test_what_it_cannot_do_is_refused(options: str, refusal: str) -> None:

@@ -39,7 +39,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: ha, cluster: bad, instance: n1}
             exp_annotations:
-              summary: "n1 knows no DC, so no resource is started or stopped"
+              summary: "n1 has no DC, so no resource is started or stopped"
               remedy: "An election takes seconds. For the cause: ha membership"
 
   - interval: 1m

@@ -25,7 +25,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} knows no DC, so no resource is started or stopped"
+          summary: "{{ $labels.instance }} has no DC, so no resource is started or stopped"
           remedy: "An election takes seconds. For the cause: ha membership"
 
       - alert: HaWorkerDown

@@ -69,9 +69,9 @@ class AttributeTable:
     def reason_to_refuse(self, key: Key, value: str | None) -> str:
         """Return why the attribute cannot take this value, an id clash or the length limit, or "" if it can."""
         node, name = key
-        twin = self._names.get((node, as_id(name)), name)
-        if value is not None and twin != name and is_of_agents(name):
-            return f"{name} would overwrite {twin} in the CIB: both have the id {as_id(name)}"
+        rival = self._names.get((node, as_id(name)), name)
+        if value is not None and rival != name and is_of_agents(name):
+            return f"{name} would overwrite {rival} in the CIB: both have the id {as_id(name)}"
         more = len(value or "") - len(self.value(key) or "")
         if more > 0 and len(value or "") > SHORT_LENGTH and self._length + more > LENGTH_LIMIT:
             return f"the total length of all attribute values would exceed {LENGTH_LIMIT} characters"

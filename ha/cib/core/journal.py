@@ -140,7 +140,7 @@ class Journal:
 
     def on_finished(self, operation: str, outcome: object) -> None:
         """Record the outcome of an append or checkpoint, and start the next write, or a retry if it failed."""
-        assert operation == f"store:{self._serial}", f"{operation} ended, store:{self._serial} is under way"
+        assert operation == f"store:{self._serial}", f"{operation} ended, store:{self._serial} is pending"
         assert self._in_flight is not None, "only what was begun can end"
         ended, self._in_flight = self._in_flight, None
         if isinstance(outcome, OSError):

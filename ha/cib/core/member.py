@@ -235,8 +235,9 @@ class Member:
         self._readers.publish(self._replica.take_committed(seq))
 
     def on_primary_named(self) -> None:
-        """Report this node's version to the primary that the crmd has named, if its position in that ballot's log is
-        unknown.
+        """Send this node's CIB version to the CIB primary that the crmd has just named.
+
+        This is needed only if the node has accepted that primary, but does not know yet which of its writes it has.
         """
         promised = self._replica.promised
         context = self._context

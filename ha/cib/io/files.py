@@ -118,7 +118,7 @@ class CibFiles:
         data = path.read_bytes() if size else b""
         records, good = _records(data)
         if good < len(data):
-            notes.append(f"{path}: the last {len(data) - good} bytes are no whole record, and are cut off")
+            notes.append(f"{path}: the last {len(data) - good} bytes are an incomplete record; truncating them")
         self._good_bytes, self._is_torn = good, good < len(data)
         return records
 

@@ -76,5 +76,5 @@ DEVICE = (
               "not fence each other"),
     Parameter("pcmk_delay_base", "string", "0s", "A fixed delay before reboot and off, or one for each node: "
               "n1:1s;n2:5"),
-    Parameter("pcmk_action_limit", "integer", "1", "Actions at once on this device; -1 is no limit"),
+    Parameter("pcmk_action_limit", "integer", "1", "Actions at once on this device; -1 means unlimited"),
 )  # fmt: skip

@@ -180,7 +180,7 @@ def _inputs(root: Root, found: Evidence, since_s: float) -> None:
         if masked is not None:
             found.add(f"pengine/{path.name}", masked)
     if len(saved) > MAX_INPUTS:
-        found.remarks.append(f"of {len(saved)} inputs of the policy engine the newest {MAX_INPUTS} are here")
+        found.remarks.append(f"only the newest {MAX_INPUTS} of {len(saved)} scheduler inputs are included")
 
 
 def _bytes(path: Path) -> bytes:

@@ -128,16 +128,18 @@ def _membership(event: MembershipEvent) -> Iterator[Family]:
         family = Family(name, "Whether this node is in a view with quorum.")
         family.add(quorate)
         yield family
-    doubt = Family("ha_membership_in_doubt", "Whether a member of the view in force is missed: nothing new is begun.")
+    doubt = Family(
+        "ha_membership_in_doubt", "Whether a member of the current view is silent, which delays new actions."
+    )
     doubt.add(event.event == "NOT_PRIMARY")
     yield doubt
-    number = Family("ha_membership_view", "The number of the view in force, 0 without one.")
+    number = Family("ha_membership_view", "The number of the current view, 0 without one.")
     number.add(event.view.id.instance if event.view is not None else 0)
     yield number
-    member = Family("ha_membership_member", "The members of the view in force; always 1.")
+    member = Family("ha_membership_member", "The members of the current view; always 1.")
     for name in event.view.names() if event.view is not None else ():
         member.add(1, node=name)
-    count = Family("ha_membership_members", "How many members the view in force has.")
+    count = Family("ha_membership_members", "How many members the current view has.")
     count.add(len(member.samples))
     yield count
     yield member

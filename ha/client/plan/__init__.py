@@ -6,7 +6,7 @@ edits           a change made on a copy of the CIB, by a command or an editor
 isolation       runs that command away from the cluster, with `sandbox` and `pcs`
 differences     the change in terms of resources, constraints and options
 deletion        stops deleted resources before they are removed
-foresight       predicts the actions, in order, until the cluster is idle
+prediction      predicts the actions, in order, until the cluster is idle
 cluster_player  simulates a transition on a copy of the CIB
 outcome         progress and result, read from the status
 """

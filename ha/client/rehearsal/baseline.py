@@ -16,7 +16,7 @@ from ha.client.rehearsal.outcomes import instances_by_id, reasons_of
 from ha.client.rehearsal.source import Settings
 from ha.crm.model.configuration import read_configuration
 from ha.pe.core.status.failcounts import base_name
-from ha.pe.explain.trial import judge
+from ha.pe.explain.recorded_run import judge
 from ha.pe.simulate.edited_cib import PROGRAM, EditedCib
 from ha.pe.view import disabled, is_there
 

@@ -20,7 +20,7 @@ from ha.client.rehearsal.model import DOWN, Case, Outcome, Reason
 from ha.client.rehearsal.outcomes import Census, compare, instances_by_id, reasons_of
 from ha.crm.model.configuration import read_configuration
 from ha.pe.core.engine import schedule
-from ha.pe.explain.trial import Judgement, judge
+from ha.pe.explain.recorded_run import Judgement, judge
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.simulate.edited_cib import EditedCib, Result
 from ha.pe.simulate.failures import count_failure

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from ha.client.rehearsal.model import DOWN, Outcome, Placement, Reason, Recovery, Result
 from ha.client.rehearsal.timed_player import Elapsed, Performed, latest
 from ha.pe.explain.causes import root_causes, sentence
-from ha.pe.explain.trial import Judgement
+from ha.pe.explain.recorded_run import Judgement
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import is_there, primitives

@@ -17,8 +17,8 @@ from ha.client.exit_codes import Exit
 from ha.client.fencing import history
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.disks import disk_findings
-from ha.client.source.strangers import stranger_findings
 from ha.client.source.tie_breaker import tie_breaker_findings
+from ha.client.source.unknown_nodes import unknown_node_findings
 from ha.client.status import local
 from ha.client.status.from_cib import status_of
 from ha.client.status.haresources import status_of_pair
@@ -91,7 +91,7 @@ def live_status(root: Root, cib: bytes) -> Status:
     if "heartbeat" not in down:
         last += _silences(root)
         if not cluster.quorate or not all(map(is_there, cluster.nodes)):  # else the packets are another cluster's
-            last += (warning(*found) for found in stranger_findings(root))
+            last += (warning(*found) for found in unknown_node_findings(root))
     if "crmd" not in down and cluster.dc is not None:
         question = GetState(request_id=f"status-{os.urandom(8).hex()}", node="dc")
         state = _ask(root, "crmd", question, State, DC_TIMEOUT_MS)

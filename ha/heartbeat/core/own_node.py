@@ -17,7 +17,7 @@ from ha.heartbeat.msg import (
 from ha.machine import Instant
 
 PROTOCOL = f"{PACKING_PROTOCOL:x}"  # the association protocol's version, sent in the status field `ha`
-CHANGE_TIMER = "news"
+CHANGE_TIMER = "status-change"
 """Timer: send a status for a change that came too soon after the previous status."""
 CHANGE_STATUSES_PER_MS = 6
 """The most change-triggered statuses that a node should receive per millisecond, whatever the cluster's size.

@@ -233,7 +233,7 @@ class Logd:
         for target, outlet in self._outlets.items():
             if target == name:
                 return outlet
-        raise AssertionError(f"{name} is no target that was written to")
+        raise AssertionError(f"{name} is not a target with a pending write")
 
     # Levels and counts -----------------------------------------------------------------------------------------------
 

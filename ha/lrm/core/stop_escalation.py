@@ -54,7 +54,10 @@ def may_kill(task: Task) -> bool:
 
 
 def evidence_text(task: Task, outcome: AgentResult) -> str:
-    """Return the first lines of the evidence file. Parameters are left out, because they can hold passwords."""
+    """Return the beginning of the file that documents a failed stop: its result and the agent's output.
+
+    Parameters are left out, because they can contain passwords.
+    """
     return (
         f"stop of {task.request.resource.id} failed: {outcome.status}, rc {outcome.rc}, {outcome.exec_ms} ms\n"
         f"reason: {outcome.exit_reason or '-'}\noutput:\n{outcome.output or '-'}"

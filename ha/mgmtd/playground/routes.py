@@ -32,7 +32,7 @@ class PlaygroundState(Struct, frozen=True):
 
 
 class Partition(Struct, frozen=True, forbid_unknown_fields=True):
-    """The nodes to cut off from all others."""
+    """The nodes to partition from all others."""
 
     nodes: Annotated[list[str], Meta(min_length=1, max_length=MAX_NODES)]
 

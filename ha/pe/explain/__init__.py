@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`ha explain`: why a resource is where it is, why not elsewhere, and the smallest change that would move it.
 
-trial    schedules a CIB with reasons, and finds where resources will run
-account  puts the scheduler's reasons into words
-causes   finds the root causes that keep a resource from running
-changes  lists the changes that an operator could make
-search   tries those changes on copies of the CIB
+recorded_run  schedules a CIB with reasons, and finds where resources will run
+account       puts the scheduler's reasons into words
+causes        finds the root causes that keep a resource from running
+changes       lists the changes that an operator could make
+search        tries those changes on copies of the CIB
 """

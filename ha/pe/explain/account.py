@@ -14,7 +14,7 @@ from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.graph.causes import causes_of
 from ha.pe.core.placement.node_scores import NODE_STATE, SYMMETRIC_DEFAULT
 from ha.pe.core.status.failcounts import fail_count
-from ha.pe.explain.trial import GROUP_MEMBERS, Judgement, homes, present, reaches, subject
+from ha.pe.explain.recorded_run import GROUP_MEMBERS, Judgement, planned_nodes, present, reaches, subject
 from ha.pe.model.action import OPTIONAL, PSEUDO, RUNNABLE
 from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.node import available
@@ -42,7 +42,7 @@ _TASKS = ("stop", "start", "promote", "demote", "migrate_to", "migrate_from", "r
 def whereabouts(judged: Judgement, resource: Resource) -> str:
     """Return one sentence that says where the resource runs now, and where it will run."""
     here = present(resource)
-    there = homes(judged.cluster, resource)
+    there = planned_nodes(judged.cluster, resource)
     lost = [node.name for node in judged.cluster.nodes if node.name in here and (node.unclean or node.is_unreachable)]
     if lost and lost == here:
         elsewhere = ", ".join(name for name in there if name not in lost)

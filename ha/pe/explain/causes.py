@@ -17,7 +17,7 @@ from ha.cib.language.history import NOT_INSTALLED, Execution
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.placement.node_scores import NODE_STATE
 from ha.pe.explain.account import cause_in_words, constraint_named
-from ha.pe.explain.trial import GROUP_MEMBERS, Judgement, family, reaches
+from ha.pe.explain.recorded_run import GROUP_MEMBERS, Judgement, lineage, reaches
 from ha.pe.model.action import ASYMMETRIC, MIN_RUNNABLE, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS, newest_action
 from ha.pe.model.cluster import Action, Node, Resource
 from ha.pe.model.node import available
@@ -187,7 +187,7 @@ def _blockers(start: Action) -> Iterator[Resource]:
 
 def _companions(part: Resource) -> Iterator[Resource]:
     """Yield the resources with which `part` has a mandatory colocation."""
-    return (each.primary for level in family(part) for each in level.this_with if each.score >= INFINITY)
+    return (each.primary for level in lineage(part) for each in level.this_with if each.score >= INFINITY)
 
 
 def _clones_before(part: Resource) -> Iterator[Resource]:
@@ -266,7 +266,9 @@ def _of_term(judged: Judgement, part: Resource, node: Node, rule: str) -> Iterat
         yield Cause(
             f"not enough capacity for {name} ({rule})", "raise the node's utilization, or lower that of the resource"
         )
-    elif tickets := [each.ticket.id for one in family(part) for each in one.tickets if rule.startswith(f"{each.id}: ")]:
+    elif tickets := [
+        each.ticket.id for one in lineage(part) for each in one.tickets if rule.startswith(f"{each.id}: ")
+    ]:
         ticket = tickets[0]
         remedy = f"make sure that no other site has it, then: crm_ticket --ticket {ticket} --grant --force"
         if judged.cluster.tickets[ticket].granted:
@@ -295,7 +297,7 @@ def _group_members(
 
 
 def _of_constraint(judged: Judgement, part: Resource, node: Node, rule: str) -> Iterator[Cause | Resource]:
-    levels = list(family(part))
+    levels = list(lineage(part))
     name = part.xml_id
     for colocation in (each for level in levels for each in level.this_with if each.id == rule):
         primary = colocation.primary

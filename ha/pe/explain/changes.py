@@ -21,7 +21,7 @@ from ha.cib.language.scores import readable
 from ha.cib.language.values import is_true
 from ha.cib.language.xml_text import quoteattr
 from ha.pe.core.status.failcounts import base_name
-from ha.pe.explain.trial import Judgement, family, subject
+from ha.pe.explain.recorded_run import Judgement, lineage, subject
 from ha.pe.model.cluster import Node, Resource
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.view import primitives
@@ -124,7 +124,7 @@ class Candidates:
         self.judged = judged
         self.resource = resource
         self.node = node
-        self.ids = {base_name(member.id) for member in family(resource)} | {base_name(resource.id)}
+        self.ids = {base_name(member.id) for member in lineage(resource)} | {base_name(resource.id)}
         self.definition = base_name(resource.id)
 
     # Undoing ---------------------------------------------------------------------------------------------------
@@ -225,7 +225,7 @@ class Candidates:
                 yield Change(f"set {name} to {wanted} in rsc_defaults", command, _value_setter(path_of(pair), wanted))
 
     def _tickets(self) -> Iterator[Change]:
-        needed = {each.ticket.id: each.ticket for member in family(self.resource) for each in member.tickets}
+        needed = {each.ticket.id: each.ticket for member in lineage(self.resource) for each in member.tickets}
         for id, ticket in sorted(needed.items()):
             if ticket.granted and not ticket.standby:
                 continue

@@ -14,7 +14,7 @@ from lxml.etree import _Element as Element
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.engine import schedule
 from ha.pe.explain.changes import Candidates, Change, Number
-from ha.pe.explain.trial import Judgement, homes, reaches, subject
+from ha.pe.explain.recorded_run import Judgement, planned_nodes, reaches, subject
 from ha.pe.model.cluster import Cluster, Node, Resource
 
 LIMIT_S = 20.0
@@ -98,7 +98,7 @@ class Search:
             changed = after.find(resource.id)
             if changed is None or resource is self.resource.outermost:
                 continue
-            one, other = homes(self.judged.cluster, resource), homes(after, changed)
+            one, other = planned_nodes(self.judged.cluster, resource), planned_nodes(after, changed)
             if one != other:
                 yield f"{resource.id} goes from {', '.join(one) or 'nowhere'} to {', '.join(other) or 'nowhere'}"
 

@@ -172,7 +172,11 @@ class Components(Struct):
         return (reported & settled) - self.always_scheduled - self.blocked - self.connected.keys()
 
     def unstable(self, cluster: Cluster) -> set[int]:
-        """Return the components of a scheduled cluster that need actions or have no stable placement."""
+        """Return the numbers of the connected components that must be scheduled again in the next run.
+
+        These are the components that still need actions, are blocked, or could be placed differently without any change
+        to their own resources.
+        """
         found = _always_scheduled(cluster, self.number_of) | _blocked(cluster, self.number_of)
         found |= busy_in(cluster, self.number_of, with_recurring=False)
         found.update(self.number_of[one.id] for one in cluster.resources if relevant_nodes_of(one) is None)

@@ -20,7 +20,7 @@ from ha.machine import Connected, Effect, Event, Instant, Local, Lost, Outbox, R
 from ha.sim.rings.channels import Channels
 from ha.sim.rings.membership import Membership, event_of
 
-FIXED_NODES = "on this ground the nodes are those of ha.cf"
+FIXED_NODES = "this cluster layer cannot change the nodes of ha.cf"
 
 
 class HeartbeatGateway:

@@ -12,7 +12,7 @@ from ha.cib.model.edit import Transaction
 from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load
-from ha.client.plan.foresight import foresee
+from ha.client.plan.prediction import predict
 from tests.bench.growth import MAX_RATIO, chain, cib, primitives, writes
 
 SMALL, LARGE = 30, 300
@@ -60,5 +60,5 @@ def test_a_write_with_its_diff_and_rollback_is_linear(name):
 )
 def test_a_plan_is_linear(make):
     small, large = (make(range(size)).encode() for size in (SMALL, LARGE))
-    assert len(foresee(small, NOW).steps) >= SMALL
-    assert work_of(lambda: foresee(large, NOW)) <= MAX_RATIO * work_of(lambda: foresee(small, NOW))
+    assert len(predict(small, NOW).steps) >= SMALL
+    assert work_of(lambda: predict(large, NOW)) <= MAX_RATIO * work_of(lambda: predict(small, NOW))

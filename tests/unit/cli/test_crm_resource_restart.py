@@ -16,7 +16,7 @@ from ha.cli.compat import crm_resource
 from ha.cli.compat.crm_resource import restart
 from ha.cli.compat.crm_resource.session import Session
 from ha.client.plan.cluster_player import ClusterPlayer
-from ha.client.plan.foresight import foresee
+from ha.client.plan.prediction import predict
 from ha.pe.core.engine import decide_on
 from ha.pe.core.reading import read
 from ha.pe.simulate.edited_cib import EditedCib
@@ -39,7 +39,7 @@ class FileCluster:
         before = self.file.read_bytes()
         if self.stuck:
             return
-        steps = [step for step in foresee(before, NOW).steps if step.operation in ("start", "stop")]
+        steps = [step for step in predict(before, NOW).steps if step.operation in ("start", "stop")]
         self.steps += [f"{step.operation} {step.resource} {step.node}" for step in steps]
         edited = EditedCib(before)
         for _ in range(2):

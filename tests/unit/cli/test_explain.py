@@ -19,8 +19,8 @@ from ha.cli.render.explanation import explanation_lines
 from ha.cli.render.screen import Screen
 from ha.client.explanation import explain_cib
 from ha.pe.explain.changes import Change
+from ha.pe.explain.recorded_run import judge, reaches
 from ha.pe.explain.search import LIMIT_S, Found, Search
-from ha.pe.explain.trial import judge, reaches
 from tests.unit.pe.small_cib import NOW, absent, cib, operation, primitive, running
 
 TOOLS: dict[str, Callable[[list[str]], int]] = {

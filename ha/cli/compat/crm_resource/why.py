@@ -11,7 +11,7 @@ from ha.cli.render.people import echo
 from ha.client.exit_codes import Exit
 from ha.client.source.waits import told_waits
 from ha.pe.explain.account import circumstances, planned, promotions, verdict, whereabouts
-from ha.pe.explain.trial import Judgement, judge, reaches
+from ha.pe.explain.recorded_run import Judgement, judge, reaches
 from ha.pe.model.cluster import Resource
 
 

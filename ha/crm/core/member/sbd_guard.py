@@ -37,7 +37,10 @@ class SbdGuard:
             self._context.send_to_worker("attrd", update)
 
     def objection(self, node: str, devices: Set[str]) -> str:
-        """Return why nothing may start on a node that is able to report, or "". `devices` are those that use sbd."""
+        """Return why no resource may start on the node, or "" if sbd runs there or is not needed.
+
+        `devices` are the fence devices that use sbd. Call it only for a node whose release reports whether sbd runs.
+        """
         if not devices:
             return ""
         report = self._reports.get(node)

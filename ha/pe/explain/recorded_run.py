@@ -54,7 +54,7 @@ def _primitive_reaches(resource: Resource, node: Node) -> bool:
     return start is not None and start.has(RUNNABLE)
 
 
-def homes(cluster: Cluster, resource: Resource) -> list[str]:
+def planned_nodes(cluster: Cluster, resource: Resource) -> list[str]:
     """Return the names of the nodes on which the resource will be running after the transition."""
     return [node.name for node in cluster.nodes if reaches(resource, node)]
 
@@ -96,7 +96,7 @@ def _refuses(judged: Judgement, member: Resource, node: Node) -> bool:
     return any(term.amount < 0 and term.cause != GROUP_MEMBERS for term in terms)
 
 
-def family(resource: Resource) -> Iterator[Resource]:
+def lineage(resource: Resource) -> Iterator[Resource]:
     """Yield the resource's ancestors, the resource itself, and all its descendants."""
     outer = resource.parent
     while outer is not None:

@@ -20,7 +20,7 @@ MAX_TRANSITIONS = 6
 """A cluster that is not idle after this many transitions is assumed to oscillate, and the prediction stops."""
 
 
-class Foresight(Struct, frozen=True):
+class Prediction(Struct, frozen=True):
     """The predicted actions of the cluster."""
 
     summary: tuple[str, ...]
@@ -65,7 +65,7 @@ def step_of(action: Element, transition: int) -> Step | None:
     )  # fmt: skip
 
 
-def foresee(cib: bytes, now_s: int) -> Foresight:
+def predict(cib: bytes, now_s: int) -> Prediction:
     """Predict the actions for this CIB, assuming that all succeed. Raises `ha.pe.model.document.CibError`."""
     edited = EditedCib(cib)
     summary: tuple[str, ...] = ()
@@ -75,9 +75,9 @@ def foresee(cib: bytes, now_s: int) -> Foresight:
         summary = summary or lines
         steps.extend(recorded)
         if not recorded or not finished:
-            return Foresight(summary, tuple(steps), finished)
+            return Prediction(summary, tuple(steps), finished)
         gc.collect()  # a scheduler run leaves reference cycles, which would double the memory in use
-    return Foresight(summary, tuple(steps), False)
+    return Prediction(summary, tuple(steps), False)
 
 
 def _play_transition(edited: EditedCib, transition: int, now_s: int) -> tuple[tuple[str, ...], list[Step], bool]:

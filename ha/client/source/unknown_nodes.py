@@ -13,7 +13,7 @@ from ha.root import Root
 ANSWER_TIMEOUT_MS = 2_000
 
 
-def stranger_findings(root: Root) -> Iterator[tuple[str, str]]:
+def unknown_node_findings(root: Root) -> Iterator[tuple[str, str]]:
     """Yield (problem, remedy) if this node was deleted from the cluster, or if its peers fail authentication."""
     if chosen_file() is not None:
         return
