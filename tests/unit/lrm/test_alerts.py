@@ -67,7 +67,7 @@ def numbers(effects: list[Effect]) -> list[int]:
     return [int(call.environment["CRM_alert_node_sequence"]) for call in calls(effects).values()]
 
 
-def test_a_few_at_once_in_the_order_asked() -> None:
+def test_alerts_run_in_request_order_up_to_the_parallel_limit() -> None:
     machine = lrm()
     begun: list[Effect] = []
     for number in range(MAX_PARALLEL + 2):
@@ -77,7 +77,7 @@ def test_a_few_at_once_in_the_order_asked() -> None:
     assert numbers(machine.step(Finished(first, AgentResult(rc=0)), 3)) == [MAX_PARALLEL]
 
 
-def test_an_alert_takes_no_slot_of_a_resource() -> None:
+def test_alerts_do_not_use_the_slots_of_resource_operations() -> None:
     machine = lrm()
     for number in range(100):
         machine.step(Received(CRMD, alert(number)), 2)
@@ -85,7 +85,7 @@ def test_an_alert_takes_no_slot_of_a_resource() -> None:
     assert any(isinstance(e, Execute) and e.operation.startswith("run ") for e in effects)
 
 
-def test_a_flood_is_bounded_and_what_is_left_out_is_counted() -> None:
+def test_the_alert_queue_is_bounded_and_dropped_alerts_are_counted() -> None:
     machine = lrm()
     effects: list[Effect] = []
     for number in range(MAX_PARALLEL + MAX_WAITING + 3):
@@ -114,13 +114,13 @@ def test_a_flood_is_bounded_and_what_is_left_out_is_counted() -> None:
          "alert pager to ops (node): /bin/page failed (not installed, rc 5)"),
     ],
 )  # fmt: skip
-def test_what_the_log_says(outcome: AgentResult, said: str) -> None:
+def test_the_result_of_an_alert_agent_is_logged(outcome: AgentResult, said: str) -> None:
     machine = lrm()
     (operation,) = calls(machine.step(Received(CRMD, alert(CRM_alert_recipient="ops")), 2))
     assert notes(machine.step(Finished(operation, outcome), 9)) == [said]
 
 
-def test_a_runner_that_stays_silent_is_killed() -> None:
+def test_an_unresponsive_runner_is_killed() -> None:
     machine = lrm()
     effects = machine.step(Received(CRMD, alert()), 2)
     (guard,) = [effect for effect in effects if isinstance(effect, Arm)]
@@ -133,12 +133,12 @@ def test_a_runner_that_stays_silent_is_killed() -> None:
 
 
 @pytest.mark.parametrize("sender", [Remote("n2", "crmd"), Client("evil", 1, 0), Local("attrd")])
-def test_only_the_own_crmd_may_have_agents_called(sender: Remote | Client | Local) -> None:
+def test_only_the_local_crmd_may_request_alerts(sender: Remote | Client | Local) -> None:
     effects = lrm().step(Received(sender, alert()), 2)
     assert not calls(effects) and "ignoring" in notes(effects)[0]
 
 
-# The process ----------------------------------------------------------------------------------------------------------
+# The agent process ----------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture
@@ -168,11 +168,11 @@ def test_timestamps(form: str, text: str) -> None:
 
 
 @pytest.mark.parametrize("form", ["%", "%!%Q", "\udc80%H", "%0", "%-", "%E", "\x00%H", "%.N", "%123N"])
-def test_no_form_of_a_timestamp_breaks_anything(form: str) -> None:
+def test_a_malformed_timestamp_format_does_not_raise(form: str) -> None:
     assert isinstance(timestamp(form, AT_MS), str)
 
 
-def test_the_environment_is_clean_and_the_cluster_has_the_last_word() -> None:
+def test_the_environment_is_clean_and_the_timestamp_cannot_be_overridden() -> None:
     request = RunAlertAgent(
         job="j",
         path="/bin/page",
@@ -191,4 +191,4 @@ def test_the_environment_is_clean_and_the_cluster_has_the_last_word() -> None:
         "CRM_alert_timestamp_usec": "123000",
     }
     assert (job.argv, job.timeout_ms, job.owner) == (("/bin/page",), 5, (1, 2))
-    assert "HOME" in os.environ  # what a worker has and this agent does not
+    assert "HOME" in os.environ  # set in the worker, but not passed to the agent

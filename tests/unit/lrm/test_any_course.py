@@ -61,7 +61,7 @@ class Course:
             self.come_back()
 
     def come_back(self) -> None:
-        """After the kill the crmd asks for the history and repeats what it has no answer to."""
+        """Restart lrmd; then, as the crmd does, request the history and repeat the unanswered requests."""
         self.world.restart()
         self.world.crmd_says(GetHistory())
         self.world.crmd_says(*self.unanswered())
@@ -72,8 +72,8 @@ class Course:
 
     @property
     def void(self) -> set[str]:
-        """Orders whose answer nobody waits for: recurring ones that were ended before their first result, and starts
-        and stops that were ordered again, which the last equal order has taken over if it found them unfinished.
+        """The requests that may go unanswered: recurring operations, which can be cancelled before their first result,
+        and starts and stops that may have been merged into a later identical request.
         """
         recurring = {sent.user_data for sent in self.ordered if sent.interval_ms > 0}
         last = {(sent.resource.id, sent.operation): sent.user_data for sent in self.ordered if sent.interval_ms == 0}
@@ -109,9 +109,11 @@ class Course:
 
 
 @settings(max_examples=100, deadline=None)
-@example([("order", "a", "start", 0, 0)] * 3, [1], False)  # each taken over by the next
+@example([("order", "a", "start", 0, 0)] * 3, [1], False)  # each request is merged into the next
 @given(courses, st.lists(st.integers(1, 250), min_size=1, max_size=6), st.booleans())
-def test_any_course(course: list[tuple[object, ...]], durations: list[int], forks_lag: bool) -> None:
+def test_guarantees_hold_for_any_sequence_of_events(
+    course: list[tuple[object, ...]], durations: list[int], forks_lag: bool
+) -> None:
     walk = Course(durations, forks_lag)
     world = walk.world
     for number, step in enumerate(course):
@@ -122,8 +124,8 @@ def test_any_course(course: list[tuple[object, ...]], durations: list[int], fork
     world.crmd_says(*walk.unanswered())
     world.advance(60_000)
 
-    # One at a time is asserted by the world. Besides:
-    assert not walk.unanswered(), "every one-shot order is answered"
+    # World itself asserts that the operations of a resource never overlap.
+    assert not walk.unanswered(), "a non-recurring request was not answered"
     finished = Counter(result.user_data for result in world.results() if result.status == "done")
     forgotten = any(step[0] == "forget" for step in course)
     if not forgotten and not any(step[0] == "repeat" for step in course):
@@ -137,7 +139,7 @@ def test_any_course(course: list[tuple[object, ...]], durations: list[int], fork
                 ran = [run for run in world.runs if (run.resource_id, run.operation) == (name, operation)]
                 fewest = min(1, len(wanted)) if operation in MERGEABLE else len(wanted)
                 assert recurs or fewest <= len(ran) <= len(wanted), (
-                    "each order runs once, or is answered by an equal one"
+                    "each request must run once, or be merged with an identical one"
                 )
         assert all(finished[sent.user_data] for sent in one_shots if sent.user_data not in walk.void)
     for result in world.results():
@@ -148,7 +150,9 @@ def test_any_course(course: list[tuple[object, ...]], durations: list[int], fork
     recurring = {(r.resource.id, r.operation) for r in history.results if r.interval_ms}
     before = len(world.runs)
     world.advance(1_000)
-    assert {(run.resource_id, run.operation) for run in world.runs[before:]} == recurring, "monitors go on, no others"
+    assert {(run.resource_id, run.operation) for run in world.runs[before:]} == recurring, (
+        "only recurring operations rerun"
+    )
     for name in RESOURCES:
         world.crmd_says(ForgetResource(resource_id=name, user_data="end"))
     world.advance(1_000)

@@ -44,7 +44,7 @@ def test_ocf_environment() -> None:
     }
 
 
-def test_lsb_and_heartbeat_ask_for_status_where_ocf_asks_for_monitor() -> None:
+def test_lsb_and_heartbeat_agents_are_called_with_status_instead_of_monitor() -> None:
     assert call(Resource("a", "lsb", "x"), "monitor", {}, {}, AROUND).arguments == ("status",)
     assert call(Resource("a", "lsb", "x"), "start", {"1": "ignored"}, {}, AROUND).arguments == ("start",)
     parameters = {"10": "ten", "2": "two", "1": "one", "4": "four", "name": "not an argument"}
@@ -61,12 +61,12 @@ def test_lsb_and_heartbeat_ask_for_status_where_ocf_asks_for_monitor() -> None:
         ({"a b": ""}, "without spaces"),
     ],
 )
-def test_parameters_that_no_environment_can_carry(parameters: dict[str, str], complaint: str) -> None:
+def test_parameters_that_are_invalid_in_an_environment_are_rejected(parameters: dict[str, str], complaint: str) -> None:
     with pytest.raises(CallError, match=complaint):
         call(WEB, "start", parameters, {}, AROUND)
 
 
-def test_unknown_classes_and_too_many_arguments() -> None:
+def test_unknown_classes_and_too_many_arguments_are_rejected() -> None:
     with pytest.raises(CallError, match="nagios"):
         call(Resource("a", "nagios", "x"), "start", {}, {}, AROUND)
     with pytest.raises(CallError, match="65 arguments"):
@@ -101,7 +101,9 @@ def test_unknown_classes_and_too_many_arguments() -> None:
         ("heartbeat", "monitor", 5, "running", 5),
     ],
 )
-def test_codes(agent_class: str, operation: str, exit_code: int, stdout: str, rc: int) -> None:
+def test_exit_codes_are_mapped_to_ocf_codes(
+    agent_class: str, operation: str, exit_code: int, stdout: str, rc: int
+) -> None:
     assert ocf_code(agent_class, operation, exit_code, stdout) == rc
 
 
@@ -111,7 +113,7 @@ def test_the_last_exit_reason_wins() -> None:
     assert len(exit_reason("ocf-exit-reason:" + "x" * 10_000)) == 512
 
 
-def test_what_xml_cannot_carry_is_replaced() -> None:
+def test_characters_that_are_invalid_in_xml_are_replaced() -> None:
     assert clean("a\x00b\x1b[1m\ttab\nline\ufffe\ud800", 100) == "a?b?[1m\ttab\nline??"
 
 
@@ -129,14 +131,14 @@ def test_what_xml_cannot_carry_is_replaced() -> None:
         (End(fate="lost"), 1, "error"),
     ],
 )
-def test_fates(end: End, rc: int, status: str) -> None:
+def test_each_kind_of_job_end_is_mapped_to_a_code_and_a_status(end: End, rc: int, status: str) -> None:
     result = agent_result("ocf", "monitor", end)
     assert (result.rc, result.status, result.revoked) == (rc, status, False)
     assert bool(result.exit_reason) == (end.fate != "exited")
 
 
-def test_what_an_agent_logged_is_the_reason_where_it_gives_none() -> None:
-    """Debian's Apache agent says of a configuration that is wrong nothing else."""
+def test_a_logged_error_is_the_exit_reason_if_the_agent_gives_none() -> None:
+    """Debian's Apache agent reports an invalid configuration only in this way."""
     logged = b"Dec 20 15:40:51 apache(web)[1596]:    ERROR: AH00526: Syntax\nDec 20 15:40:51 INFO: not running\n"
     assert agent_result("ocf", "start", End(fate="exited", code=6, stderr=logged)).exit_reason == "AH00526: Syntax"
     assert agent_result("ocf", "start", End(fate="exited", code=0, stderr=logged)).exit_reason == ""
@@ -144,8 +146,8 @@ def test_what_an_agent_logged_is_the_reason_where_it_gives_none() -> None:
     assert agent_result("ocf", "start", End(fate="exited", code=5, stderr=given)).exit_reason == "httpd is missing"
 
 
-def test_what_an_init_script_says_of_its_failure_is_the_reason() -> None:
-    """Debian's haproxy begins with its version and ends with a summary."""
+def test_the_error_output_of_an_init_script_is_the_exit_reason() -> None:
+    """The output of Debian's haproxy begins with its version and ends with a summary."""
     said = (
         b"[NOTICE] : haproxy version is 2.6\n[ALERT] : parsing [haproxy.cfg:9] : unknown keyword\n[ALERT] : Fatal\n\n"
     )
@@ -155,7 +157,7 @@ def test_what_an_init_script_says_of_its_failure_is_the_reason() -> None:
     assert agent_result("lsb", "monitor", End(fate="exited", code=3, stderr=said)).exit_reason == ""
 
 
-def test_a_revoked_job_says_so() -> None:
+def test_a_revoked_job_is_reported_as_revoked() -> None:
     assert agent_result("ocf", "start", End(fate="revoked")).revoked
 
 
@@ -186,5 +188,5 @@ def test_heartbeat_metadata_has_five_arguments() -> None:
 
 
 @pytest.mark.parametrize("number", range(1, 65))
-def test_any_signal_may_end_an_agent(number: int) -> None:
+def test_the_exit_reason_names_any_terminating_signal(number: int) -> None:
     assert f"signal {number}" in agent_result("ocf", "monitor", End(fate="signalled", code=number)).exit_reason

@@ -34,7 +34,7 @@ def test_a_fence_device_is_started_by_stonithd() -> None:
     assert world.runs == []
 
 
-def test_a_failed_device_is_told_with_its_reason() -> None:
+def test_a_device_failure_is_reported_with_its_reason() -> None:
     world = World()
     world.crmd_says(order("fence1", "start", agent_class="stonith"))
     answer(world, rc=1, exit_reason="login denied")
@@ -42,7 +42,7 @@ def test_a_failed_device_is_told_with_its_reason() -> None:
     assert (result.rc, result.exit_reason) == (1, "login denied")
 
 
-def test_a_silent_stonithd_is_a_timeout_and_its_late_answer_nothing() -> None:
+def test_an_unanswered_device_operation_times_out_and_a_late_reply_is_ignored() -> None:
     world = World()
     world.crmd_says(order("fence1", "start", agent_class="stonith", timeout_ms=1_000))
     world.advance(1_001 + GUARD_MARGIN_MS)
@@ -51,7 +51,7 @@ def test_a_silent_stonithd_is_a_timeout_and_its_late_answer_nothing() -> None:
     assert len(world.results()) == 1
 
 
-def test_a_restarted_stonithd_is_asked_again() -> None:
+def test_pending_requests_are_resent_to_a_restarted_stonithd() -> None:
     world = World()
     world.crmd_says(order("fence1", "monitor", agent_class="stonith", interval_ms=60_000))
     world.stonithd_connects()
@@ -62,7 +62,7 @@ def test_a_restarted_stonithd_is_asked_again() -> None:
     assert len(device_operations(world)) == 3
 
 
-def test_devices_take_no_slots() -> None:
+def test_device_operations_use_no_slots() -> None:
     world = World()
     world.crmd_says(*(order(f"fence{n}", "start", agent_class="stonith") for n in range(10)))
     world.crmd_says(order("web", "start"))
@@ -78,7 +78,7 @@ def ask(world: World, request_id: str) -> None:
     world.give(Received(SHELL, request))
 
 
-def test_metadata_is_kept_as_long_as_the_agents_file_is_the_same() -> None:
+def test_metadata_is_cached_until_the_agent_file_changes() -> None:
     world = World()
     world.metadata["Dummy"] = MetadataRead(rc=0, checksum="aa", xml="<one/>")
     ask(world, "1")
@@ -89,7 +89,7 @@ def test_metadata_is_kept_as_long_as_the_agents_file_is_the_same() -> None:
     assert [(a.request_id, a.xml) for a in answers] == [("1", "<one/>"), ("2", "<one/>"), ("3", "<two/>")]
 
 
-def test_failed_metadata_is_not_kept() -> None:
+def test_a_failed_metadata_read_is_not_cached() -> None:
     world = World()
     world.metadata["Dummy"] = MetadataRead(rc=5, reason="there is no such agent")
     ask(world, "1")

@@ -27,13 +27,13 @@ def started(*orders: RunOperation, world: World | None = None) -> World:
 
 
 def leave(world: World, within_ms: int = 100_000) -> list[str]:
-    """What is run then."""
+    """Request the emergency stop and return the operations that ran."""
     world.rmd_says(StopResources())
     world.advance(within_ms)
     return world.ran()
 
 
-def test_without_a_cib_the_latest_started_is_stopped_first_and_one_after_another() -> None:
+def test_without_a_cib_resources_stop_one_by_one_in_reverse_start_order() -> None:
     world = started(*(order(name, "start", parameters={"of": name}) for name in ("disk", "database", "web")))
     world.behave = lasting({"stop": 500})
     world.rmd_says(StopResources())
@@ -67,7 +67,9 @@ def test_without_a_cib_the_latest_started_is_stopped_first_and_one_after_another
         ([("start", 0), *[("notify", 0)] * 9], True),
     ],
 )
-def test_what_is_not_known_to_be_stopped_is_stopped(history: list[tuple[str, int]], is_stopped: bool) -> None:
+def test_a_resource_is_stopped_unless_it_is_known_to_be_inactive(
+    history: list[tuple[str, int]], is_stopped: bool
+) -> None:
     codes = iter(rc for _, rc in history)
     world = World(behave=lambda request: Behaviour(result=AgentResult(rc=next(codes, 0))))
     orders = [order("web", operation, f"{place}") for place, (operation, _) in enumerate(history)]
@@ -75,11 +77,11 @@ def test_what_is_not_known_to_be_stopped_is_stopped(history: list[tuple[str, int
     assert world.to_rmd == DONE
 
 
-def test_what_is_promoted_is_demoted_first() -> None:
+def test_a_promoted_resource_is_demoted_first() -> None:
     assert leave(started(order("db", "start"), order("db", "promote"))) == ["db demote", "db stop"]
 
 
-def test_a_stop_has_the_starts_timeout_and_not_less_than_the_default() -> None:
+def test_a_stop_uses_the_start_timeout_but_at_least_the_default() -> None:
     world = started(order("a", "start", meta={"timeout": "90000", "op_target_rc": "0", "clone": "1"}))
     seen: list[RunAgent] = []
 
@@ -96,7 +98,7 @@ def test_a_stop_has_the_starts_timeout_and_not_less_than_the_default() -> None:
     assert seen[-1].timeout_ms == 20_000
 
 
-def test_what_runs_is_killed_what_waits_is_given_back_and_nothing_new_is_taken() -> None:
+def test_running_queued_and_new_operations_are_cancelled() -> None:
     world = World(behave=lasting({"start": 500}))
     world.crmd_says(order("web", "start"), order("web", "promote"), order("web", "monitor", interval_ms=1_000))
     world.rmd_says(StopResources())
@@ -108,7 +110,7 @@ def test_what_runs_is_killed_what_waits_is_given_back_and_nothing_new_is_taken()
     assert world.to_rmd == DONE
 
 
-def test_what_is_just_being_forgotten_is_stopped_all_the_same() -> None:
+def test_a_resource_that_is_being_cleaned_up_is_still_stopped() -> None:
     world = started(order("disk", "start"))
     world.behave = lasting({"monitor": 500, "stop": 1_000})
     world.crmd_says(order("disk", "monitor", interval_ms=10_000), ForgetResource(resource_id="disk"))
@@ -118,7 +120,7 @@ def test_what_is_just_being_forgotten_is_stopped_all_the_same() -> None:
     assert world.to_rmd == DONE
 
 
-def test_a_stop_that_fails_is_tried_again_when_the_others_are_stopped() -> None:
+def test_a_failed_stop_is_retried_after_the_other_stops() -> None:
     world = started(order("disk", "start"), order("web", "start"))
     results = {"disk": [1, 0], "web": [1, 1]}
     world.behave = lambda request: Behaviour(result=AgentResult(rc=results[request.resource.id].pop(0)))
@@ -126,20 +128,20 @@ def test_a_stop_that_fails_is_tried_again_when_the_others_are_stopped() -> None:
     assert world.to_rmd == [ResourcesStopped(failed=["web"])]
 
 
-def test_a_stop_that_hangs_holds_the_others_up_for_its_timeout_and_is_told() -> None:
+def test_a_hanging_stop_blocks_the_others_until_its_timeout_and_is_reported() -> None:
     world = started(order("disk", "start"), order("web", "start"))
     world.behave = lambda request: Behaviour(duration_ms=None if request.resource.id == "web" else 10)
     assert leave(world, 120_000) == ["web stop", "disk stop", "web stop"]
     assert world.to_rmd == [ResourcesStopped(failed=["web"])]
 
 
-def test_fence_devices_and_a_node_without_resources_are_done_at_once() -> None:
+def test_a_node_with_only_fence_devices_finishes_immediately() -> None:
     world = started(order("fence", "start", agent_class="stonith"))
     assert leave(world, 0) == []
     assert world.to_rmd == DONE
 
 
-def test_the_order_is_repeated_without_harm() -> None:
+def test_the_stop_request_is_idempotent() -> None:
     world = started(order("web", "start"))
     world.behave = lasting({"stop": 500})
     world.stop_order = StopOrder()
@@ -150,7 +152,7 @@ def test_the_order_is_repeated_without_harm() -> None:
     assert (world.ran(), world.to_rmd) == (["web stop"], DONE * 2)
 
 
-def test_an_lrmd_that_dies_meanwhile_goes_on_when_rmd_asks_its_successor() -> None:
+def test_a_restarted_lrmd_resumes_when_rmd_repeats_the_request() -> None:
     world = started(order("disk", "start"), order("web", "start"))
     world.behave = lasting({"stop": 500})
     world.stop_order = StopOrder()
@@ -162,7 +164,7 @@ def test_an_lrmd_that_dies_meanwhile_goes_on_when_rmd_asks_its_successor() -> No
     assert world.to_rmd == DONE
 
 
-def test_only_rmd_may_order_it() -> None:
+def test_only_rmd_may_request_an_emergency_stop() -> None:
     world = started(order("web", "start"))
     world.crmd_says(StopResources())  # type: ignore[arg-type]
     world.give(Received(Client("ha", 1, 0), StopResources()))
@@ -171,7 +173,7 @@ def test_only_rmd_may_order_it() -> None:
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
-def test_what_was_forgotten_and_not_probed_since_is_stopped(is_restarted: bool) -> None:
+def test_a_resource_that_was_cleaned_up_and_not_probed_since_is_stopped(is_restarted: bool) -> None:
     world = started(order("web", "start", parameters={"port": "80"}), order("db", "start"), order("db", "stop"))
     world.crmd_says(ForgetResource(resource_id="web"), ForgetResource(resource_id="db"))
     if is_restarted:
@@ -181,8 +183,8 @@ def test_what_was_forgotten_and_not_probed_since_is_stopped(is_restarted: bool) 
     assert world.to_rmd == DONE
 
 
-def test_by_the_configuration_all_stops_at_once_that_need_not_wait() -> None:
-    """One after another they would outlast the takeover grace."""
+def test_stops_run_in_parallel_where_the_ordering_constraints_allow() -> None:
+    """Sequential stops would take longer than takeover-grace."""
     world = started(*(order(name, "start") for name in ("web", "ip:0", "ip:1", "disk", "mail", "deleted")))
     world.behave = lasting({"stop": 30_000})
     waits_for = {"disk": ["ip"], "ip": ["elsewhere"], "elsewhere": ["web"], "web": [], "mail": []}

@@ -26,7 +26,7 @@ from ha.root import Root
         ({"tasks-max": "", "cpu-quota": " 5% "}, {"cpu.max": "5000 100000"}),
     ],
 )
-def test_what_the_attributes_mean(meta: dict[str, str], files: dict[str, str]) -> None:
+def test_meta_attributes_are_mapped_to_cgroup_files(meta: dict[str, str], files: dict[str, str]) -> None:
     assert read_limits(meta) == files
 
 
@@ -37,14 +37,14 @@ def test_what_the_attributes_mean(meta: dict[str, str], files: dict[str, str]) -
         {"cpu-quota": "2"}, {"cpu-quota": "0%"}, {"tasks-max": "0"}, {"tasks-max": "many"}, {"tasks-max": "٣"},
     ],
 )  # fmt: skip
-def test_what_is_none_is_named(meta: dict[str, str]) -> None:
+def test_an_invalid_limit_is_rejected_with_its_name_and_value(meta: dict[str, str]) -> None:
     ((name, value),) = meta.items()
     with pytest.raises(LimitError) as refused:
         read_limits(meta)
     assert name in str(refused.value) and repr(value) in str(refused.value)
 
 
-def test_the_policy_engine_passes_all_of_them_on() -> None:
+def test_the_policy_engine_and_lrmd_know_the_same_limits() -> None:
     assert primitive.LIMITS == LIMITS
 
 
@@ -61,13 +61,13 @@ MEMORY_EVENTS = "low 0\nhigh 0\nmax 97\noom {oom}\noom_kill {killed}\noom_group_
         (0, 0, 7, "tasks-max was reached: the kernel refused 7 new processes"),
     ],
 )
-def test_what_the_kernel_did_is_told(oom: int, killed: int, refused: int, words: str) -> None:
+def test_oom_kills_and_refused_forks_are_described(oom: int, killed: int, refused: int, words: str) -> None:
     assert describe_events(MEMORY_EVENTS.format(oom=oom, killed=killed), f"max {refused}\n") == words
     assert describe_events("", "") == ""
 
 
 def tree(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, controllers: str) -> Path:
-    """Files like the kernel's; a group in it has files only once its parent's controllers are on."""
+    """Create a fake cgroup directory with the given controllers, and make it this process's own group."""
     own = tmp_path / "heartbeat.service"
     own.mkdir()
     (own / "cgroup.procs").write_text("")
@@ -78,7 +78,7 @@ def tree(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, controllers: str) -> P
 
 
 def groups(own: Path) -> Cgroups:
-    """The kernel makes a new group's files; here they are made between two tries."""
+    """Return Cgroups for the fake tree. The files that the kernel would create are added between two attempts."""
     assert "cgroup.procs" in Cgroups(Root.choose("/r"), "n1").why_not
     (directory,) = (path for path in own.iterdir() if path.is_dir())
     for name in ("cgroup.procs", "cgroup.subtree_control"):
@@ -86,12 +86,12 @@ def groups(own: Path) -> Cgroups:
     return Cgroups(Root.choose("/r"), "n1")
 
 
-def test_limits_are_written_and_taken_back(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_limits_are_written_and_reset(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     own = tree(tmp_path, monkeypatch, "cpu memory pids")
     found = groups(own)
     group = Path(found.make("db"))
     assert found.limit("db", {}) == []
-    assert (own / "cgroup.subtree_control").read_text() == "", "nobody wants a limit: nothing is touched"
+    assert (own / "cgroup.subtree_control").read_text() == "", "no controller may be enabled without a limit"
     assert found.limit("db", {"memory.max": "7", "pids.max": "9"}) == []
     assert (own / "cgroup.subtree_control").read_text() == "+pids"  # the last of three
     assert ((group / "memory.max").read_text(), (group / "pids.max").read_text()) == ("7", "9")
@@ -99,7 +99,7 @@ def test_limits_are_written_and_taken_back(tmp_path: Path, monkeypatch: pytest.M
     assert ((group / "memory.max").read_text(), (group / "pids.max").read_text()) == ("max", "8")
 
 
-def test_why_there_is_no_limit_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_reason_why_a_limit_cannot_be_applied_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     own = tree(tmp_path, monkeypatch, "pids")
     found = groups(own)
     found.make("db")
@@ -115,10 +115,10 @@ def test_why_there_is_no_limit_is_said(tmp_path: Path, monkeypatch: pytest.Monke
     ]
 
 
-def test_resources_are_at_home_in_a_unit_of_their_own_where_it_runs(
+def test_resource_groups_are_created_in_the_resources_unit_if_it_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Else systemd cannot start the cluster's unit again while a resource with a limit lives."""
+    """Otherwise systemd cannot restart the cluster's unit while a resource with a limit is running."""
     tree(tmp_path, monkeypatch, "pids")
     home = tmp_path / cgroups.RESOURCES_UNIT
     home.mkdir()

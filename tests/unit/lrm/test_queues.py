@@ -30,7 +30,7 @@ from ha.machine import Client, Message, Received, Remote, Wall
 from tests.unit.lrm.world import WALL_OFFSET_MS, Behaviour, Killed, World, lasting, order, sequence, told
 
 
-def test_an_operation_is_run_and_told() -> None:
+def test_an_operation_is_run_and_its_result_reported() -> None:
     world = World(behave=lambda request: Behaviour(120, AgentResult(rc=0, output="hello", exec_ms=120)))
     world.crmd_says(order("web", "start", parameters={"port": "80"}))
     world.advance(1_000)
@@ -56,7 +56,7 @@ def test_operations_of_a_resource_run_one_at_a_time_in_order() -> None:
 
 @pytest.mark.parametrize("operation", ["start", "monitor"])
 @pytest.mark.parametrize("forks_lag", [False, True])
-def test_an_urgent_stop_waits_for_nothing(operation: str, forks_lag: bool) -> None:
+def test_an_urgent_stop_cancels_running_and_queued_operations(operation: str, forks_lag: bool) -> None:
     world = World(behave=lasting({operation: None}), forks_lag=forks_lag)
     world.crmd_says(order("web", operation), order("web", "promote"), order("web", "stop", urgent=True))
     world.advance(10)
@@ -66,8 +66,8 @@ def test_an_urgent_stop_waits_for_nothing(operation: str, forks_lag: bool) -> No
 
 
 @pytest.mark.parametrize("rc", [0, 1])
-def test_the_history_says_that_it_runs_whatever_was_notified_since(rc: int) -> None:
-    """A DC that has just been elected begins with the history."""
+def test_a_notification_does_not_replace_the_start_in_the_history(rc: int) -> None:
+    """A newly elected DC derives the state of the resource from the history."""
     results = {"notify": Behaviour(10, AgentResult(rc=rc))}
     world = World(behave=lambda request: results.get(request.operation, Behaviour(10, AgentResult(rc=0))))
     world.crmd_says(order("db", "start"), order("db", "notify"))
@@ -78,7 +78,7 @@ def test_the_history_says_that_it_runs_whatever_was_notified_since(rc: int) -> N
     assert isinstance(history, History) and [result.operation for result in history.results] == ["start"]
 
 
-def test_an_urgent_stop_waits_for_an_equal_one_and_lets_what_has_ended_count() -> None:
+def test_an_urgent_stop_joins_a_running_stop_and_keeps_earlier_results() -> None:
     world = World(behave=lasting({"start": 100, "stop": 500}))
     world.crmd_says(order("web", "start"))
     world.advance(100)
@@ -88,7 +88,7 @@ def test_an_urgent_stop_waits_for_an_equal_one_and_lets_what_has_ended_count() -
     assert told(world) == ["web start 0 done", "web stop 0 done"]
 
 
-def test_resources_run_side_by_side_up_to_the_limit() -> None:
+def test_resources_run_in_parallel_up_to_the_limit() -> None:
     world = World(behave=lasting({"start": 100}))
     world.crmd_says(*(order(f"r{n}", "start") for n in range(6)))
     assert world.ran() == ["r0 start", "r1 start", "r2 start", "r3 start"]
@@ -102,7 +102,7 @@ def test_more_processors_give_more_slots() -> None:
     assert len(world.runs) == 8
 
 
-def test_monitors_that_hang_hold_back_each_other_only() -> None:
+def test_hanging_monitors_block_only_other_monitors() -> None:
     world = World(behave=lasting({"monitor": None}))
     world.crmd_says(*(order(f"r{n}", "monitor", interval_ms=10_000) for n in range(10)))
     assert len(world.runs) == 4
@@ -110,7 +110,7 @@ def test_monitors_that_hang_hold_back_each_other_only() -> None:
     assert world.ran()[-1] == "web start"
 
 
-def test_starts_that_hang_hold_back_neither_a_stop_nor_a_monitor_of_others() -> None:
+def test_hanging_starts_do_not_block_stops_or_monitors_of_other_resources() -> None:
     world = World(behave=lasting({"start": None}))
     world.crmd_says(*(order(f"r{n}", "start") for n in range(4)))
     world.crmd_says(order("late", "start"), order("db", "monitor", interval_ms=1_000), order("ip", "stop"))
@@ -118,13 +118,13 @@ def test_starts_that_hang_hold_back_neither_a_stop_nor_a_monitor_of_others() -> 
 
 
 def test_unordered_stops_run_at_the_same_time() -> None:
-    """A node that is cut off has the longest chain of stops to be done with all of them."""
+    """takeover-grace allows a partitioned node only the time of its longest chain of ordered stops."""
     world = World(behave=lasting({"stop": 100}))
     world.crmd_says(*(order(f"r{n}", "stop") for n in range(50)))
     assert len(world.runs) == 50
 
 
-def test_the_oldest_goes_first() -> None:
+def test_queued_operations_start_in_request_order() -> None:
     world = World(behave=lasting({"start": 100}))
     world.crmd_says(*(order(f"r{n}", "start") for n in range(4)))
     world.crmd_says(order("second", "start"), order("third", "start"))
@@ -132,8 +132,8 @@ def test_the_oldest_goes_first() -> None:
     assert world.ran()[4:] == ["second start", "third start"]
 
 
-def test_the_stop_of_a_new_dc_is_answered_by_the_one_under_way() -> None:
-    """Run again after it, it would cost the takeover another whole stop."""
+def test_a_stop_from_a_new_dc_is_merged_with_the_running_stop() -> None:
+    """Running the stop again would delay the failover by its whole duration."""
     world = World(behave=lasting({"stop": 12_000}))
     world.crmd_says(order("web", "stop", "old"))
     world.advance(5_000)
@@ -150,15 +150,15 @@ def migration(target: str, user_data: str) -> RunOperation:
 
 
 def leaves_once() -> Callable[[RunAgent], Behaviour]:
-    """As agents of virtual machines have it: what has gone cannot migrate again."""
+    """Return an agent whose second migration fails, like that of a virtual machine that has already moved."""
     results = itertools.chain([AgentResult(rc=0)], itertools.repeat(AgentResult(rc=1, exit_reason="not active here")))
     return lambda request: Behaviour(2_000, next(results))
 
 
 @pytest.mark.parametrize("wait_ms", [500, 2_500])
 @pytest.mark.parametrize("target", ["n2", "n3"])
-def test_a_new_dc_has_nothing_migrate_a_second_time(target: str, wait_ms: int) -> None:
-    """The agent would call it a failure, and a machine that runs well elsewhere would be started anew."""
+def test_a_new_dc_does_not_cause_a_second_migration(target: str, wait_ms: int) -> None:
+    """The agent would report a failure, and a healthy virtual machine on the target would be restarted."""
     world = World(behave=leaves_once())
     world.crmd_says(migration("n2", "old"))
     world.advance(wait_ms)
@@ -170,8 +170,8 @@ def test_a_new_dc_has_nothing_migrate_a_second_time(target: str, wait_ms: int) -
     assert answered["new"] == ((0, "done") if same else (1, "cancelled"))
 
 
-def test_the_log_has_the_last_words_of_a_failure() -> None:
-    """An agent's reason may say no more than that the program it ran has failed."""
+def test_the_log_includes_the_error_output_of_a_failed_agent() -> None:
+    """The exit reason may state only that a program called by the agent has failed."""
     output = "INFO: begins\nerror: no such host\nERROR: migration failed: 1\nocf-exit-reason:migration failed: 1"
     failed = AgentResult(rc=1, exit_reason="migration failed: 1", output=output)
     world = World(behave=sequence([failed]))
@@ -181,7 +181,7 @@ def test_the_log_has_the_last_words_of_a_failure() -> None:
 
 
 @pytest.mark.parametrize("between", [[], [order("web", "monitor", "between", interval_ms=10_000)]])
-def test_only_the_last_order_is_taken_over_and_only_when_it_is_equal(between: list[RunOperation]) -> None:
+def test_stops_with_different_parameters_are_not_merged(between: list[RunOperation]) -> None:
     world = World(behave=lasting({"stop": 1_000, "start": 10, "monitor": 10}))
     world.crmd_says(order("web", "stop", "old", parameters={"port": "80"}))
     world.crmd_says(*between, order("web", "stop", "new", parameters={"port": "81"}))
@@ -190,8 +190,8 @@ def test_only_the_last_order_is_taken_over_and_only_when_it_is_equal(between: li
     assert [r.user_data for r in world.results() if r.operation == "stop"] == ["old", "new"]
 
 
-def test_a_start_that_waits_is_overtaken_by_a_later_stop() -> None:
-    """Else it would begin after the first stop, of which the DC concludes that nothing runs here."""
+def test_a_later_stop_cancels_a_queued_start() -> None:
+    """Otherwise the start would run after the first stop, from which the DC concludes that the resource is inactive."""
     world = World(behave=lasting({"start": 500, "stop": 10}))
     world.crmd_says(order("web", "start", "1"), order("web", "stop", "2"), order("web", "start", "3"))
     world.crmd_says(order("web", "stop", "4"))
@@ -212,7 +212,7 @@ def test_a_recurring_operation_waits_its_interval_after_its_end() -> None:
     assert [run.begin_ms - 1_000 for run in world.runs] == [200, 1_500, 2_800, 4_100]
 
 
-def test_only_changes_of_a_recurring_result_are_told() -> None:
+def test_only_changes_of_a_recurring_result_are_reported() -> None:
     codes = [0, 0, 7, 7, 0]
     world = World(behave=sequence(AgentResult(rc=rc) for rc in codes))
     world.crmd_says(order("web", "monitor", interval_ms=1_000))
@@ -225,7 +225,7 @@ def test_only_changes_of_a_recurring_result_are_told() -> None:
     assert world.jobs == {}
 
 
-def test_a_wall_clock_set_back_does_not_make_a_failure_older_than_what_it_ended() -> None:
+def test_result_timestamps_keep_increasing_when_the_wall_clock_is_set_back() -> None:
     world = World(behave=sequence(AgentResult(rc=rc) for rc in (0, 0, 7, 0, 7, 0)))
     world.crmd_says(order("web", "start"), order("web", "monitor", interval_ms=10_000))
     world.advance(1_000)
@@ -241,14 +241,14 @@ def test_a_wall_clock_set_back_does_not_make_a_failure_older_than_what_it_ended(
     assert monitors[1].last_run_s < 1_700_000_000
 
 
-def test_two_results_of_one_call_within_a_second_are_dated_apart() -> None:
+def test_two_results_of_one_call_within_a_second_get_distinct_timestamps() -> None:
     world = World(behave=sequence(AgentResult(rc=rc) for rc in (0, 7, 7, 7)))
     world.crmd_says(order("web", "monitor", interval_ms=200))
     world.advance(700)
     assert [(result.rc, result.last_rc_change_s - 1_700_000_000) for result in world.results()] == [(0, 1), (7, 2)]
 
 
-def test_a_forgotten_resource_is_dated_by_the_clock_of_now() -> None:
+def test_timestamps_follow_the_wall_clock_again_after_a_cleanup() -> None:
     world = World(behave=sequence(AgentResult(rc=rc) for rc in (7, 7)))
     world.crmd_says(order("web", "start"))
     world.advance(1_000)
@@ -258,7 +258,7 @@ def test_a_forgotten_resource_is_dated_by_the_clock_of_now() -> None:
     assert world.results()[-1].last_rc_change_s == 1_700_000_002 - 300
 
 
-def test_a_recurring_operation_waits_behind_what_runs() -> None:
+def test_a_recurring_operation_continues_alongside_other_requests() -> None:
     world = World(behave=lasting({"reload-agent": 5_000}))
     world.crmd_says(order("web", "monitor", interval_ms=1_000))
     world.advance(500)
@@ -268,7 +268,7 @@ def test_a_recurring_operation_waits_behind_what_runs() -> None:
     assert world.ran().count("web monitor") > 5
 
 
-def test_cancel_ends_it_and_is_answered_always() -> None:
+def test_cancel_ends_a_recurring_operation_and_is_always_answered() -> None:
     world = World()
     world.crmd_says(order("web", "monitor", interval_ms=1_000))
     world.advance(1_500)
@@ -282,7 +282,7 @@ def test_cancel_ends_it_and_is_answered_always() -> None:
     assert len(world.runs) == before
 
 
-def test_a_cancelled_run_is_awaited_but_not_told() -> None:
+def test_a_cancelled_monitor_runs_to_completion_but_is_not_reported() -> None:
     world = World(behave=lasting({"monitor": 800}))
     world.crmd_says(order("web", "monitor", interval_ms=1_000))
     world.crmd_says(CancelOperation(resource_id="web", operation="monitor", interval_ms=1_000))
@@ -305,7 +305,7 @@ def test_a_stop_ends_recurring_operations_but_a_notification_does_not() -> None:
     assert world.timers == {}
 
 
-def test_a_new_order_for_the_same_interval_replaces_the_old() -> None:
+def test_a_new_request_with_the_same_interval_replaces_the_old_one() -> None:
     world = World()
     world.crmd_says(order("web", "monitor", "k1", interval_ms=1_000))
     world.advance(100)
@@ -316,10 +316,10 @@ def test_a_new_order_for_the_same_interval_replaces_the_old() -> None:
     assert len(world.runs) == 5
 
 
-# Repeated orders, views, limits --------------------------------------------------------------------------------------
+# Repeated requests, views, limits ------------------------------------------------------------------------------------
 
 
-def test_a_repeated_order_runs_once() -> None:
+def test_a_repeated_request_runs_once() -> None:
     world = World(behave=lasting({"start": 100}))
     start = order("web", "start")
     world.crmd_says(start, start)
@@ -332,7 +332,7 @@ def test_a_repeated_order_runs_once() -> None:
     assert world.results()[0] == world.results()[1]
 
 
-def test_a_repeated_recurring_order_runs_on_and_is_answered() -> None:
+def test_a_repeated_recurring_request_is_answered_and_keeps_its_schedule() -> None:
     world = World()
     monitor = order("web", "monitor", interval_ms=1_000, start_delay_ms=500)
     world.crmd_says(monitor)
@@ -344,7 +344,7 @@ def test_a_repeated_recurring_order_runs_on_and_is_answered() -> None:
     assert len(world.results()) == 2
 
 
-def test_orders_of_older_views_are_refused_also_after_a_restart() -> None:
+def test_requests_from_older_views_are_rejected_even_after_a_restart() -> None:
     world = World()
     world.crmd_says(order("a", "start", view=ViewId(5, "x")))
     world.advance(100)
@@ -358,7 +358,7 @@ def test_orders_of_older_views_are_refused_also_after_a_restart() -> None:
     assert "older" in refused[0].exit_reason
 
 
-def test_a_new_view_is_recorded_before_its_first_order_runs() -> None:
+def test_a_new_view_is_recorded_before_its_first_operation_runs() -> None:
     world = World()
     world.effects_left = 1
     with pytest.raises(Killed):
@@ -375,7 +375,7 @@ def test_too_many_waiting_operations_are_refused() -> None:
     assert "already queued" in refused[0].exit_reason
 
 
-def test_nonsense_and_strangers_are_ignored_with_a_note() -> None:
+def test_invalid_requests_and_unauthorized_senders_are_rejected() -> None:
     world = World()
     world.crmd_says(order("web", "start", start_delay_ms=-1))
     assert world.results()[0].status == "invalid"
@@ -386,7 +386,7 @@ def test_nonsense_and_strangers_are_ignored_with_a_note() -> None:
     assert len([note for note in world.notes if "ignoring" in note.text]) == 2
 
 
-def test_a_silent_runner_is_killed_after_the_timeout() -> None:
+def test_an_unresponsive_runner_is_killed_after_the_timeout() -> None:
     world = World(behave=lasting({"start": None}))
     world.crmd_says(order("web", "start", timeout_ms=1_000))
     world.advance(5_999)
@@ -413,19 +413,19 @@ def test_forget_drops_history_and_monitors() -> None:
     assert world.sent[-1] == History(results=[], running=[], doubtful=["web"])
 
 
-def test_forget_waits_for_what_runs_and_cancels_what_waits() -> None:
+def test_forget_waits_for_the_running_operation_and_cancels_queued_ones() -> None:
     world = World(behave=lasting({"start": 500}))
     world.crmd_says(order("web", "start"), order("web", "promote"), ForgetResource(resource_id="web", user_data="f"))
     assert not any(isinstance(message, Forgotten) for message in world.sent)
     world.crmd_says(order("web", "monitor", "probe"), ForgetResource(resource_id="web", user_data="f"))
     world.advance(2_000)
-    assert world.ran() == ["web start", "web monitor"], "what was ordered after the first asking stays"
+    assert world.ran() == ["web start", "web monitor"], "requests made after the first cleanup must be kept"
     assert told(world) == ["web promote 1 cancelled", "web start 0 done", "web monitor 0 done"]
     assert [result.deleted for result in world.results()] == [True, True, False]
     assert [m.user_data for m in world.sent if isinstance(m, Forgotten)] == ["f"]
 
 
-def test_call_ids_are_not_used_again_after_forgetting_and_restarting() -> None:
+def test_call_ids_are_not_reused_after_a_cleanup_and_a_restart() -> None:
     world = World()
     world.crmd_says(order("web", "start"))
     world.advance(100)
@@ -436,7 +436,7 @@ def test_call_ids_are_not_used_again_after_forgetting_and_restarting() -> None:
     assert [result.call_id for result in world.results()] == [1, 2]
 
 
-def test_history_has_last_failure_recurring_and_running() -> None:
+def test_the_history_lists_results_and_running_operations() -> None:
     rcs = iter([0, 0, 7, 0])
 
     def behave(request: RunAgent) -> Behaviour:
@@ -453,7 +453,7 @@ def test_history_has_last_failure_recurring_and_running() -> None:
     assert [running.resource.id for running in history.running] == ["db"]
 
 
-def test_an_urgent_stop_makes_way_for_an_equal_one_that_waits() -> None:
+def test_an_urgent_stop_expedites_an_identical_queued_stop() -> None:
     world = World(behave=lasting({"start": None}))
     world.crmd_says(order("web", "start"), order("web", "stop"), order("web", "stop", "again", urgent=True))
     world.advance(10)
@@ -488,7 +488,7 @@ def test_an_urgent_stop_begins_though_an_equal_one_waits_for_a_slot() -> None:
     assert world.ran()[-1] == "web stop"
 
 
-def test_the_history_with_its_passwords_is_the_crmds_alone() -> None:
+def test_only_crmd_may_read_the_history_because_it_contains_passwords() -> None:
     world = World()
     world.crmd_says(order("web", "start"))
     world.advance(100)
@@ -498,8 +498,8 @@ def test_the_history_with_its_passwords_is_the_crmds_alone() -> None:
 
 @pytest.mark.parametrize("configured", [{"ip": "10.0.0.2"}, {}], ids=["changed", "removed"])
 @pytest.mark.parametrize("restarts", [False, True])
-def test_a_resource_is_stopped_as_it_was_started(configured: dict[str, str], restarts: bool) -> None:
-    """Else the address that it has stays, while the cluster believes it gone."""
+def test_a_resource_is_stopped_with_its_start_parameters(configured: dict[str, str], restarts: bool) -> None:
+    """Otherwise the old IP address stays configured while the cluster considers it removed."""
     given: list[tuple[str, dict[str, str]]] = []
 
     def behave(request: RunAgent) -> Behaviour:
@@ -516,8 +516,8 @@ def test_a_resource_is_stopped_as_it_was_started(configured: dict[str, str], res
     assert given[-1] == ("stop", {"ip": "10.0.0.1"})
 
 
-def test_what_an_older_lrmd_has_started_is_stopped_as_it_was_started() -> None:
-    """After an upgrade in place: its record has the parameters with the results alone."""
+def test_start_parameters_are_recovered_from_the_record_of_an_older_lrmd() -> None:
+    """After an in-place upgrade, the record has the parameters only in its results."""
     web = order("web", "start", parameters={"ip": "10.0.0.1"})
     started = OperationResult(resource=web.resource, operation="start", interval_ms=0, call_id=1, rc=0, status="done",
                               parameters=web.parameters)  # fmt: skip
@@ -526,7 +526,7 @@ def test_what_an_older_lrmd_has_started_is_stopped_as_it_was_started() -> None:
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-def test_a_reload_tells_that_the_instance_is_promoted_still(restarts: bool) -> None:
+def test_a_reload_result_reports_whether_the_instance_is_promoted(restarts: bool) -> None:
     world = World()
     for operation in ("start", "reload", "promote", "reload-agent", "reload", "demote", "reload"):
         world.crmd_says(order("db", operation, f"{operation} {world.now}"))
@@ -539,7 +539,7 @@ def test_a_reload_tells_that_the_instance_is_promoted_still(restarts: bool) -> N
 
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_resource_is_stopped_by_the_agent_that_started_it(restarts: bool) -> None:
-    """Its definition names another one now, which would not find the service, and say that it is stopped."""
+    """The agent in the new definition would not find the service, and would report it as stopped."""
     agents: list[tuple[str, str]] = []
 
     def behave(request: RunAgent) -> Behaviour:
@@ -556,8 +556,8 @@ def test_a_resource_is_stopped_by_the_agent_that_started_it(restarts: bool) -> N
     assert agents == [("start", "lsb"), ("stop", "lsb"), ("start", "ocf")]
 
 
-def test_a_monitor_that_waits_for_a_migration_finds_no_failure() -> None:
-    """A DC that has changed its mind orders it while the resource is leaving."""
+def test_a_monitor_queued_behind_a_migration_is_cancelled() -> None:
+    """A DC that has changed its plan can request the monitor while the resource is migrating away."""
     world = World()
     world.crmd_says(order("vm", "migrate_to"), order("vm", "monitor", interval_ms=10_000))
     world.advance(60_000)
@@ -565,8 +565,8 @@ def test_a_monitor_that_waits_for_a_migration_finds_no_failure() -> None:
     assert [(r.operation, r.status) for r in world.results()] == [("migrate_to", "done"), ("monitor", "cancelled")]
 
 
-def test_a_start_that_waits_is_given_back_before_a_dc_is_told_the_history() -> None:
-    """The end of the stop would say that it is stopped, just when it starts."""
+def test_a_queued_start_is_withdrawn_before_a_dc_gets_the_history() -> None:
+    """Otherwise the result of the stop would show the resource as stopped just as it starts."""
     world = World(behave=lasting({"stop": 1_000, "start": 10}))
     world.crmd_says(order("web", "stop"), order("web", "start"), WithdrawBeginnings())
     world.advance(2_000)
@@ -574,16 +574,14 @@ def test_a_start_that_waits_is_given_back_before_a_dc_is_told_the_history() -> N
 
 
 @pytest.mark.parametrize(("meta", "runs"), [({}, 1), ({ARRIVES_FROM: "n2"}, 2)])
-def test_a_probe_under_way_answers_the_next_unless_it_may_have_looked_too_early(
-    meta: dict[str, str], runs: int
-) -> None:
+def test_probes_are_merged_unless_the_first_checks_for_an_incoming_migration(meta: dict[str, str], runs: int) -> None:
     world = World(behave=lasting({"monitor": 1_000}))
     world.crmd_says(replace(order("vm", "monitor", "first"), meta=meta), order("vm", "monitor", "second"))
     world.advance(5_000)
     assert (len(world.ran()), world.results()[-1].user_data) == (runs, "second")
 
 
-def test_equal_orders_of_one_transition_are_both_answered() -> None:
+def test_identical_requests_of_one_transition_are_both_answered() -> None:
     world = World()
     world.crmd_says(order("vm", "stop", "3:2:0:dc"), order("vm", "stop", "4:2:0:dc"))
     world.advance(1_000)

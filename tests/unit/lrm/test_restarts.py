@@ -25,7 +25,7 @@ ORDERS = [
 
 @dataclass
 class Crmd:
-    """Sends its orders one after another per resource, and repeats what it has no answer to when lrmd comes back."""
+    """A fake crmd that sends one request at a time per resource, and repeats unanswered ones after lrmd restarts."""
 
     world: World
     left: list[RunOperation] = field(default_factory=lambda: list(ORDERS))
@@ -65,7 +65,7 @@ def effects_of_the_story() -> int:
 
 
 @pytest.mark.parametrize("forks_lag", [False, True], ids=["runner begun", "runner not begun"])
-def test_killed_after_any_effect(forks_lag: bool) -> None:
+def test_a_kill_after_any_effect_neither_repeats_nor_loses_an_operation(forks_lag: bool) -> None:
     count = effects_of_the_story()
     assert count > 30
     for kill_at in range(1, count + 1):
@@ -85,14 +85,14 @@ def test_killed_after_any_effect(forks_lag: bool) -> None:
 
 
 def check_equal_repetitions(results: list[OperationResult]) -> None:
-    """What is told twice of one execution is told alike."""
+    """Assert that repeated reports of one execution are identical."""
     first: dict[str, OperationResult] = {}
     for result in results:
         if result.interval_ms == 0:
             assert first.setdefault(result.user_data, result) == result
 
 
-def test_monitors_go_on_after_a_restart_and_tell_changes_only() -> None:
+def test_monitors_resume_after_a_restart_and_report_only_changes() -> None:
     rcs = iter([0, 0, 0, 0, 7, 7])
     world = World(behave=lambda request: Behaviour(result=AgentResult(rc=next(rcs))))
     world.crmd_says(order("web", "monitor", interval_ms=1_000))
@@ -104,7 +104,7 @@ def test_monitors_go_on_after_a_restart_and_tell_changes_only() -> None:
     assert max(gaps) <= 2_000
 
 
-def test_a_monitor_cancelled_just_before_the_end_stays_cancelled() -> None:
+def test_a_monitor_cancelled_just_before_a_restart_stays_cancelled() -> None:
     world = World(behave=lambda request: Behaviour(500))
     world.crmd_says(order("web", "monitor", interval_ms=1_000))
     world.advance(100)
@@ -116,7 +116,7 @@ def test_a_monitor_cancelled_just_before_the_end_stays_cancelled() -> None:
     assert world.jobs == {}
 
 
-def test_history_survives() -> None:
+def test_the_history_survives_a_restart() -> None:
     world = World()
     world.crmd_says(order("web", "start"), order("web", "monitor", interval_ms=1_000))
     world.advance(100)
@@ -127,7 +127,7 @@ def test_history_survives() -> None:
     assert history.results == world.results()
 
 
-def test_messages_during_adoption_are_held_not_lost() -> None:
+def test_messages_during_adoption_are_queued() -> None:
     world = World(behave=lambda request: Behaviour(1_000))
     world.crmd_says(order("web", "start"))
     world.restart()
@@ -136,7 +136,7 @@ def test_messages_during_adoption_are_held_not_lost() -> None:
     assert world.ran() == ["web start", "web stop"]
 
 
-def test_garbage_in_the_spool_is_reported_and_left_behind() -> None:
+def test_malformed_spool_records_are_logged_and_skipped() -> None:
     world = World()
     world.crmd_says(order("web", "start"), order("db", "start"))
     world.advance(100)

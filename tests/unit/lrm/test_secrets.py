@@ -25,7 +25,7 @@ CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_update
 
 @pytest.fixture
 def root(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> Root:
-    """n1, with a CIB in a file and a remote shell that is the other node's directory."""
+    """Return the root of n1, with a CIB in a file and a fake ssh that runs cibsecret in the other node's directory."""
     root = Root.choose(short_path / "n1")
     root.config_dir.mkdir(parents=True)
     (root.config_dir / "nodeinfo").write_text("n1\n")
@@ -51,7 +51,9 @@ def in_cib(name: str) -> str:
     return text.partition(f'name="{name}" value="')[2].partition('"')[0]
 
 
-def test_the_life_of_a_secret(root: Root, short_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_secret_can_be_set_checked_stashed_and_deleted(
+    root: Root, short_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     other = Root.choose(short_path / "n2")
     assert run(root, "set", "db", "passwd", "tiger") == Exit.OK
     assert in_cib("passwd") == secrets.MAGIC
@@ -77,8 +79,8 @@ def test_the_life_of_a_secret(root: Root, short_path: Path, capsys: pytest.Captu
     assert secrets.all_secrets(other) == []
 
 
-def test_who_may_not_read_them_is_told(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
-    """logd collects reports as hacluster, and their folder is root's alone: no traceback, or the node has no report."""
+def test_an_unreadable_secrets_directory_raises_a_secret_error(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
+    """logd collects reports as hacluster, but only root may read the directory. A traceback would lose the report."""
     secrets.write(root, "db", "passwd", "kept")
     real = Path.stat
 
@@ -92,9 +94,11 @@ def test_who_may_not_read_them_is_told(root: Root, monkeypatch: pytest.MonkeyPat
         secrets.all_secrets(root)
 
 
-def test_refusals(root: Root, short_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_failing_commands_return_the_right_exit_codes(
+    root: Root, short_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run(root, "set", "absent", "passwd", "x") == Exit.NO_SUCH_OBJECT
-    assert run(root, "set", "db", "user", "x") == Exit.CONFIGURATION  # another value stands in the CIB
+    assert run(root, "set", "db", "user", "x") == Exit.CONFIGURATION  # the CIB has a different value
     assert run(root, "check", "db", "user") == Exit.CONFIGURATION
     assert run(root, "stash", "db", "absent") == Exit.NO_SUCH_OBJECT
     assert run(root, "stash", "-C", "db", "user") == Exit.USAGE
@@ -118,14 +122,16 @@ def test_refusals(root: Root, short_path: Path, capsys: pytest.CaptureFixture[st
     [b"", b"\xff\xfe", b"[]", b"{}", b"null", b'{"secrets": [1], "everything": true}', b'{"secrets": [["a", "b"]]}',
      b'{"secrets": [["../a", "b", "c"]], "everything": false}', b'{"secrets": [["a", "b", "c"]]}'],
 )  # fmt: skip
-def test_garbage_from_another_node(root: Root, sent: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_malformed_input_from_another_node_is_rejected(
+    root: Root, sent: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
     secrets.write(root, "db", "passwd", "tiger")
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(sent)))
     assert run(root, "receive") in (Exit.DATA_ERROR, Exit.ERROR)
     assert secrets.all_secrets(root) == [("db", "passwd", "tiger")]
 
 
-def test_values_take_the_place_of_their_sign(short_path: Path) -> None:
+def test_placeholders_are_replaced_by_verified_secret_values(short_path: Path) -> None:
     root = Root.choose(short_path)
     secrets.write(root, "db", "passwd", "tiger")
     given = {"passwd": secrets.MAGIC, "user": "scott"}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""start-delay holds back operations that run once, without holding back an urgent stop or another resource."""
+"""start-delay postpones non-recurring operations, but neither an urgent stop nor another resource."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_a_stop_cancels_a_delayed_start():
 
 
 @pytest.mark.parametrize("earlier", ["stop", "demote", "notify"])
-def test_an_urgent_stop_waits_for_no_delay(earlier):
+def test_an_urgent_stop_ignores_delays(earlier):
     world = World()
     world.crmd_says(order("web", earlier, "earlier", start_delay_ms=DELAY_MS))
     world.crmd_says(order("web", "stop", start_delay_ms=DELAY_MS, urgent=True))

@@ -23,7 +23,7 @@ def stopping(results: list[AgentResult], members: int = 2, **more: object) -> Wo
     return world
 
 
-def test_evidence_is_kept_and_nothing_killed_without_permission() -> None:
+def test_by_default_evidence_is_saved_and_no_process_is_killed() -> None:
     world = stopping([FAILED])
     assert told(world) == ["web stop 1 done"]
     assert len(world.evidence) == 1
@@ -32,7 +32,7 @@ def test_evidence_is_kept_and_nothing_killed_without_permission() -> None:
 
 
 @pytest.mark.parametrize("more", [{"meta": ALLOWED}, {"parameters": {"kill-if-stop-fails": "yes"}}])
-def test_killed_stopped_and_confirmed(more: dict[str, object]) -> None:
+def test_processes_are_killed_and_the_stop_is_retried_and_verified(more: dict[str, object]) -> None:
     world = stopping([FAILED, DONE, STOPPED], **more)
     assert world.ran() == ["web stop", "web stop", "web monitor"]
     assert told(world) == ["web stop 0 done"]
@@ -40,24 +40,24 @@ def test_killed_stopped_and_confirmed(more: dict[str, object]) -> None:
     assert world.jobs == {}
 
 
-def test_a_timeout_climbs_too() -> None:
+def test_a_stop_timeout_is_escalated_too() -> None:
     world = stopping([AgentResult(rc=1, status="timeout"), DONE, STOPPED], meta=ALLOWED)
     assert told(world) == ["web stop 0 done"]
 
 
-def test_a_second_stop_that_fails_is_told() -> None:
+def test_a_failure_of_the_second_stop_is_reported() -> None:
     world = stopping([FAILED, FAILED], meta=ALLOWED)
     assert told(world) == ["web stop 1 done"]
     assert "not stopped, although" in world.results()[0].exit_reason
 
 
 @pytest.mark.parametrize("said", [DONE, FAILED, AgentResult(rc=1, status="timeout"), AgentResult(rc=8)])
-def test_a_stop_that_lies_is_found_out(said: AgentResult) -> None:
+def test_a_stop_fails_unless_the_monitor_confirms_it(said: AgentResult) -> None:
     world = stopping([FAILED, DONE, said], meta=ALLOWED)
     assert world.results()[0].rc == 1
 
 
-def test_who_cannot_be_killed_is_not_stopped() -> None:
+def test_a_stop_fails_if_a_process_cannot_be_killed() -> None:
     world = World(behave=sequence([FAILED]), unkillable=1)
     world.members["web"] = 2
     world.crmd_says(order("web", "stop", meta=ALLOWED))
@@ -66,20 +66,20 @@ def test_who_cannot_be_killed_is_not_stopped() -> None:
     assert any("cannot kill all processes" in note.text for note in world.notes if isinstance(note, Note))
 
 
-def test_without_processes_it_is_stopped_once_more_all_the_same() -> None:
-    """They may have been killed by an LRM that died of it."""
+def test_the_stop_is_retried_even_if_no_process_remains() -> None:
+    """A previous lrmd may have killed the processes just before it died."""
     assert told(stopping([FAILED, DONE, STOPPED], members=0, meta=ALLOWED)) == ["web stop 0 done"]
     assert told(stopping([FAILED, FAILED], members=0, meta=ALLOWED)) == ["web stop 1 done"]
 
 
-def test_other_operations_and_devices_do_not_climb() -> None:
+def test_other_operations_and_fence_devices_are_not_escalated() -> None:
     world = World(behave=lambda request: Behaviour(result=FAILED))
     world.crmd_says(order("web", "start"), order("fence", "stop", agent_class="stonith"))
     world.advance(100)
     assert world.evidence == []
 
 
-def test_the_next_operation_waits_for_the_end_of_the_ladder() -> None:
+def test_the_next_operation_waits_until_the_escalation_ends() -> None:
     world = World(behave=sequence([FAILED, DONE, STOPPED, DONE]))
     world.members["web"] = 1
     world.crmd_says(order("web", "stop", meta=ALLOWED), order("web", "start"))
@@ -88,8 +88,8 @@ def test_the_next_operation_waits_for_the_end_of_the_ladder() -> None:
 
 
 @pytest.mark.parametrize("effects", range(1, 30))
-def test_an_lrm_killed_on_any_rung_ends_in_the_same_word(effects: int) -> None:
-    """The crmd repeats an order without an answer; no agent runs beside another (the world asserts that)."""
+def test_killing_lrmd_at_any_escalation_step_gives_the_same_result(effects: int) -> None:
+    """The crmd repeats an unanswered request. World asserts that the agent calls never overlap."""
     world = World(behave=_agent)
     world.members["web"] = 2
     world.effects_left = effects
@@ -106,13 +106,13 @@ def test_an_lrm_killed_on_any_rung_ends_in_the_same_word(effects: int) -> None:
 
 
 def _agent(request: RunAgent) -> Behaviour:
-    """Fails until its processes are gone, which the ladder's retry tells by its shorter timeout."""
+    """Fail the first stop and pass the retry, which is recognized by its shorter timeout."""
     if request.operation == "monitor":
         return Behaviour(result=STOPPED)
     return Behaviour(result=FAILED if request.timeout_ms > 10_000 else DONE)
 
 
-def test_a_failed_stop_is_told_though_its_evidence_hangs() -> None:
+def test_a_failed_stop_is_reported_even_if_gathering_evidence_hangs() -> None:
     class DeadDisk(World):
         def execute(self, operation: str, request: object) -> None:
             if not isinstance(request, GatherEvidence):

@@ -42,7 +42,7 @@ def run(operation, processes=(), unit="web.service", **properties):
     return None, steps
 
 
-def test_a_start_reloads_first_and_a_stop_never():
+def test_a_start_reloads_systemd_first_and_a_stop_never_does():
     rc, steps = run("start", ActiveState="active")
     assert (rc, steps[2:5]) == (0, ["WriteDropIn", "AwaitReload", "StartUnit"])
     rc, steps = run("stop")
@@ -64,7 +64,7 @@ def test_a_start_reloads_first_and_a_stop_never():
         ("of-a-later-systemd", 1, 1, 1),
     ],
 )
-def test_states(state, monitor, start, stop):
+def test_unit_states_are_mapped_to_ocf_codes(state, monitor, start, stop):
     results = [run(operation, ActiveState=state)[0] for operation in ("monitor", "start", "restart", "stop")]
     assert results == [monitor, start, start, stop]
 

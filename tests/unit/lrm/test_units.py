@@ -23,7 +23,7 @@ values = st.recursive(
 
 
 @given(st.sampled_from(["start", "stop", "restart", "monitor", "promote"]), st.lists(values, max_size=12))
-def test_any_answers_lead_to_an_outcome(operation: str, answers: list[Any]) -> None:
+def test_any_replies_give_an_outcome_or_a_known_error(operation: str, answers: list[Any]) -> None:
     dialogue = action(operation, "web.service")
     try:
         dialogue.send(None)
@@ -37,7 +37,7 @@ def test_any_answers_lead_to_an_outcome(operation: str, answers: list[Any]) -> N
 
 
 @given(values)
-def test_any_list_is_a_list_or_nonsense(answer: Any) -> None:
+def test_any_unit_list_is_parsed_or_rejected_as_invalid(answer: Any) -> None:
     dialogue = list_units()
     dialogue.send(None)
     try:
@@ -50,17 +50,17 @@ def test_any_list_is_a_list_or_nonsense(answer: Any) -> None:
 @pytest.mark.parametrize(
     ("name", "unit"), [("web", "web.service"), ("x@y", "x@y.service"), ("a.socket", "a.socket"), ("v.1", "v.1.service")]
 )
-def test_names(name: str, unit: str) -> None:
+def test_a_name_without_a_unit_suffix_is_a_service(name: str, unit: str) -> None:
     assert unit_name(name) == unit
     assert unit in unit_metadata(name)
 
 
 @pytest.mark.parametrize("name", ["", "../x", "a b", "x/y", ".hidden", "a" * 300, "a\n"])
-def test_what_is_no_name(name: str) -> None:
+def test_invalid_unit_names_are_rejected(name: str) -> None:
     with pytest.raises(ValueError, match="invalid systemd unit name"):
         unit_name(name)
 
 
-def test_a_node_without_units_does_not_load_the_library() -> None:
+def test_importing_lrmd_does_not_load_the_dbus_library() -> None:
     look = "import sys, ha.lrm.daemon; print('jeepney' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", look], capture_output=True, text=True, check=True).stdout == "False\n"

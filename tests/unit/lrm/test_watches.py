@@ -14,7 +14,7 @@ INTERVAL_MS = 10_000
 
 
 def watched(world: World | None = None) -> World:
-    """A started resource whose monitor, every 10 s, tells whether its process lives."""
+    """Return a world with a started resource whose monitor checks every 10 s that its process is alive."""
     world = world or World()
     world.behave = lambda request: _agent(world, request)
     world.processes["web"] = 100
@@ -34,7 +34,7 @@ def monitors(world: World) -> int:
     return world.ran().count("web monitor")
 
 
-def test_the_end_of_a_process_is_reported_at_once() -> None:
+def test_a_process_exit_is_reported_immediately() -> None:
     world = watched()
     world.process_dies("web")
     world.advance(20)
@@ -42,9 +42,9 @@ def test_the_end_of_a_process_is_reported_at_once() -> None:
     assert monitors(world) == 2
 
 
-def test_a_process_that_ends_while_the_monitor_looks() -> None:
+def test_a_process_exit_during_a_monitor_triggers_another_monitor() -> None:
     world = watched()
-    world.behave = lambda request: Behaviour(duration_ms=100)  # looked before, ends after
+    world.behave = lambda request: Behaviour(duration_ms=100)  # checks before the exit, returns after it
     world.advance(INTERVAL_MS + 50)
     assert monitors(world) == 2
     world.behave = lambda request: _agent(world, request)
@@ -53,7 +53,7 @@ def test_a_process_that_ends_while_the_monitor_looks() -> None:
     assert told(world)[-1] == "web monitor 7 done"
 
 
-def test_what_the_agent_finds_well_is_well_and_watched_again() -> None:
+def test_the_watch_is_renewed_if_the_monitor_succeeds() -> None:
     world = watched()
     world.behave = lambda request: Behaviour()
     world.process_dies("web")
@@ -67,7 +67,7 @@ def test_what_the_agent_finds_well_is_well_and_watched_again() -> None:
     assert told(world)[-1] == "web monitor 7 done"
 
 
-def test_processes_that_come_and_go_cost_a_monitor_a_second() -> None:
+def test_frequent_process_exits_trigger_at_most_one_monitor_per_second() -> None:
     world = watched()
     world.behave = lambda request: Behaviour()
     for pid in range(200, 300):
@@ -98,7 +98,7 @@ def test_a_failed_resource_is_not_watched() -> None:
     assert monitors(world) == 3
 
 
-def test_without_a_process_it_is_polled() -> None:
+def test_a_resource_without_a_known_process_is_only_polled() -> None:
     world = World()
     world.crmd_says(order("web", "monitor", interval_ms=INTERVAL_MS))
     world.advance(3 * INTERVAL_MS + 100)
@@ -106,7 +106,7 @@ def test_without_a_process_it_is_polled() -> None:
     assert world.watched == {}
 
 
-def test_a_restarted_lrm_watches_on() -> None:
+def test_a_restarted_lrmd_resumes_the_watch() -> None:
     world = watched()
     world.restart()
     world.process_dies("web")
@@ -114,7 +114,7 @@ def test_a_restarted_lrm_watches_on() -> None:
     assert told(world)[-1] == "web monitor 7 done"
 
 
-def test_a_process_that_died_while_no_lrm_was_there() -> None:
+def test_a_process_exit_while_lrmd_was_down_is_detected() -> None:
     world = watched()
     world.watched.clear()
     world.process_dies("web")

@@ -62,7 +62,7 @@ WALL_OFFSET_MS = 1_700_000_000_000
 
 @dataclass(slots=True)
 class Run:
-    """One execution of an agent. `end_ms` None: it hangs until killed."""
+    """One execution of an agent. If `end_ms` is None, it hangs until killed."""
 
     job: str
     resource_id: str
@@ -100,13 +100,13 @@ class World(Worker):
     metadata: dict[str, MetadataRead] = field(default_factory=dict)
     metadata_reads: int = 0
     processes: dict[str, int] = field(default_factory=dict)
-    """Of resources that name one: its pid, negative once it is dead."""
+    """The pid of each resource that has one; negative once the process is dead."""
     members: dict[str, int] = field(default_factory=dict)
     """How many processes a resource has left; none by default."""
     unkillable: int = 0
     evidence: list[str] = field(default_factory=list)
     forks_lag: bool = False
-    """Runners begin only when time goes on, so that a kill meanwhile leaves their jobs to be revoked."""
+    """If True, runners start only when time advances, so that killing lrmd before then revokes their jobs."""
 
     def __post_init__(self) -> None:
         super().__init__(Simulation(1_000, between_actions=self.fork_all), "n1")
@@ -116,7 +116,7 @@ class World(Worker):
     def now(self) -> int:
         return self.simulation.now
 
-    # Life ------------------------------------------------------------------------------------------------------------
+    # Lifecycle -------------------------------------------------------------------------------------------------------
 
     def start(self) -> None:
         self.awaited: dict[str, str] = {}  # job -> operation of Finished
@@ -151,7 +151,7 @@ class World(Worker):
             self.schedule(run.end_ms, partial(self.finish_job, run.job), first=True)
 
     def running(self) -> list[Run]:
-        """Agents whose end somebody still awaits."""
+        """Return the agent runs whose result lrmd is still waiting for."""
         return [run for job in self.awaited if (run := self.jobs[job].run) is not None]
 
     def fork_all(self) -> None:
@@ -179,7 +179,7 @@ class World(Worker):
     def execute(self, operation: str, request: object) -> None:
         match request:
             case RunAgent():
-                assert request.job not in self.jobs, "a job's name is used once"
+                assert request.job not in self.jobs, "a job name was reused"
                 self.jobs[request.job] = SpoolJob(request.ticket, None)
                 self.awaited[request.job] = operation
                 self.forks.append((request.job, request))
@@ -199,7 +199,7 @@ class World(Worker):
                 else:
                     self.expect_end(run)
             case KillAgent(job=job):
-                self.fork_all()  # it is killed as soon as it is there
+                self.fork_all()  # a pending runner is killed as soon as it starts
                 run = self.jobs[job].run
                 if run is not None and (run.end_ms is None or run.end_ms > self.now):
                     run.end_ms, run.result = self.now, AgentResult(rc=1, status="error", exit_reason="killed")
@@ -262,7 +262,7 @@ class World(Worker):
         run = Run(job, request.resource.id, request.operation, self.now, end_ms, result)
         for other in self.runs:
             alone = other.resource_id != run.resource_id or (other.end_ms is not None and other.end_ms <= self.now)
-            assert alone, f"{run} begins beside {other}"
+            assert alone, f"{run} overlaps {other}"
         self.runs.append(run)
         self.jobs[job].run = run
         self.expect_end(run)
@@ -286,10 +286,10 @@ class World(Worker):
         else:
             self.records[request.name] = request.data
         if request.drop:
-            self.crash_point()  # between the two halves
+            self.crash_point()  # between writing the record and dropping the job
             self.drop(request.drop)
 
-    # What a test looks at --------------------------------------------------------------------------------------------
+    # Accessors for tests ---------------------------------------------------------------------------------------------
 
     def results(self) -> list[OperationResult]:
         return [message for message in self.sent if isinstance(message, OperationResult)]
@@ -317,11 +317,11 @@ def told(world: World) -> list[str]:
 
 
 def lasting(durations: dict[str, int | None]) -> Callable[[RunAgent], Behaviour]:
-    """Agents whose actions take as long as told, by operation."""
+    """Return an agent behaviour with the given duration for each operation."""
     return lambda request: Behaviour(duration_ms=durations.get(request.operation, 10))
 
 
 def sequence(results: Iterable[AgentResult]) -> Callable[[RunAgent], Behaviour]:
-    """Agents that give these results, one after another."""
+    """Return an agent behaviour that gives these results in order."""
     source = iter(results)
     return lambda request: Behaviour(result=next(source))

@@ -47,14 +47,14 @@ def test_an_agent_may_list_all_nodes_in_one_line():
         ({"pcmk_off_action": "on", "pcmk_on_action": "off"}, "on", "reboot"),
     ],
 )
-def test_a_configured_action(parameters, off, reboot):
+def test_a_configured_action_overrides_the_default(parameters, off, reboot):
     device = Device("d", "fence_x", parameters)
     assert (device.action_name("off"), device.action_name("reboot")) == (off, reboot)
 
 
 @pytest.mark.parametrize("name", ["action", "pcmk_off_action", "pcmk_reboot_action"])
 @pytest.mark.parametrize("value", ["status", "on", " On", '"monitor"', "list", "metadata", "validate-all", "enable"])
-def test_an_action_that_switches_nothing_off_is_never_used_for_a_fence(name, value):
+def test_an_action_that_does_not_power_off_is_never_used_for_fencing(name, value):
     device = Device("d", "fence_x", {name: value})
     assert (device.action_name("off"), device.action_name("reboot")) == ("off", "reboot")
     assert device.ignored_actions == [name]
@@ -66,13 +66,13 @@ def test_no_option_overrides_the_action():
     assert options == {"plugin": "null", "nodename": "n3"}
 
 
-def test_a_plugin_takes_its_own_names_of_actions():
+def test_action_names_of_a_plugin_are_translated():
     device = Device("d", "external/x", {"pcmk_reboot_action": "reset", "pcmk_monitor_action": "status"})
     assert (device.action_name("reboot"), device.action_name("monitor")) == ("reboot", "monitor")
 
 
 @pytest.mark.parametrize(("hosts", "nodename"), [("n3", "10.0.0.3"), ("n2 n3", "n3"), ("", "n3")])
-def test_a_configured_nodename_counts_for_a_device_of_one_node(hosts, nodename):
+def test_a_configured_nodename_applies_only_to_a_single_node_device(hosts, nodename):
     device = Device("d", "fence_kdump", {"nodename": "10.0.0.3", "pcmk_host_list": hosts})
     assert device.options("off", "n3", UNDECLARED) == {"nodename": nodename}
 
@@ -83,7 +83,7 @@ def test_a_mapped_outlet_reaches_an_agent_that_declares_no_port():
     assert device.must_list(UNDECLARED)
 
 
-def test_host_argument_none_in_capitals():
+def test_host_argument_none_is_case_insensitive():
     device = Device("d", "fence_x", {"pcmk_host_map": "n3:7", "pcmk_host_argument": "NONE"})
     assert device.options("off", "n3", SWITCH) == {"nodename": "n3"}
 
@@ -124,11 +124,11 @@ def test_a_complete_device_gets_no_warning(agent, parameters):
         ("fence_mpath", MPATH | {"pcmk_host_map": "n1:1;n2:1"}, "same reservation key for n1, n2"),
     ],
 )
-def test_the_check_names_what_a_device_lacks(agent, parameters, words):
+def test_the_check_reports_incomplete_device_settings(agent, parameters, words):
     (warning,) = warnings(agent, parameters)
     assert words in warning
 
 
-def test_the_check_names_missing_unfencing():
+def test_the_check_reports_missing_unfencing():
     (warning,) = warnings("fence_scsi", SCSI, provides="")
     assert "provides=unfencing" in warning

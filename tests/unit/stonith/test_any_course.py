@@ -34,7 +34,7 @@ courses = st.lists(
 
 
 class Course:
-    """n1 and n2 are asked; n3 and n4 come and go; any stonithd may be killed."""
+    """Runs a random scenario: n1 and n2 receive requests, n3 and n4 leave and rejoin, any stonithd may be killed."""
 
     def __init__(self, fates: list[str]) -> None:
         self.fates = fates
@@ -61,7 +61,7 @@ class Course:
             self.bring_back()
 
     def bring_back(self) -> None:
-        """rmd starts what was killed, and its crmd asks again."""
+        """Restart each killed stonithd as rmd would, and repeat the unanswered requests of its crmd."""
         for node in self.world.nodes.values():
             if node.effects_left is not None and node.effects_left <= 0:
                 node.start()
@@ -109,7 +109,7 @@ class Course:
 
 @settings(max_examples=120, deadline=None)
 @given(courses, st.lists(st.sampled_from(FATES), min_size=1, max_size=5))
-def test_any_course(course: list[tuple[object, ...]], fates: list[str]) -> None:
+def test_guarantees_hold_for_any_sequence_of_events(course: list[tuple[object, ...]], fates: list[str]) -> None:
     walk = Course(fates)
     world = walk.world
     for number, step in enumerate(course):
@@ -123,19 +123,19 @@ def test_any_course(course: list[tuple[object, ...]], fates: list[str]) -> None:
     world.advance(60_000)
 
     for name in ("n1", "n2"):
-        assert not walk.unanswered(name), "every request is answered"
-    # That no node carries out its own fence is asserted by the world.
+        assert not walk.unanswered(name), "a request was not answered"
+    # World itself asserts that no node runs a fence agent against itself.
     for node in world.nodes.values():
         for told in node.fenced():
             if told.ok:
                 assert confirmed(world, told), f"{told} without a confirmation"
     live = [node for node in world.nodes.values() if node.up]
-    assert all(not node.left_jobs() for node in live), "nothing is left in the spools"
+    assert all(not node.left_jobs() for node in live), "jobs remain in a spool"
     assert all(call.node != call.request.target or call.request.action in ("on", "status") for call in world.calls)
 
 
 def confirmed(world: World, told: Fenced) -> bool:
-    """Whether an agent that acted on that target as told has ended well."""
+    """Return True if an agent ran the reported action on the reported target and succeeded in time."""
     return any(
         call.request.target == told.target
         and call.request.action == told.action

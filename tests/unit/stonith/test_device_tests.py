@@ -17,7 +17,7 @@ HOUR_MS = 3_600_000
 
 
 def pdu(labels: str = "", off: tuple[str, ...] = (), lists: str = "1,\n2,\n3,\n") -> object:
-    """An outlet strip: what it lists, and which outlets are off."""
+    """Return the agent behaviour of a PDU with the given outlet list and powered-off outlets."""
 
     def behave(node: str, request: RunFenceAgent) -> Behaviour:
         if request.action == "list":
@@ -44,7 +44,7 @@ def drill_calls(world: World, node: str) -> list[str]:
     return [f"{call.request.action} {call.request.target}".strip() for call in world.calls if call.node == node]
 
 
-def test_a_minute_after_its_configuration_each_node_tries_the_device() -> None:
+def test_each_node_tests_a_device_a_minute_after_it_is_configured() -> None:
     world = World(MAPPED, behave=pdu())  # type: ignore[arg-type]
     world.advance(50_000)
     assert drill_calls(world, "n1") == []
@@ -61,7 +61,7 @@ def test_a_minute_after_its_configuration_each_node_tries_the_device() -> None:
         assert [(node.node, node.levels) for node in found.nodes] == [(n, [["pdu"]]) for n in ("n1", "n2", "n3")]
 
 
-def test_the_schedule_follows_the_option_and_stops_with_it() -> None:
+def test_tests_follow_the_configured_interval_and_zero_disables_them() -> None:
     world = World(POWER, fencing_drill_interval="10min")
     world.advance(3 * 600_000 + 90_000)
     assert drill_calls(world, "n1").count("monitor") == 4
@@ -71,10 +71,10 @@ def test_the_schedule_follows_the_option_and_stops_with_it() -> None:
     assert "power is never drilled" in whats(world)
     world.set_options(fencing_drill_interval="1h")
     world.advance(90_000)
-    assert drill_calls(world, "n1").count("monitor") == 5, "the last one is more than an hour old"
+    assert drill_calls(world, "n1").count("monitor") == 5, "the last test is over an hour old, so one is due"
 
 
-def test_a_changed_device_is_tried_anew_and_its_former_proof_is_void() -> None:
+def test_a_changed_device_loses_its_results_and_is_tested_again() -> None:
     world = World(POWER)
     world.advance(90_000)
     assert whats(world) == []
@@ -86,7 +86,7 @@ def test_a_changed_device_is_tried_anew_and_its_former_proof_is_void() -> None:
     assert status(world).drills == []
 
 
-def test_a_wrong_password_is_flagged_with_its_remedy_and_the_rest_is_spared() -> None:
+def test_a_wrong_password_is_reported_with_a_remedy_and_skips_further_checks() -> None:
     wrong = FenceAgentResult(ok=False, rc=3, reason="login denied (exit code 3)")
     world = World(POWER, behave=lambda node, request: Behaviour(result=wrong) if node == "n2" else OK)
     world.advance(90_000)
@@ -101,7 +101,7 @@ def test_a_wrong_password_is_flagged_with_its_remedy_and_the_rest_is_spared() ->
     assert any("test of fence device power: monitor: login denied" in note.text for note in world.nodes["n2"].notes)
 
 
-def test_a_dead_device_is_flagged_after_its_timeout() -> None:
+def test_an_unresponsive_device_is_reported_after_its_timeout() -> None:
     world = World(POWER, behave=lambda node, request: HANGS)
     world.advance(120_000)
     assert [what.partition(":")[0] for what in whats(world)] == ["power from n1", "power from n2", "power from n3"]
@@ -109,7 +109,7 @@ def test_a_dead_device_is_flagged_after_its_timeout() -> None:
     assert (drill.proved_at_s, drill.ok) == (0, False)
 
 
-def test_exchanged_outlets_are_found_by_their_labels() -> None:
+def test_swapped_outlets_are_detected_by_their_labels() -> None:
     world = World(MAPPED, behave=pdu(labels="1,n2\n2,n1\n3,n3\n"))  # type: ignore[arg-type]
     world.advance(90_000)
     found = [what for what in whats(world) if what.startswith("pdu from n1")]
@@ -119,7 +119,7 @@ def test_exchanged_outlets_are_found_by_their_labels() -> None:
     ]
 
 
-def test_a_members_outlet_that_is_off_is_not_its_outlet() -> None:
+def test_an_outlet_that_is_off_while_its_node_runs_is_reported() -> None:
     world = World(MAPPED, behave=pdu(off=("2",)))  # type: ignore[arg-type]
     world.advance(90_000)
     assert any("outlet 2 is off, but n2 is running" in what for what in whats(world))
@@ -129,7 +129,7 @@ def test_a_members_outlet_that_is_off_is_not_its_outlet() -> None:
     assert not any(what.startswith("pdu from n1") for what in whats(world)), "a lost node's outlet may be off"
 
 
-def test_a_missing_outlet_is_found() -> None:
+def test_a_missing_outlet_is_reported() -> None:
     world = World(MAPPED, behave=pdu(lists="1,\n2,\n"))  # type: ignore[arg-type]
     world.advance(90_000)
     assert "pdu from n1: list failed: n3 is mapped to outlet 3, which the device does not have" in whats(world)
@@ -146,18 +146,18 @@ def test_a_missing_outlet_is_found() -> None:
         ("garbage\x00\n,,,\n" * 100, ["n1", "n2"]),
     ],
 )
-def test_judging_a_list_without_a_map(output: str, wrong: list[str]) -> None:
+def test_the_outlet_list_is_checked_without_a_host_map(output: str, wrong: list[str]) -> None:
     device = Device("d", "fence_x", {"pcmk_host_list": "n1 n2"})
     assert [c.target for c in judge_list(device, APC, output, ["n1", "n2"], ["n1", "n2"]) if not c.ok] == wrong
 
 
-def test_bad_arguments_are_not_taken_for_off() -> None:
+def test_bad_arguments_are_not_mistaken_for_status_off() -> None:
     device = Device("d", "fence_x", {})
     result = FenceAgentResult(ok=False, rc=2, reason="bad arguments (exit code 2): no such option")
     assert not judge_status(device, APC, "n1", result, is_member=False).ok
 
 
-def test_an_order_is_answered_when_every_member_has_tried() -> None:
+def test_a_requested_test_runs_on_every_member() -> None:
     world = World(POWER)
     world.nodes["n2"].program(DrillDevices(request_id="d", device="power"))
     begun = world.nodes["n2"].replies[-1]
@@ -170,7 +170,7 @@ def test_an_order_is_answered_when_every_member_has_tried() -> None:
     assert isinstance(unknown, DrillsBegun) and unknown.expected == []
 
 
-def test_a_fence_does_not_wait_for_a_drill() -> None:
+def test_fencing_does_not_wait_for_a_device_test() -> None:
     world = World(POWER, behave=lambda node, request: HANGS if request.action == "monitor" else OK)
     world.lose("n3")
     world.advance(61_000)
@@ -180,7 +180,7 @@ def test_a_fence_does_not_wait_for_a_drill() -> None:
     assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
 
 
-def test_results_outlive_a_restart_and_reach_who_was_away() -> None:
+def test_results_survive_a_restart_and_reach_a_rejoining_node() -> None:
     world = World(POWER)
     world.lose("n3")
     world.advance(90_000)
@@ -188,21 +188,21 @@ def test_results_outlive_a_restart_and_reach_who_was_away() -> None:
     world.restart("n1")
     assert [drill.node for drill in status(world, "n1").drills] == ["n1", "n2"]
     world.advance(90_000)
-    assert len(world.calls) == calls, "what was proved just now is not tried again"
+    assert len(world.calls) == calls, "a recently tested device must not be tested again"
     world.nodes["n3"].up = True
     world.new_view("n1", "n2", "n3")
     world.restart("n3")
     assert [drill.node for drill in status(world, "n3").drills] == ["n1", "n2"]
 
 
-def test_without_fencing_nothing_is_drilled() -> None:
+def test_devices_are_not_tested_while_fencing_is_disabled() -> None:
     world = World(POWER, stonith_enabled="false")
     world.advance(2 * HOUR_MS)
     assert world.calls == []
     assert whats(world)[0] == "fencing is off"
 
 
-def test_what_nobody_could_do_is_said() -> None:
+def test_nodes_that_cannot_be_fenced_are_reported() -> None:
     ban = "".join(f'<rsc_location id="{n}" rsc="power" node="{n}" score="-INFINITY"/>' for n in ("n2", "n3"))
     world = World(
         primitive("power", pcmk_host_list="n1 n2"), constraints=ban,
@@ -217,6 +217,6 @@ def test_what_nobody_could_do_is_said() -> None:
     ]
 
 
-def test_a_device_without_outlets_is_not_asked_for_a_list() -> None:
+def test_a_device_without_outlets_has_no_host_argument() -> None:
     board = AgentCapabilities(frozenset({"ip", "username"}), frozenset({"list", "status"}), known=True)
     assert Device("d", "fence_ipmilan", {}).host_argument(board) == ""

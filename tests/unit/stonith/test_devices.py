@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Devices and levels as the CIB has them; agents' meta-data, options, exit codes."""
+"""Parsing of devices and topology levels from the CIB, and the metadata, options and exit codes of fence agents."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_parameters_by_score_reference_and_template() -> None:
 
 
 @pytest.mark.parametrize(("role", "known"), [("Stopped", False), ("stopped", False), ("Started", True)])
-def test_a_stopped_device_is_none(role: str, known: bool) -> None:
+def test_a_stopped_device_is_omitted(role: str, known: bool) -> None:
     meta = f'<meta_attributes id="m"><nvpair id="m1" name="target-role" value="{role}"/></meta_attributes>'
     assert ("d" in configuration(device_xml(meta)).devices) is known
     assert ("d" in configuration(f'<group id="g">{device_xml()}{meta}</group>').devices) is known
@@ -85,7 +85,7 @@ def test_a_stopped_device_is_none(role: str, known: bool) -> None:
         ),
     ],
 )
-def test_bans(constraint: str, banned: set[str]) -> None:
+def test_location_constraints_ban_nodes_from_using_a_device(constraint: str, banned: set[str]) -> None:
     found = configuration(f'<group id="g">{device_xml()}</group>', f"<constraints>{constraint}</constraints>")
     assert found.devices["d"].banned == banned
 
@@ -107,7 +107,7 @@ def test_levels_by_name_before_pattern_before_attribute() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "<a", "<a/>", "\x00", "<!DOCTYPE x [<!ENTITY y 'z'>]><a>&y;</a>"])
-def test_garbage_is_no_configuration(text: str) -> None:
+def test_a_malformed_configuration_is_rejected(text: str) -> None:
     with pytest.raises(ConfigurationError):
         parse_configuration(text)
 
@@ -137,7 +137,9 @@ def test_options_for_the_agent() -> None:
         ({"pcmk_host_argument": "none"}, APC, None),
     ],
 )
-def test_how_the_target_is_named(parameters: dict[str, str], traits: AgentCapabilities, argument: str | None) -> None:
+def test_the_host_argument_depends_on_parameters_and_metadata(
+    parameters: dict[str, str], traits: AgentCapabilities, argument: str | None
+) -> None:
     options = Device("d", "a", parameters).options("off", "n1", traits)
     assert options == {"nodename": "n1"} | ({argument: "n1"} if argument else {})
 
@@ -155,11 +157,13 @@ def test_how_the_target_is_named(parameters: dict[str, str], traits: AgentCapabi
         ({"pcmk_host_check": "nonsense"}, APC, "dynamic-list"),
     ],
 )
-def test_how_to_learn_what_a_device_reaches(parameters: dict[str, str], traits: AgentCapabilities, check: str) -> None:
+def test_the_host_check_depends_on_parameters_and_metadata(
+    parameters: dict[str, str], traits: AgentCapabilities, check: str
+) -> None:
     assert Device("d", "a", parameters).host_check(traits) == check
 
 
-def test_lists_and_maps() -> None:
+def test_host_lists_and_maps_are_parsed() -> None:
     assert Device("d", "a", {"pcmk_host_list": "N1, n2;n3\nn4"}).host_list == {"n1", "n2", "n3", "n4"}
     assert parse_host_map("n1:1;n2:a:b broken ;:x;y:") == {"n1": "1", "n2": "a:b"}
     assert parse_host_map("n1=1;n2:a=b") == {"n1": "1", "n2": "a=b"}
@@ -176,7 +180,7 @@ def test_durations(text: str, expected: int) -> None:
 
 
 @pytest.mark.parametrize(("text", "tries"), [("", 2), ("5", 5), ("0", 1), ("99", 10), ("x", 2)])
-def test_tries(text: str, tries: int) -> None:
+def test_the_retry_count_has_a_default_and_limits(text: str, tries: int) -> None:
     assert Device("d", "a", {"pcmk_off_retries": text}).tries("off") == tries
 
 
@@ -192,12 +196,12 @@ def test_metadata() -> None:
 
 
 @pytest.mark.parametrize("document", [b"", b"usage: ...", b"<html/>", b"\xff\xfe", b"<resource-agent>" * 9])
-def test_garbage_metadata(document: bytes) -> None:
+def test_malformed_metadata_is_rejected(document: bytes) -> None:
     with pytest.raises(MetadataError):
         parse_metadata(document)
 
 
-def test_options_are_lines_and_nothing_breaks_out_of_them() -> None:
+def test_options_are_passed_as_lines_and_cannot_inject_others() -> None:
     assert stdin_lines("off", {"ip": "a=b c", "plug": "1"}) == b"action=off\nip=a=b c\nplug=1\n"
     for name, value in (("a", "x\naction=on"), ("a=b", "x"), ("", "x"), ("a", "x\0"), ("a b", "x"), ("a", "x\r")):
         with pytest.raises(OptionError):
@@ -218,14 +222,14 @@ def test_options_are_lines_and_nothing_breaks_out_of_them() -> None:
         (End(fate="revoked"), False, "revoked", ""),
     ],
 )
-def test_ends(end: End, ok: bool, fate: str, reason: str) -> None:
+def test_each_kind_of_job_end_is_mapped_to_a_fence_result(end: End, ok: bool, fate: str, reason: str) -> None:
     result = fence_result(end)
     assert (result.ok, result.fate) == (ok, fate)
     assert reason in result.reason
 
 
-def test_a_change_of_the_status_is_no_reason_to_read_the_configuration() -> None:
-    """Every write raises the version on the root, which is told as the section "cib"."""
+def test_a_status_change_does_not_reload_the_configuration() -> None:
+    """Every write increments the version on the root element, which is reported as the section "cib"."""
     outbox = Outbox()
     registry = Registry(outbox, Watchdogs(outbox, "n1"), SbdReports(outbox, "n1"))
     told = Changed(generation=2, version=Version(0, 1, 1), digest="", diff="<diff/>", sections=("status", "cib"))
@@ -283,7 +287,7 @@ def test_the_configuration_is_read_again_when_a_change_may_concern_fencing(old: 
     told = Changed(generation=2, version=Version(0, 1, 1), digest="", diff=diff, sections=("resources", "cib"))
     registry.on_cib_changed(told)
     assert bool(outbox.take()) == is_read
-    if is_read:  # what comes until it was read is not judged by what was known before
+    if is_read:  # until the reply arrives, changes are not filtered by the old configuration
         told = Changed(generation=3, version=Version(0, 1, 2), digest="", diff="<diff/>", sections=("resources",))
         registry.on_cib_changed(told)
         answer = Answer(request_id=registry._asked, xml=BEFORE)
@@ -292,7 +296,7 @@ def test_the_configuration_is_read_again_when_a_change_may_concern_fencing(old: 
         assert any(isinstance(effect, Send) for effect in outbox.take())
 
 
-def test_what_is_referred_to_may_stand_anywhere() -> None:
+def test_with_id_references_any_change_reloads_the_configuration() -> None:
     outbox = Outbox()
     registry = Registry(outbox, Watchdogs(outbox, "n1"), SbdReports(outbox, "n1"))
     registry.read(BEFORE.replace("<operations/>", "").replace(OPTION, '<nvpair id-ref="v"/>'))
@@ -306,7 +310,7 @@ def test_what_is_referred_to_may_stand_anywhere() -> None:
 
 
 @pytest.mark.parametrize("own", [{"plug": "3"}, {"port": "3"}])
-def test_an_outlet_that_is_configured_is_the_one(own: dict[str, str]) -> None:
+def test_a_configured_outlet_takes_precedence(own: dict[str, str]) -> None:
     device = Device("d", "fence_apc", {**own, "pcmk_host_list": "n1"})
     assert device.options("reboot", "n1", APC) == {**own, "nodename": "n1"}
 

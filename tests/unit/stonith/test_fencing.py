@@ -28,7 +28,7 @@ from tests.unit.stonith.world import FAILS, HANGS, OK, POWER, Behaviour, World, 
 
 
 def failing(*nodes: str, how: Behaviour = FAILS) -> Callable[[str, RunFenceAgent], Behaviour]:
-    """Agents that misbehave on these nodes (all when none is named) when they act on power."""
+    """Return an agent behaviour whose calls with a target misbehave on these nodes, or on all if none is given."""
 
     def behave(node: str, request: RunFenceAgent) -> Behaviour:
         return how if request.target and (not nodes or node in nodes) else OK
@@ -36,7 +36,7 @@ def failing(*nodes: str, how: Behaviour = FAILS) -> Callable[[str, RunFenceAgent
     return behave
 
 
-def test_a_lost_node_is_fenced_and_everybody_is_told_after_the_confirmation() -> None:
+def test_a_lost_node_is_fenced_and_all_nodes_are_notified_after_confirmation() -> None:
     world = World(POWER)
     world.lose("n3")
     world.nodes["n1"].fences("n3")
@@ -52,7 +52,7 @@ def test_a_lost_node_is_fenced_and_everybody_is_told_after_the_confirmation() ->
     assert elsewhere == told
 
 
-def test_the_asker_is_told_once_and_again_when_it_asks_again() -> None:
+def test_a_repeated_request_is_answered_again_without_fencing_again() -> None:
     world = World(POWER)
     world.lose("n3")
     node = world.nodes["n1"]
@@ -66,7 +66,7 @@ def test_the_asker_is_told_once_and_again_when_it_asks_again() -> None:
     assert world.called() == ["n1: power reboot n3"]
 
 
-def test_equal_requests_are_merged_and_all_askers_answered() -> None:
+def test_identical_requests_are_merged_and_all_requesters_answered() -> None:
     world = World(POWER)
     world.lose("n3")
     node = world.nodes["n1"]
@@ -79,7 +79,7 @@ def test_equal_requests_are_merged_and_all_askers_answered() -> None:
     assert len(world.called()) == 1
 
 
-def test_another_action_on_the_same_target_waits_its_turn() -> None:
+def test_a_different_action_on_the_same_target_is_queued() -> None:
     world = World(POWER)
     world.lose("n3")
     world.nodes["n1"].fences("n3", "off", key="a")
@@ -89,7 +89,7 @@ def test_another_action_on_the_same_target_waits_its_turn() -> None:
     assert world.called() == ["n1: power off n3", "n1: power on n3"]
 
 
-def test_a_program_cannot_take_over_a_request_of_the_crmd() -> None:
+def test_a_client_cannot_take_over_a_request_of_the_crmd() -> None:
     world = World(POWER)
     node = world.nodes["n1"]
     node.program(FenceNode(request_id="f1", target="n2", action="off", timeout_ms=10_000))
@@ -102,10 +102,10 @@ def test_a_program_cannot_take_over_a_request_of_the_crmd() -> None:
     assert isinstance(refused, Fenced) and not refused.ok
 
 
-# Who does it ---------------------------------------------------------------------------------------------------------
+# Choice of the executor ----------------------------------------------------------------------------------------------
 
 
-def test_the_target_never_does_it_itself() -> None:
+def test_the_target_never_runs_its_own_fence_agent() -> None:
     world = World(POWER)
     world.nodes["n1"].fences("n1")
     world.advance(1_000)
@@ -113,7 +113,7 @@ def test_the_target_never_does_it_itself() -> None:
     assert world.nodes["n1"].fenced()[0].executor == "n2"
 
 
-def test_the_executor_tells_everybody_when_the_leader_was_the_target() -> None:
+def test_the_executor_broadcasts_the_result_if_the_coordinator_was_the_target() -> None:
     world = World(POWER)
     world.nodes["n1"].fences("n1", cause="stop of web failed")
     world.settle()
@@ -131,7 +131,7 @@ def test_the_executor_tells_everybody_when_the_leader_was_the_target() -> None:
 
 
 @pytest.mark.parametrize("how", [OK, FAILS], ids=["confirmed", "failed"])
-def test_the_executor_tells_everybody_when_the_leader_has_left(how: Behaviour) -> None:
+def test_the_executor_broadcasts_a_success_if_the_coordinator_has_left(how: Behaviour) -> None:
     ban = '<rsc_location id="l" rsc="power" node="n1" score="-INFINITY"/>'
     power = primitive("power", pcmk_host_list="n4")
     world = World(power, ("n1", "n2", "n3", "n4"), failing(how=how), constraints=ban)
@@ -144,8 +144,8 @@ def test_the_executor_tells_everybody_when_the_leader_has_left(how: Behaviour) -
     assert [told.ok for told in world.nodes["n2"].fenced()] == ([True] if how is OK else [])
 
 
-def test_for_a_leader_that_has_left_no_target_is_told_down_that_has_booted_since() -> None:
-    """The agent returns when the target is at work again: whoever believed it would start second copies."""
+def test_the_executor_does_not_report_a_rebooted_target_after_the_coordinator_left() -> None:
+    """The agent returns after the target has rejoined. Treating it as down would start its resources twice."""
     ban = '<rsc_location id="l" rsc="power" node="n1" score="-INFINITY"/>'
     slow = failing(how=Behaviour(duration_ms=40_000))
     world = World(primitive("power", pcmk_host_list="n4"), ("n1", "n2", "n3", "n4"), slow, constraints=ban)
@@ -160,7 +160,7 @@ def test_for_a_leader_that_has_left_no_target_is_told_down_that_has_booted_since
     assert [world.nodes[name].fenced() for name in ("n2", "n3", "n4")] == [[], [], []]
 
 
-def test_who_leads_after_the_target_does_not_have_it_fenced_twice() -> None:
+def test_a_new_coordinator_does_not_fence_its_predecessor_twice() -> None:
     world = World(POWER, behave=failing(how=Behaviour(duration_ms=8_000)))
     world.nodes["n1"].fences("n1")
     world.advance(1_000)
@@ -172,7 +172,7 @@ def test_who_leads_after_the_target_does_not_have_it_fenced_twice() -> None:
     assert not world.nodes["n2"].left_jobs()
 
 
-def test_half_a_level_is_not_told_for_a_leader_that_is_the_target() -> None:
+def test_a_partial_level_is_not_reported_if_the_coordinator_is_the_target() -> None:
     resources = "".join(primitive(device, pcmk_host_list="n1") for device in ("pdu1", "pdu2"))
     topology = '<fencing-level id="l" index="1" target="n1" devices="pdu1,pdu2"/>'
     world = World(resources, ("n1", "n2", "n3"), topology=topology)
@@ -184,7 +184,7 @@ def test_half_a_level_is_not_told_for_a_leader_that_is_the_target() -> None:
     assert world.nodes["n2"].fenced() == world.nodes["n3"].fenced() == []
 
 
-def test_a_restarted_crmd_is_answered_by_what_was_confirmed_while_the_target_was_not_seen() -> None:
+def test_a_recent_confirmation_answers_a_restarted_crmd_while_the_target_is_absent() -> None:
     world = World(POWER)
     world.lose("n3")
     node = world.nodes["n1"]
@@ -215,20 +215,20 @@ def test_a_target_that_came_back_and_is_lost_again_is_fenced_again() -> None:
     assert world.called() == ["n1: power reboot n3"] * 2
 
 
-def test_what_was_confirmed_counts_no_more_once_another_partition_may_have_let_the_target_in() -> None:
+def test_a_confirmation_is_discarded_when_a_node_joins_from_another_partition() -> None:
     world = World(POWER)
     world.lose("n3")
     world.nodes["n1"].fences("n3", key="a")
     world.advance(1_000)
     world.lose("n2")
     world.nodes["n2"].up = True
-    world.new_view("n1", "n2")  # where n3 may have been with n2, and was lost only now
+    world.new_view("n1", "n2")  # n3 may have been in n2's partition until now
     world.nodes["n1"].fences("n3", key="b")
     world.advance(1_000)
     assert world.called() == ["n1: power reboot n3"] * 2
 
 
-def test_alone_a_node_cannot_fence_itself() -> None:
+def test_a_single_node_cannot_fence_itself() -> None:
     world = World(POWER, names=("n1",))
     world.nodes["n1"].fences("n1")
     world.advance(1_000)
@@ -236,7 +236,7 @@ def test_alone_a_node_cannot_fence_itself() -> None:
     assert not world.nodes["n1"].fenced()[0].ok
 
 
-def test_a_node_that_is_asked_to_shoot_itself_refuses() -> None:
+def test_a_node_rejects_a_request_to_fence_itself() -> None:
     world = World(POWER)
     order = RunDevice(key="k", device="power", action="off", target="n2", timeout_ms=1_000)
     world.nodes["n2"].give(Received(Remote("n1", "stonithd"), order))
@@ -245,7 +245,7 @@ def test_a_node_that_is_asked_to_shoot_itself_refuses() -> None:
     assert isinstance(answer, DeviceRan) and not answer.ok
 
 
-def test_what_fails_here_is_tried_on_another_member() -> None:
+def test_a_local_failure_is_retried_on_another_member() -> None:
     world = World(POWER, behave=failing("n1"))
     world.lose("n3")
     world.nodes["n1"].fences("n3")
@@ -254,7 +254,7 @@ def test_what_fails_here_is_tried_on_another_member() -> None:
     assert world.nodes["n1"].fenced()[0].executor == "n2"
 
 
-def test_a_banned_node_leaves_it_to_the_others() -> None:
+def test_a_banned_node_delegates_to_another_member() -> None:
     ban = '<rsc_location id="l" rsc="power" node="n1" score="-INFINITY"/>'
     world = World(POWER, constraints=ban)
     world.lose("n3")
@@ -263,7 +263,7 @@ def test_a_banned_node_leaves_it_to_the_others() -> None:
     assert world.called() == ["n2: power reboot n3"]
 
 
-def test_when_everything_fails_the_asker_hears_why() -> None:
+def test_the_requester_gets_the_reasons_when_all_attempts_fail() -> None:
     world = World(POWER, behave=failing())
     world.lose("n3")
     world.nodes["n1"].fences("n3")
@@ -275,7 +275,7 @@ def test_when_everything_fails_the_asker_hears_why() -> None:
     assert world.nodes["n2"].fenced() == []
 
 
-def test_no_device_for_the_target() -> None:
+def test_fencing_fails_if_no_device_covers_the_target() -> None:
     world = World(primitive("power", pcmk_host_list="n1 n2"))
     world.lose("n3")
     world.nodes["n1"].fences("n3")
@@ -283,7 +283,7 @@ def test_no_device_for_the_target() -> None:
     assert told.reason == "none of 1 fence devices can fence n3"
 
 
-def test_an_executor_that_leaves_is_given_up_at_once() -> None:
+def test_an_attempt_fails_immediately_when_its_executor_leaves() -> None:
     ban = '<rsc_location id="l" rsc="power" node="n1" score="-INFINITY"/>'
     world = World(POWER, ("n1", "n2", "n3", "n4"), behave=failing("n2", how=HANGS), constraints=ban)
     world.lose("n4")
@@ -296,7 +296,7 @@ def test_an_executor_that_leaves_is_given_up_at_once() -> None:
     assert "n2 has left the cluster" in told.reason
 
 
-def test_lost_orders_and_answers_are_repeated_and_done_once() -> None:
+def test_lost_requests_and_replies_are_resent_and_the_agent_runs_once() -> None:
     ban = '<rsc_location id="l" rsc="power" node="n1" score="-INFINITY"/>'
     world = World(POWER, constraints=ban)
     seen: list[Message] = []
@@ -314,7 +314,7 @@ def test_lost_orders_and_answers_are_repeated_and_done_once() -> None:
     assert world.nodes["n1"].fenced()[0].ok
 
 
-def test_a_restarted_executor_is_asked_again_at_once() -> None:
+def test_a_request_is_resent_immediately_to_a_restarted_executor() -> None:
     ban = '<rsc_location id="l" rsc="power" node="n1" score="-INFINITY"/>'
     world = World(POWER, constraints=ban)
     world.lose("n3")
@@ -329,7 +329,7 @@ def test_a_restarted_executor_is_asked_again_at_once() -> None:
 
 
 @pytest.mark.parametrize("name", ["", "x" * 257, "n3\naction=on", "n\x00"])
-def test_nonsense_for_a_target_is_refused(name: str) -> None:
+def test_invalid_target_names_and_request_ids_are_rejected(name: str) -> None:
     world = World(POWER)
     node = world.nodes["n1"]
     node.program(FenceNode(request_id="1", target=name, action="off", timeout_ms=10_000))
@@ -342,7 +342,7 @@ def test_nonsense_for_a_target_is_refused(name: str) -> None:
 # Views ---------------------------------------------------------------------------------------------------------------
 
 
-def test_requests_of_older_views_are_refused_also_after_a_restart() -> None:
+def test_requests_from_older_views_are_rejected_even_after_a_restart() -> None:
     world = World(POWER)
     world.lose("n3")
     node = world.nodes["n1"]
@@ -362,7 +362,7 @@ def test_executors_refuse_older_views_too() -> None:
     assert world.called() == []
 
 
-def test_a_target_that_came_back_is_not_shot_for_the_old_view() -> None:
+def test_a_rejoined_target_is_not_fenced_for_the_old_view() -> None:
     world = World(POWER, behave=failing())
     world.lose("n3")
     world.nodes["n1"].fences("n3")
@@ -376,7 +376,7 @@ def test_a_target_that_came_back_is_not_shot_for_the_old_view() -> None:
 
 
 @pytest.mark.parametrize("delay", ["", "9s"], ids=["queued", "delayed"])
-def test_a_target_that_came_back_before_its_turn_is_not_shot(delay: str) -> None:
+def test_a_target_that_rejoins_while_its_request_waits_is_not_fenced(delay: str) -> None:
     power = primitive("power", pcmk_host_list="n1 n2 n3 n4", **({"pcmk_delay_base": delay} if delay else {}))
     world = World(power, ("n1", "n2", "n3", "n4"), failing(how=Behaviour(duration_ms=8_000)))
     world.lose("n4")
@@ -402,7 +402,7 @@ def test_a_member_can_be_fenced_for_its_failed_stop() -> None:
 # Time ----------------------------------------------------------------------------------------------------------------
 
 
-def test_each_attempt_has_the_whole_time_and_the_request_an_end() -> None:
+def test_each_attempt_gets_the_full_timeout_and_the_request_terminates() -> None:
     world = World(POWER, behave=failing(how=HANGS))
     world.lose("n3")
     world.nodes["n1"].fences("n3", timeout_ms=10_000)
@@ -413,7 +413,7 @@ def test_each_attempt_has_the_whole_time_and_the_request_an_end() -> None:
     assert [call.request.timeout_ms for call in world.calls] == [10_000, 10_000]
 
 
-def test_a_requests_own_delay() -> None:
+def test_the_delay_of_a_request_is_applied() -> None:
     world = World(POWER)
     world.lose("n3")
     world.nodes["n1"].fences("n3", delay_ms=2_000)
@@ -424,7 +424,7 @@ def test_a_requests_own_delay() -> None:
 
 
 @pytest.mark.parametrize(("configured", "delay_ms"), [("n1:5s", 0), ("n1:5s;n2:5s", 7_000), ("", 2_000)])
-def test_of_two_halves_the_devices_delays_say_who_is_first(configured: str, delay_ms: int) -> None:
+def test_device_delays_decide_who_wins_a_fence_race(configured: str, delay_ms: int) -> None:
     world = World(primitive("power", pcmk_host_list="n1 n2", pcmk_delay_base=configured))
     world.nodes["n1"].fences("n2", race_delay_ms=2_000)
     world.advance(20_000)
@@ -460,7 +460,7 @@ def test_an_agent_that_timed_out_is_not_tried_again_on_this_node() -> None:
     assert world.called() == ["n1: power reboot n3", "n2: power reboot n3"]
 
 
-def test_retries_as_configured() -> None:
+def test_the_configured_number_of_retries_is_used() -> None:
     world = World(primitive("power", pcmk_host_list="n3", pcmk_reboot_retries="4"), ("n1", "n3"), failing())
     world.lose("n3")
     world.nodes["n1"].fences("n3")
@@ -484,7 +484,7 @@ def test_a_request_before_the_configuration_is_known_waits_for_it() -> None:
     assert node.fenced()[0].ok
 
 
-def test_a_broken_configuration_leaves_the_devices_as_they_were() -> None:
+def test_a_malformed_configuration_leaves_the_devices_unchanged() -> None:
     world = World(POWER)
     node = world.nodes["n1"]
     node.give(Received(Local("cib"), Changed(generation=9, version=Version(0, 9, 0), digest="", whole="<nonsense")))
@@ -502,7 +502,7 @@ def test_changes_of_the_configuration_are_followed() -> None:
     assert node.replies[-2:] == [Devices(request_id="1", devices=["other"]), Devices(request_id="2", devices=[])]
 
 
-def test_devices_that_say_themselves_what_they_reach() -> None:
+def test_devices_with_dynamic_lists_are_ordered_by_whether_they_list_the_target() -> None:
     def behave(node: str, request: RunFenceAgent) -> Behaviour:
         hosts = {"a": "n2,alias\nn3\n", "b": "n9\n", "c": "outlet7,x\n"}
         return Behaviour(result=FenceAgentResult(ok=True, output=hosts.get(request.device, "")))
@@ -513,11 +513,11 @@ def test_devices_that_say_themselves_what_they_reach() -> None:
     world.advance(1_000)
     node = world.nodes["n1"]
     node.program(ListDevices(request_id="1", target="n3"))
-    # b does not name n3, so it is tried last: its list may be of yesterday.
+    # b does not name n3, so it is tried last: its list may be stale.
     assert node.replies[-1] == Devices(request_id="1", devices=["a", "c", "b"])
 
 
-def test_a_fence_waits_a_moment_for_metadata_but_not_for_ever() -> None:
+def test_fencing_waits_a_limited_time_for_metadata() -> None:
     world = World(POWER)
     world.answers_metadata = False
     world.configure(primitive("other", agent="fence_slow", pcmk_host_list="n3"))
@@ -530,10 +530,10 @@ def test_a_fence_waits_a_moment_for_metadata_but_not_for_ever() -> None:
     assert world.calls[-1].request.options["port"] == "n3"
 
 
-# People --------------------------------------------------------------------------------------------------------------
+# Confirmation and history --------------------------------------------------------------------------------------------
 
 
-def test_a_persons_word_ends_a_fence_that_cannot_be_confirmed() -> None:
+def test_a_manual_confirmation_completes_a_pending_request() -> None:
     world = World(POWER, behave=failing(how=HANGS))
     world.lose("n3")
     node = world.nodes["n1"]
@@ -546,14 +546,14 @@ def test_a_persons_word_ends_a_fence_that_cannot_be_confirmed() -> None:
     assert world.nodes["n2"].fenced()[0].ok
 
 
-def test_who_is_alive_hears_from_a_persons_wrong_word_that_it_counts_as_down() -> None:
+def test_a_live_node_is_notified_when_it_is_wrongly_confirmed_as_down() -> None:
     world = World(POWER)
     world.nodes["n1"].program(ConfirmFenced(request_id="c", target="n3"))
     world.settle()
     assert [(told.target, told.life) for told in world.nodes["n3"].fenced()] == [("n3", "first")]
 
 
-def test_history_is_kept_on_every_node_over_restarts_and_can_be_forgotten() -> None:
+def test_the_history_is_replicated_survives_restarts_and_can_be_cleared() -> None:
     world = World(POWER)
     world.lose("n3")
     world.nodes["n1"].fences("n3")
@@ -571,7 +571,7 @@ def test_history_is_kept_on_every_node_over_restarts_and_can_be_forgotten() -> N
     assert node.replies[-1] == FenceHistory(request_id="2", events=[])
 
 
-def test_a_fence_under_way_is_pending_in_the_history() -> None:
+def test_fencing_in_progress_is_pending_in_the_history() -> None:
     world = World(POWER)
     world.lose("n3")
     node = world.nodes["n1"]
@@ -592,8 +592,8 @@ def test_a_slow_device_gets_the_time_that_is_configured(own: dict[str, str], tak
     assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
 
 
-def test_hundreds_of_fences_that_waited_may_fail_together() -> None:
-    """A program asks before the configuration is known; nothing reaches the targets."""
+def test_hundreds_of_queued_requests_can_fail_together() -> None:
+    """A client sends the requests before the configuration is known, and no device covers the targets."""
     world = World(POWER, ("n1", "n2"))
     node = world.nodes["n1"]
     whole, world.configuration = world.configuration, "<cib"

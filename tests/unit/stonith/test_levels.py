@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fencing topology: levels of devices, one after the other."""
+"""Fencing topology: levels of devices are tried in order."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ha.stonith.model.execution import RunFenceAgent
 from tests.unit.stonith.world import FAILS, HANGS, OK, POWER, Behaviour, World, primitive
 
 
-def test_topology_levels_in_order_and_reboot_as_off_and_on() -> None:
+def test_levels_are_tried_in_order_and_a_reboot_becomes_off_then_on() -> None:
     resources = "".join(primitive(device, pcmk_host_list="n3") for device in ("ipmi", "pdu1", "pdu2"))
     topology = (
         '<fencing-level id="l1" index="1" target="n3" devices="ipmi"/>'
@@ -35,7 +35,7 @@ def test_topology_levels_in_order_and_reboot_as_off_and_on() -> None:
     assert (told.ok, told.device) == (True, "pdu1,pdu2")
 
 
-def test_half_a_level_is_not_enough() -> None:
+def test_a_level_fails_if_one_of_its_devices_fails() -> None:
     resources = "".join(primitive(device, pcmk_host_list="n3") for device in ("pdu1", "pdu2"))
     topology = '<fencing-level id="l" index="1" target="n3" devices="pdu1,pdu2"/>'
 
@@ -49,7 +49,7 @@ def test_half_a_level_is_not_enough() -> None:
     assert not world.nodes["n1"].fenced()[0].ok
 
 
-def test_a_level_with_an_unknown_device_is_no_level() -> None:
+def test_a_level_with_an_unknown_device_is_not_used() -> None:
     topology = '<fencing-level id="l" index="1" target="n3" devices="power,ghost"/>'
     world = World(POWER, topology=topology)
     world.lose("n3")
@@ -60,7 +60,7 @@ def test_a_level_with_an_unknown_device_is_no_level() -> None:
 
 
 def test_the_next_level_does_not_wait_until_every_node_has_tried_a_dead_device() -> None:
-    """The management board had its power from the machine that lost it."""
+    """The management board loses power together with its node."""
     world = World(
         primitive("ipmi", pcmk_host_list="n8") + primitive("pdu", pcmk_host_list="n8"),
         tuple(f"n{number}" for number in range(1, 9)),
@@ -74,8 +74,8 @@ def test_the_next_level_does_not_wait_until_every_node_has_tried_a_dead_device()
     assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
 
 
-def test_who_reaches_the_device_is_asked_in_the_end() -> None:
-    """The leader's way to the management boards is broken, and the next level cannot help."""
+def test_another_member_eventually_retries_a_failed_level() -> None:
+    """The coordinator cannot reach the management board, and the next level fails too."""
 
     def behave(node: str, request: RunFenceAgent) -> Behaviour:
         if not request.target:
@@ -117,7 +117,7 @@ def test_a_device_of_two_levels_is_tried_for_each() -> None:
 
 
 @pytest.mark.parametrize("leader", ["n1", "n3"])
-def test_the_power_comes_back_although_its_cut_has_changed_the_view(leader: str) -> None:
+def test_power_is_restored_even_though_the_power_off_changed_the_view(leader: str) -> None:
     resources = "".join(primitive(device, pcmk_host_list="n3") for device in ("pdu1", "pdu2"))
     world = World(resources, topology='<fencing-level id="l" index="1" target="n3" devices="pdu1,pdu2"/>')
     world.nodes[leader].fences("n3")
@@ -128,7 +128,7 @@ def test_the_power_comes_back_although_its_cut_has_changed_the_view(leader: str)
 
 
 @pytest.mark.parametrize("target", ['target="N3"', 'target-pattern="^N[0-9]"'])
-def test_levels_and_requests_name_a_node_in_any_letter_case(target: str) -> None:
+def test_node_names_in_levels_and_requests_are_case_insensitive(target: str) -> None:
     resources = "".join(primitive(device, pcmk_host_list="N3") for device in ("ipmi", "pdu"))
     world = World(resources, ("n1", "n3"), topology=f'<fencing-level id="l" index="1" {target} devices="pdu"/>')
     world.lose("n3")

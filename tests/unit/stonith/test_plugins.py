@@ -29,12 +29,12 @@ COMPILED = Plugin("apcmaster", Path("/x/stonith"))
         (COMPILED, "metadata", ("/x/stonith", "-t", "apcmaster", "-n")),
     ],
 )
-def test_calls(plugin: Plugin, action: str, argv: tuple[str, ...]) -> None:
+def test_the_command_line_of_each_action(plugin: Plugin, action: str, argv: tuple[str, ...]) -> None:
     assert plugin.argv(action, "n1") == argv
 
 
 @pytest.mark.parametrize(("action", "node"), [("status", "n1"), ("off", ""), ("off", "-T"), ("rm", "n1")])
-def test_what_cannot_be_called(action: str, node: str) -> None:
+def test_invalid_actions_and_node_names_are_rejected(action: str, node: str) -> None:
     for plugin in (SCRIPT, COMPILED):
         with pytest.raises(PluginError):
             plugin.argv(action, node)

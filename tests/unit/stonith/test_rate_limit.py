@@ -14,7 +14,7 @@ def disarmed_until(world: World, duration_ms: int) -> str:
     return str((world.now + WALL_OFFSET_MS + duration_ms) // 1000)
 
 
-def test_while_disarmed_the_cluster_fences_nobody_and_then_does() -> None:
+def test_automatic_fencing_fails_while_disarmed_and_resumes_afterwards() -> None:
     world = World(POWER)
     world.lose("n3")
     world.set_options(fencing_disarmed_until=disarmed_until(world, 600_000))
@@ -35,7 +35,7 @@ def test_while_disarmed_the_cluster_fences_nobody_and_then_does() -> None:
     assert [told.ok for told in node.fenced()] == [False, True]
 
 
-def test_a_person_may_fence_while_fencing_is_disarmed() -> None:
+def test_an_operator_may_fence_while_fencing_is_disarmed() -> None:
     world = World(POWER)
     world.set_options(fencing_disarmed_until=disarmed_until(world, 600_000))
     world.nodes["n1"].program(FenceNode(request_id="p", target="n3", action="off", timeout_ms=10_000))
@@ -44,7 +44,7 @@ def test_a_person_may_fence_while_fencing_is_disarmed() -> None:
     assert isinstance(told, Fenced) and told.ok
 
 
-def test_arming_again_is_heard_at_once() -> None:
+def test_rearming_takes_effect_immediately() -> None:
     world = World(POWER)
     world.lose("n3")
     world.set_options(fencing_disarmed_until=disarmed_until(world, 600_000))
@@ -54,7 +54,7 @@ def test_arming_again_is_heard_at_once() -> None:
     assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
 
 
-def test_garbage_as_the_end_of_disarming_disarms_nothing() -> None:
+def test_an_invalid_end_time_does_not_disarm_fencing() -> None:
     world = World(POWER)
     world.lose("n3")
     for value in ("soon", "-1", "9" * 40, "1e9", ""):
@@ -65,7 +65,7 @@ def test_garbage_as_the_end_of_disarming_disarms_nothing() -> None:
     assert any("fencing-disarmed-until" in note.text for note in world.nodes["n1"].notes)
 
 
-def test_more_losses_than_the_limit_are_held_until_the_nodes_are_back() -> None:
+def test_requests_over_the_limit_are_held_and_fail_when_the_node_rejoins() -> None:
     world = World(ALL, names=FIVE, fencing_mass_limit="1")
     world.lose("n4")
     world.lose("n5")
@@ -81,7 +81,7 @@ def test_more_losses_than_the_limit_are_held_until_the_nodes_are_back() -> None:
     assert "member again" in leader.fenced()[-1].reason
 
 
-def test_a_held_fence_goes_on_after_the_hold() -> None:
+def test_a_held_request_proceeds_after_the_hold_time() -> None:
     world = World(ALL, names=FIVE, fencing_mass_limit="1", fencing_mass_hold="2min")
     world.lose("n4")
     world.lose("n5")
@@ -94,7 +94,7 @@ def test_a_held_fence_goes_on_after_the_hold() -> None:
     assert [(told.target, told.ok) for told in leader.fenced()] == [("n4", True), ("n5", True)]
 
 
-def test_a_person_lets_a_held_fence_go() -> None:
+def test_an_operator_request_releases_a_held_request() -> None:
     world = World(ALL, names=FIVE, fencing_mass_limit="1")
     world.lose("n4")
     world.lose("n5")
@@ -116,7 +116,7 @@ def test_a_member_that_must_be_fenced_is_never_held() -> None:
     assert [(told.target, told.ok) for told in leader.fenced()] == [("n4", True), ("n5", True)]
 
 
-def test_the_history_reaches_a_stonithd_that_was_away() -> None:
+def test_a_rejoining_stonithd_receives_the_history() -> None:
     world = World(POWER)
     world.lose("n3")
     world.nodes["n1"].fences("n3")
@@ -134,7 +134,7 @@ def test_the_history_reaches_a_stonithd_that_was_away() -> None:
 
     assert history("n3") == ["n3 success"]
     world.restart("n3")
-    assert history("n3") == ["n3 success"], "told once more, it stands there once"
+    assert history("n3") == ["n3 success"], "an event received twice must be listed once"
     world.nodes["n2"].program(ForgetFenceHistory(request_id="c"))
     world.settle()
     assert [history(name) for name in ("n1", "n2", "n3")] == [[], [], []]

@@ -13,7 +13,7 @@ BAN = '<rsc_location id="l" rsc="power" node="n1" score="-INFINITY"/>'
 
 
 def fence_with_a_kill(victim: str, kill_at: int, constraints: str) -> World:
-    """n1 leads a fence of n3; `victim`'s stonithd is killed after so many effects, and its crmd asks again."""
+    """Have n1 fence n3, kill the stonithd of `victim` after `kill_at` effects, and repeat the request."""
     world = World(POWER, constraints=constraints)
     world.lose("n3")
     node = world.nodes[victim]
@@ -30,7 +30,7 @@ def fence_with_a_kill(victim: str, kill_at: int, constraints: str) -> World:
 
 @pytest.mark.parametrize("constraints", ["", BAN], ids=["done here", "done elsewhere"])
 @pytest.mark.parametrize("victim", ["n1", "n2"])
-def test_killed_after_any_effect(victim: str, constraints: str) -> None:
+def test_a_kill_after_any_effect_fences_exactly_once(victim: str, constraints: str) -> None:
     for kill_at in range(1, 40):
         world = fence_with_a_kill(victim, kill_at, constraints)
         assert len(world.called()) == 1, f"killed after effect {kill_at}"
@@ -39,7 +39,7 @@ def test_killed_after_any_effect(victim: str, constraints: str) -> None:
         assert all(node.left_jobs() == [] for node in world.nodes.values()), f"killed after effect {kill_at}"
 
 
-def test_an_adopted_fence_that_fails_is_told_and_left_to_the_others() -> None:
+def test_a_failed_adopted_job_is_retried_on_another_member() -> None:
     world = World(POWER, behave=lambda node, request: FAILS if node == "n1" else OK)
     world.lose("n3")
     node = world.nodes["n1"]
@@ -52,8 +52,8 @@ def test_an_adopted_fence_that_fails_is_told_and_left_to_the_others() -> None:
     assert node.fenced()[0].executor == "n2"
 
 
-def test_a_fence_asked_for_before_the_first_view_is_a_proof(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The crmd finds a stonithd that was replaced sooner than ccm does."""
+def test_fencing_requested_before_the_first_view_is_a_valid_confirmation(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The crmd can reconnect to a restarted stonithd before ccm does."""
     world = World(POWER)
     node, told = world.nodes["n1"], world.membership()
 
@@ -67,7 +67,7 @@ def test_a_fence_asked_for_before_the_first_view_is_a_proof(monkeypatch: pytest.
     assert [(fenced.ok, fenced.is_back) for fenced in node.fenced()] == [(True, False)]
 
 
-def test_garbage_in_the_spool_is_reported() -> None:
+def test_malformed_spool_records_are_logged() -> None:
     world = World(POWER)
     node = world.nodes["n1"]
     node.records = {"outcomes": b"\xc1", "registered": b"x"}
@@ -82,7 +82,7 @@ def test_garbage_in_the_spool_is_reported() -> None:
 # For the LRM ---------------------------------------------------------------------------------------------------------
 
 
-def test_start_tries_the_device_and_registers_it() -> None:
+def test_start_tests_the_device_and_registers_it() -> None:
     world = World(POWER)
     node = world.nodes["n1"]
     node.device("monitor", "probe")
@@ -121,8 +121,8 @@ def test_a_device_that_cannot_be_used_is_not_registered(how: Behaviour, rc: int,
     assert node.lrmd[-1].rc == 7
 
 
-def test_a_device_migrates_as_the_policy_engine_wants_it() -> None:
-    """With allow-migrate among the rsc_defaults: source and target, before the source is told to stop."""
+def test_a_device_supports_the_migration_operations() -> None:
+    """With allow-migrate in rsc_defaults, migrate_to and migrate_from run before the stop on the source."""
     world = World(POWER)
     source, target = world.nodes["n1"], world.nodes["n2"]
     source.device("start", "s")
@@ -138,7 +138,7 @@ def test_a_device_migrates_as_the_policy_engine_wants_it() -> None:
     ]  # fmt: skip
 
 
-def test_an_unknown_operation() -> None:
+def test_an_unknown_operation_is_reported_as_unimplemented() -> None:
     world = World(POWER)
     world.nodes["n1"].device("promote", "p")
     assert world.nodes["n1"].lrmd[0].rc == 3
@@ -175,7 +175,7 @@ def test_actions_of_a_device_run_one_at_a_time() -> None:
     assert len(node.fenced()) == 2
 
 
-def test_a_fence_that_the_stonithd_before_had_not_begun_is_begun_at_once() -> None:
+def test_a_job_that_the_previous_stonithd_had_not_begun_runs_immediately() -> None:
     world = World(POWER)
     world.lose("n3")
     world.nodes["n1"].fences("n3")

@@ -71,7 +71,7 @@ def test_a_node_without_sbd_is_not_fenced_even_after_every_stonithd_has_restarte
     assert world.called() == []
 
 
-def test_the_report_follows_the_daemon():
+def test_the_report_tracks_whether_the_sbd_daemon_runs():
     world = cluster("n1", "n2")
     assert (sbd_findings(world), blocked(world)) == ({"n3": "missing"}, ["n3"])
     run_sbd(world, "n1", "n3")
@@ -89,7 +89,7 @@ def test_the_next_level_is_tried():
     assert (fenced.ok, fenced.device) == (True, "power")
 
 
-def test_a_node_that_was_away_gets_the_latest_report_of_an_absent_node():
+def test_a_rejoining_node_gets_the_latest_report_of_an_absent_node():
     world = cluster("n1", "n2", "n3")
     world.lose("n1")
     run_sbd(world, "n1", "n2")
@@ -119,7 +119,7 @@ def test_a_node_that_comes_back_with_an_older_release_is_fenced_with_a_warning()
     assert any(note.level == "warning" and "sbd" in note.text for note in world.nodes["n1"].notes)
 
 
-def test_a_leader_of_an_older_release_is_neither_obeyed_nor_believed():
+def test_an_older_coordinator_cannot_run_or_confirm_fencing_of_a_node_without_sbd():
     world = cluster("n1", "n2")
     world.lose("n3")
     order = RunDevice(key="k", device="disk", action="reboot", target="n3", timeout_ms=5_000)
@@ -131,7 +131,7 @@ def test_a_leader_of_an_older_release_is_neither_obeyed_nor_believed():
     assert (world.called(), world.nodes["n1"].fenced()) == ([], [])
 
 
-def test_a_device_that_is_added_after_the_loss_does_not_count_either():
+def test_a_device_added_after_the_loss_cannot_fence_a_node_without_sbd():
     world = cluster("n1", "n2")
     world.lose("n3")
     world.configure(DISK.replace('"disk', '"other'))
@@ -146,7 +146,7 @@ def test_starts_are_blocked_only_where_the_device_would_fence():
     assert blocked(world) == []
 
 
-def test_a_cluster_without_such_a_device_stores_and_tells_nothing():
+def test_a_cluster_without_an_sbd_device_stores_and_sends_no_reports():
     node = cluster(resources=POWER).nodes["n1"]
     assert "sbd" not in node.durable and "sbd" not in node.timers and node.told == []
 

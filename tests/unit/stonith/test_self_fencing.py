@@ -38,7 +38,7 @@ def last_reason(world: World, node: str = "n1") -> str:
     return world.nodes[node].fenced()[-1].reason
 
 
-def test_a_lost_node_is_fenced_when_its_watchdog_must_have_acted() -> None:
+def test_a_lost_node_counts_as_fenced_after_the_watchdog_wait() -> None:
     cluster = world()
     cluster.lose("n3")
     cluster.advance(300)
@@ -48,10 +48,10 @@ def test_a_lost_node_is_fenced_when_its_watchdog_must_have_acted() -> None:
     cluster.advance(1)
     assert verdicts(cluster) == [("n3", True, WAIT_MS - 300)]
     assert cluster.nodes["n1"].fenced()[0].device == "watchdog"
-    assert cluster.calls == [], "nobody acts"
+    assert cluster.calls == [], "no fence agent may run"
 
 
-def test_one_whose_watchdog_is_not_known_to_be_in_force_is_not() -> None:
+def test_a_node_without_a_known_active_watchdog_is_not_fenced() -> None:
     cluster = world("", "n3")
     cluster.lose("n3")
     cluster.nodes["n1"].fences("n3")
@@ -60,7 +60,7 @@ def test_one_whose_watchdog_is_not_known_to_be_in_force_is_not() -> None:
     assert "none of 0 fence devices can fence n3" in last_reason(cluster)
 
 
-def test_it_comes_after_devices_and_gets_its_time_on_top() -> None:
+def test_the_watchdog_is_tried_after_the_devices_and_extends_the_timeout() -> None:
     cluster = world(POWER, behave=lambda node, request: FAILS)
     cluster.lose("n3")
     cluster.nodes["n1"].fences("n3", timeout_ms=5_000)
@@ -69,12 +69,12 @@ def test_it_comes_after_devices_and_gets_its_time_on_top() -> None:
     assert [(fenced.ok, fenced.device) for fenced in cluster.nodes["n1"].fenced()] == [(True, "watchdog")]
 
 
-def test_a_member_is_told_to_reset_itself_and_then_waited_for() -> None:
+def test_a_member_is_asked_to_reset_itself_and_then_waited_for() -> None:
     cluster = world()
     cluster.nodes["n1"].fences("n3")
     cluster.advance(3_000)
     told = [message for message in cluster.nodes["n3"].told if isinstance(message, ResetYourself)]
-    assert len(told) == 4, "repeated while it is there"
+    assert len(told) == 4, "the request must be repeated while the target is a member"
     cluster.lose("n3")
     cluster.advance(WAIT_MS - 1)
     assert verdicts(cluster) == []
@@ -82,7 +82,7 @@ def test_a_member_is_told_to_reset_itself_and_then_waited_for() -> None:
     assert verdicts(cluster) == [("n3", True, 3_000 + WAIT_MS)]
 
 
-def test_a_leader_that_is_the_target_has_another_one_wait() -> None:
+def test_a_coordinator_that_is_the_target_delegates_the_wait() -> None:
     cluster = world()
     cluster.nodes["n1"].fences("n1")
     cluster.settle()
@@ -92,7 +92,7 @@ def test_a_leader_that_is_the_target_has_another_one_wait() -> None:
     assert verdicts(cluster, "n2") == [("n1", True, WAIT_MS)]
 
 
-def test_where_partitions_meet_the_wait_begins_anew() -> None:
+def test_the_wait_restarts_when_partitions_merge() -> None:
     cluster = world()
     cluster.lose("n3")
     cluster.new_view("n1")
@@ -107,8 +107,8 @@ def test_where_partitions_meet_the_wait_begins_anew() -> None:
     assert [ok for _, ok, _ in verdicts(cluster)] == [True]
 
 
-def test_without_quorum_nobody_counts_on_it() -> None:
-    """Both halves would take each other for reset."""
+def test_watchdog_fencing_fails_without_quorum() -> None:
+    """Otherwise each partition would assume that the other has been reset."""
     cluster = world()
     cluster.quorate = False
     cluster.lose("n3")
@@ -118,7 +118,7 @@ def test_without_quorum_nobody_counts_on_it() -> None:
     assert "without quorum" in last_reason(cluster)
 
 
-def test_one_that_is_back_was_not_fenced() -> None:
+def test_watchdog_fencing_fails_if_the_target_rejoins() -> None:
     cluster = world()
     cluster.lose("n3")
     cluster.nodes["n1"].fences("n3")
@@ -129,18 +129,18 @@ def test_one_that_is_back_was_not_fenced() -> None:
     assert "member again" in last_reason(cluster)
 
 
-def test_a_word_counts_for_one_life_only() -> None:
+def test_a_watchdog_report_is_valid_for_one_node_incarnation_only() -> None:
     cluster = world()
     cluster.lose("n3")
     cluster.lives["n3"] = "second"
-    cluster.nodes["n3"] = type(cluster.nodes["n3"])(cluster, "n3")  # rebooted, and its crmd has said nothing yet
+    cluster.nodes["n3"] = type(cluster.nodes["n3"])(cluster, "n3")  # rebooted, and its crmd has not reported yet
     cluster.new_view("n1", "n2", "n3")
     cluster.lose("n3")
     cluster.nodes["n1"].fences("n3")
     assert [ok for _, ok, _ in verdicts(cluster)] == [False]
 
 
-def test_what_is_known_outlives_the_stonithds() -> None:
+def test_watchdog_reports_survive_a_restart_of_all_stonithds() -> None:
     """The whole cluster loses power, and one node does not come back."""
     cluster = world()
     cluster.members = ("n1", "n2")
@@ -154,7 +154,7 @@ def test_what_is_known_outlives_the_stonithds() -> None:
     assert [ok for _, ok, _ in verdicts(cluster)] == [True]
 
 
-def test_who_was_away_hears_that_it_is_not_in_force_any_more() -> None:
+def test_a_rejoining_node_learns_that_a_watchdog_is_no_longer_active() -> None:
     cluster = world()
     cluster.nodes["n1"].up = False
     cluster.new_view("n2", "n3")
@@ -167,7 +167,7 @@ def test_who_was_away_hears_that_it_is_not_in_force_any_more() -> None:
     assert [ok for _, ok, _ in verdicts(cluster)] == [False]
 
 
-def test_the_next_dc_does_not_begin_the_wait_anew() -> None:
+def test_a_new_dc_does_not_restart_the_wait() -> None:
     cluster = world()
     cluster.lose("n3")
     cluster.nodes["n1"].fences("n3", key="old")
@@ -180,7 +180,7 @@ def test_the_next_dc_does_not_begin_the_wait_anew() -> None:
 
 
 @pytest.mark.parametrize(("hosts", "ok"), [("n1 n3", True), ("n1 n2", False)])
-def test_a_configured_device_says_for_whom_it_counts(hosts: str, ok: bool) -> None:
+def test_a_configured_watchdog_device_limits_the_targets(hosts: str, ok: bool) -> None:
     cluster = world(primitive("watchdog", "fence_watchdog", pcmk_host_list=hosts))
     cluster.lose("n3")
     cluster.nodes["n1"].fences("n3")
@@ -189,7 +189,7 @@ def test_a_configured_device_says_for_whom_it_counts(hosts: str, ok: bool) -> No
     assert cluster.calls == []
 
 
-def test_a_topology_may_ask_for_both() -> None:
+def test_a_level_may_combine_a_power_device_and_the_watchdog() -> None:
     topology = '<fencing-level id="l" target="n3" index="1" devices="power,watchdog"/>'
     cluster = world(POWER, topology=topology)
     cluster.lose("n3")
@@ -199,7 +199,7 @@ def test_a_topology_may_ask_for_both() -> None:
     assert cluster.nodes["n1"].fenced()[0].device == "power,watchdog"
 
 
-def test_programs_and_the_crmd_hear_of_it() -> None:
+def test_clients_and_the_crmd_can_query_watchdog_fencing() -> None:
     cluster = world("", "n2")
     cluster.lose("n3")
     n1 = cluster.nodes["n1"]
@@ -217,7 +217,7 @@ def test_programs_and_the_crmd_hear_of_it() -> None:
     assert n1.told[-1] == SelfFencingOption(wait_ms=-1, in_force=True)
 
 
-def test_without_the_option_nobody_counts_on_it() -> None:
+def test_watchdog_fencing_fails_without_stonith_watchdog_timeout() -> None:
     cluster = world()
     cluster.set_options()
     cluster.lose("n3")

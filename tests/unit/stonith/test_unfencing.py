@@ -27,7 +27,7 @@ ON_TARGET = replace(METADATA, unfences=True, on_target=True)
 ANYWHERE = replace(METADATA, unfences=True)
 
 
-def test_the_node_itself_switches_on_what_works_there_only() -> None:
+def test_on_target_unfencing_runs_on_the_target() -> None:
     world = world_of(ON_TARGET)
     world.nodes["n1"].fences("n2", "on")
     world.advance(1_000)
@@ -35,7 +35,7 @@ def test_the_node_itself_switches_on_what_works_there_only() -> None:
     assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
 
 
-def test_all_guards_must_let_it_in() -> None:
+def test_unfencing_fails_if_any_device_fails() -> None:
     world = world_of(ANYWHERE, fails="port")
     world.nodes["n1"].fences("n2", "on", timeout_ms=5_000)
     world.advance(6_000)
@@ -43,7 +43,7 @@ def test_all_guards_must_let_it_in() -> None:
     assert world.called()[0] == "n1: keys on n2"
 
 
-def test_no_other_node_can_stand_in_for_one_that_is_away() -> None:
+def test_on_target_unfencing_fails_if_the_target_is_absent() -> None:
     world = world_of(ON_TARGET)
     world.lose("n2")
     world.nodes["n1"].fences("n2", "on", timeout_ms=5_000)
@@ -63,7 +63,7 @@ def test_no_other_node_can_stand_in_for_one_that_is_away() -> None:
         ('automatic="perhaps"', (False, False)),
     ],
 )
-def test_what_the_metadata_says(attributes: str, expected: tuple[bool, bool]) -> None:
+def test_unfencing_attributes_are_read_from_the_metadata(attributes: str, expected: tuple[bool, bool]) -> None:
     text = f'<resource-agent><actions><action name="on" {attributes}/><action name="off"/></actions></resource-agent>'
     found = parse_metadata(text.encode())
     assert (found.unfences, found.on_target) == expected
@@ -71,8 +71,8 @@ def test_what_the_metadata_says(attributes: str, expected: tuple[bool, bool]) ->
 
 @pytest.mark.parametrize("topology", ["", '<fencing-level id="l" index="1" target="n3" devices="keys,port"/>'])
 @pytest.mark.parametrize("metadata", [ANYWHERE, ON_TARGET])
-def test_a_reboot_does_not_let_the_target_in_again(metadata: FenceMetadata, topology: str) -> None:
-    """It has kept its power, and all that it ran."""
+def test_a_reboot_does_not_unfence_the_target(metadata: FenceMetadata, topology: str) -> None:
+    """The target has not lost power, so its resources are still running."""
     world = World("", topology=topology)
     world.metadata = replace(metadata, actions=("on", "off", "status", "monitor"))
     world.configure(GUARDS)
@@ -82,7 +82,7 @@ def test_a_reboot_does_not_let_the_target_in_again(metadata: FenceMetadata, topo
     assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
 
 
-def test_a_device_that_provides_unfencing_guards_whatever_its_agent_says() -> None:
+def test_provides_unfencing_overrides_the_agent_metadata() -> None:
     provides = '<meta_attributes id="m"><nvpair id="m-p" name="provides" value="unfencing"/></meta_attributes>'
     world = World(GUARDS.replace("</primitive>", f"{provides}</primitive>"))
     world.nodes["n1"].fences("n2", "on")

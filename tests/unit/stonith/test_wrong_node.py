@@ -33,7 +33,7 @@ def test_the_board_of_another_node_is_not_tried(own_board: Behaviour, since_star
 
 
 @pytest.mark.parametrize("before", [FAILS, names("n1 n2")])
-def test_a_list_of_yesterday_is_read_anew(before: Behaviour) -> None:
+def test_a_stale_host_list_is_read_again(before: Behaviour) -> None:
     world = World(primitive("pdu", "external/rackpdu"), behave=lambda node, request: before)
     world.advance(1_000)
     world.behave = lambda node, request: names("n1 n2 n3")
@@ -43,7 +43,7 @@ def test_a_list_of_yesterday_is_read_anew(before: Behaviour) -> None:
     assert world.called() == ["n1: pdu reboot n3"]
 
 
-def test_a_level_for_many_nodes_does_not_count_for_one_that_its_device_does_not_reach() -> None:
+def test_a_pattern_level_is_skipped_if_its_device_does_not_cover_the_target() -> None:
     world = World(
         primitive("ipmi-n2", pcmk_host_list="n2") + primitive("ipmi-n3", pcmk_host_list="n3"),
         topology='<fencing-level id="a" index="1" target-pattern="n.*" devices="ipmi-n2"/>'

@@ -55,7 +55,7 @@ METADATA = FenceMetadata(
 
 @dataclass(slots=True)
 class Call:
-    """One run of a fence agent. `end_ms` None: it hangs until killed."""
+    """One run of a fence agent. If `end_ms` is None, it hangs until killed."""
 
     node: str
     job: str
@@ -175,7 +175,7 @@ class Node(Worker):
             case KeepFenceRecord():
                 self.records[request.name] = request.data
                 if request.drop:
-                    self.crash_point()  # between the two halves
+                    self.crash_point()  # between writing the record and dropping the job
                     del self.jobs[request.drop]
                 self.give(Finished(operation, FenceDone()))
             case AdoptFenceAgents():
@@ -190,7 +190,7 @@ class Node(Worker):
                 raise AssertionError(request)
 
     def left_jobs(self) -> list[Call]:
-        """Jobs that have ended, or never will, and were not dropped."""
+        """Return the jobs that have ended, or never will, and were not dropped."""
         calls = [call for _, call in self.jobs.values()]
         return [call for call in calls if call.end_ms is None or call.end_ms <= self.world.now]
 
@@ -205,7 +205,7 @@ class Node(Worker):
 
 
 class World(Simulation):
-    """Nodes n1 ... with one configuration, all in one view unless told otherwise."""
+    """Simulated nodes that share one configuration and are initially all in one view."""
 
     def __init__(
         self,
@@ -254,7 +254,7 @@ class World(Simulation):
         return Changed(generation=self.generation, version=Version(0, 1, 0), digest="", whole=text, sections=sections)
 
     def configure(self, resources: str) -> None:
-        """A new resources section, told to all as a diff."""
+        """Replace the resources section and notify all nodes of the change."""
         before, _, rest = self.configuration.partition("<resources>")
         self.configuration = f"{before}<resources>{resources}</resources>{rest.partition('</resources>')[2]}"
         for node in self.nodes.values():
@@ -262,7 +262,7 @@ class World(Simulation):
         self.settle()
 
     def set_options(self, **options: str) -> None:
-        """Other cluster options; underscores stand for hyphens."""
+        """Replace the cluster options. Underscores in their names stand for hyphens."""
         _, _, rest = self.configuration.partition("</crm_config>")
         self.configuration = f"<configuration><crm_config>{properties(**options)}</crm_config>{rest}"
         for node in self.nodes.values():
@@ -295,7 +295,7 @@ class World(Simulation):
             self.settle()
 
     def restart(self, name: str) -> None:
-        """Its stonithd was replaced, and signs on again."""
+        """Restart the node's stonithd and announce it to all running nodes."""
         self.nodes[name].start()
         for other in self.nodes.values():
             if other.up:
