@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The agents in resource.d by their contracts, as an executor calls them."""
+"""The agents in resource.d meet their contracts when called as an executor calls them."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def test_every_action_is_idempotent(tmp_path: Path, name: str, parameters: dict[
 
 
 @pytest.mark.parametrize("name", ["Dummy", "WebPage", "IPaddr"])
-def test_heartbeat_scripts_say_their_status(tmp_path: Path, name: str) -> None:
+def test_heartbeat_scripts_print_their_status(tmp_path: Path, name: str) -> None:
     arguments = {"Dummy": ["x"], "WebPage": ["127.0.0.1", free_port()], "IPaddr": ["127.0.0.78/32/lo"]}[name]
     agent = Agent(tmp_path, "heartbeat", name)
     said = []
@@ -95,7 +95,7 @@ def test_heartbeat_scripts_say_their_status(tmp_path: Path, name: str) -> None:
     assert agent(*arguments, "nonsense") == 1
 
 
-def test_a_shell_without_bash_suffices() -> None:
+def test_agents_need_only_a_posix_shell() -> None:
     for path in sorted(RESOURCES.rglob("*")):
         if not path.is_file() or not os.access(path, os.X_OK):
             continue
@@ -108,7 +108,7 @@ def test_a_shell_without_bash_suffices() -> None:
 # Dummy ---------------------------------------------------------------------------------------------------------------
 
 
-def test_dummy_writes_down_what_it_does(tmp_path: Path) -> None:
+def test_dummy_logs_its_actions(tmp_path: Path) -> None:
     log = tmp_path / "log"
     dummy = Agent(tmp_path, "ocf/heartbeat", "Dummy", log=str(log))
     dummy("start")
@@ -126,7 +126,7 @@ def test_dummy_migrates(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("value", ["x", "1;reboot", "", "."])
-def test_dummy_refuses_nonsense(tmp_path: Path, value: str) -> None:
+def test_dummy_rejects_an_invalid_op_sleep(tmp_path: Path, value: str) -> None:
     dummy = Agent(tmp_path, "ocf/heartbeat", "Dummy", op_sleep=value)
     assert dummy("start") == (0 if value == "" else 6)
 
@@ -163,7 +163,7 @@ def server_pid(agent: Agent) -> int:
     return int((Path(agent.environment["HA_RSCTMP"]) / "WebPage-r1.pid").read_text().split()[0])
 
 
-def test_the_page_is_there_when_start_returns_and_names_the_node(page: Agent) -> None:
+def test_the_page_is_served_when_start_returns_and_names_the_node(page: Agent) -> None:
     assert page("start") == 0
     text = fetch(page)
     assert "<span id='node'>n1</span>" in text
@@ -183,7 +183,9 @@ def test_the_page_is_there_when_start_returns_and_names_the_node(page: Agent) ->
         (b"GET / HTTP/1.0\n" + b"X: y\n" * 200, b"HTTP/1.0 200"),
     ],
 )
-def test_the_server_answers_nonsense_and_lives_on(page: Agent, request_bytes: bytes, beginning: bytes) -> None:
+def test_the_server_survives_unusual_and_malformed_requests(
+    page: Agent, request_bytes: bytes, beginning: bytes
+) -> None:
     page("start")
     with socket.create_connection(("127.0.0.5", int(page.environment["OCF_RESKEY_port"])), timeout=10) as link:
         link.sendall(request_bytes)
@@ -212,14 +214,14 @@ def test_a_killed_server_is_not_running_and_can_be_started_again(page: Agent) ->
     assert server_pid(page) != pid
 
 
-def test_a_frozen_server_is_a_failure_and_can_be_stopped(page: Agent) -> None:
+def test_a_frozen_server_can_be_stopped(page: Agent) -> None:
     page("start")
     os.kill(server_pid(page), signal.SIGSTOP)
     assert page("stop") == 0
     assert page("monitor") == 7
 
 
-def test_a_busy_port_is_said(page: Agent) -> None:
+def test_a_busy_port_is_reported(page: Agent) -> None:
     with socket.socket() as other:
         other.bind(("127.0.0.5", int(page.environment["OCF_RESKEY_port"])))
         other.listen()
@@ -228,18 +230,18 @@ def test_a_busy_port_is_said(page: Agent) -> None:
 
 
 @pytest.mark.parametrize("port", ["0", "65536", "x", "-1", "80; reboot"])
-def test_no_port(tmp_path: Path, port: str) -> None:
+def test_an_invalid_port_is_rejected(tmp_path: Path, port: str) -> None:
     agent = Agent(tmp_path, "ocf/heartbeat", "WebPage", port=port)
     assert agent("start") == 6
     assert "port" in agent.reason
 
 
-def test_a_stale_note_of_another_process_is_not_believed(page: Agent) -> None:
+def test_a_stale_pid_file_that_names_another_process_is_ignored(page: Agent) -> None:
     note = Path(page.environment["HA_RSCTMP"]) / "WebPage-r1.pid"
     note.parent.mkdir(parents=True)
     note.write_text(f"{os.getpid()} 1\n")
     assert page("monitor") == 7
-    assert page("stop") == 0  # and this test lives to say so
+    assert page("stop") == 0  # and does not kill this process
 
 
 # Address -------------------------------------------------------------------------------------------------------------
@@ -257,7 +259,7 @@ def test_two_nodes_of_a_machine_cannot_have_the_same_address(tmp_path: Path) -> 
     assert two("stop") == 0
 
 
-def test_the_claim_of_a_node_without_power_is_void(tmp_path: Path) -> None:
+def test_the_claim_of_a_powered_off_node_is_void(tmp_path: Path) -> None:
     one, two = (Agent(tmp_path, "ocf/heartbeat", "Address", node=node, ip="127.0.0.80") for node in ("n1", "n2"))
     one("start")
     (claim,) = tmp_path.glob("ha-addresses-*/127.0.0.80")
@@ -272,7 +274,7 @@ def test_the_claim_of_a_node_without_power_is_void(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "parameters", [{}, {"ip": "10.0.0.1/24"}, {"ip": "x"}, {"ip": "127.0.0.1", "cidr_netmask": "x"}]
 )
-def test_no_address(tmp_path: Path, parameters: dict[str, str]) -> None:
+def test_a_missing_or_invalid_address_is_rejected(tmp_path: Path, parameters: dict[str, str]) -> None:
     agent = Agent(tmp_path, "ocf/heartbeat", "Address", **parameters)
     assert agent("start") == 6
     assert agent.reason
@@ -283,7 +285,7 @@ def can_make_a_network() -> bool:
 
 
 @pytest.mark.skipif(not can_make_a_network(), reason="needs the privilege to make a network namespace")
-def test_a_real_address(tmp_path: Path) -> None:
+def test_a_real_address_is_added_and_removed(tmp_path: Path) -> None:
     agent = Agent(tmp_path, "ocf/heartbeat", "Address", ip="192.0.2.7", nic="lo", cidr_netmask="24")
     script = (
         "ip link set lo up; A=$0; $A monitor; echo $?; $A start; echo $?; $A start; echo $?; $A monitor; echo $?;"
@@ -353,7 +355,7 @@ def fence(short_path: Path, answers: dict[str, str], **options: str) -> tuple[in
         ({"action": "monitor", "socket": "/nowhere"}, {}, 4, []),
     ],
 )
-def test_fence_playground(
+def test_fence_playground_sends_the_right_commands_and_exit_codes(
     short_path: Path, options: dict[str, str], answers: dict[str, str], code: int, heard: list[str]
 ) -> None:
     returned, _, stderr, said = fence(short_path, answers, **options)
@@ -408,7 +410,7 @@ def alert(recipient: str | None, said: dict[str, str], **parameters: str) -> sub
         ({"kind": "of tomorrow"}, "event of the unknown kind 'of tomorrow'"),
     ],
 )  # fmt: skip
-def test_alerts_in_a_file(tmp_path: Path, said: dict[str, str], line: str) -> None:
+def test_alerts_are_appended_to_the_file(tmp_path: Path, said: dict[str, str], line: str) -> None:
     log = tmp_path / "log"
     log.write_text("before\n")
     done = alert(str(log), said)
@@ -416,20 +418,20 @@ def test_alerts_in_a_file(tmp_path: Path, said: dict[str, str], line: str) -> No
     assert log.read_text() == f"before\n12:00 {line}\n"
 
 
-def test_alerts_in_a_file_by_kind(tmp_path: Path) -> None:
+def test_alerts_are_filtered_by_kind(tmp_path: Path) -> None:
     log = tmp_path / "log"
     assert alert(str(log), RESOURCE_ALERT, kinds="node fencing").returncode == 0
     assert not log.exists()
 
 
 @pytest.mark.parametrize("recipient", [None, "", "relative", "/no/such/folder/log"])
-def test_alerts_in_no_file(recipient: str | None) -> None:
+def test_an_invalid_alert_recipient_is_an_error(recipient: str | None) -> None:
     done = alert(recipient, RESOURCE_ALERT)
     assert done.returncode != 0 and done.stderr
 
 
-def test_an_ipv6_address_may_be_written_in_any_way(tmp_path: Path) -> None:
-    """The kernel tells it in one: an address that is not found again is never removed."""
+def test_an_ipv6_address_may_use_any_notation(tmp_path: Path) -> None:
+    """The kernel prints the canonical form. An address that the agent does not recognize would never be removed."""
     commands = tmp_path / "bin"
     commands.mkdir()
     there = tmp_path / "there"
@@ -452,7 +454,7 @@ exit 0
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can make somebody else's directory")
 def test_claims_in_somebody_elses_directory_are_not_trusted(tmp_path: Path) -> None:
-    """He could have put a link there before, or another process's number."""
+    """The owner could have placed a symlink there, or the pid of another process."""
     claims = tmp_path / "claims"
     claims.mkdir()
     os.chown(claims, 65534, 65534)

@@ -48,13 +48,13 @@ DEMO = Client("apphb", -1, 0, 0, 4711)
 
 
 class Applications(World):
-    """Without rmd: nothing but applications is watched."""
+    """An apphbd without rmd, which monitors only applications."""
 
     def __init__(self, **options: Any) -> None:
         super().__init__(rmd_pid=None, **options)
 
     def say(self, message: Message, program: Client = DEMO) -> int | None:
-        """The errno of the answer, None without one."""
+        """Send the message and return the errno of the reply, or None if there is no reply."""
         for effect in self.step(Received(program, message)):
             if isinstance(effect, Reply) and isinstance(effect.message, AppAnswer):
                 return effect.message.error
@@ -64,7 +64,7 @@ class Applications(World):
         return self.say(Register(name=name, instance="one", pid=program.pid, uid=program.uid, gid=program.gid), program)
 
     def events(self) -> list[tuple[int, str, bool]]:
-        """(when, event, reset) as the subscriber hears it."""
+        """Return (time, event, reset) for each event that the subscriber received."""
         return [
             (at, effect.message.event, effect.message.reset)
             for at, effect in self.effects
@@ -78,7 +78,7 @@ def subscribed(**options: Any) -> Applications:
     return world
 
 
-def test_a_client_is_late_then_fails_then_is_back_then_ends() -> None:
+def test_a_client_is_reported_as_late_hung_resumed_and_unregistered() -> None:
     world = subscribed()
     assert world.register() == 0
     assert world.say(AppInterval(interval_ms=1000)) == 0
@@ -94,7 +94,7 @@ def test_a_client_is_late_then_fails_then_is_back_then_ends() -> None:
     assert len(world.events()) == 4
 
 
-def test_the_first_interval_is_long_and_none_means_never() -> None:
+def test_the_initial_interval_applies_until_zero_disables_monitoring() -> None:
     world = subscribed()
     world.register()
     world.run_to(FIRST_INTERVAL_MS - 1)
@@ -106,7 +106,7 @@ def test_the_first_interval_is_long_and_none_means_never() -> None:
     assert len(world.events()) == 1
 
 
-def test_a_warntime_alone_is_late_and_never_a_failure() -> None:
+def test_a_warntime_without_an_interval_only_warns() -> None:
     world = subscribed()
     world.register()
     world.say(AppInterval(interval_ms=0))
@@ -115,14 +115,14 @@ def test_a_warntime_alone_is_late_and_never_a_failure() -> None:
     assert world.events() == [(50, "HBWARN", False)]
 
 
-def test_a_connection_that_ends_without_a_word_is_a_failure() -> None:
+def test_disconnecting_without_unregistering_is_a_failure() -> None:
     world = subscribed()
     world.register()
     world.step(Lost(DEMO))
     assert world.events() == [(0, "HUP", False)]
 
 
-def test_the_failure_of_one_who_asked_for_it_ends_the_petting() -> None:
+def test_the_watchdog_is_not_fed_after_a_client_with_the_reset_flag_fails() -> None:
     world = subscribed(watchdog_interval_ms=200)
     world.register()
     assert world.say(AppBoot(reset=True)) == 0
@@ -149,7 +149,7 @@ def test_only_root_may_ask_for_a_reset() -> None:
         (AppInterval(interval_ms=5), 0),
     ],
 )
-def test_who_has_registered_may_not_do_so_again(message: Message, expected: int) -> None:
+def test_a_client_cannot_register_twice(message: Message, expected: int) -> None:
     world = Applications()
     world.register()
     assert world.say(message) == expected
@@ -168,11 +168,11 @@ def test_who_has_registered_may_not_do_so_again(message: Message, expected: int)
         (AppBeat(), None),
     ],
 )
-def test_what_a_stranger_may_not_say(message: Message, expected: int | None) -> None:
+def test_invalid_requests_of_an_unregistered_client_are_rejected(message: Message, expected: int | None) -> None:
     assert Applications().say(message) == expected
 
 
-def test_places_are_bounded_for_each_user_and_for_all() -> None:
+def test_registrations_are_limited_per_user_and_in_total() -> None:
     world = Applications()
     user = [world.register(Client("apphb", -n, 1000, 1000, n)) for n in range(1, MAX_PER_USER + 2)]
     assert user == [0] * MAX_PER_USER + [errno.ENOSPC]
@@ -194,7 +194,7 @@ REGISTER = packet(
 )  # fmt: skip
 
 
-def test_each_request_is_understood_wherever_the_stream_is_cut() -> None:
+def test_requests_are_parsed_however_the_stream_is_split() -> None:
     stream = REGISTER + packet(b"hb") + packet(b"setint", struct.pack("@L", 500))
     stream += packet(b"setwarn", struct.pack("@L", 300)) + packet(b"setboot", struct.pack("@L", 1)) + packet(b"unreg")
     expected = [
@@ -215,13 +215,13 @@ def test_an_answer_has_a_header() -> None:
     [b"\0" * 8, HEADER.pack(5000, MAGIC), packet(b"reg", b"short"), packet(b"dance"), packet(b"setint", b"\1"),
      HEADER.pack(3, MAGIC)],
 )  # fmt: skip
-def test_what_is_no_request_is_refused(data: bytes) -> None:
+def test_malformed_requests_are_rejected(data: bytes) -> None:
     with pytest.raises(ProtocolError):
         Requests().feed(data)
 
 
 @given(st.lists(st.binary(max_size=1000), max_size=5), st.integers(0, len(REGISTER)), st.binary(max_size=4))
-def test_any_bytes_are_requests_or_a_protocol_error(chunks: list[bytes], at: int, change: bytes) -> None:
+def test_any_bytes_parse_or_raise_a_protocol_error(chunks: list[bytes], at: int, change: bytes) -> None:
     requests = Requests()
     try:
         for chunk in [REGISTER[:at] + change + REGISTER[at + len(change) :], *chunks]:
@@ -230,7 +230,7 @@ def test_any_bytes_are_requests_or_a_protocol_error(chunks: list[bytes], at: int
         assert str(error)
 
 
-def test_an_application_outlives_rmd_and_is_not_waited_for_when_that_is_replaced() -> None:
+def test_replacing_rmd_does_not_wait_for_applications() -> None:
     world = World()
     world.order(Expect(module="cib", pid=5, deadline_ms=1000))
     world.order(ExpectProgram(module="player", pid=6, main_pid=6, access="main", start_deadline_ms=0, watchdog_ms=0))
@@ -240,7 +240,7 @@ def test_an_application_outlives_rmd_and_is_not_waited_for_when_that_is_replaced
     assert isinstance(request, ReplaceRmd) and request.workers == (5, 6)
 
 
-# Of a former apphbd --------------------------------------------------------------------------------------------------
+# Registrations of a previous apphbd ----------------------------------------------------------------------------------
 
 KEPT = Registration(name="demo", instance="one", pid=4711, uid=0, gid=0, interval_ms=1000, warntime_ms=0, reset=False)
 LIFE = "life 4711 demo/one"
@@ -252,7 +252,7 @@ def successor(*kept: Registration) -> Applications:
     return world
 
 
-def test_what_there_is_is_kept_for_a_successor() -> None:
+def test_registrations_are_saved_for_a_successor() -> None:
     world = subscribed()
     world.register()
     world.say(AppInterval(interval_ms=1000))
@@ -264,8 +264,8 @@ def test_what_there_is_is_kept_for_a_successor() -> None:
     assert not world.kept
 
 
-def test_one_that_asked_for_a_reset_is_struck_out_before_it_is_let_go() -> None:
-    """A successor would take its end for a failure."""
+def test_a_client_with_the_reset_flag_is_removed_from_the_file_before_the_reply() -> None:
+    """Otherwise a successor would treat the client's exit as a failure."""
     world = subscribed()
     world.register()
     world.say(AppBoot(reset=True))
@@ -274,19 +274,19 @@ def test_one_that_asked_for_a_reset_is_struck_out_before_it_is_let_go() -> None:
     assert effects[:2] == [Execute("keep", KeepRegistrations(())), Reply(DEMO, AppAnswer(error=0))]
 
 
-def test_of_a_former_apphbds_application_the_end_alone_is_a_failure() -> None:
+def test_an_inherited_application_fails_only_when_it_exits() -> None:
     world = successor(KEPT)
     assert (0, Execute(LIFE, AwaitEnd(4711, 0))) in world.effects
     world.run_to(100_000)
     assert world.events() == []
-    assert list(world.kept) == [KEPT]  # should this apphbd be replaced too
+    assert list(world.kept) == [KEPT]  # in case this apphbd is replaced too
     world.step(Finished(LIFE, Ended()))
     assert world.events() == [(100_000, "HUP", False)]
     world.run_to(101_000)
     assert not world.kept
 
 
-def test_one_that_registers_again_is_watched_as_before() -> None:
+def test_an_inherited_application_that_registers_again_is_monitored_normally() -> None:
     world = successor(KEPT)
     assert world.register() == 0
     world.say(AppInterval(interval_ms=1000))
@@ -296,19 +296,19 @@ def test_one_that_registers_again_is_watched_as_before() -> None:
     assert world.events() == [(0, "HUP", False)]
 
 
-def test_the_place_of_one_that_is_awaited_is_nobody_elses() -> None:
+def test_another_user_cannot_take_over_an_inherited_registration() -> None:
     world = successor(KEPT)
     assert world.register(Client("apphb", -2, 33, 33, 4711)) == errno.EEXIST
     assert world.register(Client("apphb", -3, 0, 0, 4712)) == 0
 
 
-def test_one_that_wanted_the_node_reset_still_does() -> None:
+def test_an_inherited_registration_keeps_its_reset_flag() -> None:
     world = successor(replace(KEPT, reset=True))
     world.step(Finished(LIFE, Ended()))
     assert world.events() == [(0, "HUP", True)]
 
 
-def test_a_failure_is_kept_before_rmd_is_told_and_a_successor_tells_it_again_and_never_pets() -> None:
+def test_a_failure_is_saved_first_and_a_successor_reports_it_and_never_feeds_the_watchdog() -> None:
     world = World(watchdog_interval_ms=200)
     world.step(Received(DEMO, Register(name="demo", instance="one", pid=DEMO.pid, uid=DEMO.uid, gid=DEMO.gid)))
     world.step(Received(DEMO, AppBoot(reset=True)))
@@ -322,7 +322,7 @@ def test_a_failure_is_kept_before_rmd_is_told_and_a_successor_tells_it_again_and
     assert after.pets() == []
 
 
-def test_an_orderly_stop_of_the_node_leaves_nothing_to_its_next_start() -> None:
+def test_a_clean_shutdown_clears_the_saved_registrations() -> None:
     world = World()
     world.order(ShuttingDown())
     world.kept = (KEPT,)
@@ -333,12 +333,12 @@ def test_an_orderly_stop_of_the_node_leaves_nothing_to_its_next_start() -> None:
 @pytest.mark.parametrize(
     "data", [b"", b"{", b"[{}]", b"[1]", b'[{"name": 1}]', b"[" * 10_000, b" " * (MAX_FILE_BYTES + 1)]
 )
-def test_a_file_of_garbage_is_refused(data: bytes) -> None:
+def test_a_malformed_file_is_rejected(data: bytes) -> None:
     with pytest.raises(RegistrationsError):
         decode(data)
 
 
-def test_registrations_are_read_as_they_were_written() -> None:
+def test_registrations_round_trip() -> None:
     assert decode(encode_registrations((KEPT,))) == (KEPT,)
 
 
@@ -349,11 +349,11 @@ def test_registrations_are_read_as_they_were_written() -> None:
         AppInterval(interval_ms=5), AppWarn(warntime_ms=6), AppBoot(reset=True), AppBeat(), AppUnregister(),
     ],
 )  # fmt: skip
-def test_a_request_is_understood_as_it_was_said(request_: Register) -> None:
+def test_requests_round_trip(request_: Register) -> None:
     assert Requests().feed(encode(request_)) == [request_]
 
 
-def test_an_answer_is_understood_and_garbage_is_none() -> None:
+def test_an_answer_is_decoded_and_a_malformed_one_rejected() -> None:
     assert error_of(answer(errno.EPERM)) == errno.EPERM
     with pytest.raises(ProtocolError):
         error_of(bytes(12))

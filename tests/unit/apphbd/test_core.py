@@ -43,7 +43,7 @@ RMD_PID = 100
 
 
 class World:
-    """Runs the core as its loop does: timers fire exactly, or later when the loop is held up."""
+    """Runs the core as its loop does: timers fire on time, or late if the loop is stalled."""
 
     def __init__(
         self, *, rmd_pid: int | None = RMD_PID, watchdog_interval_ms: int | None = None, short_lives: int = 0,
@@ -73,7 +73,7 @@ class World:
                 case Execute(operation, ReadUsage()):
                     answers.append(Finished(operation, self.usage_of_rmd()))
                 case Execute(request=LoadRegistrations()):
-                    pass  # there are none, unless a test says so
+                    pass  # there are none, unless a test supplies them
                 case _:
                     self.effects.append((self.now, effect))
         for answer in answers:
@@ -81,7 +81,7 @@ class World:
         return effects
 
     def run_to(self, now: int, *, held_up: bool = False) -> None:
-        """`held_up`: nothing runs before `now`."""
+        """Advance the clock to `now`. With `held_up`, simulate a stall: no timer fires before `now`."""
         while (due := [(at, name) for name, at in self.timers.items() if at <= now]) != []:
             at, name = min(due)
             self.now = now if held_up else max(self.now, at)
@@ -102,7 +102,7 @@ class World:
         self.hear(message, "rmd")
 
     def told(self, module: str = "") -> list[tuple[int, str]]:
-        """(when, event) of what rmd was told."""
+        """Return (time, event) for each client event that was sent to rmd."""
         return [
             (at, effect.message.event)
             for at, effect in self.effects
@@ -117,7 +117,7 @@ class World:
         return [at for at, effect in self.effects if isinstance(effect, Tickle)]
 
 
-def test_a_client_goes_from_first_beat_to_late_to_hung_exactly_at_its_times() -> None:
+def test_a_client_is_late_and_then_hung_exactly_at_its_deadlines() -> None:
     world = World()
     world.now = 10
     world.beat()
@@ -125,7 +125,7 @@ def test_a_client_goes_from_first_beat_to_late_to_hung_exactly_at_its_times() ->
     assert world.told() == [(10, "HBREG"), (310, "HBWARN"), (510, "NOHB")]
 
 
-def test_a_beat_in_time_keeps_it_well() -> None:
+def test_timely_heartbeats_cause_no_events() -> None:
     world = World()
     for now in range(0, 3000, 250):
         world.run_to(now)
@@ -133,7 +133,7 @@ def test_a_beat_in_time_keeps_it_well() -> None:
     assert world.told() == [(0, "HBREG")]
 
 
-def test_a_late_client_that_beats_is_well_again_without_more_ado() -> None:
+def test_a_late_client_recovers_without_a_further_event() -> None:
     world = World()
     world.beat()
     world.run_to(400)
@@ -157,7 +157,7 @@ def test_a_worker_that_never_beats_is_hung_at_its_start_deadline() -> None:
     assert world.told() == [(700, "NOHB")]
 
 
-def test_a_program_that_never_beats_by_agreement_is_never_hung() -> None:
+def test_a_program_without_a_deadline_is_never_hung() -> None:
     world = World()
     world.order(Expect(module="prog", pid=5, deadline_ms=0))
     world.run_to(100_000)
@@ -173,7 +173,7 @@ def test_beat_and_expectation_may_come_in_either_order(beat_first: bool) -> None
     assert world.told() == [(0, "HBREG")]
 
 
-def test_beats_of_a_process_that_is_gone_count_no_more() -> None:
+def test_heartbeats_of_an_exited_process_are_ignored() -> None:
     world = World()
     world.beat(pid=5)
     world.order(Gone(module="cib", pid=5))
@@ -182,7 +182,7 @@ def test_beats_of_a_process_that_is_gone_count_no_more() -> None:
     assert world.told() == [(0, "HBREG")]
 
 
-def test_a_process_number_may_come_back() -> None:
+def test_a_pid_may_be_reused() -> None:
     world = World()
     world.beat(pid=5)
     world.order(Gone(module="cib", pid=5))
@@ -191,7 +191,7 @@ def test_a_process_number_may_come_back() -> None:
     assert world.told() == [(0, "HBREG"), (0, "HBREG")]
 
 
-def test_goodbye_ends_the_watch() -> None:
+def test_a_leave_message_ends_monitoring() -> None:
     world = World()
     world.beat()
     world.hear(Goodbye(module="cib", pid=1))
@@ -199,7 +199,7 @@ def test_goodbye_ends_the_watch() -> None:
     assert world.told() == [(0, "HBREG"), (0, "HBUNREG")]
 
 
-def test_held_up_itself_it_accuses_nobody_and_grants_a_whole_deadline() -> None:
+def test_a_stall_of_apphbd_restarts_the_deadlines_of_its_clients() -> None:
     world = World()
     world.beat()
     world.run_to(10_000, held_up=True)
@@ -208,14 +208,14 @@ def test_held_up_itself_it_accuses_nobody_and_grants_a_whole_deadline() -> None:
     assert world.told()[1:] == [(10_300, "HBWARN"), (10_500, "NOHB")]
 
 
-def test_a_little_lateness_is_no_excuse() -> None:
+def test_a_stall_within_the_tolerance_extends_no_deadline() -> None:
     world = World()
     world.beat(warn=500)
     world.run_to(500 + LATENESS_TOLERANCE_MS, held_up=True)
     assert world.told()[-1] == (550, "NOHB")
 
 
-def test_held_up_itself_it_does_not_kill_rmd() -> None:
+def test_a_stalled_apphbd_does_not_kill_rmd() -> None:
     world = World()
     world.beat_of_rmd()
     world.run_to(20_000, held_up=True)
@@ -235,7 +235,7 @@ def test_a_silent_rmd_is_replaced_once_with_its_workers_named() -> None:
     [(0, False, 1_000), (1, True, 1_500), (0, True, MAX_DEADLINES * 1_000)],
     ids=["frozen", "spinning", "starved"],
 )
-def test_only_an_rmd_that_waits_for_a_processor_is_waited_for(
+def test_the_deadline_of_rmd_is_extended_only_while_it_is_starved(
     share_of_time_run: int, is_runnable: bool, replaced_after_ms: int
 ) -> None:
     world = World()
@@ -252,7 +252,7 @@ def test_only_an_rmd_that_waits_for_a_processor_is_waited_for(
     [(Usage(0, 0, is_runnable=False, is_asleep=True), 333), (Usage(0, 0, is_runnable=False), 1_000), (None, 1_000)],
     ids=["asleep", "waiting for a disk", "unknown"],
 )
-def test_a_late_rmd_is_spoken_to_and_replaced_if_it_sleeps_on(usage: Usage | None, replaced_after_ms: int) -> None:
+def test_a_late_rmd_is_pinged_and_replaced_if_it_stays_asleep(usage: Usage | None, replaced_after_ms: int) -> None:
     world = World()
     world.usage_of_rmd = lambda: usage
     world.beat("rmd", RMD_PID, warn=333, deadline=1_000)
@@ -261,7 +261,7 @@ def test_a_late_rmd_is_spoken_to_and_replaced_if_it_sleeps_on(usage: Usage | Non
     assert world.requests() == [ReplaceRmd(RMD_PID, (), f"no heartbeat for {replaced_after_ms} ms", 1)]
 
 
-def test_a_late_rmd_that_has_answered_and_sleeps_again_lives() -> None:
+def test_a_late_rmd_that_answers_is_not_replaced() -> None:
     world = World()
 
     def answer_and_sleep() -> Usage:
@@ -274,7 +274,7 @@ def test_a_late_rmd_that_has_answered_and_sleeps_again_lives() -> None:
     assert not world.requests()
 
 
-def test_an_rmd_that_is_starved_again_and_again_lives_and_so_does_the_machine() -> None:
+def test_a_repeatedly_starved_rmd_is_kept_and_the_watchdog_is_fed() -> None:
     world = World(watchdog_interval_ms=1_000)
     world.usage_of_rmd = lambda: Usage(0, 0, is_runnable=True)
     for at in range(0, 20_001, 4_000):
@@ -315,7 +315,7 @@ def test_an_rmd_that_died_is_replaced_at_once() -> None:
         (SHORT_LIFE_MS, MAX_SHORT_LIVES, ReplaceRmd(RMD_PID, (), "it died", 0)),
     ],
 )
-def test_an_rmd_that_cannot_live_is_not_replaced_for_ever(lived_ms: int, before: int, expected: object) -> None:
+def test_replacement_of_a_crash_looping_rmd_is_limited(lived_ms: int, before: int, expected: object) -> None:
     world = World(short_lives=before)
     world.beat_of_rmd(deadline=60_000)
     world.run_to(lived_ms)
@@ -340,7 +340,7 @@ def test_the_programs_of_an_rmd_that_is_not_replaced_are_ended_too() -> None:
     assert world.requests() == [End(programs=(6,))]
 
 
-def test_a_longer_silence_can_be_announced() -> None:
+def test_rmd_can_announce_a_longer_deadline() -> None:
     world = World()
     world.beat_of_rmd(deadline=1000)
     world.beat_of_rmd(deadline=60_000)
@@ -358,7 +358,7 @@ def test_apphbd_beats_back_as_often_as_rmd_beats() -> None:
     assert beats == list(range(0, 1001, 100))
 
 
-def test_the_watchdog_is_petted_from_the_start_and_while_rmd_is_well() -> None:
+def test_the_watchdog_is_fed_from_the_start_while_rmd_is_healthy() -> None:
     world = World(watchdog_interval_ms=200)
     for now in range(0, 1000, 100):
         world.run_to(now)
@@ -366,7 +366,7 @@ def test_the_watchdog_is_petted_from_the_start_and_while_rmd_is_well() -> None:
     assert world.pets() == [0, 200, 400, 600, 800]
 
 
-def test_the_watchdog_is_not_petted_once_rmd_is_hung_or_dead() -> None:
+def test_the_watchdog_is_not_fed_once_rmd_is_hung_or_dead() -> None:
     world = World(watchdog_interval_ms=200)
     world.beat_of_rmd()
     world.run_to(3000)
@@ -379,20 +379,20 @@ def test_the_watchdog_is_not_petted_once_rmd_is_hung_or_dead() -> None:
     assert world.pets() == [0]
 
 
-def test_a_failed_replacement_is_said() -> None:
+def test_a_failed_replacement_is_logged() -> None:
     world = World()
     [note] = [e for e in world.step(Finished("replace-rmd", "pid 5 did not end")) if isinstance(e, Note)]
     assert note.level == "critical"
     assert "pid 5 did not end" in note.text
 
 
-def test_without_a_watchdog_nothing_is_petted() -> None:
+def test_nothing_is_fed_without_a_watchdog() -> None:
     world = World()
     world.run_to(3000)
     assert world.pets() == []
 
 
-def test_a_program_is_told_who_is_watched() -> None:
+def test_a_program_can_list_the_monitored_clients() -> None:
     world = World(rmd_pid=None)
     world.beat()
     world.run_to(350)
@@ -404,7 +404,7 @@ def test_a_program_is_told_who_is_watched() -> None:
     assert (line.module, line.state, line.silent_ms) == ("cib", "late", 350)
 
 
-def test_a_program_may_not_speak_as_rmd() -> None:
+def test_a_program_cannot_impersonate_rmd() -> None:
     world = World()
     world.beat(pid=5)
     effects = world.step(Received(Client("evil", 1, 1000), Gone(module="cib", pid=5)))
@@ -413,7 +413,7 @@ def test_a_program_may_not_speak_as_rmd() -> None:
     assert world.told()[-1] == (500, "NOHB")
 
 
-def test_another_client_called_rmd_is_not_taken_for_it() -> None:
+def test_another_client_named_rmd_is_not_mistaken_for_rmd() -> None:
     world = World()
     world.beat_of_rmd()
     world.beat("rmd", 666)
@@ -435,7 +435,7 @@ def test_the_number_of_clients_is_bounded() -> None:
     assert len(reply.message.clients) == MAX_CLIENTS
 
 
-def test_a_hung_application_is_forgotten_in_the_end() -> None:
+def test_a_hung_application_is_eventually_forgotten() -> None:
     world = World(rmd_pid=None)
     world.beat("app", 5)
     world.run_to(FORGET_MS + 1)
@@ -456,7 +456,7 @@ moves = st.lists(
 
 
 @given(moves)
-def test_nobody_is_called_hung_before_its_deadline(history: list[tuple[str, int]]) -> None:
+def test_no_client_is_reported_hung_before_its_deadline(history: list[tuple[str, int]]) -> None:
     world = World()
     for move, value in history:
         world.beat_of_rmd(deadline=10_000_000)
@@ -474,7 +474,7 @@ def test_nobody_is_called_hung_before_its_deadline(history: list[tuple[str, int]
     assert all(report.silent_ms >= 500 for report in hung)
 
 
-def test_the_beat_of_rmd_puts_off_the_next_look_unless_that_is_due_already() -> None:
+def test_a_heartbeat_of_rmd_postpones_the_client_check_unless_it_is_overdue() -> None:
     world = World()
     world.beat_of_rmd()
     world.beat()
@@ -484,14 +484,14 @@ def test_the_beat_of_rmd_puts_off_the_next_look_unless_that_is_due_already() -> 
     assert world.timers["clients"] == 300
     world.beat_of_rmd()
     assert world.timers["clients"] == 500
-    world.now = 600  # held up: when the timer fires, that has to be seen
+    world.now = 600  # a stall, which must be detected when the timer fires
     world.beat()
     world.beat_of_rmd()
     assert world.timers["clients"] == 500
 
 
-def test_a_replacement_that_failed_is_tried_again() -> None:
-    """rmd and its workers hung on a disk that is back after a while."""
+def test_a_failed_replacement_is_retried() -> None:
+    """For example, rmd and its workers were blocked on a disk that later recovers."""
     world = World()
     world.beat_of_rmd()
     world.step(Lost(RMD))

@@ -32,7 +32,7 @@ OPEN = Driver(nowayout=False, options=USUAL, timeout_ms=60_000, is_open=True)
         (Kind.OTHER, False, False),
     ],
 )
-def test_what_may_be_opened(kind, in_production, in_a_playground):
+def test_fake_devices_are_allowed_only_in_a_playground(kind, in_production, in_a_playground):
     assert (refusal("/dev/w", kind, fakes_allowed=False) == "") is in_production
     assert (refusal("/dev/w", kind, fakes_allowed=True) == "") is in_a_playground
 
@@ -55,7 +55,7 @@ def test_whether_a_killed_apphbd_stops_the_watchdog(driver, stops):
 @pytest.mark.parametrize(
     ("least", "most", "nearest"), [(0, 0, 10_000), (1_000, 30_000, 10_000), (15_000, 0, 15_000), (1_000, 8_000, 8_000)]
 )
-def test_the_nearest_timeout(least, most, nearest):
+def test_the_timeout_is_clamped_to_the_limits_of_the_driver(least, most, nearest):
     assert nearest_timeout_ms(10_000, Driver(min_timeout_ms=least, max_timeout_ms=most)) == nearest
 
 
@@ -70,7 +70,7 @@ def test_the_nearest_timeout(least, most, nearest):
         ({"timeout_ms": 0, "timeout_rejected": True}, 500),
     ],
 )
-def test_pets_come_often_enough_for_the_times_in_effect(changes, interval_ms):
+def test_the_feed_interval_fits_the_effective_timeouts(changes, interval_ms):
     assert feed_interval_ms(SETTINGS, replace(OPEN, **changes)) == interval_ms
 
 
@@ -104,7 +104,7 @@ def test_a_pretimeout_is_not_set_on_a_shortened_timeout(changes, pretimeout_ms):
         (replace(OPEN, timeout_ms=0, timeout_rejected=True), ["self-fencing is off", "fed every 500 ms"]),
     ],
 )
-def test_concerns(driver, expected):
+def test_driver_limitations_are_reported(driver, expected):
     for concern, words in zip(concerns(SETTINGS, driver), expected, strict=True):
         assert words in concern.what
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What apphbd leaves in the run directory resets the node once, also where that directory outlives the reset."""
+"""A recorded failure resets the node only once, even if the run directory survives the reset."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Root:
     return made
 
 
-def test_a_failure_counts_until_the_node_is_started_anew(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failure_counts_until_the_node_is_restarted(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
     assert former_failure(root) is None
     failure_file.keep(root, FAILURE)
     assert former_failure(root) == FAILURE
@@ -45,14 +45,16 @@ def test_a_failure_does_not_count_after_a_boot(root: Root) -> None:
 
 
 @pytest.mark.parametrize("data", [b"", b'{"start": "\xff', b'{"more":' + b"[" * 100_000], ids=len)
-def test_garbage_is_told_and_resets_nothing(root: Root, data: bytes, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_malformed_file_is_logged_and_causes_no_reset(
+    root: Root, data: bytes, capsys: pytest.CaptureFixture[str]
+) -> None:
     (root.run_dir / failure_file.FILE).write_bytes(data)
     assert former_failure(root) is None
     assert failure_file.FILE in capsys.readouterr().err
 
 
 def test_an_application_that_ended_with_the_machine_has_not_failed(root: Root) -> None:
-    """Else one with the boot flag would have the machine reset at every boot."""
+    """Otherwise an application with the reset flag would reset the machine at every boot."""
     vital = Registration(name="vital", instance="one", pid=7, uid=0, gid=0, interval_ms=1, warntime_ms=0, reset=True)
     nobody: Any = None
     RegistrationFile(root, nobody).keep((vital,))

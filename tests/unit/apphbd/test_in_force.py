@@ -23,17 +23,17 @@ def edited(folder: Path, text: str) -> Root:
 
 
 @pytest.mark.parametrize("text", ["", "watchdog_device /dev/other", "watchdog_device /dev/first\nrealtime perhaps"])
-def test_its_successor_pets_the_device_that_runs(tmp_path: Path, text: str) -> None:
+def test_a_successor_keeps_feeding_the_active_device(tmp_path: Path, text: str) -> None:
     settings = choose_settings(edited(tmp_path, text), "this start")
     assert settings.watchdog_device == "/dev/first"
     assert "keeping the settings of the previous apphbd" in settings.warnings[0]
 
 
-def test_other_changes_count(tmp_path: Path) -> None:
+def test_other_changes_are_applied(tmp_path: Path) -> None:
     assert not choose_settings(edited(tmp_path, "watchdog_device /dev/first\nrealtime no"), "this start").realtime
 
 
-def test_the_files_count_at_a_new_start_and_where_nothing_else_can_be_read(tmp_path: Path) -> None:
+def test_the_configuration_applies_at_a_new_start_or_if_saved_settings_are_malformed(tmp_path: Path) -> None:
     root = edited(tmp_path, "watchdog_device /dev/other")
     assert choose_settings(root, "next start").watchdog_device == "/dev/other"
     (root.run_dir / in_force.FILE).write_bytes(b'{"pair": "\xff')

@@ -48,7 +48,7 @@ def beat(**changes: object) -> Beat:
     return Beat(**fields)  # type: ignore[arg-type]
 
 
-def test_a_true_beat_is_heard(inbox: Inbox) -> None:
+def test_a_valid_heartbeat_is_accepted(inbox: Inbox) -> None:
     inbox.send(codec.encode(beat()))
     assert inbox.heard == [beat()]
     assert inbox.refused == []
@@ -67,14 +67,14 @@ def test_a_true_beat_is_heard(inbox: Inbox) -> None:
         (lambda: b"x" * 70_000, "too long"),
     ],
 )
-def test_what_is_no_true_beat_is_refused_with_the_reason(inbox: Inbox, data: Callable[[], bytes], reason: str) -> None:
+def test_an_invalid_heartbeat_is_rejected_with_the_reason(inbox: Inbox, data: Callable[[], bytes], reason: str) -> None:
     inbox.send(data())
     assert inbox.heard == []
     assert len(inbox.refused) == 1
     assert reason in inbox.refused[0]
 
 
-def test_garbage_neither_ends_it_nor_fills_the_log(inbox: Inbox) -> None:
+def test_random_datagrams_neither_crash_apphbd_nor_flood_the_log(inbox: Inbox) -> None:
     chance = random.Random(7)
     good = codec.encode(beat())
     for _ in range(2000):
@@ -87,8 +87,8 @@ def test_garbage_neither_ends_it_nor_fills_the_log(inbox: Inbox) -> None:
     assert inbox.heard == [beat()]
 
 
-def test_connections_of_one_user_leave_room_for_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """They need not say a word."""
+def test_connections_are_limited_per_user(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The limit also applies to connections that send nothing."""
     door = ApplicationSocket(Root(str(tmp_path)), Mock(now=lambda: 0))
     monkeypatch.setattr(credentials, "peer_of", lambda stream: Peer(1, 1000, 1000))
     pairs = [socket.socketpair() for _ in range(MAX_CONNECTIONS_PER_USER + 1)]

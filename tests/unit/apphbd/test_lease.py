@@ -36,7 +36,7 @@ INTERVAL_MS = 1_000
 
 
 class Node:
-    """apphbd's core, its timers, an rmd that beats, and a device that resets `TIMEOUT_MS` after the last pet."""
+    """apphbd's core with its timers, an rmd that sends heartbeats, and a watchdog with a timeout of `TIMEOUT_MS`."""
 
     def __init__(self, lease_until: int | None = None, now: int = 0) -> None:
         self.now = now
@@ -84,17 +84,17 @@ class Node:
         return "\n".join(e.text for e in self.heard if isinstance(e, Note))
 
 
-def test_rmd_is_told_what_watchdog_there_is() -> None:
+def test_the_watchdog_timeout_is_reported_to_rmd() -> None:
     assert Node().said(Watchdog) == [Send(RMD, Watchdog(timeout_ms=TIMEOUT_MS))]
 
 
-def test_without_a_lease_in_force_it_is_petted_for_ever() -> None:
+def test_without_a_lease_the_watchdog_is_fed_indefinitely() -> None:
     node = Node()
     node.run_to(60_000)
     assert len(node.pets) == 61
 
 
-def test_a_lease_that_runs_out_ends_the_petting_and_rmd_is_the_second_line() -> None:
+def test_an_expired_lease_stops_the_feeding_and_rmd_is_the_fallback() -> None:
     node = Node()
     node.lease(2_500)
     node.run_to(2_500 + TIMEOUT_MS - 1)
@@ -104,10 +104,10 @@ def test_a_lease_that_runs_out_ends_the_petting_and_rmd_is_the_second_line() -> 
     assert node.said(LeaseLapsed) == [Send(RMD, LeaseLapsed(late_ms=TIMEOUT_MS))]
     node.lease(22_000)
     node.run_to(25_000)
-    assert node.pets[-1] == 2_000, "what has lapsed is not petted again"
+    assert node.pets[-1] == 2_000, "feeding must not resume after the lease has lapsed"
 
 
-def test_one_that_is_renewed_in_time_is_petted_at_once() -> None:
+def test_a_renewal_before_the_reset_resumes_feeding_immediately() -> None:
     node = Node()
     node.lease(2_500)
     node.run_to(6_900)
@@ -117,7 +117,7 @@ def test_one_that_is_renewed_in_time_is_petted_at_once() -> None:
     assert node.pets[-1] == 7_000
 
 
-def test_one_that_is_given_back_is_needed_no_more() -> None:
+def test_releasing_the_lease_resumes_feeding() -> None:
     node = Node()
     node.lease(2_500)
     node.run_to(4_000)
@@ -126,14 +126,14 @@ def test_one_that_is_given_back_is_needed_no_more() -> None:
     assert node.pets[-1] == 30_000 and node.said(LeaseLapsed) == []
 
 
-def test_no_lease_is_longer_than_the_longest() -> None:
+def test_the_lease_duration_is_capped() -> None:
     node = Node()
     node.lease(1_000_000)
     node.run_to(20_000)
     assert node.pets[-1] < LEASE_MS
 
 
-def test_a_new_apphbd_goes_on_with_what_is_left() -> None:
+def test_a_new_apphbd_honours_the_previous_lease() -> None:
     node = Node(lease_until=900, now=1_000)
     node.run_to(4_000)
     assert node.pets == []
@@ -143,7 +143,7 @@ def test_a_new_apphbd_goes_on_with_what_is_left() -> None:
 
 @pytest.mark.parametrize("with_the_node", [False, True])
 @pytest.mark.parametrize(("until", "armed"), [(None, False), (2_500, True)])
-def test_the_device_is_closed_in_order_only_without_a_lease(
+def test_the_watchdog_is_disarmed_on_exit_only_without_a_lease(
     until: int | None, armed: bool, with_the_node: bool
 ) -> None:
     node = Node()
@@ -165,15 +165,14 @@ COURSE = st.tuples(st.integers(1, 3_000), st.sampled_from(["renew", "short", "no
 
 
 @given(st.lists(COURSE, max_size=40))
-def test_no_pet_after_the_last_lease_and_none_missing_within_it(course: list[tuple[int, str]]) -> None:
-    """Whatever comes in between: every pet stands before the end of the newest lease; and within leases no gap between
-    two pets is longer than the interval."""
+def test_the_watchdog_is_fed_regularly_during_a_lease_and_never_after_it(course: list[tuple[int, str]]) -> None:
+    """Every feed precedes the end of the newest lease, and during a lease no gap exceeds the interval."""
     node, until = Node(), LEASE_MS
     node.lease(until)
     for wait_ms, what in course:
         before = node.now
         node.run_to(node.now + wait_ms)
-        alive = before + wait_ms < until + TIMEOUT_MS  # else the node is no more
+        alive = before + wait_ms < until + TIMEOUT_MS  # otherwise the node has been reset
         assert all(pet < until for pet in node.pets if pet > before)
         if node.now < until:
             assert node.now - node.pets[-1] <= INTERVAL_MS
@@ -188,7 +187,7 @@ def test_no_pet_after_the_last_lease_and_none_missing_within_it(course: list[tup
             node.lease(until)
 
 
-def test_the_file_keeps_it_for_successors(tmp_path: Path) -> None:
+def test_the_lease_file_round_trips_and_is_validated(tmp_path: Path) -> None:
     root = Root(str(tmp_path))
     root.run_dir.mkdir(parents=True)
     assert lease_file.load(root) is None
@@ -199,7 +198,7 @@ def test_the_file_keeps_it_for_successors(tmp_path: Path) -> None:
         with pytest.raises(lease_file.LeaseFileError):
             lease_file.load(root)
     lease_file.path(root).write_bytes(b"another-boot 5\n")
-    assert lease_file.load(root) is None, "a reboot outlives no lease"
+    assert lease_file.load(root) is None, "a lease must not survive a reboot"
     lease_file.keep(root, None)
     lease_file.keep(root, None)
     assert lease_file.load(root) is None

@@ -24,7 +24,7 @@ class Clock:
 
 
 class Slow:
-    """Arms a timer with each beat; whatever a program says takes it 50 ms."""
+    """A fake core that arms a timer on each heartbeat, and takes 50 ms for each client request."""
 
     def __init__(self, clock: Clock) -> None:
         self.clock = clock
@@ -42,7 +42,7 @@ class Slow:
         return []
 
 
-def test_a_beat_that_waits_counts_however_busy_programs_keep_us(
+def test_a_queued_heartbeat_is_read_before_timers_fire_even_under_load(
     short_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     clock = Clock()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""apphbd.cf and ha.cf's watchdog, good and bad."""
+"""Parsing of apphbd.cf and of the watchdog directive in ha.cf."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from ha.apphbd.model import Settings, read_apphbd_cf, watchdog_of_ha_cf
 from ha.directives import ConfigError
 
 
-def test_every_directive() -> None:
+def test_every_directive_is_parsed() -> None:
     text = "realtime no\nwatchdog_device /dev/watchdog # one\nwatchdog_interval_ms 500\nwatchdog_timeout_ms 4000\n"
     assert read_apphbd_cf(text, "apphbd.cf") == Settings(
         realtime=False, watchdog_device="/dev/watchdog", watchdog_interval_ms=500, watchdog_timeout_ms=4000
     )
 
 
-def test_what_heartbeat_knew_and_has_no_effect_here_is_named() -> None:
+def test_a_heartbeat_3_directive_without_effect_gives_a_warning() -> None:
     [warning] = read_apphbd_cf("notify_plugin recmgr\n", "apphbd.cf").warnings
     assert warning.startswith("apphbd.cf:1: notify_plugin has no effect")
 
@@ -35,7 +35,7 @@ def test_what_heartbeat_knew_and_has_no_effect_here_is_named() -> None:
         ("nonsense", "unknown directive"),
     ],
 )
-def test_mistakes_are_named(text: str, mistake: str) -> None:
+def test_invalid_settings_are_reported(text: str, mistake: str) -> None:
     with pytest.raises(ConfigError, match=mistake):
         read_apphbd_cf(text, "apphbd.cf")
 
@@ -48,13 +48,13 @@ def test_times_are_compared_whatever_the_order_of_their_lines(order: int) -> Non
         read_apphbd_cf("\n".join(["watchdog_timeout_ms 2000", "watchdog_interval_ms 5000"][::order]), "apphbd.cf")
 
 
-def test_the_watchdog_of_ha_cf() -> None:
+def test_the_watchdog_is_read_from_ha_cf() -> None:
     assert watchdog_of_ha_cf("node n1\nwatchdog /dev/watchdog1\n", "ha.cf") == "/dev/watchdog1"
     assert watchdog_of_ha_cf("node n1\n", "ha.cf") == ""
 
 
 @given(st.text())
-def test_any_text_is_settings_or_a_config_error(text: str) -> None:
+def test_any_text_parses_or_raises_a_config_error(text: str) -> None:
     try:
         assert isinstance(read_apphbd_cf(text, "apphbd.cf"), Settings)
     except ConfigError as error:

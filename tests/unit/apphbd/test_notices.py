@@ -43,7 +43,7 @@ from tests.unit.apphbd.test_core import World
         (b"", {}),
     ],
 )
-def test_what_is_understood(data: bytes, said: dict[str, object]) -> None:
+def test_valid_notifications_are_parsed(data: bytes, said: dict[str, object]) -> None:
     assert parse(data, "player", 7) == (Notice(module="player", pid=7, **said), [])  # type: ignore[arg-type]
 
 
@@ -66,7 +66,7 @@ def test_one_bad_assignment_does_not_lose_the_others(data: bytes, complaint: str
 
 
 @pytest.mark.parametrize("data", [b"hello", b"READY=1\n\xff", b"x" * (MAX_NOTICE_BYTES + 1)])
-def test_what_is_no_notice_is_refused(data: bytes) -> None:
+def test_malformed_notifications_are_rejected(data: bytes) -> None:
     with pytest.raises(NoticeError):
         parse(data, "player", 7)
 
@@ -77,7 +77,7 @@ NAMES = st.sampled_from(["READY", "WATCHDOG", "WATCHDOG_USEC", "STOPPING", "STAT
 @given(st.binary(max_size=200) | st.lists(st.tuples(NAMES, st.text(max_size=30))).map(
     lambda pairs: "\n".join(f"{name}={value}" for name, value in pairs).encode("utf-8", "replace")
 ))  # fmt: skip
-def test_garbage_is_refused_or_bounded(data: bytes) -> None:
+def test_arbitrary_input_is_rejected_or_gives_bounded_values(data: bytes) -> None:
     try:
         notice, _ = parse(data, "player", 7)
     except NoticeError:
@@ -87,11 +87,11 @@ def test_garbage_is_refused_or_bounded(data: bytes) -> None:
     assert notice.status is None or (notice.status.isprintable() and len(notice.status) <= MAX_STATUS_LENGTH)
 
 
-# What follows --------------------------------------------------------------------------------------------------------
+# Effect on monitoring ------------------------------------------------------------------------------------------------
 
 
 class Service(World):
-    """An apphbd that rmd has told of a program `player`, pid 7."""
+    """An apphbd that monitors the program `player`, pid 7, for rmd."""
 
     def __init__(self, *, start_deadline_ms: int = 500, watchdog_ms: int = 1000) -> None:
         super().__init__()
@@ -124,7 +124,7 @@ def expectation(
     )  # fmt: skip
 
 
-def test_it_is_ready_when_it_says_so_late_after_three_quarters_and_hung_after_all_of_its_interval() -> None:
+def test_a_service_is_late_after_three_quarters_of_its_interval_and_hung_after_all() -> None:
     service = Service()
     service.run_to(400)
     service.says("READY=1\nSTATUS=serving")
@@ -137,7 +137,7 @@ def test_it_is_ready_when_it_says_so_late_after_three_quarters_and_hung_after_al
     assert service.told("player")[-1] == (5000, "HBAGAIN")
 
 
-def test_a_service_that_never_says_ready_is_hung_and_one_that_only_beats_is_ready_by_its_first_beat() -> None:
+def test_a_silent_service_is_hung_and_a_first_heartbeat_counts_as_ready() -> None:
     silent = Service()
     silent.run_to(5000)
     assert silent.told("player") == [(500, "NOHB")]
@@ -148,7 +148,7 @@ def test_a_service_that_never_says_ready_is_hung_and_one_that_only_beats_is_read
     assert beating.shown()[1] == 1000
 
 
-def test_a_status_alone_is_no_sign_of_life() -> None:
+def test_a_status_alone_is_not_a_heartbeat() -> None:
     service = Service()
     service.run_to(400)
     service.says("STATUS=still loading")
@@ -156,7 +156,7 @@ def test_a_status_alone_is_no_sign_of_life() -> None:
     assert service.told("player") == [(500, "NOHB")]
 
 
-def test_nothing_is_expected_of_a_program_that_promised_nothing_until_it_promises() -> None:
+def test_a_program_is_not_monitored_until_it_sets_a_watchdog_interval() -> None:
     service = Service(start_deadline_ms=0, watchdog_ms=0)
     service.run_to(1_000_000)
     assert service.told("player") == [] and service.shown() == ("well", 0, "")
@@ -166,7 +166,7 @@ def test_nothing_is_expected_of_a_program_that_promised_nothing_until_it_promise
     assert service.promises() == [Promised(module="player", pid=7, main_pid=7, watchdog_ms=200)]
 
 
-def test_a_new_interval_counts_from_when_it_is_said() -> None:
+def test_a_new_interval_counts_from_its_notification() -> None:
     service = Service(start_deadline_ms=0, watchdog_ms=0)
     service.run_to(60_000)
     service.says("READY=1\nWATCHDOG_USEC=1000000")
@@ -174,7 +174,7 @@ def test_a_new_interval_counts_from_when_it_is_said() -> None:
     assert service.told("player") == [(60_750, "HBWARN"), (61_000, "NOHB")]
 
 
-def test_a_changed_interval_and_a_new_main_process_are_told_to_rmd_once() -> None:
+def test_a_changed_interval_and_main_pid_are_reported_to_rmd_once() -> None:
     service = Service()
     service.says("MAINPID=9\nWATCHDOG_USEC=300000")
     service.says("MAINPID=9\nREADY=1")
@@ -185,7 +185,7 @@ def test_a_changed_interval_and_a_new_main_process_are_told_to_rmd_once() -> Non
     assert service.told("player") == [(0, "HBREG")]
 
 
-def test_trigger_is_a_hang_at_once_and_only_once() -> None:
+def test_watchdog_trigger_reports_a_hang_immediately_and_only_once() -> None:
     service = Service()
     service.says("READY=1")
     service.says("WATCHDOG=trigger")
@@ -193,7 +193,7 @@ def test_trigger_is_a_hang_at_once_and_only_once() -> None:
     assert service.told("player") == [(0, "HBREG"), (0, "NOHB")]
 
 
-def test_who_stops_is_watched_no_more_whatever_it_says_then_but_shown_until_it_has_ended() -> None:
+def test_a_stopping_service_is_not_monitored_but_is_listed_until_it_exits() -> None:
     service = Service()
     service.says("READY=1")
     service.says("STOPPING=1")
@@ -215,7 +215,7 @@ def test_a_notice_of_an_unknown_or_ended_process_changes_nothing() -> None:
     assert service.told() == []
 
 
-# Who may speak -------------------------------------------------------------------------------------------------------
+# Sender permissions --------------------------------------------------------------------------------------------------
 
 
 class Host:
@@ -242,7 +242,7 @@ class Host:
 
 
 class Program:
-    """This process is the program; its socket is a pair's end."""
+    """Uses this process as the program, and one end of a socket pair as its notification socket."""
 
     def __init__(self, access: Literal["main", "all"] = "main", pid: int = 0) -> None:
         self.host = Host()
@@ -272,7 +272,7 @@ def program() -> Iterator[Program]:
 
 
 def from_a_child(program: Program, text: bytes) -> int:
-    """Returns the child, which lives on."""
+    """Send `text` from a forked child and return its pid. The child keeps running."""
     ready, say = os.pipe()
     pid = os.fork()
     if pid == 0:
@@ -290,7 +290,7 @@ def end(pid: int) -> None:
     os.waitpid(pid, 0)
 
 
-def test_the_main_process_is_heard(program: Program) -> None:
+def test_the_main_process_may_send_notifications(program: Program) -> None:
     program.said.send(b"READY=1")
     program.turn()
     assert program.host.heard == [Notice(module="player", pid=os.getpid(), ready=True)]
@@ -298,7 +298,7 @@ def test_the_main_process_is_heard(program: Program) -> None:
 
 
 @pytest.mark.parametrize(("access", "heard"), [("main", 0), ("all", 1)])
-def test_a_child_is_heard_where_all_may_speak(access: Literal["main", "all"], heard: int) -> None:
+def test_a_child_may_send_notifications_only_with_access_all(access: Literal["main", "all"], heard: int) -> None:
     program = Program(access)
     child = from_a_child(program, b"READY=1")
     try:
@@ -312,7 +312,7 @@ def test_a_child_is_heard_where_all_may_speak(access: Literal["main", "all"], he
     assert program.host.refused == ([] if heard else refusals)
 
 
-def test_a_stranger_is_refused_also_where_all_may_speak() -> None:
+def test_an_unrelated_process_is_rejected_even_with_access_all() -> None:
     program = Program("all", pid=from_a_child(Program(), b""))
     program.said.send(b"READY=1")
     program.turn()
@@ -321,7 +321,7 @@ def test_a_stranger_is_refused_also_where_all_may_speak() -> None:
     assert program.host.heard == [] and len(program.host.refused) == 1
 
 
-def test_after_mainpid_the_new_main_process_speaks_and_a_foreign_one_is_refused(program: Program) -> None:
+def test_mainpid_moves_the_permission_to_a_child_but_not_to_an_unrelated_process(program: Program) -> None:
     program.said.send(b"MAINPID=1")
     child = from_a_child(program, b"")
     program.said.send(b"MAINPID=%d" % child)
@@ -332,7 +332,7 @@ def test_after_mainpid_the_new_main_process_speaks_and_a_foreign_one_is_refused(
     assert len(program.host.refused) == 3, "pid 1, the child before it was named, the former main process"
 
 
-def test_bad_datagrams_are_refused_and_the_next_is_heard(program: Program) -> None:
+def test_bad_datagrams_are_rejected_and_the_next_is_accepted(program: Program) -> None:
     for data in (b"x" * (MAX_NOTICE_BYTES + 1), b"\xff", b"nonsense"):
         program.said.send(data)
     program.said.send(b"WATCHDOG=1")
@@ -341,7 +341,7 @@ def test_bad_datagrams_are_refused_and_the_next_is_heard(program: Program) -> No
     assert [notice.watchdog for notice in program.host.heard] == ["1"]
 
 
-def test_descriptors_that_come_along_are_closed_which_is_what_a_barrier_waits_for(program: Program) -> None:
+def test_received_descriptors_are_closed_so_that_a_barrier_completes(program: Program) -> None:
     read, write = os.pipe()
     os.set_blocking(read, False)
     socket.send_fds(program.said, [b"BARRIER=1"], [write])
@@ -366,7 +366,7 @@ def test_a_flood_is_read_in_bounded_portions_with_pauses(program: Program) -> No
         program.turn()
         portions.append(len(program.host.heard) - queued)
         queued = len(program.host.heard)
-        assert program.host.readers == {}, "it rests"
+        assert program.host.readers == {}, "reading must pause"
         assert program.notices.due == program.host.time + PAUSE_MS
         program.host.time += PAUSE_MS
         program.notices.read_paused()
@@ -384,7 +384,7 @@ def test_a_descriptor_without_a_program_is_closed() -> None:
     ours.close()
 
 
-def test_descent_is_followed_to_the_root_and_not_beyond() -> None:
+def test_descends_follows_the_chain_of_parents() -> None:
     assert descends(os.getpid(), os.getpid()) and descends(os.getpid(), os.getppid())
     assert not descends(os.getppid(), os.getpid())
     assert not descends(2**22 - 1, os.getpid()) or Path(f"/proc/{2**22 - 1}").exists()

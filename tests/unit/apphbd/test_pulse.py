@@ -22,7 +22,7 @@ TIMES = BeatTimes()
 EXPECTED = Expect(module="cib", pid=7, deadline_ms=1000)
 
 
-def test_only_the_first_beat_is_a_datagram_and_apphbd_hears_the_last_when_it_would_miss_one() -> None:
+def test_only_the_first_heartbeat_is_a_datagram_and_later_ones_are_read_on_demand() -> None:
     line, page, heard = BeatLine(), make_page("cib"), list[Beat]()
     pulses = Pulses(heard.append)
     pulses.on_expect(EXPECTED, os.dup(page))
@@ -40,14 +40,14 @@ def test_only_the_first_beat_is_a_datagram_and_apphbd_hears_the_last_when_it_wou
             inbox.recv(4096)
         pulses.read(10_200)
         beater.beat(10_300)
-        pulses.read(10_300)  # nobody would miss it yet
+        pulses.read(10_300)  # the worker is not due yet
         assert [beat.at_ms for beat in heard] == [10_200]
         pulses.read_all()
         assert [beat.at_ms for beat in heard] == [10_200, 10_300]
         assert (heard[0].module, heard[0].pid, heard[0].deadline_ms) == ("cib", 7, TIMES.deadline_ms)
 
 
-def test_a_new_apphbd_hears_who_beat_before_and_not_who_has_ended() -> None:
+def test_a_new_apphbd_reads_earlier_heartbeats_and_ignores_exited_workers() -> None:
     page, heard = make_page("cib"), list[Beat]()
     pulse = Pulse(os.dup(page), 400, 700, 1000)
     pulse.beat(10_000)
@@ -60,7 +60,7 @@ def test_a_new_apphbd_hears_who_beat_before_and_not_who_has_ended() -> None:
     assert len(heard) == 1
 
 
-def test_a_worker_can_neither_cut_its_page_short_nor_beat_without_a_promise() -> None:
+def test_a_worker_can_neither_truncate_its_page_nor_beat_without_a_deadline() -> None:
     page, heard = make_page("cib"), list[Beat]()
     with pytest.raises(PermissionError):
         os.ftruncate(page, 0)
@@ -83,7 +83,7 @@ def test_a_worker_can_neither_cut_its_page_short_nor_beat_without_a_promise() ->
         (Stopping(), "Stopping"),
     ],
 )
-def test_rmd_reads_the_last_step_and_nothing_of_the_one_before(event: Event, words: str) -> None:
+def test_rmd_reads_the_last_step_without_remnants_of_the_previous_one(event: Event, words: str) -> None:
     page = make_page("cib")
     with open(page, "rb"):
         progress = Progress(Pulse(os.dup(page), 400, 700, 1000).page)
@@ -95,7 +95,7 @@ def test_rmd_reads_the_last_step_and_nothing_of_the_one_before(event: Event, wor
 
 
 @pytest.mark.parametrize("offset", [0, STEP_OFFSET])
-def test_whatever_a_worker_writes_into_its_page_is_one_short_line_to_rmd(offset: int) -> None:
+def test_any_page_content_gives_one_short_printable_line(offset: int) -> None:
     page = make_page("cib")
     with open(page, "rb"):
         Progress(Pulse(os.dup(page), 400, 700, 1000).page).deciding(Stopping(), 0)

@@ -10,7 +10,7 @@ from ha.rmd.core.dependants import dependants_of
     ("died", "expected"),
     [("a", ("d", "c", "b")), ("b", ("d", "c")), ("c", ("d", "b")), ("d", ()), ("e", ())],
 )
-def test_dependants_of_dependants_are_restarted_too_the_latest_first(died: str, expected: tuple[str, ...]) -> None:
+def test_transitive_dependants_are_restarted_the_latest_first(died: str, expected: tuple[str, ...]) -> None:
     restart_with = {
         "a": frozenset[str](), "b": frozenset({"a", "c"}), "c": frozenset({"b"}), "d": frozenset({"c", "a"}),
         "e": frozenset[str](),

@@ -13,7 +13,7 @@ from ha.rmd.io.directories import DirectoryError, check_readable, prepare
 from ha.root import Root
 
 NOBODY = 65534 if os.geteuid() != 65534 else 1
-"""Another user than who runs the tests."""
+"""A uid other than that of the user who runs the tests."""
 
 
 @pytest.mark.parametrize(
@@ -26,11 +26,11 @@ NOBODY = 65534 if os.geteuid() != 65534 else 1
         (0o700, 0o644, NOBODY, "ha.d"),
     ],
 )
-def test_what_a_careful_umask_keeps_from_the_workers_is_named(
+def test_a_file_that_workers_cannot_read_is_reported(
     tmp_path: Path, folder: int, file: int, group: int, culprit: str
 ) -> None:
     root = Root(str(tmp_path))
-    check_readable(root, NOBODY, group)  # no ha.cf yet: others will say so
+    check_readable(root, NOBODY, group)  # a missing ha.cf is reported elsewhere
     root.config_dir.mkdir(parents=True)
     root.ha_cf.write_text("node alpha\n")
     root.ha_cf.chmod(file)
@@ -43,10 +43,10 @@ def test_what_a_careful_umask_keeps_from_the_workers_is_named(
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files away")
-def test_a_user_that_was_made_late_owns_what_its_workers_have_kept(
+def test_worker_files_are_given_to_a_cluster_user_that_was_created_later(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The first start was as root, or hacluster has another number since the system was installed anew."""
+    """The first start was as root, or the uid of hacluster changed when the system was reinstalled."""
     root = Root(str(tmp_path))
     prepare(root)
     old_log = tmp_path / "ha-log"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""rmd's log on a full disk: lines are lost, and rmd goes on. A limit on file sizes stands for the disk."""
+"""On a full disk, rmd drops log lines and keeps running. A file size limit simulates the full disk."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ def log(tmp_path: Path) -> Iterator[loggers.Logger]:
 
 
 @pytest.mark.parametrize("max_bytes", [ROOM_BYTES + 5, 100 * ROOM_BYTES])
-def test_a_full_disk_ends_neither_a_line_nor_the_log(log: loggers.Logger, tmp_path: Path, max_bytes: int) -> None:
-    """Also where the file is about to be rotated, and when it is closed for a reload."""
+def test_logging_to_a_full_disk_does_not_raise(log: loggers.Logger, tmp_path: Path, max_bytes: int) -> None:
+    """This includes rotating the file, and closing it for a reload."""
     loggers.handle_file(log, str(tmp_path / "rmd.log"), "%(message)s\n", rotating=True, maxbytes=max_bytes, backups=2)
     for number in range(5):
         log.info(f"a line {number}")

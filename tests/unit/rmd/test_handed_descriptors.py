@@ -17,13 +17,13 @@ from ha.rmd.model import APPHBD
 from ha.shell.beats import Beater, BeatTimes
 
 MORE_THAN_A_NAMED_SOCKET_QUEUES = 100
-"""net.unix.max_dgram_qlen is 10 where nobody has raised it."""
+"""The default of net.unix.max_dgram_qlen is 10."""
 
 FAR_FROM_THE_HANDED = 100
 
 
 @pytest.mark.parametrize("order", [(0, 1), (1, 0)], ids=["in order", "crossed"])
-def test_handed_descriptors_get_their_numbers_also_where_those_are_taken_by_each_other(order: tuple[int, int]) -> None:
+def test_descriptors_are_renumbered_correctly_even_if_their_numbers_are_swapped(order: tuple[int, int]) -> None:
     report_in, report_out = os.pipe()
     pid = os.fork()
     if pid == 0:
@@ -63,7 +63,7 @@ def _is_open(number: int) -> bool:
     return True
 
 
-def test_the_line_takes_the_beats_of_many_workers_while_apphbd_is_away_and_a_full_one_is_tried_again() -> None:
+def test_heartbeats_queue_while_apphbd_is_down_and_back_off_when_the_socket_is_full() -> None:
     line = BeatLine()
     with socket.socket(fileno=os.dup(line.end_of("cib"))) as end:
         beater = Beater("cib", end, BeatTimes())
@@ -86,8 +86,8 @@ def test_the_line_takes_the_beats_of_many_workers_while_apphbd_is_away_and_a_ful
                 heard.recv(4096)
 
 
-def test_a_worker_takes_its_line_out_of_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    """So that no agent is told of a descriptor that it does not have."""
+def test_a_worker_removes_its_heartbeat_descriptor_from_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Otherwise an agent would inherit the number of a descriptor that it does not have."""
     made = BeatLine()
     monkeypatch.setenv("HA_BEATS", str(os.dup(made.end_of("cib"))))
     line = inherited_line()

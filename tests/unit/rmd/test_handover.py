@@ -22,7 +22,7 @@ HANDOVERS = st.builds(
 
 
 @given(HANDOVERS)
-def test_what_is_written_is_read(given: Handover) -> None:
+def test_a_handover_round_trips(given: Handover) -> None:
     assert from_text(to_text(given)) == given
 
 
@@ -36,7 +36,7 @@ def test_what_is_written_is_read(given: Handover) -> None:
         '{"workers": [["a", 9, [0]]], "lock": 3, "channel": null}', '{"workers": [["a", 9]], "lock": 3, "channel": 4}',
     ],
 )  # fmt: skip
-def test_garbage_is_refused(text: str) -> None:
+def test_a_malformed_handover_is_rejected(text: str) -> None:
     with pytest.raises(ValueError):
         from_text(text)
 
@@ -65,7 +65,7 @@ def sleeping() -> int:
     return pid
 
 
-def test_former_workers_are_killed_and_reaped_and_strangers_let_alone() -> None:
+def test_former_workers_are_killed_and_reaped_but_other_processes_are_not() -> None:
     children = [sleeping(), sleeping()]
     dead = sleeping()
     os.kill(dead, signal.SIGKILL)
@@ -77,7 +77,7 @@ def test_former_workers_are_killed_and_reaped_and_strangers_let_alone() -> None:
     os.kill(os.getppid(), 0)
 
 
-def test_the_last_words_are_read_and_the_streams_closed() -> None:
+def test_the_remaining_output_is_read_and_the_pipes_are_closed() -> None:
     read, write = os.pipe()
     silent, other = os.pipe()
     os.write(write, b"I was about to\n")
@@ -89,7 +89,7 @@ def test_the_last_words_are_read_and_the_streams_closed() -> None:
     os.close(other)
 
 
-def test_what_is_inherited_is_taken_once_and_goes_to_no_further_program(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_handover_is_consumed_once_and_is_not_inherited_further(monkeypatch: pytest.MonkeyPatch) -> None:
     assert handover.inherited() is None
     read, write = os.pipe()
     os.set_inheritable(read, True)

@@ -27,7 +27,7 @@ def node(tmp_path: Path) -> Root:
 
 
 @pytest.mark.parametrize("takeover", [False, True])
-def test_an_editors_lock_is_no_stanza(tmp_path: Path, takeover: bool) -> None:
+def test_an_editor_lock_file_is_not_read_as_a_stanza(tmp_path: Path, takeover: bool) -> None:
     root = node(tmp_path)
     (root.supervisor_dir / ".#x.conf").symlink_to("root@host.4711:1700000000")  # Emacs
     _read_stanzas(root, foreground=True, takeover=takeover)
@@ -37,8 +37,8 @@ def test_an_editors_lock_is_no_stanza(tmp_path: Path, takeover: bool) -> None:
         assert str(root.run_dir / "stanzas") in _read_stanzas(root, foreground=True, takeover=True).read_text()
 
 
-def test_no_reload_where_the_disk_has_become_read_only(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The new image would end at once, and so would apphbd, which takes its place."""
+def test_a_reload_is_refused_on_a_read_only_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The new image would exit immediately, and so would apphbd when it replaces rmd."""
     root = node(tmp_path)
     verify(root)
     monkeypatch.setattr(os, "access", lambda *arguments: False)
@@ -46,7 +46,7 @@ def test_no_reload_where_the_disk_has_become_read_only(tmp_path: Path, monkeypat
         verify(root)
 
 
-def test_an_rmd_that_dies_while_run_is_full_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rmd_is_replaced_even_if_the_run_directory_is_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     root = node(tmp_path)
     configuration = _read_stanzas(root, foreground=True, takeover=False)
 

@@ -27,7 +27,7 @@ def test_a_command_is_a_function_or_a_program(command: str, function: WorkerFunc
     assert worker_function(command) == function
 
 
-def test_the_variables_of_a_stanza() -> None:
+def test_stanza_variables_are_parsed() -> None:
     environment = {"HA_START_DEADLINE_MS": "0", "HA_RESTARTS": "5/10", "HA_ESCALATION": "reset", "OTHER": "x"}
     assert recovery(environment, "cib") == Recovery(0, 5, 10_000, Escalation.RESET)
     assert not recovery(environment, "cib").beats
@@ -49,12 +49,12 @@ def test_the_variables_of_a_stanza() -> None:
         ("HA_RESTART_WITH", "ccm,cib"),
     ],
 )
-def test_mistakes_name_worker_and_variable(variable: str, value: str) -> None:
+def test_errors_name_the_worker_and_the_variable(variable: str, value: str) -> None:
     with pytest.raises(ConfigError, match=f"cib: invalid {variable}"):
         recovery({variable: value}, "cib")
 
 
-def test_rmd_cf() -> None:
+def test_rmd_cf_is_parsed() -> None:
     text = "reset sysrq # hard\nleave_timeout_ms 5000\npair_interval_ms 50\npair_deadline_ms 300\n"
     assert read_rmd_cf(text, "rmd.cf") == Settings(Reset.SYSRQ, 5000, 50, 300)
     assert read_rmd_cf("", "rmd.cf") == Settings()
@@ -70,13 +70,13 @@ def test_rmd_cf() -> None:
         ("nonsense 1", "unknown directive"),
     ],
 )
-def test_mistakes_in_rmd_cf_are_named(text: str, mistake: str) -> None:
+def test_errors_in_rmd_cf_are_reported(text: str, mistake: str) -> None:
     with pytest.raises(ConfigError, match=mistake):
         read_rmd_cf(text, "rmd.cf")
 
 
 @given(st.text())
-def test_any_text_is_settings_or_a_config_error(text: str) -> None:
+def test_any_text_parses_or_raises_a_config_error(text: str) -> None:
     try:
         assert isinstance(read_rmd_cf(text, "rmd.cf"), Settings)
     except ConfigError as error:

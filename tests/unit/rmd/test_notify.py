@@ -30,7 +30,7 @@ from ha.root import Root
         ({"HA_NOTIFY_USER": "unbound"}, NotifySettings("main", 0, 0, "unbound")),
     ],
 )
-def test_what_a_stanza_says(environment: dict[str, str], settings: NotifySettings) -> None:
+def test_notify_settings_are_parsed_from_the_stanza(environment: dict[str, str], settings: NotifySettings) -> None:
     assert notify_settings(environment, "player") == settings
 
 
@@ -47,18 +47,18 @@ def test_what_a_stanza_says(environment: dict[str, str], settings: NotifySetting
         ({"HA_START_DEADLINE_MS": "600001"}, "invalid HA_START_DEADLINE_MS '600001': expected 0 to 600000"),
     ],
 )
-def test_mistakes_are_named(environment: dict[str, str], complaint: str) -> None:
+def test_invalid_settings_are_reported(environment: dict[str, str], complaint: str) -> None:
     with pytest.raises(ConfigError, match=complaint):
         notify_settings(environment, "player")
 
 
-def test_a_worker_is_told_that_it_beats_by_itself() -> None:
+def test_watchdog_ms_is_rejected_for_a_worker() -> None:
     refuse_for_worker({"HA_START_DEADLINE_MS": "1"}, "cib")
     with pytest.raises(ConfigError, match="cib: HA_WATCHDOG_MS applies only to external programs"):
         refuse_for_worker({"HA_WATCHDOG_MS": "1000"}, "cib")
 
 
-def test_a_user_that_is_not_there_is_named_where_rmd_could_have_obeyed() -> None:
+def test_an_unknown_user_is_an_error_only_if_rmd_runs_as_root() -> None:
     settings = NotifySettings(user="no-such-user")
     if os.geteuid() != 0:
         assert owner_of(settings, "player", None) == os.geteuid()
@@ -75,7 +75,7 @@ def root(tmp_path: Path) -> Root:
     return Root(str(tmp_path))
 
 
-def test_the_socket_is_its_users_alone_and_gone_afterwards(root: Root) -> None:
+def test_the_socket_is_private_to_its_user_and_removed_on_close(root: Root) -> None:
     notify = NotifySocket(root, "player", NotifySettings(watchdog_ms=3000, start_deadline_ms=500), os.geteuid())
     assert stat.S_IMODE(notify.path.stat().st_mode) == 0o600
     assert stat.S_IMODE(root.path(PLACE).stat().st_mode) == 0o711
@@ -87,13 +87,13 @@ def test_the_socket_is_its_users_alone_and_gone_afterwards(root: Root) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as out:
         out.sendto(b"READY=1", environment["NOTIFY_SOCKET"])
     assert notify.socket.recv(100) == b"READY=1"
-    again = NotifySocket(root, "player", NotifySettings(), os.geteuid())  # one that an rmd which was killed left behind
+    again = NotifySocket(root, "player", NotifySettings(), os.geteuid())  # replaces the socket of a killed rmd
     again.close()
     assert not again.path.exists()
     notify.close()
 
 
-def test_what_it_promised_goes_into_the_next_expectation(root: Root) -> None:
+def test_settings_sent_by_the_program_carry_over_to_the_next_expectation(root: Root) -> None:
     notify = NotifySocket(root, "player", NotifySettings(watchdog_ms=3000, start_deadline_ms=500), os.geteuid())
     assert notify.owes_ready
     first = notify.expectation("player", 7)
@@ -108,7 +108,7 @@ def test_what_it_promised_goes_into_the_next_expectation(root: Root) -> None:
     notify.close()
 
 
-def test_a_name_that_is_too_long_and_a_place_that_is_not_ours_are_named(root: Root) -> None:
+def test_an_overlong_name_and_a_foreign_directory_are_rejected(root: Root) -> None:
     with pytest.raises(OSError, match="choose a shorter name"):
         NotifySocket(root, "p" * 100, NotifySettings(), os.geteuid())
     root.path(PLACE).rmdir()

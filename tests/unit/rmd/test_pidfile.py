@@ -11,7 +11,7 @@ import pytest
 from ha.rmd.io.pidfile import AlreadyRunning, PidFile, holder, read_pid
 
 
-def test_it_holds_our_number_while_it_is_held(tmp_path: Path) -> None:
+def test_the_file_contains_our_pid_while_it_is_locked(tmp_path: Path) -> None:
     path = tmp_path / "rmd.pid"
     assert holder(path) is None
     with PidFile(path):
@@ -21,13 +21,13 @@ def test_it_holds_our_number_while_it_is_held(tmp_path: Path) -> None:
     assert holder(path) is None
 
 
-def test_a_second_one_is_told_who_runs(tmp_path: Path) -> None:
+def test_a_second_instance_reports_the_running_pid(tmp_path: Path) -> None:
     path = tmp_path / "rmd.pid"
     with PidFile(path), pytest.raises(AlreadyRunning, match=f"already running with pid {os.getpid()}"):
         PidFile(path).acquire()
 
 
-def test_a_stale_file_means_nothing(tmp_path: Path) -> None:
+def test_a_stale_file_is_ignored(tmp_path: Path) -> None:
     path = tmp_path / "rmd.pid"
     path.write_text("1\n")
     assert holder(path) is None
@@ -35,14 +35,14 @@ def test_a_stale_file_means_nothing(tmp_path: Path) -> None:
         assert read_pid(path) == os.getpid()
 
 
-def test_garbage_in_it_means_nothing(tmp_path: Path) -> None:
+def test_a_malformed_file_is_overwritten(tmp_path: Path) -> None:
     path = tmp_path / "rmd.pid"
     path.write_bytes(b"\xff\x00 no number" * 100)
     with PidFile(path):
         assert read_pid(path) == os.getpid()
 
 
-def test_waiting_for_a_holder_that_stays_ends_in_time(tmp_path: Path) -> None:
+def test_waiting_for_the_lock_times_out(tmp_path: Path) -> None:
     path = tmp_path / "rmd.pid"
     with PidFile(path), pytest.raises(AlreadyRunning):
         PidFile(path, wait_ms=50).acquire()

@@ -78,7 +78,7 @@ class World:
         return [effect.text for effect in self.effects if isinstance(effect, Note)]
 
 
-def test_the_hung_is_killed_then_its_script_runs_and_its_own_hang_up_is_no_failure() -> None:
+def test_a_hung_process_is_killed_before_its_script_runs_and_its_hangup_is_ignored() -> None:
     world = World()
     assert world.hear(event("NOHB")) == [KillProcess((0, "one"), 7, UID)]
     assert world.hear(event("HUP")) == []
@@ -87,7 +87,7 @@ def test_the_hung_is_killed_then_its_script_runs_and_its_own_hang_up_is_no_failu
     assert world.finished() == [] and world.core.due is None
 
 
-def test_a_hang_up_that_comes_after_the_script_has_ended_is_still_the_killed_ones() -> None:
+def test_a_late_hangup_of_the_killed_process_is_ignored() -> None:
     world = World()
     world.hear(event("NOHB"))
     world.ended()
@@ -100,19 +100,19 @@ def test_kill_no_leaves_the_process_to_the_script() -> None:
     world = World(action(kill=False))
     [run] = world.hear(event("NOHB"))
     assert isinstance(run, RunScript)
-    assert world.hear(event("HUP")) == [], "the script has ended it"
+    assert world.hear(event("HUP")) == [], "a hangup caused by the script must be ignored"
 
 
-def test_what_does_not_end_is_not_started_again() -> None:
+def test_a_process_that_does_not_exit_is_not_replaced() -> None:
     world = World()
     world.hear(event())
     assert world.core.due == world.now + KILL_TIMEOUT_MS
     assert world.wait() == []
     assert "not starting a replacement" in world.told()[-1]
-    assert world.ended() == [], "it ends late: whoever freed it is there already"
+    assert world.ended() == [], "a late exit must not run the script"
 
 
-def test_a_failure_during_a_run_is_answered_after_it() -> None:
+def test_a_failure_during_a_script_run_is_handled_afterwards() -> None:
     world = World(action(kill=False, interval_ms=1))
     world.hear(event(pid=7))
     assert world.hear(event("HUP", pid=8)) == [] == world.hear(event("NOHB", pid=9))
@@ -134,7 +134,7 @@ def test_runs_are_throttled_by_interval_and_by_number_and_none_is_lost() -> None
     assert sum("rate limit" in text for text in world.told()) == 4
 
 
-def test_a_script_that_runs_for_too_long_is_ended_and_only_then_the_next_one_runs() -> None:
+def test_a_script_that_times_out_is_ended_before_the_next_one_runs() -> None:
     world = World(action(kill=False, timeout_ms=500))
     world.hear(event(pid=7))
     assert world.wait() == [EndScript((0, "one"))]
@@ -145,7 +145,7 @@ def test_a_script_that_runs_for_too_long_is_ended_and_only_then_the_next_one_run
     assert isinstance(run, RunScript) and run.event.pid == 8
 
 
-def test_others_and_other_events_are_passed_over() -> None:
+def test_other_applications_and_events_are_ignored() -> None:
     world = World(action(instance="one"))
     for other in (
         event(name="other"), event(instance="two"), event(uid=UID + 1), event("HBAGAIN"),
@@ -155,7 +155,7 @@ def test_others_and_other_events_are_passed_over() -> None:
     assert world.effects == []
 
 
-def test_instances_do_not_wait_for_each_other_up_to_a_bound() -> None:
+def test_instances_recover_in_parallel_up_to_a_limit() -> None:
     world = World(action(kill=False))
     started = [world.hear(event(instance=str(number))) for number in range(MAX_RUNNING + 1)]
     assert [len(orders) for orders in started] == [1] * MAX_RUNNING + [0]
@@ -165,7 +165,7 @@ def test_instances_do_not_wait_for_each_other_up_to_a_bound() -> None:
     assert len(world.wait()) == 1
 
 
-def test_what_is_remembered_is_bounded_and_the_busy_are_not_forgotten() -> None:
+def test_tracking_is_bounded_and_active_recoveries_are_not_evicted() -> None:
     world = World(action())
     for number in range(MAX_TRACKED):
         assert len(world.hear(event(instance=str(number), pid=number + 1))) == 1
@@ -177,7 +177,7 @@ def test_what_is_remembered_is_bounded_and_the_busy_are_not_forgotten() -> None:
 
 
 @given(st.lists(st.tuples(st.sampled_from(["NOHB", "HUP", "HBAGAIN", "ended", "finished", "wait"]), st.integers(1, 3))))
-def test_never_two_scripts_of_one_instance_and_never_one_beside_what_it_replaces(
+def test_a_script_never_overlaps_another_script_or_the_process_it_replaces(
     steps: list[tuple[str, int]],
 ) -> None:
     world = World(action(interval_ms=10, max_runs=2, period_ms=100_000, timeout_ms=50))
@@ -209,7 +209,7 @@ def test_never_two_scripts_of_one_instance_and_never_one_beside_what_it_replaces
 
 
 class StoppingNode:
-    """As much of rmd as the runner asks."""
+    """The minimal fake of rmd that RecoveryRunner needs."""
 
     accepts_starts = False
 
@@ -220,7 +220,7 @@ class StoppingNode:
         self.said.append(text)
 
 
-def test_a_node_that_stops_begins_nothing_and_does_not_turn_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_stopping_node_starts_no_recovery_and_sets_no_deadline(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(clock, "now", lambda: 1_000_000)
     node = StoppingNode()
     runner = RecoveryRunner(node, [action()], None, node)  # type: ignore[arg-type]
@@ -232,10 +232,10 @@ def test_a_node_that_stops_begins_nothing_and_does_not_turn_for_it(monkeypatch: 
     assert runner.due == 1_000_000 + KILL_TIMEOUT_MS
 
 
-# What a script is given, and which is run at all ---------------------------------------------------------------------
+# The script's environment and permission checks ----------------------------------------------------------------------
 
 
-def test_the_environment_is_what_stands_here_and_nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_script_environment_contains_only_the_listed_variables(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LD_PRELOAD", "/x/evil.so")
     found = environment_of(ACCOUNT, event())
     assert found["HA_APPLICATION"] == "player" and found["HA_EVENT"] == "APPHB_NOHB" and found["HOME"] == "/home/media"
@@ -260,6 +260,6 @@ def test_a_script_that_others_could_have_written_is_not_run(tmp_path: Path) -> N
         assert _why_not(str(script), me) == "it belongs to uid 65533, neither root nor me"
 
 
-def test_whose_a_process_is() -> None:
+def test_the_uids_of_a_process_are_read() -> None:
     assert _uids_of(os.getpid()) == {os.getuid(), os.geteuid()}
     assert _uids_of(2**22 + 1) == set()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""recoverymgrd.conf: what is read, and what is refused with its line."""
+"""Parsing of recoverymgrd.conf, and errors with their line numbers."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def read(text: str) -> tuple[RecoveryStanza, ...]:
     return read_recoverymgrd_conf(text, "r.conf")
 
 
-def test_the_classic_form() -> None:
+def test_the_classic_syntax_is_parsed() -> None:
     player, other = read(CLASSIC)
     assert player == RecoveryStanza(
         "r.conf:2", "nobody", "nogroup", "/usr/lib/restart/player",
@@ -52,7 +52,7 @@ def test_the_classic_form() -> None:
     assert read("") == read("# nothing\n\n") == ()
 
 
-def test_our_additions() -> None:
+def test_the_extensions_are_parsed() -> None:
     [stanza] = read(OURS)
     assert stanza == RecoveryStanza(
         "r.conf:1", "nobody", "nogroup", "/x/player", {"NOHB": None}, instance="first one", uid="media", gid="7",
@@ -99,7 +99,7 @@ def block(inner: str) -> str:
         ("#" * (MAX_CONFIG_BYTES + 1), "too large"),
     ],
 )  # fmt: skip
-def test_mistakes_are_named_with_their_line(text: str, mistake: str) -> None:
+def test_errors_are_reported_with_their_line(text: str, mistake: str) -> None:
     with pytest.raises(ConfigError) as raised:
         read(text)
     assert mistake in str(raised.value)
@@ -109,7 +109,7 @@ WORDS = st.sampled_from(["a:b", "/x/y", "{", "}", "=", "APPHB_HUP", "kill", "yes
 
 
 @given(st.text(max_size=100) | st.lists(WORDS, max_size=30).map(" ".join))
-def test_any_text_is_stanzas_or_a_config_error_with_its_line(text: str) -> None:
+def test_any_text_parses_or_raises_a_config_error_with_its_line(text: str) -> None:
     try:
         stanzas = read(text)
     except ConfigError as error:
@@ -126,7 +126,7 @@ def own() -> tuple[str, str]:
     return me.pw_name, grp.getgrgid(me.pw_gid).gr_name
 
 
-def test_an_account_is_found_and_its_applications_are_its_users_and_roots() -> None:
+def test_a_stanza_matches_applications_of_its_user_and_of_root_by_default() -> None:
     user, group = own()
     action = find_account(read(f"{user}:{group} /x/player {{ APPHB_HUP }}")[0])
     uid, gid = action.account.uid, action.account.gid
@@ -140,7 +140,7 @@ def test_an_account_is_found_and_its_applications_are_its_users_and_roots() -> N
     assert not narrow.concerns("player", "one", 17, 0)
 
 
-def test_accounts_that_are_not_there_are_named_with_their_line() -> None:
+def test_unknown_accounts_are_reported_with_their_line() -> None:
     user, group = own()
     for owner, inner, mistake in (
         (f"no-such-user:{group}", "", "r.conf:1: unknown user 'no-such-user'"),
@@ -155,7 +155,7 @@ def test_accounts_that_are_not_there_are_named_with_their_line() -> None:
 
 
 @pytest.mark.skipif(os.geteuid() == 0, reason="root may run a script as anybody")
-def test_an_ordinary_user_runs_no_script_as_another() -> None:
+def test_only_root_may_run_a_script_as_another_user() -> None:
     root = pwd.getpwuid(0)
     with pytest.raises(ConfigError, match="only root may run"):
         find_account(read(f"{root.pw_name}:{grp.getgrgid(root.pw_gid).gr_name} /x/y {{ APPHB_HUP }}")[0])

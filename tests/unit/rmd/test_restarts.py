@@ -21,24 +21,24 @@ def test_a_crash_loop_waits_longer_each_time_up_to_a_second() -> None:
 
 
 @pytest.mark.parametrize(("lived_ms", "delay_ms"), [(WELL_MS - 1, 100), (WELL_MS, 0)])
-def test_who_was_well_for_a_while_comes_back_at_once(lived_ms: int, delay_ms: int) -> None:
+def test_a_worker_that_ran_long_enough_is_restarted_immediately(lived_ms: int, delay_ms: int) -> None:
     restarts = Restarts(ENDLESS)
     restarts.died(1, 0)
     restarts.died(1, 1)
     assert restarts.died(lived_ms, 5000).delay_ms == delay_ms
 
 
-def test_too_many_within_the_period_is_said_once_and_counted_anew() -> None:
+def test_exceeding_the_limit_is_reported_once_and_resets_the_count() -> None:
     restarts = Restarts(Recovery(max_restarts=3, period_ms=1000))
     assert [restarts.died(1, now).exceeded for now in (0, 300, 600, 900, 950)] == [False, False, False, True, False]
 
 
-def test_what_is_older_than_the_period_does_not_count() -> None:
+def test_exits_older_than_the_period_do_not_count() -> None:
     restarts = Restarts(Recovery(max_restarts=3, period_ms=1000))
     assert not any(restarts.died(1, now).exceeded for now in range(0, 10_000, 334))
 
 
-def test_an_operators_start_forgives() -> None:
+def test_a_manual_start_clears_the_restart_limit() -> None:
     restarts = Restarts(Recovery(max_restarts=3, period_ms=1000))
     for now in range(3):
         restarts.died(1, now)
@@ -59,17 +59,17 @@ def test_a_delay_is_never_longer_than_a_second(deaths: list[tuple[int, int]]) ->
 @pytest.mark.parametrize(
     ("starts_ms", "deadline_ms", "hung", "expected_ms"),
     [
-        ([], 0, 0, 10_000),  # never ready: the stanza's
-        ([8], 333, 0, 333),  # heartbeat by default: its own
+        ([], 0, 0, 10_000),  # never ready: the deadline of the stanza
+        ([8], 333, 0, 333),  # heartbeat with default settings: its heartbeat deadline
         ([8], 100, 0, 300),  # a short deadtime: the floor
-        ([8], 1_000, 0, 1_000),  # the others
-        ([8, 900, 8], 1_000, 0, 2_700),  # it once needed long
+        ([8], 1_000, 0, 1_000),  # the other workers
+        ([8, 900, 8], 1_000, 0, 2_700),  # one start was slow
         ([8], 1_000, 1, 2_000),
         ([8], 1_000, 2, 4_000),
-        ([8], 1_000, 60, 10_000),  # never beyond the stanza's
+        ([8], 1_000, 60, 10_000),  # capped by the deadline of the stanza
     ],
 )
-def test_who_was_ready_once_is_soon_missed_in_its_start(
+def test_the_start_deadline_adapts_to_earlier_starts(
     starts_ms: list[int], deadline_ms: int, hung: int, expected_ms: int
 ) -> None:
     restarts = Restarts(Recovery())
@@ -80,7 +80,7 @@ def test_who_was_ready_once_is_soon_missed_in_its_start(
     assert restarts.start_deadline_ms == expected_ms
 
 
-def test_a_start_that_came_to_its_end_takes_the_doubling_back() -> None:
+def test_a_successful_start_resets_the_doubled_deadline() -> None:
     restarts = Restarts(Recovery())
     restarts.became_ready(8, 1_000)
     restarts.hung_in_start()
@@ -88,11 +88,11 @@ def test_a_start_that_came_to_its_end_takes_the_doubling_back() -> None:
     assert restarts.start_deadline_ms == 1_000
 
 
-def test_a_worker_that_owes_no_beat_has_no_start_deadline() -> None:
+def test_a_worker_without_heartbeats_has_no_start_deadline() -> None:
     assert Restarts(Recovery(start_deadline_ms=0)).start_deadline_ms == 0
 
 
-def test_apphbd_has_its_start_deadline_and_then_the_pairs() -> None:
+def test_apphbd_has_the_start_deadline_first_and_then_the_pair_deadline() -> None:
     watch = PairWatch(start_deadline_ms=5000, deadline_ms=300)
     watch.started(0)
     assert not watch.frozen(4999)
@@ -102,18 +102,18 @@ def test_apphbd_has_its_start_deadline_and_then_the_pairs() -> None:
     assert watch.frozen(400)
 
 
-def test_nobody_is_frozen_who_does_not_run() -> None:
+def test_apphbd_is_not_frozen_while_it_is_not_running() -> None:
     watch = PairWatch(start_deadline_ms=5000, deadline_ms=300)
     assert not watch.frozen(10_000)
     watch.started(0)
     watch.ended()
     assert not watch.frozen(10_000)
-    watch.beat(5)  # a word that was still under way
+    watch.beat(5)  # a heartbeat that was still in flight
     assert watch.due is None
 
 
 @pytest.mark.parametrize(("late_ms", "frozen"), [(LATENESS_TOLERANCE_MS, True), (LATENESS_TOLERANCE_MS + 1, False)])
-def test_rmd_held_up_itself_accuses_nobody(late_ms: int, frozen: bool) -> None:
+def test_a_stalled_rmd_does_not_declare_apphbd_frozen(late_ms: int, frozen: bool) -> None:
     watch = PairWatch(start_deadline_ms=5000, deadline_ms=300)
     watch.started(0)
     watch.beat(0)

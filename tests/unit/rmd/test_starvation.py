@@ -39,13 +39,13 @@ def waited(waited_ms: int) -> Usage:
 
 
 @pytest.mark.parametrize(("ran_ms", "is_excused"), [(0, True), (100, True), (290, False)])
-def test_a_wait_that_is_not_over_counts_although_the_kernel_has_not_added_it(ran_ms: int, is_excused: bool) -> None:
+def test_an_ongoing_cpu_wait_counts_before_the_kernel_accounts_for_it(ran_ms: int, is_excused: bool) -> None:
     starvation = Starvation()
     starvation.late(PID, 700, Usage(0, 0, is_runnable=True), now=700)
     assert starvation.excuses(PID, Usage(ran_ms, 0, is_runnable=True), DEADLINE_MS, now=1_000) == is_excused
 
 
-def test_the_kernel_tells_that_we_run_and_nothing_of_who_is_not_there() -> None:
+def test_usage_is_read_for_a_live_process_and_none_for_a_missing_one() -> None:
     ours = usage_of(os.getpid())
     if ours is None:
         pytest.skip("this kernel keeps no account")
@@ -53,24 +53,24 @@ def test_the_kernel_tells_that_we_run_and_nothing_of_who_is_not_there() -> None:
     assert usage_of(1 << 23) is None
 
 
-def test_who_waited_most_of_the_time_is_judged_again() -> None:
+def test_a_starved_worker_is_checked_again_later() -> None:
     starvation = Starvation()
     starvation.late(PID, 700, waited(5_000), now=700)
     assert starvation.excuses(PID, waited(5_200), deadline_ms=DEADLINE_MS, now=1_000)
     assert starvation.overdue(now=1_499) == {}
     assert starvation.due() == 1_500
     assert starvation.overdue(now=1_500) == {PID: 1_500}
-    assert not starvation.excuses(PID, waited(5_300), deadline_ms=DEADLINE_MS, now=1_500), "it ran, for long"
+    assert not starvation.excuses(PID, waited(5_300), deadline_ms=DEADLINE_MS, now=1_500), "it was not starved"
     assert starvation.due() is None
 
 
-def test_who_runs_or_sleeps_is_hung() -> None:
+def test_a_worker_that_was_not_starved_is_hung() -> None:
     starvation = Starvation()
     starvation.late(PID, 700, waited(5_000), now=700)
     assert not starvation.excuses(PID, waited(5_100), deadline_ms=DEADLINE_MS, now=1_000)
 
 
-def test_patience_has_an_end() -> None:
+def test_the_extension_for_starvation_is_bounded() -> None:
     starvation = Starvation()
     starvation.late(PID, 700, waited(0), now=700)
     judged = [now for now in range(1_000, 9_000, 500)
@@ -78,13 +78,13 @@ def test_patience_has_an_end() -> None:
     assert judged[-1] < MAX_DEADLINES * DEADLINE_MS <= judged[-1] + 500
 
 
-def test_a_kernel_that_does_not_tell_excuses_nobody() -> None:
+def test_no_extension_is_granted_without_scheduler_statistics() -> None:
     starvation = Starvation()
     starvation.late(PID, 700, None, now=700)
     assert not starvation.excuses(PID, None, deadline_ms=DEADLINE_MS, now=1_000)
 
 
-def test_who_beats_again_is_forgotten() -> None:
+def test_a_worker_that_resumes_its_heartbeats_is_no_longer_tracked() -> None:
     starvation = Starvation()
     starvation.late(PID, 700, waited(0), now=700)
     assert starvation.excuses(PID, waited(300), deadline_ms=DEADLINE_MS, now=1_000)
@@ -93,10 +93,10 @@ def test_who_beats_again_is_forgotten() -> None:
 
 
 @pytest.mark.parametrize(("beat_at", "is_killed"), [(1_000, True), (1_450, False)])
-def test_one_that_was_excused_and_beats_again_lives_before_apphbd_has_told(
+def test_a_starved_worker_that_resumes_is_spared_before_apphbd_reports_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, beat_at: int, is_killed: bool
 ) -> None:
-    page, pid = make_page("heartbeat"), 1 << 23  # of no process: the kernel has no further excuse for it
+    page, pid = make_page("heartbeat"), 1 << 23  # an unused pid, so there is no further extension
     kills: list[int] = []
     worker = SimpleNamespace(
         name="heartbeat",
@@ -121,7 +121,7 @@ def test_one_that_was_excused_and_beats_again_lives_before_apphbd_has_told(
     [(range(0, 1_400, 55), True), ((0, 2_000), False), ((0, *range(225, 2_000, 165)), True)],
     ids=["in time", "held up", "a little late at every beat"],
 )
-def test_an_rmd_that_was_held_up_in_its_work_does_not_accuse_apphbd(
+def test_a_stalled_rmd_does_not_kill_apphbd(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, turns_at: Sequence[int], is_killed: bool
 ) -> None:
     kills: list[int] = []

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The inner names of supervisor that rmd overrides or calls: a new release that lacks one is noticed here.
+"""Detects a release of supervisor that changes the internals which rmd overrides or calls.
 
-supervisor promises none of them: that is why its minor release is pinned in pyproject.toml.
+They are not a stable API, which is why pyproject.toml pins the minor release.
 """
 
 from __future__ import annotations
@@ -55,10 +55,10 @@ from supervisor.medusa import asyncore_25
         (loggers.Handler, "emit", ["self", "record"]),
     ],
 )
-def test_supervisor_has_what_rmd_builds_on(owner: type, name: str, parameters: list[str]) -> None:
+def test_supervisor_has_the_methods_that_rmd_uses(owner: type, name: str, parameters: list[str]) -> None:
     assert list(inspect.signature(getattr(owner, name)).parameters) == parameters
 
 
-def test_the_loop_of_its_sockets_is_a_dictionary_by_descriptor() -> None:
+def test_asyncore_has_the_socket_map_and_exit_now() -> None:
     assert isinstance(asyncore_25.socket_map, dict)
     assert issubclass(asyncore_25.ExitNow, Exception)

@@ -27,7 +27,7 @@ from tests.unit.runner.watching import Waiter
 
 
 class Bench:
-    """A worker's side, and a second one that takes over after the first was "killed"."""
+    """The worker's side of the runners: starts jobs and collects their results."""
 
     def __init__(self, directory: Path) -> None:
         self.spool = Spool(directory)
@@ -46,7 +46,7 @@ class Bench:
 
     def note(self, job_id: str) -> OnEnd:
         def on_end(end: End) -> None:
-            assert job_id not in self.ends, "one end for each job"
+            assert job_id not in self.ends, "a job ended twice"
             self.ends[job_id] = end
 
         return on_end
@@ -79,24 +79,24 @@ def test_exit_codes_output_and_input(bench: Bench) -> None:
     ("argv", "code"),
     [(("/nonexistent",), errno.ENOENT), (("/etc/passwd",), errno.EACCES), (("/bin/true", "a\0b"), errno.EINVAL)],
 )
-def test_what_cannot_be_executed(bench: Bench, argv: tuple[str, ...], code: int) -> None:
+def test_an_exec_failure_is_reported_with_its_errno(bench: Bench, argv: tuple[str, ...], code: int) -> None:
     end = bench.run("", argv=argv)
     assert (end.fate, end.code) == ("not started", code)
 
 
-def test_too_large_an_environment(bench: Bench) -> None:
+def test_an_oversized_environment_is_reported_as_e2big(bench: Bench) -> None:
     end = bench.run("true", environment={"X": "x" * 3_000_000})
     assert (end.fate, end.code) == ("not started", errno.E2BIG)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can run an agent as somebody else")
-def test_an_agent_of_another_user(bench: Bench) -> None:
+def test_an_agent_can_run_as_another_user(bench: Bench) -> None:
     script = "id -u; id -G; ls /proc/self/fd | wc -l; echo $A; kill -TERM $$"
     plain = bench.run(script, environment={"A": "b", "PATH": os.environ["PATH"]})
     end = bench.run(script, environment={"A": "b", "PATH": os.environ["PATH"]}, owner=(65534, 65533))
     uid, groups, *rest = end.stdout.split()
     assert (uid, groups, rest) == (b"65534", b"65533", plain.stdout.split()[-2:])
-    assert (end.fate, end.code) == ("signalled", signal.SIGTERM), "what the runner ignores the agent does not"
+    assert (end.fate, end.code) == ("signalled", signal.SIGTERM), "the agent must not inherit ignored signals"
     assert bench.run("", argv=("/nowhere",), owner=(65534, 65533)).code == errno.ENOENT
     assert bench.run("sleep 60", timeout_ms=200, owner=(65534, 65533)).fate == "timeout"
 
@@ -108,7 +108,7 @@ def test_the_beginning_of_the_output_and_the_end_of_the_errors_are_kept(bench: B
     assert end.dropped_bytes == 2 * 3_893 - 19
 
 
-def test_sigterm_first_when_there_is_a_grace(bench: Bench) -> None:
+def test_sigterm_is_sent_first_if_there_is_a_grace_period(bench: Bench) -> None:
     script = 'trap "echo bye; exit 0" TERM; while :; do sleep 0.01; done'
     assert bench.run(script, timeout_ms=100, term_grace_ms=5_000).stdout == b"bye\n"
     assert bench.run(script, timeout_ms=100).stdout == b""
@@ -117,19 +117,19 @@ def test_sigterm_first_when_there_is_a_grace(bench: Bench) -> None:
     assert end.exec_ms >= 200
 
 
-def test_a_child_that_holds_the_pipe_does_not_hold_the_end(bench: Bench) -> None:
+def test_a_child_that_keeps_the_pipe_open_does_not_delay_the_result(bench: Bench) -> None:
     end = bench.run("sleep 100 & echo $!; exit 0")
     assert (end.fate, end.code) == ("exited", 0)
     os.kill(int(end.stdout), signal.SIGKILL)
 
 
-def test_a_hundred_at_once(bench: Bench) -> None:
+def test_a_hundred_concurrent_jobs_all_complete(bench: Bench) -> None:
     jobs = [bench.start(f"echo {n}") for n in range(100)]
     assert [int(bench.end_of(job).stdout) for job in jobs] == list(range(100))
 
 
 def spare_of(bench: Bench) -> int:
-    """The pid of the runner that waits after a job."""
+    """Run a job and return the pid of the spare runner that is forked afterwards."""
 
     def waiting() -> int:
         for pid in family(bench.server.pid):
@@ -142,12 +142,12 @@ def spare_of(bench: Bench) -> int:
     return wait_for(waiting, "a runner is forked ahead")
 
 
-def test_the_next_job_is_run_by_a_runner_that_was_forked_ahead(bench: Bench) -> None:
+def test_the_next_job_uses_the_spare_runner(bench: Bench) -> None:
     spare = spare_of(bench)
     assert int(bench.run("echo $PPID").stdout) == spare
 
 
-def test_a_spare_runner_that_was_killed_costs_no_job(bench: Bench) -> None:
+def test_killing_the_spare_runner_loses_no_job(bench: Bench) -> None:
     spare = spare_of(bench)
     os.kill(spare, signal.SIGKILL)
     wait_for(lambda: start_ticks(spare) is None, "it is gone")
@@ -161,7 +161,7 @@ def test_a_spare_runner_ends_with_its_server(bench: Bench) -> None:
         wait_for(lambda: has_ended(life.fileno()), "it ends")
 
 
-def test_a_server_ends_in_peace_when_its_worker_leaves_an_answer_unread(tmp_path: Path) -> None:
+def test_the_server_exits_cleanly_if_its_worker_closes_with_a_reply_unread(tmp_path: Path) -> None:
     server = ForkServer.start(Spool(tmp_path), "ha-runners test")
     server.request("unknown")
     assert select.select([server.socket], [], [], 10)[0]
@@ -170,11 +170,11 @@ def test_a_server_ends_in_peace_when_its_worker_leaves_an_answer_unread(tmp_path
 
 
 @pytest.mark.parametrize("timeout_ms", [30 * 24 * 3_600_000, 2**63 - 1])
-def test_a_timeout_may_be_longer_than_the_kernel_waits_at_once(bench: Bench, timeout_ms: int) -> None:
+def test_a_timeout_may_exceed_the_poll_limit_of_the_kernel(bench: Bench, timeout_ms: int) -> None:
     assert bench.run("exit 3", timeout_ms=timeout_ms).code == 3
 
 
-def test_kill(bench: Bench, tmp_path: Path) -> None:
+def test_killing_a_job_kills_its_agent(bench: Bench, tmp_path: Path) -> None:
     job = bench.start(f"echo $$ >{tmp_path}/pid; sleep 1000")
     bench.waiter.until(lambda: (tmp_path / "pid").exists() and (tmp_path / "pid").read_text())
     bench.runners.kill(job)
@@ -183,7 +183,7 @@ def test_kill(bench: Bench, tmp_path: Path) -> None:
     bench.waiter.until(lambda: is_dead(pid))
 
 
-def test_who_is_killed_before_there_is_a_runner_does_not_live_long(bench: Bench, tmp_path: Path) -> None:
+def test_a_job_killed_before_its_runner_starts_does_not_complete(bench: Bench, tmp_path: Path) -> None:
     job = bench.start(f"sleep 1; touch {tmp_path}/alive; sleep 1000")
     bench.runners.kill(job)
     assert bench.end_of(job).fate == "lost"
@@ -211,7 +211,7 @@ def test_a_stuck_fork_server_is_killed_and_ends_the_worker(bench: Bench, tmp_pat
 
 
 class SlowServer:
-    """In the fork server's place: it refuses each job, when the test says so."""
+    """A fake fork server whose replies the test supplies."""
 
     def __init__(self) -> None:
         self.socket, self._other = socket.socketpair()
@@ -230,7 +230,7 @@ class SlowServer:
 
 
 class Hours:
-    """A watcher whose time the test lets pass."""
+    """A watcher with a clock that the test advances."""
 
     def __init__(self) -> None:
         self.time_ms = 0
@@ -254,7 +254,7 @@ class Hours:
             call()
 
 
-def test_a_fork_server_that_is_slow_but_at_work_is_not_stuck(tmp_path: Path) -> None:
+def test_a_slow_fork_server_is_not_killed_while_it_makes_progress(tmp_path: Path) -> None:
     server, hours = SlowServer(), Hours()
     runners = Runners(Spool(tmp_path / "spool"), server, hours)  # type: ignore[arg-type]
     ends: list[str] = []
@@ -277,14 +277,14 @@ def test_a_fork_server_that_is_slow_but_at_work_is_not_stuck(tmp_path: Path) -> 
 
 
 def successor(bench: Bench) -> Runners:
-    """Another worker's side on the same spool, as after a restart; the first one's looks no longer."""
+    """Close the current Runners and return new ones on the same spool, as after a worker restart."""
     bench.runners.close()
     bench.ends.clear()
     bench.runners = Runners(bench.spool, ForkServer.start(bench.spool, "ha-runners test 2"), bench.waiter)
     return bench.runners
 
 
-def test_a_job_that_no_runner_has_taken_is_revoked_for_ever(bench: Bench, tmp_path: Path) -> None:
+def test_an_unclaimed_job_is_revoked_permanently(bench: Bench, tmp_path: Path) -> None:
     job = Job(id="late", argv=("/bin/sh", "-c", f"echo ran >{tmp_path}/ran"), timeout_ms=1_000)
     bench.spool.write_job(job)
     bench.runners.await_end("late", bench.note("late"))
@@ -304,7 +304,7 @@ def test_a_job_that_no_runner_has_taken_is_revoked_for_ever(bench: Bench, tmp_pa
     assert not (tmp_path / "ran").exists()
 
 
-def test_a_running_job_is_taken_over(bench: Bench, tmp_path: Path) -> None:
+def test_a_running_job_is_adopted(bench: Bench, tmp_path: Path) -> None:
     job = bench.start(f"while [ ! -e {tmp_path}/gate ]; do sleep 0.01; done; echo done")
     bench.waiter.until(lambda: bench.spool.claimant(job))
     other = successor(bench)
@@ -316,14 +316,14 @@ def test_a_running_job_is_taken_over(bench: Bench, tmp_path: Path) -> None:
     assert bench.spool.jobs() == []
 
 
-def test_a_claimant_that_is_gone_means_a_lost_job(bench: Bench) -> None:
+def test_a_job_is_lost_if_its_claimant_has_exited(bench: Bench) -> None:
     bench.spool.write_job(Job(id="x", argv=("/bin/true",), timeout_ms=1))
-    bench.spool.claim("x", Holder(os.getpid(), 1))  # this process, but not of that start time
+    bench.spool.claim("x", Holder(os.getpid(), 1))  # our pid, but a different start time
     bench.runners.await_end("x", bench.note("x"))
     assert bench.ends["x"].fate == "lost"
 
 
-def test_a_damaged_result_is_a_lost_job(bench: Bench) -> None:
+def test_a_job_is_lost_if_its_result_is_malformed(bench: Bench) -> None:
     bench.spool.write_job(Job(id="x", argv=("/bin/true",), timeout_ms=1))
     bench.spool.claim("x", Holder(2**22 + 1, 1))
     (bench.spool.directory / "x.result").write_bytes(b"\xc1")
@@ -332,7 +332,7 @@ def test_a_damaged_result_is_a_lost_job(bench: Bench) -> None:
     assert b"x.result" in bench.ends["x"].stderr
 
 
-def test_a_stranger_with_the_pid_of_a_former_runner_is_not_killed(bench: Bench) -> None:
+def test_a_process_that_reuses_the_pid_of_a_runner_is_not_killed(bench: Bench) -> None:
     bench.spool.write_job(Job(id="x", argv=("/bin/true",), timeout_ms=1))
     with subprocess.Popen(["sleep", "60"], start_new_session=True) as stranger:
         bench.spool.claim("x", Holder(stranger.pid, 1))  # a session of that number, but led by a later process
@@ -343,14 +343,14 @@ def test_a_stranger_with_the_pid_of_a_former_runner_is_not_killed(bench: Bench) 
 
 
 @pytest.mark.parametrize("pid", [0, -7])
-def test_a_claim_that_names_no_process_means_a_lost_job(bench: Bench, pid: int) -> None:
+def test_a_job_is_lost_if_its_claim_has_an_invalid_pid(bench: Bench, pid: int) -> None:
     bench.spool.write_job(Job(id="x", argv=("/bin/true",), timeout_ms=1))
     bench.spool.claim("x", Holder(pid, 1))  # pid 0: as seen from a session whose leader is outside the container
     bench.runners.await_end("x", bench.note("x"))
     assert bench.ends["x"].fate == "lost"
 
 
-def test_what_an_earlier_life_left_is_taken_up_ended_or_let_end(bench: Bench, tmp_path: Path) -> None:
+def test_jobs_of_a_previous_worker_are_adopted_killed_or_left_to_finish(bench: Bench, tmp_path: Path) -> None:
     bench.spool.boot()
     gate = f"while [ ! -e {tmp_path}/gate ]; do sleep 0.01; done; echo >{tmp_path}/$0"
     for name in ("wanted", "question-1", "alert-1"):

@@ -27,7 +27,7 @@ def job(job_id: str, **more: object) -> Job:
     return Job(id=job_id, argv=("/bin/true",), timeout_ms=1_000, **more)  # type: ignore[arg-type]
 
 
-def test_jobs_and_results_come_back(spool: Spool) -> None:
+def test_jobs_and_results_round_trip(spool: Spool) -> None:
     spool.write_job(job("life1.2", ticket=b"\x00\xff"))
     spool.write_job(job("life1.10"))
     assert spool.jobs() == ["life1.10", "life1.2"]
@@ -48,7 +48,7 @@ def test_one_claim_wins(spool: Spool) -> None:
     assert [path.name for path in spool.directory.glob("j.*")] == ["j.claim"]
 
 
-def test_passwords_in_it_are_for_the_owner_alone(spool: Spool) -> None:
+def test_files_are_readable_only_by_their_owner(spool: Spool) -> None:
     spool.write_job(job("j", environment={"OCF_RESKEY_passwd": "secret"}))
     assert spool.directory.joinpath("records").stat().st_mode & 0o077 == 0
     assert spool.directory.joinpath("j.job").stat().st_mode & 0o077 == 0
@@ -56,7 +56,7 @@ def test_passwords_in_it_are_for_the_owner_alone(spool: Spool) -> None:
 
 @settings(max_examples=40, deadline=None)
 @given(st.dictionaries(st.text(st.characters(exclude_categories=["Cs"]), min_size=1), st.binary(), max_size=5))
-def test_records_of_any_name(records: dict[str, bytes]) -> None:
+def test_records_may_have_any_name(records: dict[str, bytes]) -> None:
     with tempfile.TemporaryDirectory() as directory:
         spool = Spool(Path(directory))
         for name, data in records.items():
@@ -67,14 +67,14 @@ def test_records_of_any_name(records: dict[str, bytes]) -> None:
         assert spool.records() == ({}, [])
 
 
-def test_long_names_do_not_meet(spool: Spool) -> None:
+def test_long_names_do_not_collide(spool: Spool) -> None:
     spool.keep("x" * 1_000, b"1")
     spool.keep("x" * 1_001, b"2")
     assert sorted(spool.records()[0].values()) == [b"1", b"2"]
 
 
 @pytest.mark.parametrize("garbage", [b"", b"\xc1", b"not msgpack", b"\x80", random.Random(1).randbytes(100)])
-def test_garbage_is_named_and_left_alone(spool: Spool, garbage: bytes) -> None:
+def test_malformed_files_are_reported_by_name(spool: Spool, garbage: bytes) -> None:
     spool.keep("good", b"data")
     (spool.records_directory / "=bad").write_bytes(garbage)
     records, (complaint,) = spool.records()
@@ -88,7 +88,7 @@ def test_garbage_is_named_and_left_alone(spool: Spool, garbage: bytes) -> None:
         spool.result("j")
 
 
-def test_limits(spool: Spool) -> None:
+def test_oversized_data_and_invalid_job_ids_are_rejected(spool: Spool) -> None:
     with pytest.raises(SpoolError, match="bytes exceed the limit"):
         spool.keep("big", bytes(MAX_RECORD_BYTES + 1))
     with pytest.raises(SpoolError, match="bytes exceed the limit"):
@@ -101,7 +101,7 @@ def test_limits(spool: Spool) -> None:
         spool.write_job(job("../escape"))
 
 
-def test_a_boot_empties_it_and_a_restart_does_not(spool: Spool) -> None:
+def test_the_spool_is_cleared_by_a_reboot_but_not_by_a_restart(spool: Spool) -> None:
     first = spool.boot()
     spool.write_job(job("j"))
     spool.keep("r", b"x")
@@ -113,7 +113,7 @@ def test_a_boot_empties_it_and_a_restart_does_not(spool: Spool) -> None:
     assert spool.records() == ({}, [])
 
 
-def test_sweep_removes_litter_and_spares_what_is_being_written(spool: Spool) -> None:
+def test_sweep_removes_stale_files_and_keeps_those_being_written(spool: Spool) -> None:
     spool.write_job(job("kept"))
     spool.write_result("kept", End(fate="exited"))
     spool.write_result("gone", End(fate="exited"))
@@ -130,10 +130,8 @@ def test_sweep_removes_litter_and_spares_what_is_being_written(spool: Spool) -> 
     assert spool.records()[0] == {"r": b"x"}
 
 
-def test_a_full_file_system_does_not_keep_an_order_from_being_written(
-    spool: Spool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Something else has filled /run: the resource must be stopped all the same."""
+def test_the_reserve_lets_a_job_be_written_to_a_full_file_system(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A resource must be stopped even if another program has filled /run."""
     spool.hold_reserve()
     reserve = spool.directory / RESERVE
     create = spool_module._create
@@ -148,10 +146,10 @@ def test_a_full_file_system_does_not_keep_an_order_from_being_written(
     assert spool.claim("j", Holder(1, 1))
     assert spool.jobs() == ["j"]
     spool.drop("j")
-    assert reserve.exists(), "there may be room again"
+    assert reserve.exists(), "the reserve must be recreated"
 
 
-def test_a_file_system_without_room_for_a_name_ends_nobody(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failing_to_create_the_reserve_is_not_fatal(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
     def full(*arguments: object) -> int:
         raise OSError(errno.ENOSPC, "No space left on device")
 

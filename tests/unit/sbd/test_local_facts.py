@@ -68,7 +68,7 @@ def test_the_unit_requires_sbd_exactly_where_it_has_a_disk(tmp_path, text, disks
         (GOOD + "SBD_OPTS=-x", "", "invalid SBD_OPTS"),
     ],
 )
-def test_the_check_of_the_settings(tmp_path, settings, watchdog, error):
+def test_the_check_reports_unsafe_sbd_settings(tmp_path, settings, watchdog, error):
     root = node_with(tmp_path, settings, f"watchdog_device {watchdog}\n" if watchdog else "")
     found = [(weight, error in what + remedy) for weight, what, remedy in sbd_findings(root, None)]
     assert found == ([("error", True)] if error else [])
