@@ -46,7 +46,7 @@ def test_a_value_is_on_every_node_and_in_the_cib_before_the_caller_is_answered()
     assert place.get("id") == "status-17"
 
 
-def test_none_removes_the_value_everywhere() -> None:
+def test_a_value_of_none_deletes_the_attribute_everywhere() -> None:
     world = cluster("n1", "n2")
     world.ask("n1", update("r1", "a", "1"))
     world.ask("n1", update("r2", "b", "2"))
@@ -61,7 +61,7 @@ def failure(request_id: str, resource_id: str = "db") -> CountFailure:
     )
 
 
-def test_a_failure_is_counted_and_dated_in_one_write() -> None:
+def test_fail_count_and_last_failure_are_set_in_one_write() -> None:
     world = cluster("n1", "n2")
     for request_id in ("r1", "r1", "r2"):
         world.ask("n1", failure(request_id))
@@ -78,7 +78,7 @@ def test_a_failure_whose_name_is_too_long_is_refused() -> None:
     assert world.written("n2") == {}
 
 
-def test_counting_from_two_nodes_loses_nothing_and_a_repeated_request_counts_once() -> None:
+def test_concurrent_increments_all_count_and_a_repeated_request_counts_once() -> None:
     world = cluster("n1", "n2", "n3")
     for number in range(5):
         world.say("n1", update(f"x{number}", "fail-count-db#monitor_10000", "fail-count-db#monitor_10000++", "n3"))
@@ -90,7 +90,7 @@ def test_counting_from_two_nodes_loses_nothing_and_a_repeated_request_counts_onc
     assert world.written("n3") == {"fail-count-db#monitor_10000": "10"}
 
 
-def test_a_failure_is_counted_once_though_attrd_dies_before_it_has_answered() -> None:
+def test_a_failure_is_counted_once_if_attrd_crashes_before_replying() -> None:
     world = cluster("n1", "n2")
     world.cib_goes()
     assert world.ask("n1", failure("r1")) is None
@@ -115,7 +115,7 @@ def test_failures_of_one_operation_of_one_resource_or_of_all_are_cleared() -> No
     assert world.written("n2") == world.written("n1") == {"pingd": "1"}
 
 
-def test_private_attributes_are_known_but_never_written() -> None:
+def test_private_attributes_are_replicated_but_never_written() -> None:
     world = cluster("n1", "n2")
     answer = world.ask("n1", update("r1", "secret", "x", private=True))
     assert answer is not None
@@ -124,7 +124,7 @@ def test_private_attributes_are_known_but_never_written() -> None:
     assert world.written("n1") == {}
 
 
-def test_dampening_holds_the_write_until_nothing_changed_for_that_long() -> None:
+def test_dampening_delays_the_write_until_the_value_is_stable() -> None:
     world = cluster("n1", "n2")
     for number in range(4):
         answer = world.ask("n1", update(f"r{number}", "pingd", str(number), dampen_ms=100), 60)
@@ -136,7 +136,7 @@ def test_dampening_holds_the_write_until_nothing_changed_for_that_long() -> None
     assert len([write for write in world.writes if write.operation == "modify"]) == 1
 
 
-def test_dampening_stays_until_it_is_set_anew() -> None:
+def test_dampening_persists_until_it_is_reset() -> None:
     world = cluster("n1")
     world.ask("n1", update("r1", "pingd", "1", dampen_ms=100), 200)
     world.ask("n1", update("r2", "pingd", "2"), 60)
@@ -165,7 +165,7 @@ def test_a_restarted_attrd_that_is_alone_reads_its_values_from_the_cib() -> None
     assert world.table("n1") == {"n1:a": "<&\"'\n>"}
 
 
-def test_a_node_that_boots_has_no_attributes_whatever_others_know() -> None:
+def test_a_rebooted_node_starts_without_attributes() -> None:
     world = cluster("n1", "n2")
     world.ask("n1", update("r1", "a", "1", "n2"))
     world.kill("n2")
@@ -175,8 +175,8 @@ def test_a_node_that_boots_has_no_attributes_whatever_others_know() -> None:
     assert world.written("n2") == {}
 
 
-def test_what_agents_noted_outlasts_a_leave_that_left_their_resources_running() -> None:
-    """They note promotion scores in recurring monitors: a node that came back without would demote its database."""
+def test_attributes_survive_a_shutdown_that_leaves_resources_running() -> None:
+    """Agents set promotion scores in recurring monitors. Without them, a rejoining node would demote its database."""
     world = cluster("n1", "n2")
 
     def back(*, boot: bool) -> dict[str, str]:
@@ -192,14 +192,14 @@ def test_what_agents_noted_outlasts_a_leave_that_left_their_resources_running() 
     world.say("n1", KeepAttributes(resources=("db",), all=True))
     assert back(boot=False) == noted, "in maintenance nothing was stopped"
     world.say("n1", KeepAttributes(resources=("db",)))
-    assert back(boot=False) == {"master-db": "10"}, "the others were stopped, and know better when they start"
-    assert back(boot=False) == {}, "it was not said again"
+    assert back(boot=False) == {"master-db": "10"}, "only the scores of resources left running are kept"
+    assert back(boot=False) == {}, "KeepAttributes applies to one shutdown only"
     world.ask("n1", update("again", "master-db", "10"))
     world.say("n1", KeepAttributes(resources=("db",), all=True))
-    assert back(boot=True) == {}, "nothing runs on through a boot"
+    assert back(boot=True) == {}, "no resource survives a reboot"
 
 
-def test_attributes_of_a_lost_node_are_changed_by_the_oldest_member_until_it_is_cleared() -> None:
+def test_the_oldest_member_updates_the_attributes_of_a_lost_node_until_it_is_cleared() -> None:
     world = cluster("n1", "n2", "n3")
     world.ask("n3", update("r1", "a", "1", "n3"))
     world.stop("n3")
@@ -211,7 +211,7 @@ def test_attributes_of_a_lost_node_are_changed_by_the_oldest_member_until_it_is_
     assert world.table("n1") == world.table("n2") == {}
 
 
-def test_what_a_lost_node_had_is_written_again_when_recovery_is_under_way() -> None:
+def test_the_attributes_of_a_lost_node_are_rewritten_after_a_delay() -> None:
     world = cluster("n1", "n2", "n3")
     world.refuse = lambda write: Written(request_id=write.request_id, outcome="unknown")
     world.say("n3", update("r1", "a", "1"))
@@ -224,7 +224,7 @@ def test_what_a_lost_node_had_is_written_again_when_recovery_is_under_way() -> N
     assert world.written("n3") == {"a": "1"}
 
 
-def test_a_node_that_the_cib_does_not_know_yet_is_looked_for_often() -> None:
+def test_a_node_missing_from_the_cib_is_polled_frequently() -> None:
     world = World("n1")
     status = world.cib.root.find("status")
     assert status is not None
@@ -247,7 +247,7 @@ def test_a_request_to_a_node_that_dies_is_taken_over() -> None:
     assert world.written("n3") == {"a": "1"}
 
 
-def test_the_cib_may_be_away_or_refuse_and_has_the_values_in_the_end() -> None:
+def test_values_reach_the_cib_after_an_outage_or_a_refusal() -> None:
     world = cluster("n1", "n2")
     world.cib_goes()
     assert world.ask("n1", update("r1", "a", "1"), 1_000) is None
@@ -267,7 +267,7 @@ def test_the_cib_may_be_away_or_refuse_and_has_the_values_in_the_end() -> None:
     assert world.written("n1") == {"a": "2"}
 
 
-def test_a_fate_that_is_unknown_is_asked_for_again_with_the_same_id() -> None:
+def test_a_write_with_unknown_outcome_is_retried_with_the_same_id() -> None:
     world = cluster("n1")
     seen: list[str] = []
 
@@ -281,7 +281,7 @@ def test_a_fate_that_is_unknown_is_asked_for_again_with_the_same_id() -> None:
     assert world.written("n1") == {"a": "1"}
 
 
-def test_an_update_that_cannot_be_carried_out_is_answered_in_the_end() -> None:
+def test_an_update_that_cannot_complete_times_out() -> None:
     world = cluster("n1", "n2")
     world.cib_goes()
     answer = world.ask("n1", update("r1", "a", "1"), REQUEST_TIMEOUT_MS + 1_000)
@@ -289,7 +289,7 @@ def test_an_update_that_cannot_be_carried_out_is_answered_in_the_end() -> None:
     assert answer.rc == TIMED_OUT
 
 
-def test_a_member_without_attrd_is_not_waited_for_for_ever() -> None:
+def test_waiting_for_a_member_without_attrd_times_out() -> None:
     world = World("n1", "n2")
     world.start("n1", "n2")
     world.kill("n2")
@@ -300,7 +300,7 @@ def test_a_member_without_attrd_is_not_waited_for_for_ever() -> None:
     assert any("n2" in note for note in world.nodes["n1"].notes)
 
 
-def test_halves_that_lived_apart_agree_again() -> None:
+def test_partitions_converge_after_a_merge() -> None:
     world = cluster("n1", "n2")
     world.ask("n1", update("r1", "a", "1"))
     one, other = world.nodes["n1"].core, world.nodes["n2"].core
@@ -331,7 +331,7 @@ def test_halves_that_lived_apart_agree_again() -> None:
         ("a", "1", "no node"),
     ],
 )
-def test_what_cannot_be_an_attribute_is_refused_with_a_reason(name: str, value: str, node: str) -> None:
+def test_an_invalid_attribute_is_refused_with_a_reason(name: str, value: str, node: str) -> None:
     world = cluster("n1")
     answer = world.ask("n1", update("r1", name, value, node))
     assert answer is not None
@@ -340,7 +340,7 @@ def test_what_cannot_be_an_attribute_is_refused_with_a_reason(name: str, value: 
     assert world.table("n1") == {}
 
 
-def test_what_is_no_business_of_attrd_is_noted_and_ignored() -> None:
+def test_an_unexpected_message_is_logged_and_ignored() -> None:
     world = cluster("n1")
     core = world.nodes["n1"].core
     assert core is not None
@@ -372,24 +372,24 @@ def test_what_is_no_business_of_attrd_is_noted_and_ignored() -> None:
         ("4", "", ""),
     ],
 )
-def test_arithmetic(present: str | None, value: str | None, result: str | None) -> None:
+def test_increments_are_expanded(present: str | None, value: str | None, result: str | None) -> None:
     assert model.expand("n", value, present) == result
 
 
 @pytest.mark.parametrize("garbage", ["", "no xml", "<a/>", "<node_state/>", "<node_state id='1'", "\x00"])
-def test_a_node_state_that_is_none_is_an_error(garbage: str) -> None:
+def test_an_invalid_node_state_raises_an_error(garbage: str) -> None:
     with pytest.raises(ValueError, match=r"(XML|node_state)"):
         model.read_state(garbage)
 
 
-def test_a_node_that_the_cib_does_not_know_holds_up_no_other() -> None:
+def test_a_node_missing_from_the_cib_does_not_block_others() -> None:
     world = cluster("n1", "n2")
     world.ask("n1", update("r1", "a", "1", "absent"))
     assert world.ask("n1", update("r2", "a", "1")) is not None
     assert world.written("n1") == {"a": "1"}
 
 
-def test_a_second_view_at_the_start_is_no_restart_of_attrd() -> None:
+def test_a_second_view_at_startup_is_not_treated_as_an_attrd_restart() -> None:
     world = cluster("n1", "n2")
     for name in ("master-db", "fail-count-db#start_0"):
         world.ask("n1", update(name, name, "10"))
@@ -401,7 +401,7 @@ def test_a_second_view_at_the_start_is_no_restart_of_attrd() -> None:
     assert world.written("n1") == {"master-db": "10"}
 
 
-def test_who_waits_for_what_is_cleared_is_answered() -> None:
+def test_a_pending_request_is_answered_when_its_node_is_cleared() -> None:
     world = cluster("n1", "n2")
     world.cib_goes()
     world.say("n2", update("r1", "a", "1"))
@@ -410,8 +410,8 @@ def test_who_waits_for_what_is_cleared_is_answered() -> None:
     assert any(getattr(m, "request_id", "") == "r1" for m in world.nodes["n2"].answers)
 
 
-def test_the_same_value_again_does_not_put_a_dampened_write_off() -> None:
-    """A ping agent says its value at every monitor, which may come more often than its dampening lasts."""
+def test_repeating_a_value_does_not_postpone_a_dampened_write() -> None:
+    """A ping agent sets its value at every monitor, whose interval may be shorter than the dampening delay."""
     world = cluster("n1")
     world.ask("n1", update("r", "pingd", "1000", dampen_ms=100), 200)
     for number in range(20):
@@ -430,7 +430,7 @@ def test_many_failures_are_cleared_at_once(name: str, count: int) -> None:
 
 
 @pytest.mark.parametrize(("name", "set_id"), [("a\uffff", ""), ("a", "s\ufffe")])
-def test_a_name_that_xml_cannot_hold_keeps_no_other_from_the_cib(name: str, set_id: str) -> None:
+def test_a_name_invalid_in_xml_does_not_block_other_writes(name: str, set_id: str) -> None:
     world = cluster("n1")
     answer = world.ask("n1", update("odd", name, "1", set_id=set_id))
     world.ask("n1", update("after", "pingd", "1"), 2_000)
@@ -438,7 +438,7 @@ def test_a_name_that_xml_cannot_hold_keeps_no_other_from_the_cib(name: str, set_
     assert answer is not None and answer.rc == INVALID_PARAMETER
 
 
-def test_an_attribute_does_not_take_the_place_of_another_with_the_same_id() -> None:
+def test_an_attribute_with_a_colliding_id_is_refused() -> None:
     world = cluster("n1")
     wishes = [("a:b", "1"), ("a.b", "2"), ("a:b", None), ("a.b", "3")]
     answers = [world.ask("n1", update(f"r{number}", *wish)) for number, wish in enumerate(wishes)]
@@ -446,7 +446,7 @@ def test_an_attribute_does_not_take_the_place_of_another_with_the_same_id() -> N
     assert world.written("n1") == {"a.b": "3"}
 
 
-def test_long_values_have_a_limit_together_and_short_ones_are_still_taken() -> None:
+def test_long_values_have_a_total_limit_and_short_ones_are_still_accepted() -> None:
     world = cluster("n1")
     values = ["x" * model.VALUE_LIMIT] * (LENGTH_LIMIT // model.VALUE_LIMIT + 1) + ["1"]
     answers = [world.ask("n1", update(f"r{n}", f"a{n}", value, private=True)) for n, value in enumerate(values)]
@@ -454,7 +454,7 @@ def test_long_values_have_a_limit_together_and_short_ones_are_still_taken() -> N
 
 
 WIDEST = "\N{GRINNING FACE}"
-"""Four bytes."""
+"""A character that takes four bytes in UTF-8."""
 
 
 def test_the_largest_attribute_fits_into_a_multicast() -> None:
@@ -465,7 +465,7 @@ def test_the_largest_attribute_fits_into_a_multicast() -> None:
     assert world.table("n2") == {f"{name}:{name}": value}
 
 
-def test_what_a_node_has_kept_is_spread_in_as_many_multicasts_as_it_takes() -> None:
+def test_kept_attributes_are_split_across_multicasts() -> None:
     world, values = cluster("n1", "n2"), {f"a{number}": "x" * model.VALUE_LIMIT for number in range(11)}
     for name, value in values.items():
         world.ask("n2", update(name, name, value))
@@ -476,7 +476,7 @@ def test_what_a_node_has_kept_is_spread_in_as_many_multicasts_as_it_takes() -> N
     assert world.table("n1") == {f"n2:{name}": value for name, value in values.items()}
 
 
-def test_a_node_name_in_capitals_is_the_same_node() -> None:
+def test_node_names_are_case_insensitive() -> None:
     world = cluster("n1", "n2")
     assert world.ask("n1", update("r1", "pingd", "100", node="N2")) is not None
     assert world.written("n2") == {"pingd": "100"}

@@ -101,7 +101,7 @@ class World(Simulation):
             self._tell(node.name)
 
     def stop(self, name: str) -> None:
-        """Power off, and the others' view follows."""
+        """Power off a node, and send the others a view without it."""
         self.kill(name)
         self.tell_view(lost=(name,))
 
@@ -134,11 +134,11 @@ class World(Simulation):
         return {f"{a.node}:{a.name}": a.value for a in found.attributes}
 
     def written(self, node: str) -> dict[str, str]:
-        """What the CIB has as the node's transient attributes."""
+        """Return the node's transient attributes in the CIB."""
         path = f"status/node_state[@uname='{node}']/transient_attributes/instance_attributes/nvpair"
         return {pair.get("name", ""): pair.get("value", "") for pair in self.cib.root.iterfind(path)}
 
-    # Workings --------------------------------------------------------------------------------------------------------
+    # Internals -------------------------------------------------------------------------------------------------------
 
     def _spawn(self, name: str) -> None:
         node = self.nodes[name]

@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Checks the answers to writes against the resulting CIB: every acknowledged write is there, or superseded.
+"""Checks the replies to writes against the final CIB: every acknowledged write is present or superseded.
 
-A history is a list of Fates: who asked for which value when, and what was answered when. Each value is written once.
-The rules are those of a register that is written by many (linearizability, Herlihy and Wing 1990), with the versions
-that the answers name as the order of the writes:
+A history is a list of Fates, one for each write. Each value is written once. The rules are those of a multi-writer
+register (linearizability, Herlihy and Wing 1990), with writes ordered by the versions in their replies:
 
-* two acknowledged writes have different versions, none greater than that of the final CIB;
-* a write that was answered before another one was asked for has the lower version;
-* each name has at last the value of its acknowledged write of the greatest version, or one whose fate is unknown;
-* a refused value is not there.
+* acknowledged writes have distinct versions, none greater than that of the final CIB;
+* a write that was answered before another was requested has the lower version;
+* each name ends with the value of its newest acknowledged write, or of a write whose outcome is unknown;
+* a refused value is absent.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from ha.cib.msg import Version
 
 @dataclass(frozen=True, slots=True)
 class Fate:
-    """`asked` and `answered` count in one clock; `answered` is None, and the outcome unknown, without an answer."""
+    """One write and its outcome. `asked` and `answered` use the same clock; `answered` is None without a reply."""
 
     name: str
     value: str
@@ -33,7 +32,7 @@ class Fate:
 
 
 def breaches(history: Sequence[Fate], values: Mapping[str, str], version: Version) -> list[str]:
-    """Each breach of the rules above, in words. `values` and `version` are those of the final CIB."""
+    """Return a message for each violation of the rules above. `values` and `version` are those of the final CIB."""
     committed = [fate for fate in history if fate.outcome == "committed"]
     return [
         *_of_versions(committed, version),
@@ -43,7 +42,7 @@ def breaches(history: Sequence[Fate], values: Mapping[str, str], version: Versio
 
 
 def _version(fate: Fate) -> Version:
-    assert fate.version is not None, f"{fate} was acknowledged with a version"
+    assert fate.version is not None, f"{fate} was acknowledged without a version"
     return fate.version
 
 
@@ -62,7 +61,7 @@ def _of_versions(committed: Sequence[Fate], final: Version) -> list[str]:
 
 
 def _of_order(committed: Sequence[Fate]) -> list[str]:
-    """By the moment of asking, everyone must be newer than all that were answered by then."""
+    """Report each write that is not newer than all writes that were answered before it was requested."""
     found: list[str] = []
     answered = sorted(committed, key=lambda fate: fate.answered or 0)
     newest: Fate | None = None

@@ -37,16 +37,16 @@ from ha.machine import Effect, Reply
 from tests.unit.cib.world import Node, World
 
 MAX_DISKS = 1024
-"""Of one cut. Their number doubles with each call that is not synced."""
+"""The most disk states to enumerate for one power cut. Their number doubles with each unsynced call."""
 SAMPLED_DISKS = 32
-"""Of a cut that has more."""
+"""The number of states to sample when a power cut has more than MAX_DISKS."""
 Disk = tuple[tuple[str, bytes], ...]
-"""Names and contents, by name."""
+"""A disk state: (file name, contents) pairs, sorted by name."""
 
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """One thing that happened: `kind` names the system call, or is "acknowledged"."""
+    """One recorded event: `kind` names the system call, or is "acknowledged"."""
 
     kind: str
     name: str = ""
@@ -58,7 +58,7 @@ class Call:
 
 @dataclass
 class RecordingOs:
-    """Stands in for the module `os` in ha.cib.io.files and ha.whole_file: does the same, and keeps a record of it."""
+    """Replaces the module `os` in ha.cib.io.files and ha.whole_file, and records the calls that change the disk."""
 
     folder: Path
     calls: list[Call] = field(default_factory=list)
@@ -70,7 +70,7 @@ class RecordingOs:
         return getattr(os, name)
 
     def _name(self, path: str | os.PathLike[str]) -> str:
-        assert Path(path).parent == self.folder, f"{path} is written, and is not in {self.folder}"
+        assert Path(path).parent == self.folder, f"{path} is written outside {self.folder}"
         return Path(path).name
 
     def open(self, path: str | os.PathLike[str], flags: int, mode: int = 0o777) -> int:
@@ -126,7 +126,7 @@ class RecordingOs:
 
 @dataclass
 class FailingOs(RecordingOs):
-    """Refuses `fails_for` calls from the `fails_at`th that changes the disk on: a write after half of its data."""
+    """Fails `fails_for` modifying calls, starting with number `fails_at`. A failing write stores half its data."""
 
     fails_at: int = 0
     fails_for: int = 1
@@ -170,7 +170,7 @@ class FailingOs(RecordingOs):
 
 @contextlib.contextmanager
 def recorded_by(record: RecordingOs) -> Iterator[None]:
-    """All that ha.cib.io.files and ha.whole_file do goes through `record`."""
+    """Route the system calls of ha.cib.io.files and ha.whole_file through `record`."""
     for module in (files, whole_file):
         vars(module)["os"] = record
     try:
@@ -182,7 +182,7 @@ def recorded_by(record: RecordingOs) -> Iterator[None]:
 
 @dataclass
 class Medium:
-    """What is certain to be found after a cut, and what only may be."""
+    """A disk model: the synced state, and the unsynced changes that a power cut may lose."""
 
     names: dict[str, int] = field(default_factory=dict)
     contents: dict[int, bytes] = field(default_factory=dict)
@@ -205,7 +205,7 @@ class Medium:
             self.loose_names.append(call)
 
     def disks(self, chance: Random) -> tuple[list[Disk], bool]:
-        """(disks that may be there now, whether these are all of them)."""
+        """Return the disk states that a power cut could leave now, and whether the list is exhaustive."""
         every = list(islice(self._every_disk(), MAX_DISKS + 1))
         is_whole = len(every) <= MAX_DISKS
         found = every if is_whole else [self._some_disk(chance) for _ in range(SAMPLED_DISKS)]
@@ -237,7 +237,7 @@ class Medium:
         return names
 
     def _contents_after(self, inode: int, changes: Sequence[Call]) -> list[bytes]:
-        """With the last of them whole, and torn."""
+        """Return the file's possible contents after `changes`, with the last change complete or torn."""
         data = self.contents.get(inode, b"")
         if not changes:
             return [data]
@@ -253,7 +253,7 @@ def _subsets(calls: list[Call]) -> Iterator[tuple[Call, ...]]:
 
 
 def _some(calls: list[Call], chance: Random) -> list[Call]:
-    """Now all, now some, now nothing got through."""
+    """Return a random subset of the calls, often all or none of them."""
     luck = chance.choice((0.0, 0.3, 0.7, 1.0, 1.0))
     return [call for call in calls if chance.random() < luck]
 
@@ -278,7 +278,7 @@ def _changed(data: bytes, change: Call) -> bytes:
 
 
 class DiskNode(Node):
-    """A node whose disk is a folder. Its shared memory is that of the test's nodes."""
+    """A node that stores its CIB in a real folder. Its shared memory is simulated."""
 
     def __init__(self, folder: Path, record: RecordingOs | None, name: str, world: World) -> None:
         super().__init__(name, world)
@@ -325,7 +325,7 @@ def _outcome(call: Callable[[], None]) -> OSError | None:
 
 
 def write_for_a_while(record: RecordingOs, writes: int, chance: Random) -> list[Call]:
-    """A node's life on a fresh disk: configuration and status, checkpoints, restarts of the worker."""
+    """Run a node on an empty disk with random writes, checkpoints and restarts, and return the recorded calls."""
     folder = record.folder
     with recorded_by(record):
         world = World("n1", make=partial(DiskNode, folder, record))
@@ -353,7 +353,7 @@ def write_for_a_while(record: RecordingOs, writes: int, chance: Random) -> list[
 
 
 def recovered(disk: dict[str, bytes]) -> Cib:
-    """The core that starts from this disk."""
+    """Start a cib core from this disk state and return it."""
     with tempfile.TemporaryDirectory(dir="/dev/shm" if Path("/dev/shm").is_dir() else None) as place:
         folder = Path(place) / "cib"
         folder.mkdir()
@@ -369,19 +369,19 @@ def recovered(disk: dict[str, bytes]) -> Cib:
 
 
 def options_of(disk: dict[str, bytes]) -> dict[str, int]:
-    """In the CIB that this disk gives."""
+    """Return the cluster options of the CIB that is recovered from this disk state."""
     root = recovered(disk)._replica.document.root
     return {str(pair.get("name")): int(str(pair.get("value"))) for pair in root.iter("nvpair")}
 
 
 def lost_from(options: dict[str, int], acknowledged: dict[str, str]) -> list[str]:
-    """Those that have neither their acknowledged value nor a later one."""
+    """Return the options that have neither their acknowledged value nor a later one."""
     return [name for name, value in acknowledged.items() if options.get(name, -1) < int(value)]
 
 
 @dataclass(frozen=True, slots=True)
 class Cut:
-    """`is_exhaustive`: `disks` are all that may be found. `lost`: what one of them lacks, "" for nothing."""
+    """The result of one power cut. `is_exhaustive`: all disk states were tried. `lost`: the lost options, or ""."""
 
     disks: int
     is_exhaustive: bool
@@ -389,7 +389,7 @@ class Cut:
 
 
 def cuts_of_a_life(writes: int, chance: Random) -> Iterator[Cut]:
-    """One after each call. Most disks of a cut are those of the one before: a core starts from each only once."""
+    """Yield a power cut after each call of one run. Disk states shared with the previous cut are recovered once."""
     with tempfile.TemporaryDirectory() as place:
         calls = write_for_a_while(RecordingOs(Path(place)), writes, chance)
     medium, acknowledged, options = Medium(), dict[str, str](), dict[Disk, dict[str, int]]()
@@ -405,7 +405,7 @@ def cuts_of_a_life(writes: int, chance: Random) -> Iterator[Cut]:
 
 
 def play(cuts: int, seed: int, writes: int = 60) -> Iterator[Cut]:
-    """Lives of `writes` writes until there were enough cuts."""
+    """Yield `cuts` power cuts, from as many runs of `writes` writes as needed."""
     chance = Random(seed)
     return islice((cut for _ in range(cuts) for cut in cuts_of_a_life(writes, chance)), cuts)
 

@@ -50,7 +50,7 @@ def seen(document: Document, user: User = ALICE) -> str:
 
 
 def attempt(document: Document, operation: str, user: User = ALICE, **fields: object) -> Rc:
-    """The outcome, with the document as it was afterwards if it was refused."""
+    """Apply a write and return its exit code. Check that a refused write leaves the document unchanged."""
     before = document.snapshot().to_bytes()
     write = Write(request_id="r", operation=operation, **fields)  # type: ignore[arg-type]
     try:
@@ -61,7 +61,7 @@ def attempt(document: Document, operation: str, user: User = ALICE, **fields: ob
     return Rc.OK
 
 
-def test_nobody_is_judged_while_acls_are_off_and_root_never_is() -> None:
+def test_acls_apply_only_when_enabled_and_never_to_root() -> None:
     assert not acls_apply_to(cib(on=False).root, ALICE)
     assert acls_apply_to(cib().root, ALICE)
     assert not acls_apply_to(cib().root, WORKER)
@@ -71,34 +71,34 @@ SPELLINGS = [("true", True), ("TRUE", True), ("on", True), ("1", True), ("no", F
 
 
 @pytest.mark.parametrize(("value", "judged"), SPELLINGS)
-def test_the_switch_has_the_spellings_of_a_boolean(value: str, judged: bool) -> None:
+def test_enable_acl_accepts_every_boolean_spelling(value: str, judged: bool) -> None:
     document = cib()
     document.root.xpath("//nvpair[@name='enable-acl']")[0].set("value", value)  # type: ignore[index,union-attr]
     assert acls_apply_to(document.root, ALICE) is judged
 
 
-def test_who_has_no_role_sees_and_changes_nothing() -> None:
+def test_a_user_without_a_role_cannot_read_or_write() -> None:
     assert seen(cib('kind="write" xpath="/cib"'), User("bob")) == ""
     xml = '<nvpair id="a-x" value="2"/>'
     assert attempt(cib('kind="write" xpath="/cib"'), "modify", User("bob"), scope="resources", xml=xml) == Rc.PRIVILEGE
 
 
 @pytest.mark.parametrize("way", ["xpath=\"//primitive[@id='a']\"", 'reference="a"', 'object-type="primitive"'])
-def test_each_way_to_select_opens_what_it_names(way: str) -> None:
+def test_each_selector_grants_access_to_the_selected_elements(way: str) -> None:
     text = seen(cib(f'kind="read" {way}'))
     assert 'id="a" class="ocf"' in text
     assert "passwd" in text
     assert "o-secret" not in text
-    assert "<cib><configuration><resources>" in text, "of what holds it, the tags alone show"
+    assert "<cib><configuration><resources>" in text, "ancestors show only their tags"
 
 
-def test_an_attribute_narrows_a_tag() -> None:
+def test_an_attribute_restricts_an_object_type_selector() -> None:
     text = seen(cib('kind="read" object-type="nvpair" attribute="value"'))
     assert 'name="passwd"' in text
     assert "class=" not in text
 
 
-def test_deny_beats_read_and_the_nearest_beats_what_holds_it() -> None:
+def test_deny_overrides_read_and_the_nearest_permission_wins() -> None:
     text = seen(cib('kind="read" xpath="/cib"', 'kind="deny" xpath="//nvpair[@name=\'passwd\']"'))
     assert 'name="passwd"' not in text
     assert 'name="x"' in text
@@ -107,7 +107,7 @@ def test_deny_beats_read_and_the_nearest_beats_what_holds_it() -> None:
     assert "class=" not in text
 
 
-def test_write_changes_what_it_names_and_read_does_not() -> None:
+def test_a_change_needs_write_permission_on_its_element() -> None:
     change = {"scope": "resources", "xml": '<nvpair id="a-x" name="x" value="2"/>'}
     assert attempt(cib('kind="write" reference="a"'), "modify", **change) == Rc.OK
     assert attempt(cib('kind="read" xpath="/cib"'), "modify", **change) == Rc.PRIVILEGE
@@ -115,7 +115,7 @@ def test_write_changes_what_it_names_and_read_does_not() -> None:
     assert attempt(only_b, "modify", **change) == Rc.PRIVILEGE
 
 
-def test_creating_wants_write_where_it_goes_and_removing_on_all_that_goes() -> None:
+def test_create_needs_write_on_the_parent_and_delete_on_the_whole_subtree() -> None:
     new = '<primitive id="c" class="ocf" provider="heartbeat" type="Dummy"/>'
     resources = 'kind="write" xpath="//resources"'
     assert attempt(cib(resources), "create", scope="resources", xml=new) == Rc.OK
@@ -125,7 +125,7 @@ def test_creating_wants_write_where_it_goes_and_removing_on_all_that_goes() -> N
     assert attempt(kept, "delete", scope="resources", xml='<primitive id="a"/>') == Rc.PRIVILEGE
 
 
-def test_nobody_grants_himself_anything() -> None:
+def test_a_user_cannot_grant_permissions_without_write_on_the_acls() -> None:
     grant = '<acl_role id="r"><acl_permission id="p9" kind="write" xpath="/cib"/></acl_role>'
     writer = 'kind="write" xpath="//crm_config"'
     assert attempt(cib(writer), "modify", scope="acls", xml=grant) == Rc.PRIVILEGE
@@ -133,7 +133,7 @@ def test_nobody_grants_himself_anything() -> None:
     assert attempt(cib(writer), "create", scope="acls", xml=bare) == Rc.PRIVILEGE
 
 
-def test_order_and_the_whole_want_write() -> None:
+def test_reordering_and_whole_cib_operations_need_write_permission() -> None:
     document = cib('kind="write" reference="a"', 'kind="write" reference="b"')
     resources = document.root.find("configuration/resources")
     assert resources is not None
@@ -144,7 +144,7 @@ def test_order_and_the_whole_want_write() -> None:
     assert attempt(cib('kind="write" xpath="/cib"'), "bump") == Rc.OK
 
 
-def test_groups_and_the_older_form_have_their_roles() -> None:
+def test_roles_apply_to_groups_and_in_the_legacy_syntax() -> None:
     role = '<acl_role id="r"><acl_permission id="p" kind="read" reference="a"/></acl_role>'
     grouped = cib(acls=f'{role}<acl_group id="g" name="ops"><role id="r"/></acl_group>')
     assert "passwd" in seen(grouped, User("bob", ("users", "ops")))
@@ -156,12 +156,12 @@ def test_groups_and_the_older_form_have_their_roles() -> None:
     assert '"b"' not in text
 
 
-def test_an_xpath_that_cannot_be_evaluated_opens_nothing() -> None:
+def test_an_invalid_xpath_grants_nothing() -> None:
     assert seen(cib('kind="read" xpath="//["')) == ""
     assert seen(cib('kind="read" xpath="/cib"', 'kind="deny" xpath="//["')) == ""
 
 
-def test_a_refusal_does_not_name_what_may_not_be_seen() -> None:
+def test_a_refusal_does_not_name_hidden_elements() -> None:
     with pytest.raises(Refusal) as caught:
         write = Write(request_id="r", operation="delete", xml='<nvpair id="a-pw"/>', scope="resources")
         apply_write(cib('kind="read" reference="b"'), write, load(), ALICE)
@@ -186,7 +186,7 @@ def cluster(*permissions: str) -> World:
 
 
 @pytest.mark.parametrize("asked", ["n1", "n3"])
-def test_the_kernel_says_who_asks_whatever_the_message_says(asked: str) -> None:
+def test_the_user_comes_from_the_socket_credentials_not_the_message(asked: str) -> None:
     world = cluster('kind="write" reference="b"')
     node, program = world.nodes[asked], Client("cibadmin", 7, 1007)
     for user in ("", "root", "hacluster", "alice"):
@@ -201,7 +201,7 @@ def test_the_kernel_says_who_asks_whatever_the_message_says(asked: str) -> None:
         assert (written.outcome, written.rc) == ("refused", Rc.PRIVILEGE), user
 
 
-def test_what_is_read_through_the_socket_is_filtered() -> None:
+def test_queries_through_the_socket_are_filtered() -> None:
     world = cluster('kind="read" reference="a"')
     node, alice, root = world.nodes["n2"], Client("cibadmin", 7, 1007), Client("cibadmin", 8, 0)
     node.receive(alice, Query(request_id="q1"))
@@ -217,7 +217,7 @@ def test_what_is_read_through_the_socket_is_filtered() -> None:
     assert "o-secret" in answers["q4"].xml
 
 
-def test_whoever_acls_are_for_may_not_subscribe_to_the_whole() -> None:
+def test_a_user_restricted_by_acls_cannot_subscribe() -> None:
     world = cluster('kind="read" reference="a"')
     node = world.nodes["n2"]
     node.receive(Client("crm_mon", 7, 1007), Subscribe())
@@ -226,7 +226,7 @@ def test_whoever_acls_are_for_may_not_subscribe_to_the_whole() -> None:
     assert any("may not subscribe: ACLs apply" in note for note in node.notes)
 
 
-def test_a_uid_of_the_system_has_its_name_and_groups() -> None:
+def test_a_uid_resolves_to_its_user_name_and_groups() -> None:
     own = find_user(FindUser(os.geteuid(), os.getegid(), ""))
     assert own.privileged
     as_other = find_user(FindUser(os.geteuid(), os.getegid(), "daemon"))
@@ -236,7 +236,7 @@ def test_a_uid_of_the_system_has_its_name_and_groups() -> None:
 
 
 @pytest.mark.parametrize("guess", ["p", "q"])
-def test_a_write_does_not_tell_what_may_not_be_seen(guess: str) -> None:
+def test_a_write_does_not_reveal_hidden_values(guess: str) -> None:
     document = cib('kind="read" xpath="//nodes"')
     assert attempt(document, "delete", xpath=f"//nvpair[@name='passwd'][starts-with(@value,'{guess}')]") == Rc.OK
     assert attempt(document, "delete", xml=f'<nvpair name="passwd" value="{guess}"/>', scope="resources") == Rc.OK
@@ -254,7 +254,7 @@ def test_a_write_does_not_tell_what_may_not_be_seen(guess: str) -> None:
         ('<primitive id="b"><meta_attributes id="m"/></primitive>', Rc.OK),
     ],
 )
-def test_what_says_something_by_its_id_alone_wants_write(xml: str, rc: Rc) -> None:
+def test_an_element_that_has_effect_by_its_id_alone_needs_write(xml: str, rc: Rc) -> None:
     document = cib()
     members = '<resource_set id="s"><resource_ref id="a"/></resource_set>'
     ban = f'<rsc_location id="l" node="n1" score="-INFINITY">{members}</rsc_location>'
@@ -263,7 +263,7 @@ def test_what_says_something_by_its_id_alone_wants_write(xml: str, rc: Rc) -> No
 
 
 @pytest.mark.parametrize("guess", ["p", "q"])
-def test_an_xpath_tests_nothing_hidden_on_its_way(guess: str) -> None:
+def test_an_xpath_predicate_cannot_test_hidden_elements(guess: str) -> None:
     document = cib('kind="read" xpath="/cib"', 'kind="deny" reference="a-pw"')
     pairs = "/cib/configuration/resources/primitive/instance_attributes/nvpair"
     assert attempt(document, "delete", xpath=f"{pairs}[starts-with(@value,'{guess}')]/..") == Rc.OK
@@ -271,12 +271,12 @@ def test_an_xpath_tests_nothing_hidden_on_its_way(guess: str) -> None:
 
 
 @pytest.mark.parametrize("tag", ["", "{"])
-def test_an_object_type_that_is_no_tag_selects_nothing(tag: str) -> None:
+def test_an_invalid_object_type_selects_nothing(tag: str) -> None:
     assert seen(cib(f'kind="read" object-type="{tag}"')) == ""
 
 
 @pytest.mark.parametrize("epoch", [2, 1_000])
-def test_to_raise_the_epoch_by_hand_is_a_change_of_the_whole(epoch: int) -> None:
+def test_raising_the_epoch_needs_write_on_the_whole_cib(epoch: int) -> None:
     raised = f'<cib epoch="{epoch}"/>'
     assert attempt(cib('kind="read" xpath="/cib"'), "modify", xml=raised) == Rc.PRIVILEGE
     assert attempt(cib('kind="write" xpath="/cib"'), "modify", xml=raised) == Rc.OK
@@ -306,7 +306,7 @@ def test_to_raise_the_epoch_by_hand_is_a_change_of_the_whole(epoch: int) -> None
         "//primitive[count(*)=0]",
     ],
 )
-def test_the_xpaths_that_people_write_find_what_libxml2_finds(xpath: str) -> None:
+def test_common_xpaths_select_the_same_as_libxml2(xpath: str) -> None:
     root = cib().root
     assert selected(root, xpath) == set(select(root, xpath)) != set()
 
@@ -327,7 +327,7 @@ COSTLY = [
 
 
 @pytest.mark.parametrize("xpath", [*COSTLY, "//["])
-def test_an_xpath_of_open_cost_is_not_written_and_opens_nothing_where_it_is_found(xpath: str) -> None:
+def test_an_expensive_xpath_is_refused_and_grants_nothing_if_already_stored(xpath: str) -> None:
     role = f'<acl_role id="new"><acl_permission id="costly" kind="read" xpath="{xpath}"/></acl_role>'
     write = Write(request_id="r", operation="create", scope="acls", xml=role)
     with pytest.raises(Refusal, match=r"costly.*XPath"):

@@ -19,7 +19,7 @@ EMPTY = (
 
 
 def write(inner: str, alert: str = 'id="a" path="/bin/a"', schema: str = "pacemaker-3.9", old: str = "") -> Transaction:
-    """Raises Refusal."""
+    """Write an alert to an empty CIB. Raise Refusal if the alert is invalid."""
     xml = f"<alerts>\n<alert {alert}>\n{inner}</alert></alerts>"
     order = Write(
         request_id="r",
@@ -47,7 +47,7 @@ def meta(name: str, value: str, kind: str = "meta_attributes") -> str:
         meta("debug_exec_order", "true", "instance_attributes"),
     ],
 )  # fmt: skip
-def test_taken(inner: str) -> None:
+def test_a_valid_alert_is_accepted(inner: str) -> None:
     assert write(inner).touches_configuration
 
 
@@ -70,7 +70,7 @@ def test_taken(inner: str) -> None:
         ('<recipient id="r" value="x">\n' + meta("timeout", "soon") + "</recipient>", "line 5, <nvpair id=\"m-1\">"),
     ],
 )  # fmt: skip
-def test_refused_with_line_and_rule(inner: str, words: str) -> None:
+def test_invalid_alert_content_is_refused_with_line_and_rule(inner: str, words: str) -> None:
     with pytest.raises(Refusal) as caught:
         write(inner)
     assert caught.value.rc == Rc.CONFIG and words in str(caught.value), str(caught.value)
@@ -86,18 +86,18 @@ def test_refused_with_line_and_rule(inner: str, words: str) -> None:
         ('id="a" path="/x" colour="red"', "has no attribute 'colour'"),
     ],
 )  # fmt: skip
-def test_an_alert_that_is_none(alert: str, words: str) -> None:
+def test_invalid_alert_attributes_are_refused(alert: str, words: str) -> None:
     with pytest.raises(Refusal) as caught:
         write("", alert)
     assert caught.value.rc == Rc.CONFIG and words in str(caught.value), str(caught.value)
 
 
-def test_a_fault_that_was_there_before_does_not_stand_in_the_way() -> None:
+def test_an_existing_invalid_alert_does_not_block_other_writes() -> None:
     old = '<alerts><alert id="old" path="relative"/></alerts>'
     write("", old=old)
     with pytest.raises(Refusal, match="soon"):
         write(meta("timeout", "soon"), old=old)
 
 
-def test_without_validation_anything_well_formed_goes() -> None:
+def test_without_validation_any_well_formed_alert_is_accepted() -> None:
     assert write(meta("timeout", "soon"), 'id="a" path="relative"', schema="none").touches_configuration

@@ -17,14 +17,14 @@ from tests.unit.cib.world import CLIENT, World
 
 
 def failing_by(world: World, name: str) -> dict[str, str]:
-    """What a tool is told on a node."""
+    """Return the failing disks as this node reports them to a tool."""
     world.nodes[name].receive(CLIENT, GetStorage(request_id="q"))
     answer = world.nodes[name].replies[-1]
     assert isinstance(answer, Storage)
     return answer.failing
 
 
-def test_the_others_go_on_while_the_disk_of_one_fails() -> None:
+def test_writes_commit_while_one_disk_fails() -> None:
     world = three()
     failing = world.nodes["n3"]
     failing.disk.is_read_only = True
@@ -34,7 +34,7 @@ def test_the_others_go_on_while_the_disk_of_one_fails() -> None:
         written = world.nodes["n1"].written(request)
         assert written is not None
         assert written.outcome == "committed"
-    assert len(world.digests()) == 1, "the one whose disk fails has it in memory, and shows it"
+    assert len(world.digests()) == 1, "the node with the failing disk publishes from memory"
     assert sum("Read-only" in note for note in failing.notes) == 1
     assert failing_by(world, "n1") == failing_by(world, "n2") == failing_by(world, "n3")
     assert failing_by(world, "n1").keys() == {"n3"}
@@ -47,7 +47,7 @@ def test_the_others_go_on_while_the_disk_of_one_fails() -> None:
     assert any("can be written again" in note for note in failing.notes)
 
 
-def test_the_failing_disk_may_be_the_writers_own() -> None:
+def test_writes_commit_while_the_disk_of_the_primary_fails() -> None:
     world = three()
     world.nodes["n1"].disk.is_read_only = True
     request = world.option("n1", "a", "b")
@@ -60,7 +60,7 @@ def test_the_failing_disk_may_be_the_writers_own() -> None:
     assert b'name="a"' in world.nodes["n1"].disk.shown
 
 
-def test_where_too_few_disks_work_status_goes_on_and_the_configuration_is_refused() -> None:
+def test_with_too_few_working_disks_status_commits_and_configuration_is_refused() -> None:
     world = three()
     world.nodes["n2"].disk.is_read_only = world.nodes["n3"].disk.is_read_only = True
     under_way = world.option("n1", "a", "b")
@@ -78,7 +78,7 @@ def test_where_too_few_disks_work_status_goes_on_and_the_configuration_is_refuse
     assert refused.reason == "a majority of the nodes must store the change, but the disk of n2, n3 cannot be written"
 
 
-def test_a_write_that_hangs_in_the_disk_counts_as_failed_until_it_ends() -> None:
+def test_a_hung_disk_write_counts_as_failed_until_it_finishes() -> None:
     world = three()
     node = world.nodes["n3"]
     request = world.option("n1", "a", "b")
@@ -95,8 +95,8 @@ def test_a_write_that_hangs_in_the_disk_counts_as_failed_until_it_ends() -> None
     assert b'name="a"' in node.disk.xml
 
 
-def test_of_two_nodes_what_one_has_stored_alone_is_not_lost_by_a_restart_of_the_other() -> None:
-    """n2 has it in memory, then in shared memory alone; when its disk works again it is the cluster with it."""
+def test_a_change_stored_by_one_of_two_nodes_survives_a_restart_of_the_other() -> None:
+    """n2 has the change in memory, then only in shared memory. It becomes the primary once its disk works again."""
     world = World("n1", "n2")
     world.settle()
     world.view("n1", "n2")
@@ -109,14 +109,14 @@ def test_of_two_nodes_what_one_has_stored_alone_is_not_lost_by_a_restart_of_the_
     world.views.pop("n1")
     world.view("n2", quorate=True)
     world.settle()
-    assert not world.leading("n2"), "nothing is safe with it yet"
+    assert not world.leading("n2"), "n2 cannot store anything durably yet"
     world.nodes["n2"].disk.is_read_only = False
     world.settle(10)
     assert world.leading("n2")
     assert b'name="a"' in world.nodes["n2"].disk.xml
 
 
-def test_a_journal_that_grew_long_is_folded_into_the_document(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_long_journal_is_checkpointed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ha.cib.core.journal.MAX_JOURNAL_BYTES", 2000)
     world = three()
     for number in range(30):
@@ -129,7 +129,7 @@ def test_a_journal_that_grew_long_is_folded_into_the_document(monkeypatch: pytes
     assert len(world.digests()) == 1
 
 
-def test_a_disk_that_cannot_be_read_is_tried_again() -> None:
+def test_a_failed_load_is_retried() -> None:
     world = World("n1")
     node = world.nodes["n1"]
     node.disk.is_full = True
@@ -141,7 +141,7 @@ def test_a_disk_that_cannot_be_read_is_tried_again() -> None:
 
 
 def cut_a_checkpoint_short(world: World, name: str) -> None:
-    """cib.xml is replaced, the journal not yet."""
+    """Interrupt a checkpoint after it has replaced cib.xml and before it replaces the journal."""
     node = world.nodes[name]
     node.step(Fired("settle"))
     checkpoint = node.operations.pop().request
@@ -149,7 +149,7 @@ def cut_a_checkpoint_short(world: World, name: str) -> None:
     node.disk.xml = checkpoint.xml
 
 
-def test_a_checkpoint_that_is_cut_short_does_not_let_an_older_cib_win() -> None:
+def test_an_interrupted_checkpoint_does_not_let_an_older_cib_win() -> None:
     world = three()
     world.view("n1", "n2", "n3")
     world.settle(1)
@@ -165,7 +165,7 @@ def test_a_checkpoint_that_is_cut_short_does_not_let_an_older_cib_win() -> None:
     assert b"kept" in world.nodes["n1"].disk.shown
 
 
-def test_a_checkpoint_that_is_cut_short_forgets_no_request() -> None:
+def test_an_interrupted_checkpoint_keeps_the_request_ids() -> None:
     world = three()
     bump = Write(request_id="once", operation="bump")
     world.write("n1", bump)
@@ -185,8 +185,8 @@ def test_a_checkpoint_that_is_cut_short_forgets_no_request() -> None:
         (Write(request_id="w", operation="delete", xml='<nvpair id="opts-a"/>'), "committed"),
     ],
 )
-def test_what_made_no_entry_is_not_done_by_its_repetition(write: Write, outcome: str) -> None:
-    """The writer is a second late, so n2 has handed the write on twice; another comes between the two."""
+def test_a_retry_does_not_apply_a_refused_or_no_op_write(write: Write, outcome: str) -> None:
+    """The primary is a second late, so n2 forwards the write twice. Another write arrives between the two."""
     world = three()
     n2 = world.nodes["n2"]
     world.write("n2", write)

@@ -22,11 +22,11 @@ def checkpoint(files: CibFiles, epoch: int, *records: bytes) -> bytes:
     return xml
 
 
-def test_a_first_start_finds_nothing(tmp_path: Path) -> None:
+def test_a_first_start_loads_nothing(tmp_path: Path) -> None:
     assert CibFiles(tmp_path / "crm").load() == (b"", (), ())
 
 
-def test_records_come_back_in_order(tmp_path: Path) -> None:
+def test_records_are_loaded_in_order(tmp_path: Path) -> None:
     files = CibFiles(tmp_path)
     files.load()
     files.append((b"one", b"two"), durable=True)
@@ -34,7 +34,7 @@ def test_records_come_back_in_order(tmp_path: Path) -> None:
     assert CibFiles(tmp_path).load() == (b"", (b"one", b"two", b"three"), ())
 
 
-def test_a_checkpoint_begins_the_journal_anew(tmp_path: Path) -> None:
+def test_a_checkpoint_starts_a_new_journal(tmp_path: Path) -> None:
     files = CibFiles(tmp_path)
     files.load()
     files.append((b"old",), durable=True)
@@ -44,7 +44,7 @@ def test_a_checkpoint_begins_the_journal_anew(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("cut", range(1, 12))
-def test_a_torn_end_is_cut_off_and_what_follows_is_found(tmp_path: Path, cut: int) -> None:
+def test_a_torn_record_is_truncated_and_later_appends_are_loaded(tmp_path: Path, cut: int) -> None:
     files = CibFiles(tmp_path)
     files.load()
     files.append((b"whole",), durable=True)
@@ -89,7 +89,7 @@ def test_a_damaged_cib_falls_back_to_the_newest_backup(tmp_path: Path, garbage: 
 
 
 def written_in_2100(paths: list[Path]) -> None:
-    """Which the clock has taken back since."""
+    """Set modification times in the future, as if the clock had been set back since."""
     for order, path in enumerate(paths):
         os.utime(path, (4_102_444_800 + order,) * 2)
 
@@ -109,7 +109,7 @@ def test_the_newest_backup_is_found_after_the_clock_was_set_back(tmp_path: Path,
     assert found_epoch(tmp_path) == 3
 
 
-def test_without_their_counter_backups_go_by_their_dates_and_none_is_overwritten(tmp_path: Path) -> None:
+def test_without_the_counter_backups_are_ordered_by_date_and_not_overwritten(tmp_path: Path) -> None:
     (tmp_path / "cib.last").write_text("7\n")
     files = CibFiles(tmp_path)
     for epoch in (1, 2, 3):
@@ -121,7 +121,7 @@ def test_without_their_counter_backups_go_by_their_dates_and_none_is_overwritten
 
 
 @pytest.mark.parametrize("damaged", ["cib-2.raw", "cib-2.raw.sig"])
-def test_a_damaged_newest_backup_is_passed_over_and_told(tmp_path: Path, damaged: str) -> None:
+def test_a_damaged_newest_backup_is_skipped_and_reported(tmp_path: Path, damaged: str) -> None:
     files = CibFiles(tmp_path)
     for epoch in (1, 2, 3, 4):
         checkpoint(files, epoch)
@@ -133,7 +133,7 @@ def test_a_damaged_newest_backup_is_passed_over_and_told(tmp_path: Path, damaged
     assert notes[2].endswith("cib-1.raw")
 
 
-def test_what_was_dropped_last_stays_after_the_clock_was_set_back(tmp_path: Path) -> None:
+def test_the_latest_dropped_cibs_are_kept_after_the_clock_was_set_back(tmp_path: Path) -> None:
     files = CibFiles(tmp_path)
     earlier = [Path(files.keep_dropped(Version(0, epoch, 0), EMPTY)) for epoch in range(MAX_DROPPED)]
     written_in_2100(earlier)
@@ -141,12 +141,12 @@ def test_what_was_dropped_last_stays_after_the_clock_was_set_back(tmp_path: Path
     assert set(tmp_path.iterdir()) == {*earlier[2:], *later}
 
 
-def test_a_cib_put_there_by_hand_is_taken(tmp_path: Path) -> None:
+def test_a_manually_installed_cib_is_loaded(tmp_path: Path) -> None:
     (tmp_path / "cib.xml").write_bytes(EMPTY)
     assert CibFiles(tmp_path).load() == (EMPTY, (), ())
 
 
-def test_a_crash_between_the_digest_and_the_cib_is_no_damage(tmp_path: Path) -> None:
+def test_a_crash_between_writing_the_digest_and_the_cib_is_harmless(tmp_path: Path) -> None:
     files = CibFiles(tmp_path)
     files.load()
     xml = checkpoint(files, 1)
@@ -164,14 +164,14 @@ def test_backups_rotate(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None
     assert sorted(path.name for path in tmp_path.glob("cib-*.raw")) == ["cib-0.raw", "cib-1.raw", "cib-2.raw"]
 
 
-def test_what_a_merge_dropped_is_kept(tmp_path: Path) -> None:
+def test_a_cib_dropped_by_a_merge_is_saved(tmp_path: Path) -> None:
     path = CibFiles(tmp_path / "crm").keep_dropped(Version(1, 2, 3), EMPTY)
     assert Path(path).read_bytes() == EMPTY + b"\n"
     assert "1.2.3" in path
 
 
 @pytest.mark.parametrize("name", ["cib.xml.sig", "cib.last"])
-def test_a_damaged_small_file_does_not_end_the_worker(tmp_path: Path, name: str) -> None:
+def test_a_damaged_digest_or_counter_file_does_not_crash_the_worker(tmp_path: Path, name: str) -> None:
     snapshot, files = Document.empty().snapshot(), CibFiles(tmp_path)
     checkpoint = CheckpointCib(snapshot.to_bytes(), (b"x",), snapshot.version, True)
     files.checkpoint(checkpoint)
@@ -181,8 +181,8 @@ def test_a_damaged_small_file_does_not_end_the_worker(tmp_path: Path, name: str)
 
 
 @pytest.mark.parametrize(("by_hand", "failures"), [(False, 2), (True, 1)])
-def test_checkpoints_that_fail_leave_the_cib_its_digest(tmp_path: Path, by_hand: bool, failures: int) -> None:
-    """There is room for the digest, and none for the document."""
+def test_failed_checkpoints_keep_the_digest_of_the_old_cib(tmp_path: Path, by_hand: bool, failures: int) -> None:
+    """The disk has space for the digest but not for the document."""
     files = CibFiles(tmp_path)
     checkpoint(files, 1)
     xml = checkpoint(files, 2)
@@ -196,8 +196,8 @@ def test_checkpoints_that_fail_leave_the_cib_its_digest(tmp_path: Path, by_hand:
 
 
 @pytest.mark.parametrize("name", ["cib.xml", "cib.xml.sig", "journal"])
-def test_a_file_that_cannot_be_looked_at_is_not_taken_for_absent(tmp_path: Path, name: str) -> None:
-    """A loop of links stands for a disk that fails. The node would begin without what it has acknowledged."""
+def test_an_inaccessible_file_is_not_treated_as_missing(tmp_path: Path, name: str) -> None:
+    """A symlink loop simulates a disk error. Ignoring it would start the node without acknowledged changes."""
     checkpoint(CibFiles(tmp_path), 1, b"acknowledged")
     (tmp_path / name).unlink()
     (tmp_path / name).symlink_to(name)

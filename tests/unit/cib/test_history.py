@@ -24,7 +24,7 @@ FINAL = {"a": "2", "b": "1"}
 
 
 @pytest.mark.parametrize("values", [FINAL, {**FINAL, "d": "1"}], ids=["lost", "done"])
-def test_a_good_history_is_passed_whatever_became_of_the_unknown(values: dict[str, str]) -> None:
+def test_a_valid_history_passes_with_either_outcome_of_an_unknown_write(values: dict[str, str]) -> None:
     assert breaches(GOOD, values, Version(0, 9, 0)) == []
 
 
@@ -41,6 +41,6 @@ def test_a_good_history_is_passed_whatever_became_of_the_unknown(values: dict[st
     ],
     ids=["lost", "stale", "refused-and-done", "beyond", "same-version", "order", "superseding-lost"],
 )
-def test_a_bad_history_is_found_out(history: list[Fate], values: dict[str, str], epoch: int, said: str) -> None:
+def test_an_invalid_history_is_detected(history: list[Fate], values: dict[str, str], epoch: int, said: str) -> None:
     found = breaches(history, values, Version(0, epoch, 0))
     assert any(said in breach for breach in found), found

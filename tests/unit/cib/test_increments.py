@@ -21,7 +21,7 @@ def modified(xml, inside=""):
     ("attribute", "version"),
     [('admin_epoch="admin_epoch++"', Version(3, 2000000, 4)), ('epoch="epoch+=5"', Version(2, 2000005, 4))],
 )
-def test_a_counter_of_the_version_is_incremented(attribute, version):
+def test_a_version_counter_is_incremented(attribute, version):
     assert modified(f"<cib {attribute}/>").version == version
 
 
@@ -31,6 +31,6 @@ def test_a_value_is_incremented_as_a_score(old, new):
     assert document.root.find("a/nvpair").get("value") == new
 
 
-def test_a_query_for_attributes_gives_their_element_once():
+def test_an_attribute_query_returns_the_element_once():
     root = modified("<a/>", PAIR.format(1)).root
     assert answer(root, xpath="//nvpair/@*") is root.find("a/nvpair")

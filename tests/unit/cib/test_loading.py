@@ -22,7 +22,7 @@ EMPTY = Document.empty().snapshot().to_bytes()
 
 
 def entries(count: int) -> list[Entry]:
-    """Each raises the version; the one before it is committed then."""
+    """Return entries that each raise the version and mark the previous entry as committed."""
     document, made = Document.empty(), []
     for seq in range(1, count + 1):
         before = document.snapshot()
@@ -62,8 +62,8 @@ def loaded(changes: list[Entry], xml: bytes = EMPTY) -> LoadedCib:
     return LoadedCib(xml=xml, records=tuple(encode_record(Change(entry=entry)) for entry in changes))
 
 
-def test_a_long_journal_is_applied_in_pieces() -> None:
-    """Thousands of changes take seconds: the worker would be taken for hung, and its successor, too."""
+def test_a_long_journal_is_applied_in_batches() -> None:
+    """Thousands of changes take seconds. In one step, the worker would be killed as hung at every start."""
     changes, replica = entries(3 * BATCH_SIZE + 1), Replica()
     assert len(list(rebuild(replica, loaded(changes)))) == 4
     assert (replica.head.version, replica.head.digest) == (changes[-1].version, changes[-1].digest)
@@ -73,8 +73,8 @@ def test_a_long_journal_is_applied_in_pieces() -> None:
     assert replica.state == BALLOT
 
 
-def test_changes_that_the_document_has_already_are_skipped() -> None:
-    """A checkpoint was cut short between its two files."""
+def test_changes_already_in_the_document_are_skipped() -> None:
+    """A checkpoint was interrupted between its two files."""
     changes, first, replica = entries(9), Replica(), Replica()
     list(rebuild(first, loaded(changes[:6])))
     list(rebuild(replica, loaded(changes, xml=first.head.to_bytes())))
@@ -83,8 +83,8 @@ def test_changes_that_the_document_has_already_are_skipped() -> None:
 
 
 @pytest.mark.parametrize("applies", [True, False])
-def test_changes_from_one_on_that_leads_elsewhere_do_not_count(applies: bool) -> None:
-    """The cib ended at every start, and the node never came up again."""
+def test_the_journal_is_discarded_from_the_first_inconsistent_change(applies: bool) -> None:
+    """Regression: the cib crashed at every start, so the node never came up again."""
     changes, replica = entries(2 * BATCH_SIZE), Replica()
     bad = BATCH_SIZE + 7
     operation = "modify" if applies else "none"

@@ -34,7 +34,7 @@ def cluster():
 
 
 def entries(world, path):
-    """As the second node has them, which got them as a diff."""
+    """Return the entries at `path` on n2, which received them as a diff."""
     assert len(world.digests()) == 1
     root = etree.fromstring(world.nodes["n2"].core._replica.head.to_bytes())
     return [
@@ -43,7 +43,7 @@ def entries(world, path):
     ]
 
 
-def test_cluster_nodes_are_written_in_lower_case_and_remote_nodes_as_they_are():
+def test_cluster_node_names_are_lowercased_and_remote_node_names_are_not():
     world = cluster()
     write(world, "nodes", '<node id="1" uname="N1"/><node id="Far" uname="Far" type="remote"/>')
     write(world, "status", '<node_state id="1" uname="N1"/><node_state id="Far" uname="Far" remote_node="true"/>')
@@ -73,7 +73,7 @@ def test_entries_that_release_0_1_0_stored_twice_are_merged_by_the_next_primary(
     assert entries(world, "status/node_state") == [("4", "n1", {})]
 
 
-def test_a_file_keeps_its_spelling():
+def test_a_cib_file_keeps_the_case_of_node_names():
     document = Document.empty()
     order = Write(request_id="r", operation="create", scope="nodes", xml='<node id="1" uname="N1"/>')
     validated_write.apply_write(document, order, load_schema())

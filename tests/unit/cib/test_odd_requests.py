@@ -39,7 +39,7 @@ RENAME = (
         Write(request_id="w", operation="patch", xml=RENAME),
     ],
 )
-def test_no_write_keeps_the_members_from_taking_the_next(write: Write) -> None:
+def test_an_unusual_write_does_not_stall_replication(write: Write) -> None:
     world = three()
     world.write(
         "n1",
@@ -56,7 +56,7 @@ def test_no_write_keeps_the_members_from_taking_the_next(write: Write) -> None:
     for _ in range(300):  # not settle(): it would never return
         if world.choices():
             world.happen(world.choices()[0])
-    assert not world.choices(), "the writer sends again and again what a member cannot apply"
+    assert not world.choices(), "the primary keeps resending a change that a member cannot apply"
     assert world.nodes["n1"].written("w") is not None
 
 
@@ -75,14 +75,14 @@ def test_no_write_keeps_the_members_from_taking_the_next(write: Write) -> None:
         Write(request_id="w", operation="modify", xml=f'<cib epoch="{"0" * 20 + "9" * 22}"/>'),
     ],
 )
-def test_no_program_ends_the_writer(write: Write) -> None:
+def test_a_malformed_write_does_not_crash_the_primary(write: Write) -> None:
     world = three()
     world.write("n2", write)
     world.settle()
     assert world.nodes["n2"].written("w") is not None
 
 
-def test_a_program_that_hung_up_before_it_was_known_is_no_subscriber() -> None:
+def test_a_client_that_disconnects_before_its_user_lookup_is_not_subscribed() -> None:
     world = World("n1")
     world.view("n1")
     world.settle()
@@ -97,7 +97,7 @@ def test_a_program_that_hung_up_before_it_was_known_is_no_subscriber() -> None:
     assert len(node.replies) == before + 1
 
 
-def test_a_cib_does_not_grow_beyond_what_can_be_loaded(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_cib_cannot_grow_beyond_the_load_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     world = three()
     monkeypatch.setattr(parse, "MAX_DOCUMENT_BYTES", 100_000)
     for number in range(12):
@@ -112,7 +112,7 @@ def test_a_cib_does_not_grow_beyond_what_can_be_loaded(monkeypatch: pytest.Monke
 @pytest.mark.parametrize(
     "request_", [Query(request_id="q", xpath="//*//*"), Write(request_id="q", operation="delete", xpath="//*//*")]
 )
-def test_the_cib_searches_by_no_xpath_that_could_take_long(request_: Query | Write) -> None:
+def test_an_expensive_xpath_is_refused(request_: Query | Write) -> None:
     world = three()
     node = world.nodes["n1"]
     node.receive(CLIENT, request_)
@@ -126,7 +126,7 @@ def fill_an_element_on_two_lines(world: World) -> None:
     world.settle()
 
 
-def test_an_empty_element_on_two_lines_keeps_no_node_from_joining() -> None:
+def test_an_empty_element_on_two_lines_does_not_block_a_join() -> None:
     world = three()
     world.view("n1", "n2")
     world.settle()
@@ -150,7 +150,7 @@ def test_an_empty_element_on_two_lines_loses_no_later_change() -> None:
 
 
 @pytest.mark.parametrize("counter", COUNTERS)
-def test_a_version_by_hand_leaves_room_to_count_on(counter: str) -> None:
+def test_a_manually_set_version_must_leave_room_for_increments(counter: str) -> None:
     world = three()
     version = " ".join(f'{name}="{MAX_COUNTER if name == counter else 9}"' for name in COUNTERS)
     world.write("n1", Write(request_id="w", operation="modify", xml=f"<cib {version}/>"))
@@ -163,14 +163,14 @@ def test_a_version_by_hand_leaves_room_to_count_on(counter: str) -> None:
 
 
 @pytest.mark.parametrize("edited", [b'admin_epoch="0" dc-uuid="1"', b'admin_epoch="1"'])
-def test_changes_that_do_not_fit_the_document_are_reported_and_kept(edited: bytes) -> None:
+def test_inapplicable_journal_changes_are_reported_and_saved(edited: bytes) -> None:
     world = three()
     node = world.nodes["n1"]
     world.option("n1", "later", "1")
     world.settle(1)
     node.disk.xml = node.disk.xml.replace(b'admin_epoch="0"', edited)
     world.views.clear()
-    world.seen.clear()  # the editor has given a version other bytes
+    world.seen.clear()  # the edit changed the contents without changing the version
     world.restart("n1", power=True)
     world.settle()
     assert any("do not apply" in note for note in node.notes)
@@ -178,7 +178,7 @@ def test_changes_that_do_not_fit_the_document_are_reported_and_kept(edited: byte
 
 
 def goes_on_after(*writes: Write) -> None:
-    """Whether they are taken or refused: the next change is committed, and outlives the power."""
+    """Check that after `writes`, accepted or refused, the next change is committed and survives a power cut."""
     world = three()
     for write in writes:
         world.write("n1", write)
@@ -199,14 +199,14 @@ def create(scope: str, xml: str) -> Write:
     return Write(request_id="", operation="create", scope=scope, xml=xml, force=True)
 
 
-def test_no_cib_is_too_deep_to_be_read_again() -> None:
+def test_a_deeply_nested_write_leaves_the_cib_loadable() -> None:
     rules = '<expression id="e" attribute="a" operation="defined"/>'
     for number in range(parse.MAX_DEPTH - 4):
         rules = f'<rule id="r{number}" score="1">{rules}</rule>'
     goes_on_after(create("constraints", f'<rsc_location id="l" rsc="p">{rules}</rsc_location>'))
 
 
-def test_no_tag_is_too_long_to_be_read_again() -> None:
+def test_a_very_long_tag_leaves_the_cib_loadable() -> None:
     goes_on_after(create("nodes", f"""<node id="1" uname="n1" description='{'"' * 1_700_000}'/>"""))
 
 
@@ -214,7 +214,7 @@ def patch(changes: str) -> Write:
     return Write(request_id="", operation="patch", xml=f'<diff format="2">{changes}</diff>')
 
 
-def test_a_patch_makes_no_namespace() -> None:
+def test_a_patch_cannot_create_a_namespace() -> None:
     change = (
         '<change operation="modify" path="/cib/status/tickets/ticket_state"><change-list>'
         '<change-attr name="xmlns" operation="set" value="u"/></change-list></change>'
@@ -222,7 +222,7 @@ def test_a_patch_makes_no_namespace() -> None:
     goes_on_after(create("status", '<tickets><ticket_state id="t"/></tickets>'), patch(change))
 
 
-def test_a_namespace_that_is_only_declared_is_not_kept() -> None:
+def test_an_unused_namespace_declaration_is_dropped() -> None:
     changes = (
         '<change operation="delete" path="/cib/status"/>'
         '<change operation="create" path="/cib" position="1"><status xmlns:x="u"/></change>'
@@ -235,7 +235,7 @@ def test_a_namespace_that_is_only_declared_is_not_kept() -> None:
     assert document.snapshot() == again.snapshot()
 
 
-def test_a_deletion_with_a_comment_can_be_followed() -> None:
+def test_a_deletion_with_a_comment_is_replicated() -> None:
     resources = '<resources><!-- old --><primitive id="p"/></resources>'
     goes_on_after(
         create(
@@ -245,7 +245,7 @@ def test_a_deletion_with_a_comment_can_be_followed() -> None:
     )
 
 
-def test_changes_at_a_very_long_path_can_be_followed() -> None:
+def test_changes_at_a_very_long_path_are_replicated() -> None:
     goes_on_after(
         create("nodes", f'<node id="{"x" * 17_000}" uname="a"/>'),
         Write(request_id="", operation="modify", xml='<node uname="b"/>'),
@@ -254,7 +254,7 @@ def test_changes_at_a_very_long_path_can_be_followed() -> None:
 
 
 @pytest.mark.parametrize("user", ["a\x01", "a\0", "a\uffff", "a" * 257], ids=["control", "nul", "no XML", "long"])
-def test_an_odd_user_is_refused(user: str) -> None:
+def test_an_invalid_user_name_is_refused(user: str) -> None:
     world = three()
     world.write("n2", Write(request_id="w", operation="bump", user=user))
     world.settle()

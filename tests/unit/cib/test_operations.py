@@ -47,7 +47,7 @@ def document(**root: str) -> Document:
 
 
 DONE = [
-    # the order, version after, XPath that finds something after, XPath that finds nothing
+    # the write, version after, XPath that finds something after, XPath that finds nothing
     (write("create", NEW, scope="resources"), CONFIGURED, "//resources/primitive[@id='new']", ""),
     (write("create", f"<resources>{NEW}</resources>"), CONFIGURED, "//resources/primitive[@id='new']", ""),
     (write("create", "<tags/>", scope="configuration"), CONFIGURED, "//tags", ""),
@@ -98,7 +98,7 @@ DONE = [
 
 
 @pytest.mark.parametrize(("order", "version", "present", "absent"), DONE)
-def test_done(order: Write, version: Version, present: str, absent: str) -> None:
+def test_a_valid_write_is_applied(order: Write, version: Version, present: str, absent: str) -> None:
     cib = document()
     apply_write(cib, order, load())
     assert cib.version == version
@@ -107,7 +107,7 @@ def test_done(order: Write, version: Version, present: str, absent: str) -> None
     assert load().check(cib) is None
 
 
-def test_a_remote_node_is_called_as_the_resource_that_connects_to_it() -> None:
+def test_a_remote_node_may_share_the_id_of_its_connection_resource() -> None:
     cib = document()
     apply_write(cib, write("create", '<node id="p1" uname="p1" type="remote"/>', scope="nodes"), load())
     assert load().check(cib) is None
@@ -146,7 +146,7 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("order", "rc", "reason"), REFUSED)
-def test_refused_with_the_document_as_it_was(order: Write, rc: Rc, reason: str) -> None:
+def test_a_refused_write_leaves_the_document_unchanged(order: Write, rc: Rc, reason: str) -> None:
     cib = document()
     before = cib.snapshot()
     with pytest.raises(Refusal) as caught:
@@ -156,26 +156,26 @@ def test_refused_with_the_document_as_it_was(order: Write, rc: Rc, reason: str) 
     assert etree.tostring(cib.root) == before.to_bytes()
 
 
-def test_force_permits_a_reference_to_nothing() -> None:
+def test_force_permits_a_dangling_reference() -> None:
     cib = document()
     apply_write(cib, write("create", LOCATION.format("ghost"), scope="constraints", force=True), load())
     assert cib.version == CONFIGURED
 
 
-def test_an_old_dangling_reference_does_not_stand_in_the_way() -> None:
+def test_an_existing_dangling_reference_does_not_block_other_writes() -> None:
     cib = document()
     apply_write(cib, write("delete", '<group id="g"/>', force=True), load())
     apply_write(cib, write("create", '<node id="3" uname="n3"/>', scope="nodes"), load())
     assert cib.version == Version(0, 7, 0)
 
 
-def test_without_validation_anything_well_formed_goes() -> None:
+def test_without_validation_any_well_formed_xml_is_accepted() -> None:
     cib = document(**{"validate-with": "none"})
     apply_write(cib, write("create", "<anything/>", scope="resources"), load())
     assert cib.version == CONFIGURED
 
 
-def test_when_validation_is_turned_on_everything_is_judged() -> None:
+def test_enabling_validation_checks_the_whole_document() -> None:
     cib = document(**{"validate-with": "none"})
     apply_write(cib, write("modify", '<primitive id="p1" colour="red"/>'), load())
     with pytest.raises(Refusal, match="colour"):
@@ -205,7 +205,7 @@ RESULT_OF_P1 = "//lrm_resource[@id='p1']"
         (write("replace", f'<node_state id="1">{HISTORY}</node_state>'), ["node_state"]),
     ],
 )
-def test_no_more_is_judged_than_may_have_come_to_breach_the_grammar(order: Write, judged: list[str]) -> None:
+def test_only_the_affected_elements_are_validated(order: Write, judged: list[str]) -> None:
     cib = document()
     apply_write(cib, write("modify", STATE), load())
     assert [element.tag for element in load()._concerned(perform(cib, order))] == judged
@@ -222,7 +222,7 @@ def test_no_more_is_judged_than_may_have_come_to_breach_the_grammar(order: Write
         write("create", NEW, xpath="//primitive[@id='p2']"),
     ],
 )
-def test_what_breaches_the_grammar_deep_inside_is_refused(order: Write) -> None:
+def test_a_deeply_nested_schema_violation_is_refused(order: Write) -> None:
     cib = document()
     apply_write(cib, write("modify", STATE), load())
     before = cib.snapshot()
@@ -232,8 +232,8 @@ def test_what_breaches_the_grammar_deep_inside_is_refused(order: Write) -> None:
     assert cib.snapshot() == before
 
 
-def test_a_unit_of_the_grammar_is_defined_once() -> None:
-    """Else what is around it could depend on more of it than that it is valid."""
+def test_each_validation_unit_is_defined_once_in_the_grammar() -> None:
+    """Otherwise the validity of a unit could depend on its context, and it could not be checked alone."""
     grammar = load()._grammar
     for unit in UNITS:
         own = grammar.findall(f"{RNG}define[@name='{unit}']/{RNG}element")
@@ -241,21 +241,21 @@ def test_a_unit_of_the_grammar_is_defined_once() -> None:
         assert grammar.findall(f".//{RNG}element[@name='{unit}']") == own
 
 
-def test_upgrade_names_the_newest_schema() -> None:
+def test_upgrade_sets_the_newest_schema() -> None:
     cib = document(**{"validate-with": "pacemaker-1.2"})
     apply_write(cib, write("upgrade"), load())
     assert cib.root.get("validate-with") == "pacemaker-3.9"
     assert cib.version == CONFIGURED
 
 
-def test_counting_stops_at_infinity() -> None:
+def test_an_increment_saturates_at_infinity() -> None:
     cib = document()
     apply_write(cib, write("modify", '<nvpair id="opts-a" value="999999"/>'), load())
     apply_write(cib, write("modify", '<nvpair id="opts-a" value="value+=5"/>'), load())
     assert cib.root.xpath("string(//nvpair[@id='opts-a']/@value)") == "INFINITY"
 
 
-def test_a_patch_reaches_below_what_it_modifies_among_many() -> None:
+def test_a_patch_changes_descendants_of_a_modified_element_with_many_siblings() -> None:
     cib = document()
     nodes = "".join(f'<node id="m{n}" uname="m{n}"><utilization id="u{n}"/></node>' for n in range(40))
     apply_write(cib, write("replace", f"<nodes>{nodes}</nodes>", force=True), load())
@@ -270,7 +270,7 @@ def test_a_patch_reaches_below_what_it_modifies_among_many() -> None:
     assert replica.root.xpath("//node[@id='m7'][@uname='x']/utilization/nvpair")
 
 
-def test_where_acls_are_on_a_user_without_rights_is_refused() -> None:
+def test_with_acls_enabled_a_user_without_permissions_is_refused() -> None:
     cib = document()
     pair = '<nvpair id="opts-acl" name="enable-acl" value="true"/>'
     apply_write(cib, write("create", pair, xpath="//cluster_property_set"), load(), User("joe"))
@@ -280,7 +280,7 @@ def test_where_acls_are_on_a_user_without_rights_is_refused() -> None:
     apply_write(cib, write("bump"), load())
 
 
-def test_a_comment_in_what_is_to_be_deleted_deletes_no_other_comment() -> None:
+def test_a_comment_in_a_delete_request_deletes_no_other_comment() -> None:
     document = Document.empty()
     perform(document, Write(request_id="1", operation="modify", xml="<resources><!--ours--></resources>"))
     remark = Write(request_id="2", operation="delete", scope="resources", xml="<resources><!--why--></resources>")

@@ -32,7 +32,7 @@ BOMB = '<!DOCTYPE c [<!ENTITY a "x"><!ENTITY b "&a;&a;">]><cib>&b;</cib>'
     ("<a>" * 300 + "</a>" * 300, 1, "not well-formed"),
     ("<cib a='\x01'/>", 1, "not well-formed"),
 ])  # fmt: skip
-def test_refused(text: str, line: int | None, rule: str) -> None:
+def test_invalid_xml_is_refused(text: str, line: int | None, rule: str) -> None:
     if "utf-16" in text:
         text = text.encode("utf-16").decode("latin-1")
     with pytest.raises(Refusal) as caught:
@@ -42,7 +42,7 @@ def test_refused(text: str, line: int | None, rule: str) -> None:
     assert line is None or caught.value.line == line
 
 
-def test_the_size_has_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_oversized_document_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limits, "MAX_DOCUMENT_BYTES", 10)
     with pytest.raises(Refusal, match="the limit is 10"):
         parse("<cib a='1'/>")
@@ -72,13 +72,13 @@ def test_garbage_as_xpath_or_path_is_refused_not_fatal(text: str) -> None:
 @pytest.mark.parametrize(
     "xpath", ["//*" + "[.//*]" * 60, "x" * 5000, "1+1", "count(//*)", "document('/etc/passwd')", "//[", "//a\0"]
 )
-def test_costly_or_foreign_xpath_is_refused(xpath: str) -> None:
+def test_an_expensive_or_unsupported_xpath_is_refused(xpath: str) -> None:
     with pytest.raises(Refusal) as caught:
         select(Document.empty().root, xpath)
     assert caught.value.rc == Rc.USAGE
 
 
-def test_answers() -> None:
+def test_queries_by_scope_and_xpath() -> None:
     root = Document.empty().root
 
     def text(**question: object) -> str:
@@ -95,14 +95,14 @@ def test_answers() -> None:
         assert caught.value.rc == Rc.NO_SUCH
 
 
-def test_an_answer_does_not_change_the_document() -> None:
+def test_a_query_does_not_change_the_document() -> None:
     document = Document.empty()
     before = document.snapshot().to_bytes()
     answer(document.root, xpath="//nodes | //resources", no_children=True)
     assert etree.tostring(document.root) == before
 
 
-def test_parts_joined_are_the_document() -> None:
+def test_the_joined_snapshot_parts_equal_the_document() -> None:
     document = Document.from_bytes(
         '<cib epoch="1" note="&lt;&quot;&amp;&#10;ä"><configuration><nodes><node id="ä"/></nodes><!-- why -->'
         "</configuration>"
@@ -111,7 +111,7 @@ def test_parts_joined_are_the_document() -> None:
     assert document.snapshot().to_bytes() == etree.tostring(document.root, encoding="utf-8")
 
 
-def test_a_section_is_told_from_the_text_as_from_the_tree() -> None:
+def test_a_section_of_the_snapshot_equals_that_of_the_tree() -> None:
     document = Document.from_bytes(
         '<cib epoch="1"><configuration><crm_config/><nodes/><resources><primitive id="a" class="ocf" type="x"/>'
         '<group id="resources"/></resources></configuration><status><node_state id="1"/><node_state id="2"/></status>'
@@ -125,7 +125,7 @@ def test_a_section_is_told_from_the_text_as_from_the_tree() -> None:
     assert snapshot.section_bytes("constraints") is None
 
 
-def test_a_path_is_the_same_whether_one_is_wanted_or_many() -> None:
+def test_cached_paths_equal_individually_computed_paths() -> None:
     text = '<a><b id="1"/><b id="2"/><b id="2"/><c/><d/><d id="3"/><e id="\'&quot;"/><!--f--><c-c><g/></c-c></a>'
     elements = list(etree.fromstring(text).iter())
     paths = Paths()
@@ -153,10 +153,10 @@ def test_a_path_is_the_same_whether_one_is_wanted_or_many() -> None:
         ("//*", True),
     ],
 )
-def test_which_xpath_costs_no_more_than_the_cib_is_long(xpath: str, direct: bool) -> None:
+def test_xpaths_of_linear_cost_are_recognised(xpath: str, direct: bool) -> None:
     assert is_direct(xpath) is direct
 
 
-def test_the_way_up_finds_each_parent_once() -> None:
+def test_a_parent_step_selects_each_parent_once() -> None:
     root = etree.fromstring("<cib><status><a><b/></a><a><b/><b/></a><a/></status></cib>")
     assert select(root, "/cib/status/a/b/..") == list(root[0])[:2]

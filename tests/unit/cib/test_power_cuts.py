@@ -16,13 +16,13 @@ from tests.unit.cib.power import Call, FailingOs, Medium, RecordingOs, lost_from
 CUTS = 150
 
 
-def test_no_cut_loses_an_acknowledged_configuration() -> None:
+def test_no_power_cut_loses_an_acknowledged_configuration() -> None:
     cuts = list(play(CUTS, seed=3))
     assert [cut.lost for cut in cuts if cut.lost] == []
     assert sum(cut.is_exhaustive for cut in cuts) == CUTS
 
 
-def test_every_disk_of_a_cut_is_found() -> None:
+def test_every_disk_state_of_a_power_cut_is_enumerated() -> None:
     medium = Medium(names={"f": 1}, contents={1: b"old"})
     for call in (Call("create", "new", 2), Call("write", inode=2, data=b"abcd"), Call("rename", "new", 2, "f")):
         medium.take(call)
@@ -36,7 +36,7 @@ def test_every_disk_of_a_cut_is_found() -> None:
     }
 
 
-def test_too_many_disks_are_sampled() -> None:
+def test_too_many_disk_states_are_sampled() -> None:
     medium = Medium(names={"f": 1})
     for at in range(40):
         medium.take(Call("write", inode=1, at=at, data=b"x"))
@@ -45,20 +45,20 @@ def test_too_many_disks_are_sampled() -> None:
     assert not is_exhaustive
 
 
-def test_names_that_are_not_synced_would_be_found_out(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_directory_sync_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(files, "sync_folder", lambda folder: None)
     assert any(cut.lost for cut in play(CUTS, seed=3))
 
 
-def test_data_that_is_not_synced_would_be_found_out(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_data_sync_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     append = CibFiles.append
     monkeypatch.setattr(CibFiles, "append", lambda self, records, durable: append(self, records, False))
     assert any(cut.lost for cut in play(CUTS, seed=3))
 
 
 @pytest.mark.parametrize(("error", "calls_failing"), [(errno.EIO, 1), (errno.ENOSPC, 3), (errno.EROFS, 2)])
-def test_an_error_anywhere_loses_nothing_that_was_acknowledged(tmp_path: Path, error: int, calls_failing: int) -> None:
-    """The disk fails for some calls, and works again: the core tries again, and what it acknowledged is there."""
+def test_a_disk_error_loses_no_acknowledged_change(tmp_path: Path, error: int, calls_failing: int) -> None:
+    """The disk fails for a few calls and then recovers. The core retries, and keeps every acknowledged change."""
     calls = sum(call.kind != "acknowledged" for call in _life(RecordingOs(_folder(tmp_path, "calm")))[1])
     chance = Random(error)
     for fails_at in sorted(chance.sample(range(1, calls), 25)):
@@ -80,7 +80,7 @@ def _life(record: RecordingOs) -> tuple[dict[str, str], list[Call]]:
     return {call.name: call.data.decode() for call in calls if call.kind == "acknowledged"}, calls
 
 
-def test_zeros_at_the_end_of_the_journal_are_no_records(tmp_path: Path) -> None:
+def test_trailing_zeros_in_the_journal_are_ignored(tmp_path: Path) -> None:
     store = CibFiles(tmp_path)
     store.load()
     store.append((b"whole",), durable=True)

@@ -20,7 +20,7 @@ def three(quorate: bool | None = None) -> World:
     return world
 
 
-def test_a_first_start_shows_an_empty_cib_and_then_leads() -> None:
+def test_a_first_start_publishes_an_empty_cib_and_then_becomes_primary() -> None:
     world = World("n1", "n2", "n3")
     world.settle()
     assert world.digests() == {(Version(0, 0, 0), world.nodes["n1"].core.digest)}  # type: ignore[union-attr]
@@ -43,7 +43,7 @@ def test_a_write_is_on_every_node_before_it_is_acknowledged() -> None:
     assert world.nodes["n1"].written(request).version == Version(0, 2, 0)  # type: ignore[union-attr]
 
 
-def test_a_member_that_died_between_a_write_and_its_sync_does_not_vouch_for_it() -> None:
+def test_a_member_that_crashed_before_its_sync_syncs_before_acknowledging() -> None:
     world = three()
     disk = world.nodes["n2"].disk
     request, synced = world.option("n1", "stonith-enabled", "false"), disk.synced
@@ -58,7 +58,7 @@ def test_a_member_that_died_between_a_write_and_its_sync_does_not_vouch_for_it()
     assert any(b"stonith-enabled" in record for record in disk.records)
 
 
-def test_a_write_asked_of_a_member_goes_to_the_writer_and_back() -> None:
+def test_a_member_forwards_a_write_to_the_primary_and_relays_the_reply() -> None:
     world = three()
     request = world.option("n3", "stonith-enabled", "false")
     world.settle()
@@ -80,7 +80,7 @@ def test_status_raises_num_updates_and_configuration_the_epoch() -> None:
     assert {version for version, _ in world.digests()} == {Version(0, 2, 0)}
 
 
-def test_ccm_is_told_that_a_node_has_all_when_that_is_durable_and_after_each_restart_of_ccm() -> None:
+def test_ccm_gets_synchronized_once_the_cib_is_durable_and_after_each_reconnect() -> None:
     world = World("n1", "n2")
     world.settle()
     world.nodes["n2"].disk.is_full = True
@@ -94,7 +94,7 @@ def test_ccm_is_told_that_a_node_has_all_when_that_is_durable_and_after_each_res
     assert world.nodes["n2"].synchronized == [view, view]
 
 
-def test_a_refusal_says_why() -> None:
+def test_a_refusal_includes_the_reason() -> None:
     world = three()
     request = world.write("n2", Write(
         request_id="", operation="create", scope="resources", xml="<resources>\n<primitive id='x'/>\n</resources>"
@@ -107,7 +107,7 @@ def test_a_refusal_says_why() -> None:
     assert len(world.digests()) == 1
 
 
-def test_a_repeated_request_is_answered_not_done_again() -> None:
+def test_a_repeated_request_is_answered_but_not_applied_again() -> None:
     world = three()
     write = Write(request_id="same", operation="bump")
     world.write("n2", write)
@@ -124,7 +124,7 @@ def test_a_repeated_request_is_answered_not_done_again() -> None:
     assert {version for version, _ in world.digests("n2", "n3")} == {Version(0, 3, 0)}
 
 
-def test_a_write_that_changes_nothing_is_acknowledged_when_what_it_found_is_safe() -> None:
+def test_a_no_op_write_is_acknowledged_only_once_the_current_state_is_durable() -> None:
     world = three()
     world.nodes["n2"].kill()
     world.option("n1", "a", "b")
@@ -136,7 +136,7 @@ def test_a_write_that_changes_nothing_is_acknowledged_when_what_it_found_is_safe
     assert world.nodes["n1"].written(again) == Written(request_id=again, outcome="committed", version=Version(0, 2, 0))
 
 
-def test_what_only_a_minority_has_is_not_acknowledged_to_who_writes_it_again() -> None:
+def test_repeating_a_write_that_only_a_minority_has_is_refused() -> None:
     world = three()
     world.view("n2", "n3")
     world.option("n1", "a", "b")
@@ -149,7 +149,7 @@ def test_what_only_a_minority_has_is_not_acknowledged_to_who_writes_it_again() -
     assert (written.outcome, written.rc) == ("refused", Rc.QUORUM)
 
 
-def test_without_quorum_only_the_cluster_itself_writes_and_only_status() -> None:
+def test_without_quorum_only_status_writes_by_daemons_are_accepted() -> None:
     world = three()
     world.view("n3")
     world.settle()
@@ -177,8 +177,8 @@ def test_partitions_without_quorum_never_have_the_same_version() -> None:
     assert len({version for version, _ in world.digests()}) == 3  # World.saw checks their bytes
 
 
-def test_who_goes_on_by_an_operators_word_has_the_cib_that_counts() -> None:
-    """n2 and n3 went on to later views and versions before they were lost, and come back with them."""
+def test_the_cib_of_a_partition_with_forced_quorum_wins_a_merge() -> None:
+    """n2 and n3 reached later views and versions before they were lost, and rejoin with them."""
     world = three()
     world.view("n2", "n3")
     world.settle()
@@ -196,7 +196,7 @@ def test_who_goes_on_by_an_operators_word_has_the_cib_that_counts() -> None:
     assert all(b"kept" in node.disk.shown and b"lost" not in node.disk.shown for node in world.nodes.values())
 
 
-def test_a_merge_takes_the_quorate_cib_and_keeps_what_it_drops() -> None:
+def test_a_merge_takes_the_quorate_cib_and_saves_the_dropped_one() -> None:
     world = three()
     world.option("n1", "kept", "yes")
     world.settle()
@@ -214,7 +214,7 @@ def test_a_merge_takes_the_quorate_cib_and_keeps_what_it_drops() -> None:
     assert len(world.nodes["n1"].disk.dropped) == 1
 
 
-def test_a_node_that_is_out_of_the_cluster_refuses_at_once() -> None:
+def test_an_evicted_node_refuses_writes_immediately() -> None:
     world = World("n1", "n2", "n3")
     world.settle()
     world.nodes["n1"].receive(Local("ccm"), MembershipEvent(event="EVICTED", view=None))
@@ -225,7 +225,7 @@ def test_a_node_that_is_out_of_the_cluster_refuses_at_once() -> None:
     assert "not a cluster member" in written.reason
 
 
-def test_a_cib_that_just_started_keeps_a_write_until_ccm_has_spoken() -> None:
+def test_a_starting_cib_queues_a_write_until_it_has_a_view() -> None:
     world = three()
     n2 = world.nodes["n2"]
     n2.kill()
@@ -240,7 +240,7 @@ def test_a_cib_that_just_started_keeps_a_write_until_ccm_has_spoken() -> None:
     assert written.outcome == "committed"
 
 
-def test_a_write_is_refused_in_time_when_ccm_says_nothing() -> None:
+def test_a_write_times_out_if_ccm_sends_no_view() -> None:
     world = World("n1", "n2", "n3")
     world.settle()
     request = world.option("n1", "a", "b")
@@ -261,8 +261,8 @@ def test_a_write_waits_for_the_election_of_a_quorate_view() -> None:
     assert written.outcome == "committed"
 
 
-def test_a_write_that_came_before_its_writer_led_is_done_as_soon_as_it_does() -> None:
-    """No timer has to fire for it."""
+def test_a_write_that_arrives_early_is_applied_once_the_primary_is_ready() -> None:
+    """The write does not wait for a retry timer."""
     world = three()
     world.view("n1", "n2", "n3", writer="n2")
     request = world.option("n1", "a", "b")
@@ -272,7 +272,7 @@ def test_a_write_that_came_before_its_writer_led_is_done_as_soon_as_it_does() ->
     assert written.outcome == "committed"
 
 
-def test_the_fate_of_a_write_is_unknown_when_the_writer_stays_away() -> None:
+def test_the_outcome_of_a_write_is_unknown_if_the_primary_stays_down() -> None:
     world = three()
     world.nodes["n1"].kill()
     request = world.option("n2", "a", "b")
@@ -296,7 +296,7 @@ def test_a_member_restarted_between_two_writes_catches_up() -> None:
     assert len(world.digests()) == 1
 
 
-def test_a_restarted_writer_takes_up_where_it_was() -> None:
+def test_a_restarted_primary_completes_a_pending_write() -> None:
     world = three()
     request = world.option("n2", "a", "1")
     while not world.nodes["n2"].disk.records or b'"a"' not in world.nodes["n2"].disk.records[-1]:
@@ -311,7 +311,7 @@ def test_a_restarted_writer_takes_up_where_it_was() -> None:
     assert world.nodes["n1"].core.phase is Phase.LEADING  # type: ignore[union-attr]
 
 
-def test_a_power_cut_of_all_loses_no_acknowledged_configuration() -> None:
+def test_a_cluster_wide_power_cut_loses_no_acknowledged_configuration() -> None:
     world = three()
     request = world.option("n2", "a", "1")
     world.settle()
@@ -330,14 +330,14 @@ def test_messages_of_an_older_view_are_refused() -> None:
     world.view("n2", "n3")
     world.settle()
     before = world.digests("n2", "n3")
-    late = world.option("n1", "a", "old")  # n1 has not heard of the new view yet
-    world.views["n1"] = world.views["n2"]  # its messages arrive all the same
+    late = world.option("n1", "a", "old")  # n1 has not received the new view yet
+    world.views["n1"] = world.views["n2"]  # its messages are still delivered
     world.settle()
     assert world.nodes["n1"].written(late) is None
     assert world.digests("n2", "n3") == before
 
 
-def test_a_crmd_that_asks_again_is_told_again() -> None:
+def test_a_repeated_lead_request_is_answered_again() -> None:
     world = three()
     world.introduce("n1")
     assert len(world.leading("n1")) == 2
@@ -346,7 +346,7 @@ def test_a_crmd_that_asks_again_is_told_again() -> None:
     assert len(world.digests()) == 1
 
 
-def test_another_writer_in_the_same_view() -> None:
+def test_the_primary_can_change_within_a_view() -> None:
     world = three()
     view, _ = world.views["n1"]
     for name in world.nodes:
@@ -362,7 +362,7 @@ def test_another_writer_in_the_same_view() -> None:
     assert len(world.digests()) == 1
 
 
-def test_a_write_of_another_view_is_void() -> None:
+def test_a_write_for_an_old_view_is_refused() -> None:
     world = three()
     old = world.views["n1"][0].id
     world.view("n1", "n2", "n3")
@@ -388,7 +388,7 @@ def test_subscribers_can_follow_by_diffs() -> None:
     assert changes[-1].sections == ("status", "cib")
 
 
-def test_who_does_not_heed_the_status_is_not_woken_by_it() -> None:
+def test_a_subscriber_that_excludes_status_gets_no_status_changes() -> None:
     world = three()
     node = world.nodes["n2"]
     node.receive(Local("stonithd"), Subscribe(but_status=True))
@@ -403,7 +403,7 @@ def test_who_does_not_heed_the_status_is_not_woken_by_it() -> None:
     assert "crm_config" in told.sections
 
 
-def test_versions_that_are_committed_together_are_shown_together() -> None:
+def test_versions_committed_together_are_published_together() -> None:
     world = three()
     crmd, disk = world.nodes["n2"].to_crmd, world.nodes["n2"].disk
     crmd.clear()
@@ -420,7 +420,7 @@ def test_versions_that_are_committed_together_are_shown_together() -> None:
     assert [change.generation for change in changes] == sorted(change.generation for change in changes)
 
 
-def test_what_shared_memory_lost_is_shown_again_at_the_next_start() -> None:
+def test_a_damaged_segment_is_published_again_at_the_next_start() -> None:
     world = three()
     world.nodes["n2"].disk.shown = b""  # the newest segment is damaged; the generation is still counted
     generation = world.nodes["n2"].disk.generation
@@ -431,7 +431,7 @@ def test_what_shared_memory_lost_is_shown_again_at_the_next_start() -> None:
     assert disk.shown
 
 
-def test_what_could_not_be_shown_is_shown_with_what_came_since() -> None:
+def test_a_failed_publication_is_retried_with_later_changes() -> None:
     world = three()
     node = world.nodes["n2"]
     world.option("n2", "a", "1")
@@ -448,8 +448,10 @@ def test_what_could_not_be_shown_is_shown_with_what_came_since() -> None:
     assert b'"b"' in node.disk.shown
 
 
-def test_who_has_no_quorum_cannot_say_that_an_earlier_writer_did_not_write() -> None:
-    """n1 has the write and is cut off before it answers; n3, alone, would refuse it; then it comes back with n1."""
+def test_a_forwarded_write_has_an_unknown_outcome_after_quorum_is_lost() -> None:
+    """n1 receives the write and is partitioned from n3 before it replies. n3 must not report the write as refused,
+    because it reappears when n1 rejoins.
+    """
     world = three()
     request = world.option("n3", "a", "1")
     world.happen(("n3", "n1"))
@@ -464,7 +466,7 @@ def test_who_has_no_quorum_cannot_say_that_an_earlier_writer_did_not_write() -> 
     world.settle()
     fresh = world.nodes["n3"].replies[-1]
     assert isinstance(fresh, Written)
-    assert (fresh.outcome, fresh.rc) == ("refused", Rc.QUORUM), "what nobody had before is refused"
+    assert (fresh.outcome, fresh.rc) == ("refused", Rc.QUORUM), "a write that was never forwarded is refused"
     again = Write(request_id=request, operation="modify", scope="crm_config", xml='<nvpair id="opts-a" value="1"/>')
     world.write("n3", again)
     world.settle()
@@ -474,7 +476,7 @@ def test_who_has_no_quorum_cannot_say_that_an_earlier_writer_did_not_write() -> 
     assert b'name="a"' in world.nodes["n3"].disk.shown
 
 
-def test_a_query_finds_elements_and_says_when_there_are_none() -> None:
+def test_a_query_returns_matches_or_no_such_element() -> None:
     world = three()
     node = world.nodes["n2"]
     node.receive(CLIENT, Query(request_id="q1", scope="nodes"))
@@ -486,13 +488,13 @@ def test_a_query_finds_elements_and_says_when_there_are_none() -> None:
     assert "<nodes/><resources/>" in answers["q3"].xml
 
 
-def test_a_message_that_is_not_for_the_cib_is_noted_and_ignored() -> None:
+def test_an_unexpected_message_is_logged_and_ignored() -> None:
     world = three()
     world.nodes["n1"].step(Received(Local("attrd"), world.leading("n1")[0]))
     assert any("ignoring unexpected message" in note for note in world.nodes["n1"].notes)
 
 
-def test_full_shared_memory_holds_back_what_subscribers_hear() -> None:
+def test_full_shared_memory_delays_notifications_to_subscribers() -> None:
     world = three()
     node = world.nodes["n2"]
     heard = len(node.to_crmd)
@@ -508,7 +510,7 @@ def test_full_shared_memory_holds_back_what_subscribers_hear() -> None:
     assert b'name="a"' in node.disk.shown
 
 
-def test_many_writes_at_once_share_their_journal_writes() -> None:
+def test_concurrent_writes_share_journal_appends() -> None:
     world = three()
     requests = [world.option("n1", f"o{number}", "x") for number in range(50)]
     appends = 0
@@ -523,7 +525,7 @@ def test_many_writes_at_once_share_their_journal_writes() -> None:
     assert len(world.digests()) == 1
 
 
-def test_while_writes_go_on_a_commit_is_told_with_the_next_proposal() -> None:
+def test_under_load_a_commit_is_piggybacked_on_the_next_proposal() -> None:
     world = three()
     said: list[object] = []
     for number in range(5):
@@ -534,12 +536,12 @@ def test_while_writes_go_on_a_commit_is_told_with_the_next_proposal() -> None:
     assert not any(isinstance(message, Commit) for message in said)
     core = world.nodes["n2"].core
     assert core is not None
-    assert core.version == Version(0, 5, 0), "the last but one"
+    assert core.version == Version(0, 5, 0), "one version behind"
     world.settle(1)
     assert len(world.digests()) == 1
 
 
-def test_who_was_asked_for_a_change_shows_it_before_the_others() -> None:
+def test_the_node_that_received_a_write_publishes_it_first() -> None:
     world = three()
     request = world.option("n3", "a", "1")
     while choices := world.choices():
@@ -549,7 +551,7 @@ def test_who_was_asked_for_a_change_shows_it_before_the_others() -> None:
     assert core.version == written.version
 
 
-def test_a_member_asks_for_a_commit_only_when_nothing_goes_on() -> None:
+def test_a_member_does_not_ask_for_commits_while_writes_continue() -> None:
     world = three()
     asked = 0
     for number in range(100):

@@ -62,7 +62,7 @@ def test_blank_lines_before_the_declaration_count_as_lines():
 
 
 @pytest.mark.parametrize("pack", [bz2.compress, gzip.compress])
-def test_compressed_input_is_read_whole_and_only_up_to_the_limit(pack, monkeypatch):
+def test_compressed_input_is_read_completely_up_to_the_size_limit(pack, monkeypatch):
     assert to_utf8(pack(b"<a>") + pack(b"</a>")) == b"<a></a>"
     with pytest.raises(Refusal, match="truncated"):
         to_utf8(pack(b"<a/>")[:-3])
@@ -81,7 +81,7 @@ def test_undeclared_bytes_are_kept_in_a_comment_and_refused_in_a_value():
 
 
 @pytest.mark.parametrize("name", ["no-such", "hex", "punycode", ""])
-def test_an_unknown_encoding_is_named(name):
+def test_an_unknown_encoding_is_reported(name):
     with pytest.raises(Refusal, match=f"unknown encoding '{name}'"):
         parse(f'<?xml version="1.0" encoding="{name}"?><a b="ü"/>'.encode())
 
@@ -105,29 +105,29 @@ def test_metadata_keeps_its_text():
     ("</resources>", "\n# note\n</resources>", 10, "text '# note'"),
     ("</operations>", "", 7, "operations line 6"),
 ])  # fmt: skip
-def test_a_mistake_is_named_with_its_line(good, bad, line, expected):
+def test_a_mistake_is_reported_with_its_line(good, bad, line, expected):
     fault = fault_of(CIB.replace(good, bad))
     assert expected in fault.rule and fault.line == line
 
 
-def test_each_missing_attribute_is_the_one_that_is_named():
+def test_each_missing_attribute_is_reported_by_name():
     for found in re.finditer(r' (?!value)([\w-]+)="[^"]*"', CIB):
         fault = fault_of(CIB[: found.start()] + CIB[found.end() :])
         assert fault.rule.removeprefix("lacks ").removeprefix("the attribute ").startswith(repr(found[1]))
         assert fault.line == CIB.count("\n", 0, found.start()) + 1
 
 
-def test_children_in_the_wrong_order_are_named():
+def test_children_in_the_wrong_order_are_reported():
     swapped = CIB.replace("<status/>", "").replace("<configuration>", "<status/><configuration>")
     assert str(fault_of(swapped)) == "line 2, <configuration>: must come before <status> in <cib>"
 
 
 @pytest.mark.parametrize(("good", "other"), [('"100"', '" 100"'), ('"10s"', '"10 Seconds"'), ('"10s"', '".5H"')])
-def test_the_grammar_takes_what_the_readers_of_values_take(good, other):
+def test_the_grammar_accepts_the_same_forms_as_the_value_parsers(good, other):
     assert fault_of(CIB.replace(good, other)) is None
 
 
-def test_a_whole_document_is_held_to_the_limits_of_a_write():
+def test_a_whole_document_has_the_same_limits_as_a_write():
     def with_resources(xml):
         return fault_of(f'<cib validate-with="none"><configuration><resources>{xml}</resources></configuration></cib>')
 

@@ -40,7 +40,7 @@ def version(number: int, before: Document | None = None) -> tuple[PublishCib, Do
     return PublishCib(number, shot.version, shot.digest, shot.parts, data), document
 
 
-def test_nothing_is_there_before_the_cluster_runs(root: Root) -> None:
+def test_no_cib_is_available_before_the_first_publication(root: Root) -> None:
     reader = CibReader(root)
     assert reader.generation() == 0
     assert isinstance(reader.read(), CibGone)
@@ -61,7 +61,7 @@ def test_a_reader_sees_each_generation_without_the_publisher(root: Root) -> None
     reader.close()
 
 
-def test_without_room_the_former_generation_stays_and_nothing_is_left_behind(root: Root) -> None:
+def test_a_failed_publication_keeps_the_previous_generation_and_leaks_nothing(root: Root) -> None:
     publisher, reader = Publisher(root), CibReader(root)
     first, document = version(1)
     publisher.publish(first)
@@ -80,7 +80,7 @@ def test_without_room_the_former_generation_stays_and_nothing_is_left_behind(roo
     assert reader.generation() == 2
 
 
-def test_the_tree_follows_by_diffs_and_is_kept_meanwhile(root: Root) -> None:
+def test_the_cached_tree_is_updated_by_diffs(root: Root) -> None:
     publisher, reader = Publisher(root), CibReader(root)
     request, document = version(1)
     publisher.publish(request)
@@ -94,7 +94,7 @@ def test_the_tree_follows_by_diffs_and_is_kept_meanwhile(root: Root) -> None:
     assert same(tree, document.root)
 
 
-def test_a_tree_follows_through_a_generation_of_several_versions(root: Root) -> None:
+def test_the_cached_tree_follows_a_generation_of_several_versions(root: Root) -> None:
     publisher, reader = Publisher(root), CibReader(root)
     first, document = version(1)
     publisher.publish(first)
@@ -110,7 +110,7 @@ def test_a_tree_follows_through_a_generation_of_several_versions(root: Root) -> 
     assert same(tree, document.root)
 
 
-def test_a_tree_that_cannot_follow_is_parsed_anew(root: Root) -> None:
+def test_the_tree_is_parsed_again_if_there_is_no_diff(root: Root) -> None:
     publisher, reader = Publisher(root), CibReader(root)
     request, document = version(1)
     publisher.publish(request)
@@ -123,7 +123,7 @@ def test_a_tree_that_cannot_follow_is_parsed_anew(root: Root) -> None:
     assert same(tree, document.root)
 
 
-def test_old_generations_go(root: Root) -> None:
+def test_old_generations_are_removed(root: Root) -> None:
     publisher, reader = Publisher(root), CibReader(root)
     for number in range(1, KEPT_MAX + 3):
         publisher.publish(version(number)[0])
@@ -131,11 +131,11 @@ def test_old_generations_go(root: Root) -> None:
     assert isinstance(reader.read(3), CibCopy)
 
 
-def test_a_new_publisher_goes_on_and_sweeps_what_a_dead_one_left(root: Root) -> None:
+def test_a_new_publisher_continues_and_removes_leftover_segments(root: Root) -> None:
     first = Publisher(root)
     for number in (1, 2):
         first.publish(version(number)[0])
-    first._write(version(3)[0])  # it died before the word was stored
+    first._write(version(3)[0])  # it died before it stored the generation number
     again = Publisher(root)
     assert again.generation == 2
     last = again.last()
@@ -148,7 +148,7 @@ def test_a_new_publisher_goes_on_and_sweeps_what_a_dead_one_left(root: Root) -> 
 
 
 @pytest.mark.parametrize("at", [0, 8, 40, 48, 130, 200])
-def test_a_damaged_segment_is_never_taken_for_a_cib(root: Root, at: int) -> None:
+def test_a_damaged_segment_is_never_returned_as_a_cib(root: Root, at: int) -> None:
     publisher = Publisher(root)
     publisher.publish(version(1)[0])
     with map_segment(f"{root.shared_memory('cib')}.1", writable=True) as segment:
@@ -156,23 +156,21 @@ def test_a_damaged_segment_is_never_taken_for_a_cib(root: Root, at: int) -> None
     assert isinstance(CibReader(root).read(), CibGone)
 
 
-def test_a_segment_that_vanished_is_gone_not_an_error(root: Root) -> None:
+def test_a_missing_segment_is_reported_as_gone(root: Root) -> None:
     publisher = Publisher(root)
     publisher.publish(version(1)[0])
     unlink(f"{root.shared_memory('cib')}.1")
     assert isinstance(CibReader(root).read(), CibGone)
 
 
-def test_segments_are_for_the_clusters_user_alone(root: Root) -> None:
+def test_segments_are_accessible_only_to_the_cluster_user(root: Root) -> None:
     Publisher(root).publish(version(1)[0])
     names = list(Path("/dev/shm").glob(f"{root.shared_memory('cib')[1:]}*"))
     assert len(names) == 2
     assert {path.stat().st_mode & 0o777 for path in names} == {0o600}
 
 
-def test_where_there_is_no_room_a_new_generation_takes_the_place_of_old_ones(
-    root: Root, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_old_generations_are_evicted_when_shared_memory_is_full(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
     snapshot = Document.empty().snapshot()
     shared, write = Publisher(root), publisher._write_segment
 

@@ -36,14 +36,14 @@ def upgraded(document: Document) -> Document:
 
 
 def rights(document: Document, user: str) -> bytes:
-    """What the user sees outside <acls>, which is written anew."""
+    """Return the crm_config section as the user sees it. The upgrade rewrites <acls>, so that is not compared."""
     seen = Permissions(document.root, User(user)).visible()
     assert seen is not None
     found = seen.find("configuration/crm_config")
     return b"" if found is None else etree.tostring(found)
 
 
-def test_acls_get_their_present_words() -> None:
+def test_acls_are_converted_to_the_current_syntax() -> None:
     acls = upgraded(cib("pacemaker-1.2")).root.find("configuration/acls")
     assert acls is not None
     assert [(e.tag, e.get("id")) for e in acls] == [
@@ -58,26 +58,26 @@ def test_acls_get_their_present_words() -> None:
 
 
 @pytest.mark.parametrize("user", ["alice", "bob"])
-def test_nobodys_rights_change(user: str) -> None:
+def test_the_upgrade_preserves_permissions(user: str) -> None:
     before = rights(cib("pacemaker-1.2"), user)
     assert before
     assert rights(upgraded(cib("pacemaker-1.2")), user) == before
 
 
-def test_a_name_that_is_taken_is_not_taken_again() -> None:
+def test_a_generated_role_id_avoids_existing_ids() -> None:
     taken = OLD.replace('<acl_role id="r">', '<acl_role id="auto-bob"/><acl_role id="r">')
     document = upgraded(cib("pacemaker-1.2", taken))
     assert document.root.xpath("//acl_target[@id='bob']/role[@id='auto-bob-2']")
 
 
 @pytest.mark.parametrize("schema", ["pacemaker-1.0", "pacemaker-1.3", "pacemaker-2.10", "pacemaker-3.0"])
-def test_every_older_schema_is_taken_and_raised(schema: str) -> None:
+def test_every_older_schema_is_upgraded(schema: str) -> None:
     document = upgraded(cib(schema))
     assert document.root.get("validate-with") == SCHEMA_DEFAULT
     assert document.version.epoch == 5
 
 
-def test_what_is_newest_already_stays_as_it_is() -> None:
+def test_the_newest_schema_is_left_unchanged() -> None:
     document = cib("pacemaker-4.0")
     before = document.snapshot().to_bytes()
     apply_write(document, Write(request_id="u", operation="upgrade"), load())

@@ -50,7 +50,7 @@ def test_other_writes_neither_drop_nor_revive_tokens(user, write):
     assert after(user, **write) == {"kept": "viewer"}
 
 
-def test_root_creates_and_revokes():
+def test_root_creates_and_revokes_tokens():
     added = after(ROOT, operation="modify", xpath=PATH, xml=f"<tickets>{entry('new', 'admin')}</tickets>")
     assert added == {"kept": "viewer", "new": "admin"}
     assert after(ROOT, operation="delete", xpath=f"{PATH}/ticket_state[@id='ha-web-token.kept']") == {}
@@ -64,19 +64,19 @@ def test_root_creates_and_revokes():
         (ROOT, "kept", Rc.EXISTS),
     ],
 )
-def test_refused(user, name, rc):
+def test_a_token_write_by_another_user_or_with_an_existing_name_is_refused(user, name, rc):
     with pytest.raises(Refusal) as refusal:
         after(user, operation="modify", xpath=PATH, xml=f"<tickets>{entry(name, 'admin')}</tickets>")
     assert refusal.value.rc == rc
 
 
-def test_only_valid_entries_of_the_status_are_tokens():
+def test_only_valid_status_entries_are_tokens():
     text = cib(f"<tickets>{entry('odd', 'emperor')}<ticket_state id='site'/>{entry('good')}</tickets>")
     text = text.replace("<nodes/>", f"<nodes><!--<tickets>{entry('comment')}</tickets>--></nodes>")
     assert list(stored_tokens(text.encode())) == ["hash-of-good"]
 
 
-def test_a_report_has_no_hash():
+def test_a_report_masks_token_hashes():
     masked = mask_cib(cib(f"<tickets>{entry('kept')}</tickets>").encode())
     assert b"ha-web-token.kept" in masked
     assert b"hash-of-kept" not in masked

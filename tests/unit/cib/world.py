@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Cores of the cib on several nodes, with a network, disks and shared memory whose every step the test decides.
+"""Simulates the cib cores of several nodes. The test controls every step of the network, disks and shared memory.
 
-A node's disk keeps what was appended durably; what was appended otherwise survives the worker, not the power.
+Synced records survive a power cut. Unsynced records survive only a restart of the worker.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ CLIENT = Client("cibadmin", 1, 0)
 
 @dataclass
 class Disk:
-    """`is_full`: nothing can be done, in shared memory neither. `is_read_only`: files can be read and not written."""
+    """A node's files and shared memory. `is_full` fails every operation; `is_read_only` fails file writes."""
 
     xml: bytes = b""
     records: list[bytes] = field(default_factory=list)
@@ -106,10 +106,10 @@ class Node(Worker):
         if isinstance(message, Written) and message.outcome == "committed" and not self.disk.is_full:
             assert self.core is not None
             shown, known = version_of(parse(self.disk.shown)), self.core.version
-            assert shown >= min(message.version, known), f"{self.name} has acknowledged {known} and shows {shown}"
+            assert shown >= min(message.version, known), f"{self.name} has acknowledged {known} but publishes {shown}"
 
     def finish_one(self) -> None:
-        """The oldest operation ends."""
+        """Complete the oldest pending I/O operation."""
         effect = self.operations.popleft()
         outcome = self._serve(effect.request)
         self.give(Finished(effect.operation, outcome))
@@ -151,7 +151,7 @@ class Node(Worker):
 
 
 class World(Simulation):
-    """`links` are ordered and lose nothing unless an end is down or `cut`."""
+    """A simulated cluster. `links` deliver in order, and lose messages only if an end is down or partitioned."""
 
     def __init__(self, *names: str, make: Callable[[str, World], Node] = Node) -> None:
         super().__init__(1000, between_actions=self._drain)
@@ -165,7 +165,7 @@ class World(Simulation):
             node.start()
         self.requests = 0
 
-    # What must always hold -------------------------------------------------------------------------------------------
+    # Invariants ------------------------------------------------------------------------------------------------------
 
     def saw(self, node: str, version: Version, digest: str) -> None:
         """Check durable configuration: equal versions have equal digests, on all nodes and at all times."""
@@ -179,7 +179,7 @@ class World(Simulation):
     # Membership ------------------------------------------------------------------------------------------------------
 
     def view(self, *names: str, writer: str = "", quorate: bool | None = None) -> ViewId:
-        """These nodes form a view, with `writer` (default: the first) as DC. Quorate by majority unless said."""
+        """Form a view of these nodes with `writer` (default: the first) as DC. By default a majority is quorate."""
         self.instance += 1
         writer = writer or names[0]
         quorum = len(names) * 2 > len(self.nodes) if quorate is None else quorate
@@ -224,7 +224,7 @@ class World(Simulation):
         return one in self.views and other in self.views and self.views[one][0] == self.views[other][0]
 
     def choices(self) -> list[tuple[str, str]]:
-        """Everything that can happen next, apart from timers."""
+        """Return every event that can happen next, except timers."""
         messages = [link for link, queue in self.links.items() if queue]
         operations = [(name, "") for name, node in self.nodes.items() if node.operations and node.core]
         return messages + operations
@@ -239,7 +239,7 @@ class World(Simulation):
             self.nodes[other].receive(Remote(one, "cib"), message)
 
     def settle(self, seconds: int = 3) -> None:
-        """Until nothing happens any more, with timers firing for so long."""
+        """Deliver all messages and run the timers for `seconds`."""
         self.run(seconds * 1000)
 
     def _drain(self) -> None:

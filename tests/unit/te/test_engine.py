@@ -44,7 +44,7 @@ def graph(*synapses: tuple[str, tuple[int, ...]] | tuple[str, tuple[int, ...], i
 
 
 class Bench:
-    """An engine and the effects it asked for."""
+    """A transition engine and the effects of its last step."""
 
     def __init__(self) -> None:
         self.engine: Engine = build()
@@ -82,7 +82,7 @@ def test_an_empty_graph_is_complete_at_once() -> None:
     assert end is not None and (end.outcome, end.done, end.skipped) == ("complete", 0, 0)
 
 
-def test_actions_follow_their_inputs_and_pseudo_events_are_done_at_once() -> None:
+def test_actions_wait_for_their_inputs_and_pseudo_events_complete_immediately() -> None:
     bench = Bench()
     text = graph((rsc(1, "stop"), ()), (pseudo(2), (1,)), (rsc(3, "start", node="n2"), (2,)))
     assert bench.start(text) == [1]
@@ -93,7 +93,7 @@ def test_actions_follow_their_inputs_and_pseudo_events_are_done_at_once() -> Non
     assert end is not None and (end.outcome, end.done) == ("complete", 3)
 
 
-def test_the_request_carries_key_parameters_and_meta_apart() -> None:
+def test_a_request_separates_transition_key_parameters_and_meta_attributes() -> None:
     bench = Bench()
     bench.start(graph((rsc(7, "start", interval="0", name="start"), ())))
     request = next(e.message for e in bench.effects if isinstance(e, Send) and isinstance(e.message, RequestAction))
@@ -104,7 +104,7 @@ def test_the_request_carries_key_parameters_and_meta_apart() -> None:
     assert (request.node, request.timeout_ms, request.kind) == ("n1", 20_000, "rsc_op")
 
 
-def test_what_depends_on_a_failed_action_is_skipped_and_the_rest_goes_on() -> None:
+def test_dependents_of_a_failed_action_are_skipped_and_the_rest_continues() -> None:
     bench = Bench()
     text = graph(
         (rsc(1, "start"), ()), (rsc(2, "monitor"), (1,)), (rsc(3, "start", "B"), ()), (rsc(4, "monitor", "B"), (3,))
@@ -118,7 +118,7 @@ def test_what_depends_on_a_failed_action_is_skipped_and_the_rest_goes_on() -> No
     assert "A_start_0 on n1: rc 1" in end.reason
 
 
-def test_an_abort_awaits_what_runs_and_begins_nothing_below_its_priority() -> None:
+def test_an_abort_waits_for_running_actions_and_starts_none_below_its_priority() -> None:
     bench = Bench()
     text = graph((rsc(1, "start"), ()), (rsc(2, "monitor"), (1,)), (rsc(3, "start", "B"), (1,), 10))
     bench.start(text)
@@ -130,7 +130,7 @@ def test_an_abort_awaits_what_runs_and_begins_nothing_below_its_priority() -> No
     assert end is not None and (end.outcome, end.skipped, end.reason) == ("stopped", 1, "news")
 
 
-def test_an_abort_with_nothing_running_ends_at_once_and_of_an_unknown_transition_too() -> None:
+def test_an_abort_of_a_finished_transition_is_answered_immediately() -> None:
     bench = Bench()
     bench.start(graph((rsc(1, "start"), ())))
     bench.done(1)
@@ -139,7 +139,7 @@ def test_an_abort_with_nothing_running_ends_at_once_and_of_an_unknown_transition
     assert end is not None and end.outcome == "stopped"
 
 
-def test_the_batch_limit_bounds_what_runs_at_once() -> None:
+def test_the_batch_limit_bounds_concurrent_actions() -> None:
     bench = Bench()
     text = graph(*((rsc(i, "start", f"R{i}"), ()) for i in range(1, 6)), head='batch-limit="2"')
     assert bench.start(text) == [1, 2]
@@ -182,7 +182,7 @@ def test_a_result_stops_the_timer_and_a_late_one_is_ignored() -> None:
     assert end is not None and end.outcome == "complete"
 
 
-def test_nothing_runs_on_a_node_whose_fencing_is_unconfirmed_even_if_the_graph_does_not_order_it() -> None:
+def test_actions_on_a_node_wait_for_its_fencing_even_without_an_ordering() -> None:
     bench = Bench()
     text = graph((rsc(1, "start", "A", "n1"), ()), (fence(2, "n1"), ()), (rsc(3, "start", "B", "n2"), ()))
     assert bench.start(text) == [2, 3]
@@ -191,7 +191,7 @@ def test_nothing_runs_on_a_node_whose_fencing_is_unconfirmed_even_if_the_graph_d
     assert bench.done(2) == [1]
 
 
-def test_a_failed_fence_keeps_the_node_forbidden_and_the_transition_ends_as_failed() -> None:
+def test_failed_fencing_keeps_the_node_blocked_and_fails_the_transition() -> None:
     bench = Bench()
     assert bench.start(graph((rsc(1, "start", "A", "n1"), ()), (fence(2, "n1"), ()))) == [2]
     bench.done(2, ok=False)
@@ -199,13 +199,13 @@ def test_a_failed_fence_keeps_the_node_forbidden_and_the_transition_ends_as_fail
     assert end is not None and (end.outcome, end.skipped) == ("failed", 1)
 
 
-def test_an_unfencing_forbids_nothing() -> None:
+def test_unfencing_blocks_nothing() -> None:
     bench = Bench()
     text = graph((fence(1, "n1").replace("reboot", "on"), ()), (rsc(2, "start"), ()))
     assert bench.start(text) == [1, 2]
 
 
-def test_a_start_waits_for_the_stop_of_the_same_resource_even_if_the_graph_does_not_order_it() -> None:
+def test_a_start_waits_for_the_stop_of_the_same_resource_even_without_an_ordering() -> None:
     bench = Bench()
     text = graph((rsc(1, "start", "A", "n2"), ()), (rsc(2, "stop", "A", "n1"), ()))
     assert bench.start(text) == [2]
@@ -218,7 +218,7 @@ def test_instances_of_a_clone_do_not_wait_for_one_another() -> None:
     assert bench.start(text) == [1, 2]
 
 
-def test_an_event_that_needs_no_wait_is_done_when_it_is_sent() -> None:
+def test_a_no_wait_event_completes_when_it_is_sent() -> None:
     bench = Bench()
     text = graph(
         (
@@ -232,7 +232,7 @@ def test_an_event_that_needs_no_wait_is_done_when_it_is_sent() -> None:
     assert end is not None and end.outcome == "complete"
 
 
-def test_a_graph_that_waits_in_a_circle_ends_as_failed() -> None:
+def test_a_cyclic_graph_fails() -> None:
     bench = Bench()
     bench.start(graph((rsc(1, "start"), (2,)), (rsc(2, "start", "B"), (1,))))
     end = bench.end()
@@ -268,19 +268,19 @@ def test_the_loss_of_the_crmd_drops_the_transition_and_its_timers() -> None:
         ("<!DOCTYPE a [<!ENTITY b 'c'>]><transition_graph cluster-delay='&b;'/>", "duration"),
     ],
 )
-def test_a_broken_graph_is_refused_with_a_reason(text: str, word: str) -> None:
+def test_an_invalid_graph_is_refused_with_a_reason(text: str, word: str) -> None:
     bench = Bench()
     assert bench.start(text) == []
     end = bench.end()
     assert end is not None and end.outcome == "failed" and word in end.reason
 
 
-def test_a_message_of_another_kind_is_a_broken_invariant() -> None:
+def test_an_unexpected_message_is_a_protocol_error() -> None:
     with pytest.raises(AssertionError, match="protocol error"):
         Bench().give(TransitionDone(transition_id=1, outcome="complete"))
 
 
-def test_the_others_are_told_although_one_instance_has_failed_and_nothing_else_follows() -> None:
+def test_notifications_are_sent_after_an_instance_fails_and_other_dependents_are_skipped() -> None:
     bench = Bench()
     text = graph(
         (rsc(1, "start", node="n1"), ()), (rsc(2, "start", node="n2"), ()),
@@ -295,7 +295,7 @@ def test_the_others_are_told_although_one_instance_has_failed_and_nothing_else_f
     assert end is not None and (end.outcome, end.done, end.skipped) == ("failed", 3, 1)
 
 
-def test_marks_are_passed_after_an_abort_so_that_the_others_are_told() -> None:
+def test_pseudo_events_complete_after_an_abort_so_that_notifications_are_sent() -> None:
     bench = Bench()
     text = graph(
         (rsc(1, "stop"), ()), (pseudo(2, "G:0_stopped_0"), (1,)), (pseudo(3, "C_stopped_0"), (2,), 1_000_000),

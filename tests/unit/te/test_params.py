@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Parameters whose names XML does not allow as attributes reach the agent all the same."""
+"""Parameters whose names are not valid XML attribute names still reach the agent."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ GRAPH = """\
 """
 
 
-def test_params_are_attributes() -> None:
+def test_param_elements_are_parsed_as_attributes() -> None:
     graph = parse_graph(GRAPH)
     (action,) = graph.actions.values()
     assert dict(action.attributes) == {"plain": "a", "1": "first", "a b": "c"}
