@@ -20,7 +20,7 @@ from tests.unit.pe.small_cib import operation
 
 
 class Follower:
-    """A tree changed by diffs alone, and two kept models of it: one reports, and so looks at everything."""
+    """A CIB tree updated only by diffs, with two incremental schedulers. The reporting one evaluates every resource."""
 
     def __init__(self, text: bytes) -> None:
         self.document = Document.from_bytes(text)
@@ -32,7 +32,7 @@ class Follower:
         return self.document.snapshot().to_bytes()
 
     def follow(self, text: bytes) -> None:
-        """Goes to another version, by the diff that a cib would publish."""
+        """Update the tree to another version, using the diff that the cib would publish."""
         diff = diff_of(Document.from_bytes(self.text()), Document.from_bytes(text))
         if diff is None:
             return
@@ -42,14 +42,14 @@ class Follower:
         self.reporting.touch(transaction.parts(), transaction.altered())
 
     def check_graph(self, now_s: int) -> None:
-        """Fails where the kept model decides otherwise than a new one."""
+        """Check that the incremental scheduler produces the same graph as a full run."""
         fast, new = self.model.schedule(now_s), schedule(self.text(), now_s)
         assert fast.graph_xml == new.graph_xml
         assert fast.recheck_at_s == new.recheck_at_s
         self.decisions += 1
 
     def check(self, now_s: int) -> None:
-        """As `check_graph`; scores and reports of the model that looks at everything, and traces in the tree, too."""
+        """Check like `check_graph`, also comparing scores and reports, and that the CIB tree is left unchanged."""
         before = etree.tostring(self.document.root)
         kept_lines, new_lines = (ScoreLines(scores=True, utilization=True) for _ in range(2))
         fast = self.model.schedule(now_s)
@@ -66,7 +66,7 @@ class Follower:
 
 
 def tables(decision: Decision) -> list[tuple[str, list[tuple[str, int]], str, str]]:
-    """Every resource's table of nodes, and its role now and next."""
+    """Return each resource's node scores, current role and next role."""
     found = []
     stack = list(decision.cluster.resources)
     while stack:
@@ -81,23 +81,23 @@ def tables(decision: Decision) -> list[tuple[str, list[tuple[str, int]], str, st
 
 
 def disturb(root: Element, chance: random.Random) -> None:
-    """One change such as clusters see: results, failures, lost nodes, forgotten histories, options, definitions."""
+    """Make one random change of any kind: a result, failure, node state, history, option or definition."""
     changes = (_result, _result, _fail, _move_node, _forget, _recall, _transient, _option, _definition)
     chance.choice(changes)(root, chance)
 
 
 def disturb_status(root: Element, chance: random.Random) -> None:
-    """One change of what resources do: results, failures, fail counts, histories forgotten or found."""
+    """Make one random change to resource status: a result, failure, fail count or history entry."""
     chance.choice((_result, _fail, _recall, _counts, _forget_one))(root, chance)
 
 
 def disturb_nodes(root: Element, chance: random.Random) -> None:
-    """One change of a node: lost, back, booted, asked, in standby or maintenance, leaving; or a result."""
+    """Make one random change to a node (loss, return, boot, probes, standby, maintenance, shutdown) or a result."""
     chance.choice((_move_node, _boot, _boot, _answer, _answer, _set_aside, _set_aside, _result))(root, chance)
 
 
 def disturb_definitions(root: Element, chance: random.Random) -> None:
-    """One change such as people make: parameters, resources that come and go, constraints, attributes and options."""
+    """Make one random administrative change: to parameters, resources, constraints, attributes or options."""
     changes = (
         _parameter, _meta, _new_resource, _constrain, _constrain, _release, _ask, _attribute, _harmless_option,
         _remove_resource, _remove_resource, _forget_one,
@@ -106,8 +106,10 @@ def disturb_definitions(root: Element, chance: random.Random) -> None:
 
 
 def disturb_upkeep(root: Element, chance: random.Random) -> None:
-    """One change around work on a cluster: resources are left alone, or looked after again; their monitors end and
-    begin with it; meanwhile people move things by hand, and nodes boot."""
+    """Make one random change that is typical of maintenance work.
+
+    Resources become unmanaged or managed, their monitors stop or start, administrators move them, and nodes boot.
+    """
     others = (
         _set_aside, _boot, _answer, _recall, _result, _move_node, _constrain, _release, _meta, _ask, _attribute,
         _forget_one, _counts,
@@ -151,7 +153,7 @@ def _move_node(root: Element, chance: random.Random) -> None:
 
 
 def _boot(root: Element, chance: random.Random) -> None:
-    """A node is there of which nothing is known."""
+    """Bring a node online with an empty history."""
     state = _some(chance, list(root.iterfind("status/node_state")))
     if state is not None:
         state.attrib.update({"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member"})
@@ -160,7 +162,7 @@ def _boot(root: Element, chance: random.Random) -> None:
 
 
 def _answer(root: Element, chance: random.Random) -> None:
-    """A node tells of some resources what it was asked; seldom that one is there."""
+    """Add probe results for some resources on one node. A probe rarely finds its resource active."""
     place = _some(chance, list(root.iterfind("status/node_state/lrm/lrm_resources")))
     if place is None:
         return
@@ -187,7 +189,7 @@ def _set_aside(root: Element, chance: random.Random) -> None:
 
 
 def _leave_alone(root: Element, chance: random.Random) -> None:
-    """Or no longer: all resources, mostly, or those that say nothing themselves, or those on a node."""
+    """Switch management off or on: mostly by maintenance-mode, else by rsc_defaults or for one node."""
     kind, value = chance.random(), chance.choice(("true", "false"))
     config, states = root.find("configuration/crm_config"), root.findall("status/node_state/transient_attributes")
     if kind < 0.7 and config is not None:
@@ -206,7 +208,7 @@ def _leave_alone(root: Element, chance: random.Random) -> None:
 
 
 def _watch(root: Element, chance: random.Random) -> None:
-    """Nodes have done what they were told about monitors: none in maintenance, else of all that runs."""
+    """Record that monitors were cancelled (in maintenance mode) or started for active resources (otherwise)."""
     mode = root.find("configuration/crm_config/cluster_property_set/nvpair[@name='maintenance-mode']")
     ends = mode is not None and mode.get("value") == "true"
     share = chance.choice((0.3, 1.0, 1.0))
@@ -240,7 +242,7 @@ def _forget_one(root: Element, chance: random.Random) -> None:
 
 
 def _counts(root: Element, chance: random.Random) -> None:
-    """A resource's failures on a node are counted, or forgotten."""
+    """Set or clear a resource's fail count on a node."""
     entry = _some(chance, list(root.iterfind("status/node_state/lrm/lrm_resources/lrm_resource")))
     if entry is None:
         return
@@ -262,7 +264,7 @@ def _counts(root: Element, chance: random.Random) -> None:
 
 
 def _recall(root: Element, chance: random.Random) -> None:
-    """One node's history of a resource becomes another's, too."""
+    """Copy a resource's history from one node to another."""
     entries = list(root.iterfind("status/node_state/lrm/lrm_resources/lrm_resource"))
     place = _some(chance, list(root.iterfind("status/node_state/lrm/lrm_resources")))
     source = _some(chance, entries)
@@ -346,7 +348,7 @@ def _new_resource(root: Element, chance: random.Random) -> None:
 
 
 def _remove_resource(root: Element, chance: random.Random) -> None:
-    """With its constraints, as tools do, or without; its history stays."""
+    """Remove a resource, usually with its constraints. Its history stays."""
     found = _some(chance, list(root.iterfind("configuration/resources/*")))
     section = root.find("configuration/constraints")
     if found is None:
@@ -389,7 +391,7 @@ def _constrain(root: Element, chance: random.Random) -> None:
 
 
 def _release(root: Element, chance: random.Random) -> None:
-    """A constraint goes, or has another score."""
+    """Remove a constraint or change its score."""
     found = _some(chance, list(root.iterfind("configuration/constraints/*")))
     if found is not None and found.get("score") is not None and chance.random() < 0.5:
         found.set("score", chance.choice(("1", "500", "INFINITY")))
@@ -400,7 +402,7 @@ def _release(root: Element, chance: random.Random) -> None:
 
 
 def _ask(root: Element, chance: random.Random) -> None:
-    """A resource prefers nodes by an attribute."""
+    """Add a location rule that depends on a node attribute."""
     section = root.find("configuration/constraints")
     resource = _some(chance, list(root.iterfind("configuration/resources/*")))
     if section is not None and resource is not None:
@@ -412,7 +414,7 @@ def _ask(root: Element, chance: random.Random) -> None:
 
 
 def _attribute(root: Element, chance: random.Random) -> None:
-    """An attribute of a node, by attrd or for good; some resources may ask for it."""
+    """Set a transient or permanent node attribute, which location rules may use."""
     name, value = chance.choice(("pingd", "pingd", "colour", "#health-disk")), chance.choice(("0", "1", "red"))
     if chance.random() < 0.3:
         node = _some(chance, list(root.iterfind("configuration/nodes/node")))

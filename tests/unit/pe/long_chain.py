@@ -41,7 +41,7 @@ def _merged(histories: Sequence[dict[str, dict[str, str]]]) -> list[dict[str, di
 
 
 def chain(kind: str, count: int) -> bytes:
-    """The CIB of a chain r0, r1, ... of a kind that the tests name."""
+    """Return the CIB for a chain r0, r1, ... of the given kind."""
     ids = [f"r{number}" for number in range(count)]
     stopped = _merged([absent(id, ("n1", "n2")) for id in ids])
     started = _merged([history for id in ids for history in (running(id, "n1"), absent(id, ("n2",)))])
@@ -72,7 +72,7 @@ def chain(kind: str, count: int) -> bytes:
 
 
 def _exchanged(ids: Sequence[str], constraints: str) -> bytes:
-    """What runs on n1 is to migrate to n2 and the other way round; capacity is freed before it is taken."""
+    """Return a CIB in which n1 and n2 swap their resources by migration. Capacity must be freed before it is used."""
     here, there = ("n1", "n2"), ("n2", "n1")
     places = {id: (here if number % 2 else there) for number, id in enumerate(ids)}
     history = _merged([part for id, (old, new) in places.items() for part in (running(id, old), absent(id, (new,)))])

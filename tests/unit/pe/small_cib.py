@@ -12,7 +12,7 @@ from ha.pe.core.engine import schedule
 NOW = 1_700_000_000
 DUMMY = 'class="ocf" provider="heartbeat" type="Dummy"'
 WITHOUT_PARAMETERS = "f2317cad3d54cec5d7d7aa7d0bf35cf8"
-"""The digest of an operation that is given nothing; of a recurring one, the timeout counts."""
+"""The digest of an operation without parameters. That of a recurring operation includes its timeout."""
 WITH_TIMEOUT = "4811cef7f7f94e3a35a70be7916cb2fd"
 _DONE = 'op-status="0" crm_feature_set="3.20.5" last-rc-change="1600000000"'
 
@@ -41,13 +41,13 @@ def operation(
 
 
 def running(resource: str, node: str) -> dict[str, dict[str, str]]:
-    """The history of a resource that was started on a node and is watched there."""
+    """Return the history of a resource that was started on a node and is monitored there."""
     start = operation(resource, "start", node, call=1)
     return {node: {resource: start + operation(resource, "monitor", node, interval_ms=10_000, call=2)}}
 
 
 def absent(resource: str, nodes: Sequence[str]) -> dict[str, dict[str, str]]:
-    """The history of a resource that was looked for and not found."""
+    """Return the history of a resource whose probes found it stopped."""
     return {node: {resource: operation(resource, "monitor", node, rc=7, wanted=7)} for node in nodes}
 
 
@@ -63,7 +63,7 @@ def cib(
     transient: dict[str, dict[str, str]] | None = None,
     quorum: bool = True,
 ) -> bytes:
-    """`down` nodes left in good order, `lost` ones did not."""
+    """Return a CIB. `down` nodes shut down cleanly; `lost` nodes did not."""
     given = {"stonith-enabled": "false", **(options or {})}
     pairs = "".join(f'<nvpair id="o-{k}" name="{k}" value="{v}"/>' for k, v in given.items())
     members = "".join(f'<node id="{n}" uname="{n}"/>' for n in nodes)
@@ -96,7 +96,7 @@ def _state(
 
 
 class Plan:
-    """A transition graph as names: "KEY@NODE" for what is executed, "KEY" for a mark."""
+    """A transition graph as names: "KEY@NODE" for an executed action, "KEY" for a pseudo event."""
 
     def __init__(self, graph: bytes) -> None:
         self.root = etree.fromstring(graph)
@@ -118,7 +118,7 @@ class Plan:
         return {name for name in self.inputs if "@" in name}
 
     def is_after(self, later: str, earlier: str) -> bool:
-        """Whether the order follows from the inputs, directly or not."""
+        """Return True if `later` depends on `earlier`, directly or indirectly."""
         seen: set[str] = set()
         queue = [later]
         while queue:

@@ -30,7 +30,7 @@ GOOD = cib(resources=primitive("A"), history=[running("A", "n1"), absent("A", ["
         b"\xff\xfe\x00garbage",
     ],
 )
-def test_what_is_no_cib_is_refused(text: bytes) -> None:
+def test_input_that_is_not_a_cib_is_refused(text: bytes) -> None:
     with pytest.raises(CibError):
         schedule(text, NOW)
 
@@ -51,8 +51,8 @@ def test_comments_and_processing_instructions_do_not_matter() -> None:
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_a_damaged_attribute_never_breaks_the_engine(seed: int) -> None:
-    """Any value may be nonsense: the answer is a decision or a CibError."""
+def test_an_invalid_attribute_never_crashes_the_scheduler(seed: int) -> None:
+    """Whatever the values, the result is a decision or a CibError."""
     from lxml import etree
 
     choice = random.Random(seed)
@@ -77,14 +77,14 @@ def test_a_damaged_attribute_never_breaks_the_engine(seed: int) -> None:
         assert str(error)
 
 
-def test_an_absurd_number_of_instances_is_cut() -> None:
+def test_an_excessive_clone_max_is_capped() -> None:
     meta = '<meta_attributes id="m"><nvpair id="m1" name="clone-max" value="99999999999999999999"/></meta_attributes>'
     decision = schedule(cib(nodes=["n1"], resources=f'<clone id="C">{meta}{primitive("A")}</clone>'), NOW)
     (clone,) = decision.cluster.resources
     assert len(clone.children) == MAX_INSTANCES
 
 
-def test_a_parameter_with_a_name_that_xml_refuses_is_written_beside_the_attributes() -> None:
+def test_a_parameter_name_invalid_in_xml_survives_in_the_graph() -> None:
     names = ("a" * 60_000, "two words", "7")
     pairs = "".join(f'<nvpair id="p{i}" name="{name}" value="v"/>' for i, name in enumerate(names))
     resource = f'<primitive id="A" class="ocf" provider="p" type="T"><instance_attributes id="i">{pairs}'
@@ -103,8 +103,8 @@ def test_constraints_and_history_of_an_unusable_clone_do_not_matter() -> None:
 
 @pytest.mark.parametrize("homes", [{"vm1": "g1"}, {"vm1": "g2", "vm2": "g1"}], ids=["itself", "each other"])
 @pytest.mark.parametrize("fencing", ["true", "false"])
-def test_a_guest_that_is_said_to_run_on_itself_gets_a_decision(homes: dict[str, str], fencing: str) -> None:
-    """Who would have to be fenced to end it? Asking host by host came to no end."""
+def test_a_guest_recorded_as_running_on_itself_is_scheduled(homes: dict[str, str], fencing: str) -> None:
+    """Regression: the search for the host to fence never terminated."""
     guests = {"vm1": "g1", "vm2": "g2"}
     resources = "".join(primitive(vm, meta={"remote-node": guest}) for vm, guest in guests.items())
     text = cib(
@@ -127,13 +127,13 @@ def test_a_guest_that_is_said_to_run_on_itself_gets_a_decision(homes: dict[str, 
         'start="2001-01-01"><duration id="u" weeks="99999999999999999999"/></date_expression></rule></rsc_location>',
     ],
 )
-def test_what_no_calendar_and_no_pattern_can_hold_gets_a_decision_that_can_be_sent(constraint: str) -> None:
+def test_out_of_range_dates_and_patterns_give_a_serializable_decision(constraint: str) -> None:
     decision = schedule(cib(resources=primitive("A"), constraints=constraint), NOW)
     assert b"A_start_0" in decision.graph_xml
     assert (decision.recheck_at_s or 0) < 2**63
 
 
-def test_patterns_have_the_classes_of_posix() -> None:
+def test_patterns_support_posix_character_classes() -> None:
     ban = '<rsc_location id="x" rsc-pattern="^vm-[[:digit:]]+$" node="n1" score="-INFINITY"/>'
     decision = schedule(cib(nodes=["n1"], resources=primitive("vm-12"), constraints=ban), NOW)
     assert b"vm-12_start_0" not in decision.graph_xml

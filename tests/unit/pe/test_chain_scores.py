@@ -18,7 +18,7 @@ PREFERENCES = ("50", "-50", "INFINITY", "-INFINITY", "600000")
 
 
 def tied_together(chance: random.Random) -> bytes:
-    """Resources and groups, most of them in a chain, some active; with preferences that may cancel each other out."""
+    """Return a random CIB of resources and groups, mostly in a colocation chain, with scores that may cancel out."""
     nodes = tuple(f"n{number}" for number in range(1, chance.randint(2, 4) + 1))
     resources, constraints, history, tops = "", "", [], []
     for number in range(chance.randint(4, 9)):
@@ -46,7 +46,7 @@ def decided(text: bytes) -> tuple[bytes, list[str]]:
     return schedule(text, NOW, lines).graph_xml, [line.text for line in lines.lines]
 
 
-def test_sums_are_what_asking_each_comes_to(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cached_sums_equal_individually_added_scores(monkeypatch: pytest.MonkeyPatch) -> None:
     texts = [tied_together(random.Random(number)) for number in range(60)]
     by_sums = [decided(text) for text in texts]
     asked = []
@@ -56,7 +56,7 @@ def test_sums_are_what_asking_each_comes_to(monkeypatch: pytest.MonkeyPatch) -> 
 
 
 @pytest.mark.parametrize("kind", ["colocated", "colocated backwards", "in a group"])
-def test_each_resource_of_a_chain_is_asked_a_few_times_only(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_resource_of_a_chain_is_evaluated_at_most_twice(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
     original, asked = chain_scores._best_scores, []
 
     def counted(resource: chain_scores.Resource, attribute: str) -> chain_scores.BestScores:

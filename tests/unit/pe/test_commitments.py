@@ -24,7 +24,7 @@ def stopped(
     *,
     quorum: bool = False,
 ) -> str:
-    """Of A, which runs on n1 and has that `meta`, and B on n2."""
+    """Return which resources are stopped, of A (on n1, with `meta`) and B (on n2)."""
     history = [{node: {name: operation(name, "start", node)}} for name, node in (("A", "n1"), ("B", "n2"))]
     resources = f'<group id="G">{primitive("A", meta=meta)}</group>{primitive("B")}'
     root = etree.fromstring(cib(options=options, resources=resources, history=history, quorum=quorum))
@@ -44,18 +44,18 @@ def stopped(
         ({}, {"maintenance": "true"}, StopCommitment(unmanaged=frozenset("A")), "A"),
     ],
 )
-def test_what_runs_on_is_allowed_by_both(
+def test_a_resource_keeps_running_only_if_commitment_and_configuration_allow_it(
     options: dict[str, str], meta: dict[str, str] | None, allowing: StopCommitment, left: str
 ) -> None:
     rest = "AB".replace(left, "")
     assert stopped((allowing, allowing), options, meta) == rest
-    assert stopped((None, None), options, meta) == rest, "a status of Pacemaker's, or one that was lost"
+    assert stopped((None, None), options, meta) == rest, "no commitment: a Pacemaker or lost status"
     assert stopped((ALL, ALL), options, meta) == "AB"
     assert stopped((allowing, allowing), {}) == "AB"
     assert stopped((ALL, ALL), options, meta, quorum=True) == ""
 
 
-def test_a_pledge_given_with_fencing_counts_once_that_is_disabled() -> None:
+def test_a_commitment_made_with_fencing_applies_once_fencing_is_disabled() -> None:
     resting = StopCommitment(with_fencing=True)
     assert stopped((resting, resting), {**MODE, "stonith-enabled": "true"}) == ""
     assert stopped((resting, resting), {**MODE, "stonith-enabled": "false"}) == "AB"
@@ -63,20 +63,20 @@ def test_a_pledge_given_with_fencing_counts_once_that_is_disabled() -> None:
 
 
 @pytest.mark.parametrize("first", [IN_MAINTENANCE, None])
-def test_maintenance_mode_holds_node_by_node(first: StopCommitment | None) -> None:
+def test_maintenance_mode_applies_per_node(first: StopCommitment | None) -> None:
     assert stopped((first, ALL), MODE) == "B"
 
 
-def test_a_pledge_that_is_out_of_date_loosens_no_other() -> None:
+def test_an_outdated_commitment_does_not_weaken_another() -> None:
     assert stopped((ALL, StopCommitment("freeze")), {"no-quorum-policy": "freeze"}) == "AB"
     assert stopped((ALL, StopCommitment(unmanaged=frozenset("A"))), {}, {"is-managed": "false"}) == "AB"
 
 
 @pytest.mark.parametrize("policy", ["freeze", "ignore"])
-def test_where_nobody_counts_on_stops_a_maintenance_holds(policy: str) -> None:
+def test_maintenance_mode_applies_when_no_stops_are_committed(policy: str) -> None:
     assert stopped((StopCommitment(policy), StopCommitment(policy)), {**MODE, "stop-all-resources": "true"}) == ""
 
 
 @pytest.mark.parametrize("policy", ["", "later", "STOP"])
-def test_what_is_no_policy_is_no_pledge(policy: str) -> None:
+def test_an_invalid_policy_is_not_a_commitment(policy: str) -> None:
     assert read_commitment({POLICY: policy}.get) is None

@@ -30,7 +30,7 @@ COUNTED = "fail-count-A#monitor_10000"
 
 
 def calm(*, constraints: str = "", meta: dict[str, str] | None = None) -> bytes:
-    """Eight resources that run where they may stay; nothing is to be done."""
+    """Return a CIB with eight stable resources, for which nothing needs to be done."""
     names = "ABCDEFGH"
     history = []
     for number, name in enumerate(names):
@@ -47,7 +47,7 @@ def fail(root: Element) -> None:
 
 
 def attribute(name: str, value: str, node: str = "n1") -> Callable[[Element], None]:
-    """attrd writes a transient one."""
+    """Return a change that sets a transient attribute, as attrd does."""
 
     def write(root: Element) -> None:
         block = root.find(f".//node_state[@id='{node}']/transient_attributes/instance_attributes")
@@ -76,7 +76,7 @@ def forget(root: Element, node: str, names: str) -> None:
 
 
 def answer(root: Element, node: str, names: str, *, found: str = "") -> None:
-    """What a node says that was asked for these resources; only the `found` ones are there."""
+    """Add a node's probe results for these resources. Only those in `found` are active."""
     entries = root.find(f".//node_state[@id='{node}']/lrm/lrm_resources")
     assert entries is not None
     for name in names:
@@ -139,7 +139,7 @@ def lose_quorum(root: Element) -> None:
         (lose_quorum, 0),
     ],
 )
-def test_what_a_change_is_about(change: Callable[[Element], None], partial: int) -> None:
+def test_each_change_gets_a_partial_or_a_full_run(change: Callable[[Element], None], partial: int) -> None:
     follower = Follower(calm())
     follower.check(NOW)
     root = etree.fromstring(follower.text())
@@ -150,15 +150,15 @@ def test_what_a_change_is_about(change: Callable[[Element], None], partial: int)
 
 
 def counted(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """Gets the number of components that each decision looks at."""
+    """Return a list that collects the number of components evaluated in each run."""
     found: list[int] = []
     settle = Components.record_decision
     monkeypatch.setattr(Components, "record_decision", lambda *given: (found.append(len(given[2])), settle(*given))[1])
     return found
 
 
-def test_a_node_that_has_booted_is_merely_asked(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What rests elsewhere is not decided again, neither for the question nor for its answer; else it is."""
+def test_a_booted_node_gets_probes_without_rescheduling(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A resource that is stable elsewhere is rescheduled only if a probe finds it active on the booted node."""
     looked_at = counted(monkeypatch)
     follower = Follower(calm())
     follower.model.share = 1.0
@@ -179,7 +179,7 @@ def test_a_node_that_has_booted_is_merely_asked(monkeypatch: pytest.MonkeyPatch)
     assert probes[:2] == [4, 2]
 
 
-def test_a_question_is_struck_out_by_its_answer_and_asked_again_when_that_is_forgotten() -> None:
+def test_a_probe_is_dropped_after_its_result_and_repeated_when_that_is_deleted() -> None:
     text = cib(
         nodes=NODES,
         resources=f'<group id="G">{primitive("A", meta=STICKY)}{primitive("B", meta=STICKY)}</group>',
@@ -204,7 +204,7 @@ def test_a_question_is_struck_out_by_its_answer_and_asked_again_when_that_is_for
     assert asked == [2, 1, 2, 0]
 
 
-def test_a_node_that_has_booted_watches_what_is_to_stay_stopped_there() -> None:
+def test_a_booted_node_gets_monitors_for_the_stopped_role() -> None:
     sticky = '<meta_attributes id="A-x"><nvpair id="A-y" name="resource-stickiness" value="10"/></meta_attributes>'
     watched = f"{sticky}<operations>{''.join(OPERATIONS)}</operations>"
     text = cib(
@@ -222,8 +222,8 @@ def test_a_node_that_has_booted_watches_what_is_to_stay_stopped_there() -> None:
     assert b"A_monitor_20000" in follower.model.schedule(NOW).graph_xml
 
 
-def test_a_node_that_is_to_be_fenced_is_asked_nothing() -> None:
-    """It is for a resource that cannot be stopped there: which whoever asks for others does not look at."""
+def test_a_node_that_will_be_fenced_is_not_probed() -> None:
+    """The fencing is due to a failed stop in another component than the one that needs the probe."""
     stuck = {"n2": {"B": operation("B", "stop", "n2", rc=1)}}
     device = '<primitive id="F" class="stonith" type="fence_x"/>'
     text = cib(
@@ -242,7 +242,7 @@ def test_a_node_that_is_to_be_fenced_is_asked_nothing() -> None:
     assert b"stonith-n2-reboot" in follower.model.schedule(NOW).graph_xml
 
 
-def test_what_was_to_be_done_for_others_still_is() -> None:
+def test_pending_actions_of_other_components_stay_in_the_graph() -> None:
     follower = Follower(calm())
     follower.check(NOW)
     graphs = []
@@ -295,8 +295,8 @@ def test_a_removed_resource_is_remembered_while_its_node_is_away(down: tuple[str
     assert b'operation_key="B_stop_0"' in follower.model.schedule(NOW).graph_xml
 
 
-def test_a_cluster_that_keeps_a_removed_resource_has_components() -> None:
-    """With stop-orphan-resources off it stays in the histories for good."""
+def test_a_cluster_with_a_removed_resource_still_gets_partial_runs() -> None:
+    """With stop-orphan-resources off, the resource stays in the history indefinitely."""
     root = etree.fromstring(calm())
     remove(root)
     follower = Follower(etree.tostring(root))
@@ -307,7 +307,7 @@ def test_a_cluster_that_keeps_a_removed_resource_has_components() -> None:
     assert follower.model.partial == 1
 
 
-def test_a_node_does_not_shut_down_under_a_resource_that_cannot_be_stopped() -> None:
+def test_a_failed_stop_blocks_the_shutdown_of_its_node() -> None:
     follower = Follower(calm())
     follower.check(NOW)
     root = etree.fromstring(follower.text())
@@ -323,7 +323,7 @@ def test_a_node_does_not_shut_down_under_a_resource_that_cannot_be_stopped() -> 
     assert follower.model.partial == 3
 
 
-def test_a_node_stays_set_aside_by_a_failure_whatever_is_looked_at() -> None:
+def test_on_fail_standby_still_applies_in_a_partial_run() -> None:
     text = calm().replace(b'<op id="A-mon"', b'<op id="A-mon" on-fail="standby"')
     root = etree.fromstring(text)
     fail(root)
@@ -337,7 +337,7 @@ def test_a_node_stays_set_aside_by_a_failure_whatever_is_looked_at() -> None:
     assert follower.model.partial == 1
 
 
-def test_expiry_is_decided_although_no_diff_tells_of_it() -> None:
+def test_failure_expiry_is_scheduled_without_a_diff() -> None:
     follower = Follower(calm(meta={"failure-timeout": "60s"}))
     follower.check(NOW)
     root = etree.fromstring(follower.text())
@@ -361,7 +361,7 @@ def test_expiry_is_decided_although_no_diff_tells_of_it() -> None:
          '<resource_ref id="E"/></resource_set></rsc_order>', 3),
     ],
 )  # fmt: skip
-def test_constraints_tie(constraint: str, together: int) -> None:
+def test_constraints_join_resources_into_one_component(constraint: str, together: int) -> None:
     components = find_components(schedule(calm(constraints=constraint), NOW).cluster)
     assert components is not None
     assert len(components.by_number[components.number_of["A"]].resources) == together
@@ -376,11 +376,11 @@ def test_constraints_tie(constraint: str, together: int) -> None:
         'operation="defined"/></rule></rsc_location>',
     ],
 )
-def test_what_depends_on_time_or_on_others_counts_has_no_components(constraint: str) -> None:
+def test_rules_on_dates_or_fail_counts_disable_components(constraint: str) -> None:
     assert find_components(schedule(calm(constraints=constraint), NOW).cluster) is None
 
 
-def test_a_choice_by_the_number_of_resources_is_made_each_time() -> None:
+def test_resources_placed_by_resource_count_are_always_rescheduled() -> None:
     text = cib(resources=primitive("A") + primitive("B"), history=[absent(name, NODES) for name in "AB"])
     decided = schedule(text, NOW).cluster
     components = find_components(decided)
@@ -391,7 +391,7 @@ def test_a_choice_by_the_number_of_resources_is_made_each_time() -> None:
 
 
 class Asked(dict[str, str]):
-    """Notes which names are asked for."""
+    """A dict that records the names that are looked up."""
 
     names: ClassVar[set[str]] = set()
 
@@ -405,8 +405,8 @@ class Asked(dict[str, str]):
 
 
 @pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
-def test_every_node_attribute_that_is_asked_for_is_known(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Else its change would be taken for one that nothing depends on."""
+def test_every_node_attribute_that_is_read_is_known_to_affect_scheduling(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Otherwise a change of that attribute would be ignored."""
     original = Node.__init__
 
     def init(self: Node, id: str, name: str, is_remote_kind: bool, score: int) -> None:
@@ -431,8 +431,8 @@ def test_every_node_attribute_that_is_asked_for_is_known(monkeypatch: pytest.Mon
     assert {"standby", "#uname"} <= seen
 
 
-def test_a_guest_is_no_component_of_its_own() -> None:
-    """Its connection is a resource that no element defines; with a node entry it counts as a node like others."""
+def test_a_guest_node_forces_a_full_run() -> None:
+    """Its connection is an implicit resource, and its node entry makes it look like an ordinary node."""
     text = calm().replace(b"</nodes>", b'<node id="guest1" uname="guest1"/></nodes>')
     meta = (
         b'<meta_attributes id="A-g"><nvpair id="A-r" name="remote-node" value="guest1"/></meta_attributes></primitive>'
@@ -444,7 +444,7 @@ def test_a_guest_is_no_component_of_its_own() -> None:
     assert follower.model.partial == 0
 
 
-def test_a_node_that_all_prefer_is_taken_when_it_comes_back() -> None:
+def test_resources_move_to_a_preferred_node_when_it_returns() -> None:
     text = calm().replace(b'<node id="n2"', b'<node id="n2" score="1000"')
     root = etree.fromstring(text)
     lose(root)
@@ -457,8 +457,8 @@ def test_a_node_that_all_prefer_is_taken_when_it_comes_back() -> None:
     assert b"A_start_0" in follower.model.schedule(NOW).graph_xml
 
 
-def test_maintenance_is_decided_on_the_own_nodes_of_what_rests(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Whether its monitors end, have ended, or begin again."""
+def test_toggling_maintenance_does_not_reschedule_stable_resources(monkeypatch: pytest.MonkeyPatch) -> None:
+    """This holds whether their monitors are to be cancelled, are already cancelled or are to be restarted."""
     looked_at = counted(monkeypatch)
     follower = Follower(calm())
     follower.model.share = 1.0
@@ -476,8 +476,8 @@ def test_maintenance_is_decided_on_the_own_nodes_of_what_rests(monkeypatch: pyte
     assert looked_at[1::2] == [0, 0, 0, 8, 0], looked_at
 
 
-def test_what_people_moved_in_maintenance_is_looked_at_when_that_ends() -> None:
-    """A was begun on the other node, too: one of both is stopped."""
+def test_a_resource_started_manually_in_maintenance_is_rescheduled_afterwards() -> None:
+    """A was also started on the other node, so it must be stopped."""
     follower = Follower(alter_mode(calm(), "false"))
     follower.model.share = 1.0
     follower.check(NOW)
@@ -491,8 +491,8 @@ def test_what_people_moved_in_maintenance_is_looked_at_when_that_ends() -> None:
     assert b"A_stop_0" in follower.model.schedule(NOW).graph_xml
 
 
-def test_what_was_tied_later_is_looked_at_together() -> None:
-    """Also where it is looked at only because a node shuts down, which waits for all that is to be done."""
+def test_resources_joined_by_a_new_constraint_are_scheduled_together() -> None:
+    """This also holds during a node shutdown, which waits for the actions of all components."""
     follower = Follower(calm())
     follower.model.share = 1.0
     follower.check(NOW)
@@ -513,8 +513,8 @@ def test_what_was_tied_later_is_looked_at_together() -> None:
     follower.check(NOW)
 
 
-def test_a_state_may_tell_of_what_is_new_or_belong_to_no_node() -> None:
-    """Both in one step between two decisions."""
+def test_a_node_state_may_name_a_new_resource_or_belong_to_a_deleted_node() -> None:
+    """The new resource and its history arrive in the same diff."""
     follower = Follower(calm())
     follower.model.share = 1.0
     follower.check(NOW)
@@ -535,8 +535,8 @@ def test_a_state_may_tell_of_what_is_new_or_belong_to_no_node() -> None:
     follower.check(NOW)
 
 
-def test_an_instance_is_forgotten_when_its_clone_is_none_any_more() -> None:
-    """The history has the name of an instance, and a resource that rests elsewhere the name without its number."""
+def test_instance_history_is_deleted_when_the_resource_is_no_longer_a_clone() -> None:
+    """The history names the instance A:1, while the primitive A is stable on another node."""
     follower = Follower(calm())
     follower.model.share = 1.0
     follower.check_graph(NOW)

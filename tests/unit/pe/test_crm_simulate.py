@@ -18,7 +18,7 @@ def running_cluster(tmp_path: Path) -> Path:
     return path
 
 
-def test_a_simulation_tells_what_happens_and_how_it_ends(
+def test_a_simulation_prints_the_actions_and_the_final_status(
     running_cluster: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(["-x", str(running_cluster), "-S", "-t", "2023-11-14 22:13:20Z", "-d", "n1"]) == 0
@@ -63,8 +63,8 @@ def test_quiet_scores_and_files(running_cluster: Path, capsys: pytest.CaptureFix
     assert dot.read_text().splitlines() == [' digraph "g" {', "}"]
 
 
-def test_the_outcome_is_stable(running_cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """What a simulation leaves behind needs nothing more."""
+def test_the_result_of_a_simulation_is_stable(running_cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """Simulating the output again yields no actions."""
     output = running_cluster.with_name("out.xml")
     assert main(["-x", str(running_cluster), "-S", "-d", "n1", "-O", str(output)]) == 0
     capsys.readouterr()
@@ -82,7 +82,7 @@ def test_the_outcome_is_stable(running_cluster: Path, capsys: pytest.CaptureFixt
         (b"<cib><configuration/></cib>", ["--no-such-option"], 64),
     ],
 )
-def test_bad_input_is_refused_in_a_sentence(
+def test_invalid_input_is_refused_with_a_message(
     tmp_path: Path, content: bytes | None, options: list[str], code: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = tmp_path / "in.xml"
@@ -93,14 +93,14 @@ def test_bad_input_is_refused_in_a_sentence(
 
 
 @pytest.mark.parametrize("spec", ["nonsense", "A_monitor_10000@n1", "B_monitor_0@n1=7", "A@n1=1"])
-def test_a_bad_injection_is_told_and_left_out(
+def test_an_invalid_injection_is_reported_and_skipped(
     running_cluster: Path, spec: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(["-x", str(running_cluster), "-S", "-i", spec]) == 0
     assert "Invalid" in capsys.readouterr().err
 
 
-def test_a_surplus_instance_of_which_a_part_runs_is_listed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_partly_active_surplus_instance_is_listed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     group = f'<group id="G">{primitive("A")}{primitive("B")}</group>'
     meta = '<meta_attributes id="m"><nvpair id="m-c" name="clone-max" value="1"/></meta_attributes>'
     known = [running("A", "n1"), running("B", "n1"), running("B", "n2")]

@@ -13,14 +13,14 @@ FENCING = {"stonith-enabled": "true"}
 FENCE_DEVICE = '<primitive id="F" class="stonith" type="fence_x"/>'
 
 
-def test_a_resource_is_probed_everywhere_then_started_then_watched() -> None:
+def test_a_resource_is_probed_everywhere_then_started_then_monitored() -> None:
     found = plan(cib(resources=primitive("A")))
     assert found.executed() == {"A_monitor_0@n1", "A_monitor_0@n2", "A_start_0@n1", "A_monitor_10000@n1"}
     assert found.is_after("A_start_0@n1", "A_monitor_0@n2")
     assert found.is_after("A_monitor_10000@n1", "A_start_0@n1")
 
 
-def test_what_runs_is_left_alone() -> None:
+def test_a_running_resource_is_left_alone() -> None:
     text = cib(resources=primitive("A"), history=[running("A", "n1"), absent("A", ["n2"])])
     assert plan(text).names == set()
 
@@ -39,7 +39,7 @@ def test_a_rule_on_a_node_attribute_chooses_the_node() -> None:
     assert "A_start_0@n2" in plan(text).names
 
 
-def test_stickiness_holds_against_a_smaller_preference() -> None:
+def test_stickiness_outweighs_a_smaller_preference() -> None:
     rule = '<rsc_location id="l" rsc="A" node="n2" score="100"/>'
     known = [running("A", "n1"), absent("A", ["n2"])]
     stays = cib(resources=primitive("A", meta={"resource-stickiness": "200"}), constraints=rule, history=known)
@@ -56,7 +56,7 @@ def test_a_group_starts_in_order_on_one_node() -> None:
     assert found.is_after("B_start_0@n1", "A_start_0@n1")
 
 
-def test_a_colocation_and_an_ordering_hold() -> None:
+def test_colocation_and_ordering_are_honoured() -> None:
     rules = (
         '<rsc_location id="l" rsc="A" node="n2" score="10"/>'
         '<rsc_colocation id="c" rsc="B" with-rsc="A" score="INFINITY"/>'
@@ -67,7 +67,7 @@ def test_a_colocation_and_an_ordering_hold() -> None:
     assert found.is_after("B_start_0@n2", "A_start_0@n2")
 
 
-def test_an_anticolocation_keeps_apart() -> None:
+def test_an_anticolocation_separates_resources() -> None:
     rule = '<rsc_colocation id="c" rsc="B" with-rsc="A" score="-INFINITY"/>'
     found = plan(cib(resources=primitive("A") + primitive("B"), constraints=rule))
     assert {"A_start_0@n1", "B_start_0@n2"} <= found.names
@@ -89,12 +89,12 @@ def test_a_clone_runs_on_every_node() -> None:
     assert {name.split("@")[1] for name in starts} == {"n1", "n2"}
 
 
-def test_a_promotable_clone_promotes_the_instance_that_asks_for_it() -> None:
+def test_the_instance_with_the_highest_promotion_score_is_promoted() -> None:
     clone = (
         '<clone id="C"><meta_attributes id="C-m"><nvpair id="C-p" name="promotable" value="true"/></meta_attributes>'
         f"{primitive('A', monitor_s=0)}</clone>"
     )
-    # Instances are as yet stopped; a score from an earlier life makes n2's the better one.
+    # The instances are still stopped; an earlier promotion score favours n2.
     found = plan(cib(resources=clone, transient={"n2": {"master-A": "10"}, "n1": {"master-A": "5"}}))
     promotions = [name for name in found.executed() if "_promote_" in name]
     assert [name.split("@")[1] for name in promotions] == ["n2"]
@@ -116,7 +116,7 @@ def test_a_lost_node_is_fenced_before_its_resources_start_elsewhere() -> None:
     assert schedule(text, NOW).fencings() == {"n2": "peer is no longer part of the cluster"}
 
 
-def test_without_fencing_a_lost_node_counts_as_gone() -> None:
+def test_without_fencing_a_lost_node_is_treated_as_down() -> None:
     text = cib(resources=primitive("A"), lost=["n2"], history=[running("A", "n2"), absent("A", ["n1"])])
     assert plan(text).executed() == {"A_start_0@n1", "A_monitor_10000@n1"}
 
@@ -130,7 +130,7 @@ def test_a_node_shuts_down_after_its_resources_stopped() -> None:
     assert "A_start_0@n1" in found.names
 
 
-def test_standby_moves_and_maintenance_leaves_alone() -> None:
+def test_standby_moves_resources_and_maintenance_does_not() -> None:
     known = [running("A", "n2"), absent("A", ["n1"])]
     standby = cib(resources=primitive("A"), history=known, transient={"n2": {"standby": "on"}})
     assert {"A_stop_0@n2", "A_start_0@n1"} <= plan(standby).names
@@ -144,7 +144,7 @@ def test_target_role_stops(meta: dict[str, str]) -> None:
     assert "A_stop_0@n1" in plan(text).executed()
 
 
-def test_what_is_not_managed_is_left_alone() -> None:
+def test_an_unmanaged_resource_is_left_alone() -> None:
     meta = {"is-managed": "false", "target-role": "Stopped"}
     text = cib(resources=primitive("A", meta=meta), history=[running("A", "n1"), absent("A", ["n2"])])
     assert "A_stop_0@n1" not in plan(text).names
@@ -155,13 +155,13 @@ def _failed_monitor(node: str, *, when: int = NOW - 10) -> dict[str, dict[str, s
     return {node: {"A": text.replace("1600000000", str(when))}}
 
 
-def test_a_failed_resource_is_recovered_where_it_was() -> None:
+def test_a_failed_resource_is_recovered_in_place() -> None:
     known = [running("A", "n1"), absent("A", ["n2"]), _failed_monitor("n1")]
     found = plan(cib(resources=primitive("A"), history=known))
     assert {"A_stop_0@n1", "A_start_0@n1"} <= found.names
 
 
-def test_after_too_many_failures_it_moves() -> None:
+def test_a_resource_moves_at_its_migration_threshold() -> None:
     known = [running("A", "n1"), absent("A", ["n2"]), _failed_monitor("n1")]
     counts = {"n1": {"fail-count-A#monitor_10000": "3", "last-failure-A#monitor_10000": str(NOW - 10)}}
     meta = {"migration-threshold": "3"}
@@ -185,7 +185,7 @@ def test_on_fail_block_waits_for_the_operator() -> None:
     assert "A_stop_0@n1" not in plan(text).names
 
 
-def test_a_recurring_operation_that_is_no_longer_wanted_is_cancelled() -> None:
+def test_an_unconfigured_recurring_operation_is_cancelled() -> None:
     history = running("A", "n1")
     history["n1"]["A"] += operation("A", "monitor", "n1", interval_ms=33_000, call=4)
     found = plan(cib(resources=primitive("A"), history=[history, absent("A", ["n2"])]))
@@ -193,7 +193,7 @@ def test_a_recurring_operation_that_is_no_longer_wanted_is_cancelled() -> None:
     assert found.attributes("A_monitor_33000@n1")["CRM_meta_interval"] == "33000"
 
 
-def test_changed_parameters_restart() -> None:
+def test_changed_parameters_cause_a_restart() -> None:
     block = '<instance_attributes id="A-i"><nvpair id="A-i-p" name="p" value="new"/></instance_attributes>'
     history = running("A", "n1")
     history["n1"]["A"] = operation("A", "start", "n1", more='op-digest="00000000000000000000000000000000"') + operation(
@@ -209,14 +209,14 @@ def test_a_removed_resource_is_stopped_and_forgotten() -> None:
     assert found.is_after("A_delete_0@n1", "A_stop_0@n1")
 
 
-def test_a_template_gives_what_the_resource_does_not_say() -> None:
+def test_a_resource_inherits_from_its_template() -> None:
     operations = '<operations><op id="m" name="monitor" interval="7s"/></operations>'
     template = f'<template id="T" {DUMMY}>{operations}</template>'
     found = plan(cib(nodes=["n1"], resources=f'{template}<primitive id="A" template="T"/>'))
     assert "A_monitor_7000@n1" in found.names
 
 
-def test_startup_fencing_takes_a_node_that_was_never_seen() -> None:
+def test_startup_fencing_fences_an_unseen_node() -> None:
     text = cib(resources=primitive("A") + FENCE_DEVICE, options=FENCING)
     start = text.index(b'<node_state id="n2"')
     unseen = text[:start] + text[text.index(b"</node_state>", start) + len(b"</node_state>") :]
@@ -224,13 +224,13 @@ def test_startup_fencing_takes_a_node_that_was_never_seen() -> None:
 
 
 @pytest.mark.parametrize(("word", "action"), [("off", "off"), ("reboot", "reboot"), ("poweroff", "reboot")])
-def test_a_fencing_action_that_is_none_counts_as_absent(word: str, action: str) -> None:
+def test_an_invalid_fencing_action_falls_back_to_the_default(word: str, action: str) -> None:
     options = {**FENCING, "fencing-action": word}
     text = cib(resources=primitive("A") + FENCE_DEVICE, options=options, lost=["n2"])
     assert f"stonith-n2-{action}@n2" in plan(text).names
 
 
-def test_the_next_moment_that_matters_is_told() -> None:
+def test_the_recheck_time_is_the_next_failure_expiry() -> None:
     from ha.pe.core.engine import schedule
 
     known = [running("A", "n1"), absent("A", ["n2"]), _failed_monitor("n1")]
@@ -239,7 +239,7 @@ def test_the_next_moment_that_matters_is_told() -> None:
     assert schedule(text, NOW).recheck_at_s == NOW + 51
 
 
-def test_a_bundle_stands_where_its_first_container_runs() -> None:
+def test_the_current_node_of_a_bundle_is_that_of_its_first_container() -> None:
     bundle = '<bundle id="B"><podman image="i" replicas="2"/><network ip-range-start="192.0.2.1"/></bundle>'
     known = [running("B-podman-1", "n1"), running("B-podman-0", "n2")]
     found = schedule(cib(resources=bundle, history=known), NOW).cluster.find("B")
@@ -249,7 +249,7 @@ def test_a_bundle_stands_where_its_first_container_runs() -> None:
     assert found.current_node.name == "n2"
 
 
-def test_members_that_migrate_are_no_migration_of_their_group() -> None:
+def test_migrating_members_do_not_make_their_group_migrate() -> None:
     live = {"allow-migrate": "true"}
     members = primitive("A", meta=live) + primitive("B", meta=live)
     pair = '<nvpair id="G-m-a" name="allow-migrate" value="true"/>'
@@ -299,7 +299,7 @@ def test_fencing_a_host_takes_its_guests_down_unless_all_guests_are_members(
 
 
 @pytest.mark.parametrize("score", ["INFINITY", "-INFINITY"])
-def test_what_runs_in_a_bundle_cannot_be_placed_by_it(score: str) -> None:
+def test_colocating_a_bundled_resource_with_its_bundle_has_no_effect(score: str) -> None:
     inside = f'<primitive id="P" {DUMMY}/>'
     bundle = f'<bundle id="B"><podman image="i" replicas="2"/><network control-port="1"/>{inside}</bundle>'
     with_itself = f'<rsc_colocation id="c" rsc="P" with-rsc="B" score="{score}"/>'
@@ -313,7 +313,7 @@ def test_what_runs_in_a_bundle_cannot_be_placed_by_it(score: str) -> None:
     )
 
 
-def test_a_rule_enters_nodes_into_a_table_last_one_first() -> None:
+def test_a_rule_adds_allowed_nodes_in_reverse_order() -> None:
     # With a placement strategy the order tells equal nodes apart (`ha.pe.model.table_order`).
     rule = '<rule id="r" score="9"><expression id="e" attribute="#uname" operation="defined"/></rule>'
     text = cib(
@@ -327,8 +327,8 @@ def test_a_rule_enters_nodes_into_a_table_last_one_first() -> None:
     assert list(found.allowed) == ["n3", "n2", "n1"]
 
 
-def test_a_node_that_is_cut_off_stops_what_multiple_active_would_block() -> None:
-    """The others start it when the takeover grace is over."""
+def test_a_partitioned_node_stops_a_resource_despite_multiple_active_block() -> None:
+    """The other partition starts the resource when the takeover grace ends."""
     blocked = primitive("A", meta={"multiple-active": "block"})
     text = cib(resources=blocked, history=[running("A", "n1"), running("A", "n2")], quorum=False)
     assert "A_stop_0@n1" not in plan(text).names
@@ -337,7 +337,7 @@ def test_a_node_that_is_cut_off_stops_what_multiple_active_would_block() -> None
 
 
 @pytest.mark.parametrize("probes", ["true", "false"])
-def test_where_a_resource_is_expected_it_is_looked_for_before_it_starts(probes: str) -> None:
+def test_a_resource_expected_on_a_node_is_probed_there_before_it_starts(probes: str) -> None:
     expected = operation("A", "monitor", "n2", rc=7, wanted=7, more='crm-debug-origin="arrival"')
     history = [absent("A", ["n1"]), {"n2": {"A": expected}}]
     found = plan(cib(resources=primitive("A"), history=history, options={"enable-startup-probes": probes}))

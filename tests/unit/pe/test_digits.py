@@ -30,7 +30,7 @@ def test_a_number_has_at_most_eighteen_digits(text: str, value: int) -> None:
     assert number(text) == value
 
 
-def test_every_kind_of_value_bears_an_endless_number() -> None:
+def test_every_value_parser_accepts_a_huge_number() -> None:
     assert integer(ENDLESS) == integer(f"{ENDLESS} apples") == LARGEST
     assert milliseconds(f"{ENDLESS}ms") == LARGEST
     assert interval_ms(f"{ENDLESS}s") == interval_ms(f"P{ENDLESS}D") == 2**32 - 1
@@ -39,11 +39,11 @@ def test_every_kind_of_value_bears_an_endless_number() -> None:
     assert split_key(f"A_monitor_{ENDLESS}") == ("A", "monitor", LARGEST)
 
 
-def test_names_with_endless_numbers_and_odd_digits_are_in_one_order() -> None:
+def test_names_with_huge_numbers_and_unicode_digits_sort_consistently() -> None:
     names = ["n\u00b2", "n2", "n10", f"n{ENDLESS}", f"n{ENDLESS}9", "n"]
     once = sorted(names, key=cmp_to_key(compare_names))
     names.reverse()
-    assert once == sorted(names, key=cmp_to_key(compare_names)), "whatever the order they are given in"
+    assert once == sorted(names, key=cmp_to_key(compare_names)), "independent of the input order"
     assert once.index("n2") < once.index("n10") < once.index(f"n{ENDLESS}")
     assert split_key("A_monitor_\u00b2") is None
 
@@ -53,7 +53,7 @@ SPOTS = sorted({(str(e.tag), str(name)) for e in etree.fromstring(CLUSTER).iter(
 
 @pytest.mark.parametrize(("tag", "name"), SPOTS)
 @pytest.mark.parametrize("value", [ENDLESS, "\u00b2"])
-def test_nothing_in_a_cib_ends_in_a_trace_back_for_its_digits(
+def test_huge_numbers_and_unicode_digits_never_cause_a_traceback(
     tag: str, name: str, value: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     root = etree.fromstring(CLUSTER)

@@ -17,7 +17,7 @@ from tests.unit.pe.small_cib import DUMMY, cib, operation, plan, running
     [("postgresql", "postgresql-address"), ("postgresql-paf", "postgresql-address"), ("mariadb", "mariadb-address")],
 )
 def test_the_address_follows_when_the_primary_was_demoted_by_an_earlier_decision(example: str, address: str) -> None:
-    """Its agent's scores, or a failure, may have stopped what was being done."""
+    """A change of promotion scores, or a failure, may have aborted the earlier transition."""
     text = configuration_of(example)
     root = etree.fromstring(re.sub(r'class="ocf" provider="heartbeat" type="\w+"', DUMMY, text))
     resources, constraints = (

@@ -13,7 +13,7 @@ from tests.unit.pe.small_cib import DUMMY, NOW, Plan, absent, cib, operation, pl
 FAILED_LONG_AGO = operation("A", "monitor", "n1", interval_ms=10_000, rc=7, call=3, name="A_last_failure_0")
 
 
-def test_what_a_bundle_has_inside_is_none_of_its_own_on_another_node() -> None:
+def test_a_bundled_resource_found_outside_its_bundle_is_treated_as_removed() -> None:
     inside = f'<primitive id="P" {DUMMY}/>'
     bundle = f'<bundle id="B"><podman image="i"/><network control-port="1"/>{inside}</bundle>'
     found = schedule(cib(resources=bundle, history=[running("P", "n1")]), NOW)
@@ -35,7 +35,7 @@ def test_a_pending_probe_does_not_hide_a_later_stop_from_the_sort() -> None:
     assert [node.name for node in found.active] == ["n1"]
 
 
-def test_an_expired_failure_begins_its_monitor_anew_unless_the_same_one_went_well_before() -> None:
+def test_an_expired_failure_restarts_its_monitor_unless_a_success_is_recorded() -> None:
     resources = primitive("A", meta={"failure-timeout": "60s"})
     start = {"n1": {"A": operation("A", "start", "n1") + FAILED_LONG_AGO}}
     assert plan(cib(nodes=["n1"], resources=resources, history=[start])).executed() == {"A_monitor_10000@n1"}
@@ -44,7 +44,7 @@ def test_an_expired_failure_begins_its_monitor_anew_unless_the_same_one_went_wel
 
 
 @pytest.mark.parametrize(("when", "role"), [("", Role.PROMOTED), ("5", Role.PROMOTED), ("9", Role.STARTED)])
-def test_a_pending_start_is_the_one_that_failed_unless_it_is_newer(when: str, role: Role) -> None:
+def test_a_pending_start_counts_as_the_failed_start_unless_it_is_newer(when: str, role: Role) -> None:
     failed = operation("A", "start", "n1", rc=9, call=3, name="A_last_failure_0").replace("1600000000", "5")
     pending = operation("A", "start", "n1", call=-1).replace('op-status="0"', 'op-status="-1"')
     pending = pending.replace("1600000000", when).replace('last-rc-change=""', "")

@@ -37,7 +37,7 @@ DISTURBANCES = 5
 
 @pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 @pytest.mark.parametrize("folder", ("scheduler", "random"))
-def test_cases_by_diff_are_cases_from_scratch(folder: str) -> None:
+def test_scheduling_after_a_diff_equals_scheduling_from_scratch(folder: str) -> None:
     cases = checker.CaseSet(CASES / folder)
     compared = 0
     try:
@@ -53,7 +53,7 @@ def _compare(text: bytes, chance: random.Random) -> bool:
     try:
         target = Document.from_bytes(text).snapshot().to_bytes()
     except Refusal:
-        return False  # Older than any cib that publishes diffs: without a version.
+        return False  # The CIB has no version, so no diff can be made for it.
     older = etree.fromstring(target)
     for _ in range(DISTURBANCES):
         disturb(older, chance)
@@ -86,7 +86,7 @@ def versions() -> list[Document]:
 
 
 def publish(publisher: Publisher, documents: list[Document], number: int) -> bytes:
-    """Generation `number`, with its diff from the one before."""
+    """Publish generation `number` with its diff from the previous one, and return its text."""
     shot = documents[number - 1].snapshot()
     diff = diff_of(documents[number - 2], documents[number - 1]) if number > 1 else None
     data = () if diff is None else (etree.tostring(diff),)
@@ -106,8 +106,8 @@ def test_the_pengine_follows_generations(root: Root) -> None:
     kept.close()
 
 
-def test_the_diffs_are_what_is_read(root: Root) -> None:
-    """With the kept tree at the generation before, the text is not looked at."""
+def test_the_cached_tree_is_updated_from_diffs(root: Root) -> None:
+    """When the cached tree is one generation behind, the full text is not parsed."""
     documents, publisher, kept = versions(), Publisher(root), CachedCib(root)
     kept.schedule(Decide(publish(publisher, documents, 1), NOW, 1))
     text = publish(publisher, documents, 2)
@@ -115,7 +115,7 @@ def test_the_diffs_are_what_is_read(root: Root) -> None:
     kept.close()
 
 
-def test_generations_that_are_gone_are_read_as_text(root: Root) -> None:
+def test_the_full_text_is_parsed_when_generations_are_missing(root: Root) -> None:
     documents, publisher, kept = versions(), Publisher(root), CachedCib(root)
     kept.schedule(Decide(publish(publisher, documents, 1), NOW, 1))
     text = documents[3].snapshot().to_bytes()
@@ -123,7 +123,7 @@ def test_generations_that_are_gone_are_read_as_text(root: Root) -> None:
     kept.close()
 
 
-def test_what_is_no_cib_is_refused_and_the_next_one_decided(root: Root) -> None:
+def test_an_invalid_cib_is_refused_and_the_next_one_is_scheduled(root: Root) -> None:
     documents, publisher, kept = versions(), Publisher(root), CachedCib(root)
     kept.schedule(Decide(publish(publisher, documents, 1), NOW, 1))
     with pytest.raises(CibError):
@@ -133,7 +133,7 @@ def test_what_is_no_cib_is_refused_and_the_next_one_decided(root: Root) -> None:
     kept.close()
 
 
-def test_a_fault_in_what_is_kept_costs_no_decision(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_incremental_scheduler_error_falls_back_to_a_full_run(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
     documents, publisher, kept = versions(), Publisher(root), CachedCib(root)
     with monkeypatch.context() as patched:
         patched.setattr(Components, "record_decision", lambda *_: {}["a fault"])

@@ -44,20 +44,20 @@ def twin(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def starts(resources: str) -> set[str]:
-    """What is started, and where."""
+    """Return the start actions, as KEY@NODE."""
     return {name for name in Plan(schedule(cib(resources=resources), NOW).graph_xml).executed() if "_start_" in name}
 
 
-def test_its_members_are_started_as_it_says() -> None:
+def test_members_of_a_new_kind_follow_its_constraints() -> None:
     assert starts(TWINS) == {"A_start_0@n2", "B_start_0@n1"}
 
 
-def test_it_can_be_cloned() -> None:
+def test_a_new_kind_can_be_cloned() -> None:
     started = {name.partition("_")[0] for name in starts(f'<clone id="C">{TWINS}</clone>')}
     assert started == {"A:0", "B:0", "A:1", "B:1"}
 
 
-def test_it_is_shown_with_its_members() -> None:
+def test_a_new_kind_is_shown_with_its_members() -> None:
     cluster = schedule(cib(resources=TWINS, history=[running("A", "n1")]), NOW).cluster
     lines = list(status_lines(cluster))
     title = lines.index("  * Resource Twin: T:")
@@ -68,7 +68,7 @@ def test_it_is_shown_with_its_members() -> None:
     assert [element.get("id") for element in listed.iterfind("resources/group[@id='T']/resource")] == ["A", "B"]
 
 
-def test_a_kept_model_decides_on_it_as_a_new_one() -> None:
+def test_a_new_kind_is_scheduled_incrementally_as_in_a_full_run() -> None:
     others = "".join(map(primitive, "CDEF"))
     follower = Follower(cib(resources=others))
     for resources in (others, others + TWINS, TWINS.replace("10s", "20s") + others, f'<clone id="C">{TWINS}</clone>'):
@@ -78,7 +78,7 @@ def test_a_kept_model_decides_on_it_as_a_new_one() -> None:
 
 
 @pytest.mark.parametrize("tag", ["", "__init__", "Twin", "os", "twin.os", "a-b", "{urn:a}twin", "../kinds/clone", "\0"])
-def test_what_is_no_kind_is_none(tag: str) -> None:
+def test_an_unknown_tag_has_no_kind(tag: str) -> None:
     assert kinds.kind_of(tag) is None
 
 

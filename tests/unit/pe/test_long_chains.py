@@ -30,11 +30,11 @@ STARTS_STOPS_MIGRATIONS = {
     "colocated backwards": (1, 0, 0),
     "in a group": (1, 0, 0),
 }
-"""What is to be done, by kind of chain, with each of its resources."""
+"""The expected starts, stops and migrations per resource, for each kind of chain."""
 
 
 def decided(kind: str, count: int) -> str:
-    """What `tests.unit.pe.long_chain` prints; it ends by a signal if it comes to the end of its small stack."""
+    """Return the output of `tests.unit.pe.long_chain`, which dies of a signal if it overflows its small stack."""
     command = [sys.executable, "-m", "tests.unit.pe.long_chain", kind, str(count)]
     done = subprocess.run(command, cwd=HOUSE, capture_output=True, text=True, check=False)
     assert done.returncode == 0, f"ended with {done.returncode}: {done.stderr[-500:]}"
@@ -42,7 +42,7 @@ def decided(kind: str, count: int) -> str:
 
 
 @pytest.mark.parametrize("kind", STARTS_STOPS_MIGRATIONS)
-def test_no_walk_along_a_chain_needs_stack_for_each_resource(kind: str) -> None:
+def test_stack_use_does_not_grow_with_chain_length(kind: str) -> None:
     assert decided(kind, 300) == " ".join(str(300 * times) for times in STARTS_STOPS_MIGRATIONS[kind])
 
 
@@ -56,13 +56,13 @@ def little_depth(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("little_depth")
-def test_a_chain_that_is_too_long_is_an_error_that_says_so() -> None:
+def test_an_overlong_chain_gives_a_clear_error() -> None:
     with pytest.raises(CibError, match="a chain of constraints is too long to evaluate"):
         schedule(chain("ordered, the first disabled", 1000), NOW)
 
 
 def nested_rule(depth: int, place: str) -> str:
-    """So many rules in each other, true where the attribute `a` is not defined; without rules, nothing."""
+    """Return `depth` nested rules that are true where the attribute `a` is not defined."""
     test = '<expression id="e" attribute="a" operation="not_defined"/>'
     rules = "".join(f'<rule id="{place}-{level}" score="INFINITY" boolean-op="and">' for level in range(depth))
     return f"{rules}{test}{'</rule>' * depth}"
@@ -75,16 +75,16 @@ def with_nested_rules(depth: int) -> bytes:
     return text.replace(b'<cluster_property_set id="o">', f'<cluster_property_set id="o">{option}'.encode())
 
 
-def test_rules_may_be_nested_deep() -> None:
+def test_deeply_nested_rules_are_accepted() -> None:
     assert "r_start_0@n1" in Plan(schedule(with_nested_rules(200), NOW).graph_xml).names
 
 
-def test_what_is_nested_too_deep_for_xml_is_an_error_that_says_so() -> None:
+def test_nesting_beyond_the_xml_limit_gives_a_clear_error() -> None:
     with pytest.raises(CibError, match="not well-formed XML"):
         schedule(with_nested_rules(5000), NOW)
 
 
 @pytest.mark.usefixtures("little_depth")
-def test_what_is_nested_too_deep_for_the_reader_is_an_error_that_says_so() -> None:
+def test_nesting_beyond_the_recursion_limit_gives_a_clear_error() -> None:
     with pytest.raises(CibError, match="nested too deeply"):
         schedule(with_nested_rules(200), NOW)

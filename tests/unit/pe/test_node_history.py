@@ -24,7 +24,7 @@ def node_and_components() -> tuple[etree._Element, Components]:
     return state, components
 
 
-def test_what_changed_in_place_is_read_again_and_nothing_else() -> None:
+def test_only_entries_changed_in_place_are_read_again() -> None:
     state, components = node_and_components()
     history = NodeHistory(state, components)
     everyone = [components.number_of[name] for name in "CAB"]
@@ -38,7 +38,7 @@ def test_what_changed_in_place_is_read_again_and_nothing_else() -> None:
     assert after[1].operations[-1].exit_code == 1
 
 
-def test_a_history_written_anew_is_about_what_it_says_otherwise() -> None:
+def test_a_replaced_history_reports_only_the_resources_that_differ() -> None:
     state, components = node_and_components()
     history = NodeHistory(state, components)
     old = state.find("lrm")

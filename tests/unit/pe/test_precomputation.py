@@ -18,7 +18,7 @@ from tests.unit.pe.test_components import alter_mode, calm, come_back, lose
 
 @pytest.fixture
 def follower() -> Follower:
-    """Of eight resources at rest on two nodes, for which all was worked out."""
+    """Return a follower for eight stable resources on two nodes, with all precomputation done."""
     follower = Follower(calm())
     follower.model.share, follower.model.many = 1.0, 0
     follower.check_graph(NOW)
@@ -40,7 +40,7 @@ def change(follower: Follower, *changes: Callable[[Element], None]) -> None:
 
 
 def forget_all(root: Element) -> None:
-    """The second node's memory is empty."""
+    """Delete the history of n2."""
     for entry in root.findall(".//node_state[@id='n2']/lrm/lrm_resources/lrm_resource"):
         entry.getparent().remove(entry)  # type: ignore[union-attr]
 
@@ -49,14 +49,14 @@ def fails(*_: object) -> None:
     raise AssertionError("this was to be known")
 
 
-def test_maintenance_mode_is_known_beforehand(follower: Follower, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_maintenance_mode_is_precomputed(follower: Follower, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(MaintenanceSwitch, "_decide", fails)
     follower.follow(alter_mode(follower.text(), "true"))
     follower.check_graph(NOW)
     assert follower.model.schedule(NOW).graph_xml.count(b'operation="cancel"') == 8
 
 
-def test_a_newcomers_questions_are_known_beforehand(follower: Follower, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_probes_for_a_joining_node_are_precomputed(follower: Follower, monkeypatch: pytest.MonkeyPatch) -> None:
     change(follower, lose, forget_all)
     look_ahead(follower)
     monkeypatch.setattr(ProbePlanner, "_compute_probes", lambda self, wanted, *_: fails() if wanted else None)
@@ -64,9 +64,9 @@ def test_a_newcomers_questions_are_known_beforehand(follower: Follower, monkeypa
     assert follower.model.schedule(NOW).graph_xml.count(b'operation="monitor"') >= 8
 
 
-def test_what_changed_since_is_worked_out_anew(follower: Follower) -> None:
+def test_a_change_invalidates_the_precomputed_result(follower: Follower) -> None:
     def prefer(root: Element) -> None:
-        """A stays where it is, but what is to be done with it goes first."""
+        """Raise the priority of A. It stays in place, but its actions come first."""
         meta = root.find(".//primitive[@id='A']/meta_attributes")
         assert meta is not None
         etree.SubElement(meta, "nvpair", id="A-priority", name="priority", value="5")

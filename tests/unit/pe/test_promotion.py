@@ -12,8 +12,8 @@ UNMANAGED = (
 )
 
 
-def test_an_unmanaged_instance_may_be_where_its_clone_has_no_opinion() -> None:
-    """Pacemaker ends with a failed assertion here."""
+def test_an_unmanaged_instance_may_run_on_a_node_that_its_clone_has_no_score_for() -> None:
+    """Pacemaker fails an assertion on this input."""
     text = cib(
         options={"symmetric-cluster": "false"},
         resources=UNMANAGED,

@@ -27,7 +27,7 @@ def test_invalid_xml_is_rejected_with_its_cause(text: bytes, complaint: str) -> 
         reading.read(text, NOW)
 
 
-def test_comments_are_no_elements() -> None:
+def test_comments_are_ignored() -> None:
     text = CIB.replace(b"<resources>", b"<!-- what runs --><resources><!-- A --><?and B?>")
     assert text != CIB
     for tree in (text, etree.fromstring(text)):

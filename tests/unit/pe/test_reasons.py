@@ -29,7 +29,7 @@ def test_terms_fold_in_order(terms: list[Term], total: int) -> None:
     assert fold(counting(terms)) == total
 
 
-def test_what_is_put_aside_does_not_count() -> None:
+def test_terms_before_a_reset_do_not_count() -> None:
     terms = [Term(1, "a"), Term(2, "b", fresh=True), Term(3, "c")]
     assert [term.cause for term in counting(terms)] == ["b", "c"]
 
@@ -59,8 +59,8 @@ def test_each_term_names_its_constraint_or_option() -> None:
     assert account(text, "b", "n2") == []
 
 
-def test_a_colocation_that_would_leave_no_node_is_taken_back_from_the_account() -> None:
-    # The dependent may only run where the other one is, which it shuns a little: rather there than nowhere.
+def test_a_colocation_that_would_leave_no_node_is_removed_from_the_terms() -> None:
+    # b can only run where a is, so its weak anti-colocation is dropped.
     text = cib(
         nodes=["n1"],
         resources=primitive("a") + primitive("b"),
@@ -75,7 +75,7 @@ def test_a_colocation_that_would_leave_no_node_is_taken_back_from_the_account() 
     assert "apart" not in [term.cause for term in reasons.terms(b, n1)]
 
 
-def test_roles_are_told_with_their_cause() -> None:
+def test_roles_are_recorded_with_their_cause() -> None:
     cluster, reasons = decide(cib(down=["n1", "n2"], resources=primitive("a")))
     a = cluster.find("a")
     assert a is not None
@@ -86,7 +86,7 @@ def test_roles_are_told_with_their_cause() -> None:
     ("task", "node", "cause"),
     [("stop", "n1", "it moves to n2"), ("start", "n2", "it moves from n1 to n2"), ("monitor", "n2", "monitored every")],
 )
-def test_a_move_names_both_ends(task: str, node: str, cause: str) -> None:
+def test_a_move_names_its_source_and_target(task: str, node: str, cause: str) -> None:
     text = cib(
         resources=primitive("a"),
         constraints='<rsc_location id="ban" rsc="a" node="n1" score="-INFINITY"/>',
@@ -100,7 +100,7 @@ def test_a_move_names_both_ends(task: str, node: str, cause: str) -> None:
     assert any(cause in words for words in causes_of(action, reasons.causes(action)))
 
 
-def test_asking_why_changes_nothing() -> None:
+def test_recording_reasons_does_not_change_the_graph() -> None:
     text = cib(
         resources=primitive("a") + primitive("b"),
         constraints='<rsc_colocation id="near" rsc="b" with-rsc="a" score="INFINITY"/>',
@@ -115,7 +115,7 @@ def test_asking_why_changes_nothing() -> None:
         ({}, {"stop-all-resources": "true"}, "stop-all-resources is set"),
     ],
 )
-def test_a_place_refused_whatever_the_scores_is_told(meta: dict[str, str], options: dict[str, str], cause: str) -> None:
+def test_a_refusal_regardless_of_scores_is_recorded(meta: dict[str, str], options: dict[str, str], cause: str) -> None:
     cluster, reasons = decide(cib(resources=primitive("a", meta=meta), options=options))
     a = cluster.find("a")
     assert a is not None
@@ -136,8 +136,8 @@ def test_an_action_blocked_by_another_names_it() -> None:
     assert causes_of(start, reasons.causes(start))[:2] == ["unrunnable b start", "unrunnable by b_start_0"]
 
 
-def test_a_node_that_is_too_small_is_told_what_it_lacks() -> None:
-    """Agents of virtual machines set kinds by themselves of which no node has been told anything."""
+def test_insufficient_capacity_is_reported_by_attribute() -> None:
+    """Virtual machine agents set utilization attributes themselves, which no node may have declared."""
     wants = "<utilization id='u'><nvpair id='u-c' name='cpu' value='1'/><nvpair id='u-m' name='memory' value='64'/>"
     has = "<utilization id='n'><nvpair id='n-m' name='memory' value='32'/></utilization>"
     text = cib(

@@ -35,11 +35,11 @@ def test_infinity_absorbs_and_minus_infinity_wins(one: int, other: int, total: i
         ("nonsense", None),
     ],
 )
-def test_scores_are_read_and_clipped(text: str, score: int | None) -> None:
+def test_scores_are_parsed_and_clamped(text: str, score: int | None) -> None:
     assert parse(text) == score
 
 
-def test_a_score_that_is_absent_has_the_default() -> None:
+def test_an_absent_score_has_the_default() -> None:
     assert parse(None, 5) == 5
     assert parse("red", 0, {"red": MINUS_INFINITY, "yellow": 0, "green": 1}) == MINUS_INFINITY
 
@@ -48,7 +48,7 @@ def test_infinities_are_written_as_words() -> None:
     assert [readable(score) for score in (INFINITY, MINUS_INFINITY, 3)] == ["INFINITY", "-INFINITY", "3"]
 
 
-def test_a_scaled_score_never_vanishes() -> None:
+def test_a_scaled_score_never_rounds_to_zero() -> None:
     assert scaled(factor_of(1), 1) == 1
     assert scaled(factor_of(-1), 1) == -1
     assert scaled(factor_of(INFINITY), 42) == 42

@@ -73,7 +73,7 @@ def test_the_stop_chain_includes_the_start_delay_of_a_stop():
     ["1970-01-02 9:30Z", "1970-1-2T09:30:00 UTC", "19700102T093000Z", "1970-002 10:30 +1", "1970-01-02 10:30:00 01:00",
      "1970-W01-5 04:00:00 -05:30", "1970-01-01 24:00:00 -0930"],
 )  # fmt: skip
-def test_forms_of_one_date(text):
+def test_all_date_formats_give_the_same_time(text):
     assert is_date(text)
     assert parse_moment(text) == 86_400 + 9 * 3600 + 1800
 
@@ -87,7 +87,7 @@ def test_a_time_alone_is_on_the_current_day():
     "text",
     ["2019-02-29", "2019-366", "2019-10-01 24:00:01", "2019-10-01 00:61", "2019-10-01 00:00 +25:00", "31.12.2030"],
 )
-def test_an_impossible_date_is_not_read(text):
+def test_an_impossible_date_is_rejected(text):
     assert parse_moment(text) is None
 
 

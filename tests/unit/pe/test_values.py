@@ -20,7 +20,7 @@ def test_words_for_false(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", [None, "", "maybe", "2"])
-def test_what_is_no_boolean(text: str | None) -> None:
+def test_an_invalid_boolean_gives_none(text: str | None) -> None:
     assert boolean(text) is None
 
 
@@ -51,7 +51,7 @@ def test_dates(text: str, moment: int | None) -> None:
     assert parse_moment(text) == moment
 
 
-def test_a_moment_is_written_in_utc() -> None:
+def test_a_time_is_formatted_in_utc() -> None:
     assert moment_text(1_461_844_229) == "2016-04-28 11:50:29Z"
 
 
@@ -66,7 +66,7 @@ def test_versions_are_ordered_by_their_parts() -> None:
     assert compare_versions("3.16.2", "3.16.2") == 0
 
 
-def test_working_hours_are_those_of_the_place(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_date_rules_use_the_local_time_zone(monkeypatch: pytest.MonkeyPatch) -> None:
     """As with Pacemaker: hours 9 to 17 in Tokyo begin at midnight UTC."""
     with monkeypatch.context() as patched:
         patched.setenv("TZ", "Asia/Tokyo")

@@ -62,7 +62,7 @@ def test_a_newer_request_replaces_older_ones() -> None:
     assert again.operation != first.operation
 
 
-def test_a_generation_that_is_gone_is_an_error() -> None:
+def test_a_missing_generation_is_an_error() -> None:
     machine = build()
     read = executed(machine.step(ask(1), 0))
     effects = machine.step(Finished(read.operation, CibGone(reason="replaced")), 1)
@@ -78,7 +78,7 @@ def test_a_failed_read_is_an_error() -> None:
 
 
 def decided_on_many(machine: Machine) -> Arm:
-    """Asks for a decision on so many resources that looking ahead pays; the timer for that."""
+    """Complete a run that is large enough for precomputation, and return the precomputation timer."""
     read = executed(machine.step(ask(1), 0))
     work = executed(machine.step(Finished(read.operation, CibCopy(generation=7, version=VERSION, xml=b"<cib/>")), 1))
     *_, timer = machine.step(Finished(work.operation, Decided(graph="<g/>", can_look_ahead=True)), 2)
@@ -86,7 +86,7 @@ def decided_on_many(machine: Machine) -> Arm:
     return timer
 
 
-def test_in_quiet_hours_it_looks_ahead_step_by_step() -> None:
+def test_an_idle_pengine_precomputes_step_by_step() -> None:
     machine = build()
     timer = decided_on_many(machine)
     first = executed(machine.step(Fired(timer.timer), timer.deadline))
@@ -95,7 +95,7 @@ def test_in_quiet_hours_it_looks_ahead_step_by_step() -> None:
     assert machine.step(Finished(second.operation, LookedAhead(more=False)), timer.deadline) == []
 
 
-def test_a_request_waits_for_one_step_of_looking_ahead() -> None:
+def test_a_request_waits_for_at_most_one_precomputation_step() -> None:
     machine = build()
     timer = decided_on_many(machine)
     step = executed(machine.step(Fired(timer.timer), timer.deadline))
@@ -105,7 +105,7 @@ def test_a_request_waits_for_one_step_of_looking_ahead() -> None:
     assert machine.step(Fired(timer.timer), timer.deadline) == []
 
 
-def test_others_are_refused() -> None:
+def test_requests_from_other_senders_are_refused() -> None:
     machine = build()
     message = Schedule(request_id=1, generation=1, now_s=NOW)
     (note,) = machine.step(Received(Local("client-1"), message), 0)
@@ -119,7 +119,7 @@ def inputs(folder: Path) -> SavedInputs:
     return made
 
 
-def test_a_decision_is_kept_with_its_date(tmp_path: Path) -> None:
+def test_an_input_is_saved_with_its_date(tmp_path: Path) -> None:
     kept = inputs(tmp_path)
     result = decide(Decide(cib(resources=primitive("A")), NOW), kept, CachedCib(None))
     assert result.saved_as == str(tmp_path / "inputs" / "pe-input-0.xml")
@@ -130,19 +130,19 @@ def test_a_decision_is_kept_with_its_date(tmp_path: Path) -> None:
     assert decide(Decide(text, NOW), kept, CachedCib(None)).graph == result.graph
 
 
-def test_what_cannot_be_decided_is_kept_too(tmp_path: Path) -> None:
+def test_an_invalid_input_is_saved_too(tmp_path: Path) -> None:
     result = decide(Decide(b"<cib", NOW), inputs(tmp_path), CachedCib(None))
     assert "XML" in result.error
     assert Path(result.saved_as).read_bytes()
 
 
-def test_a_missing_folder_costs_the_copy_only(tmp_path: Path) -> None:
+def test_a_missing_folder_does_not_prevent_scheduling(tmp_path: Path) -> None:
     result = decide(Decide(cib(resources=primitive("A")), NOW), SavedInputs(tmp_path / "no"), CachedCib(None))
     assert (result.saved_as, result.error) == ("", "")
 
 
 class OneLoop:
-    """Runs what is asked for in a thread at once."""
+    """A fake event loop that runs thread jobs synchronously."""
 
     def __init__(self) -> None:
         self.outcomes: list[object] = []
@@ -153,8 +153,8 @@ class OneLoop:
 
 
 @pytest.mark.parametrize(("wanted", "left"), [("12", 12), ("3", 3), ("0", 0), ("-1", 15)])
-def test_as_many_inputs_are_kept_as_are_wanted(wanted: str, left: int, tmp_path: Path) -> None:
-    """The oldest is replaced."""
+def test_the_configured_number_of_inputs_is_kept(wanted: str, left: int, tmp_path: Path) -> None:
+    """The oldest input is replaced first."""
     adapter = decisions.DecisionAdapter(inputs(tmp_path))
     adapter.open(OneLoop())  # type: ignore[arg-type]
     text = cib(options={"pe-input-series-max": wanted})
@@ -165,15 +165,15 @@ def test_as_many_inputs_are_kept_as_are_wanted(wanted: str, left: int, tmp_path:
     assert dates == list(range(NOW + 15 - left, NOW + 15))
 
 
-def test_a_new_pengine_goes_on_with_the_inputs_of_the_last_one(tmp_path: Path) -> None:
-    """What it decides on first is what somebody will want to see."""
+def test_a_restarted_pengine_continues_the_input_series(tmp_path: Path) -> None:
+    """The first input after a restart is the one that an administrator will want to see."""
     text = cib(options={"pe-input-series-max": "3"})
     for number in range(6):
         decide(Decide(text, NOW + number), inputs(tmp_path), CachedCib(None))
     assert [path.name for path in newest_first(tmp_path / "inputs")] == [f"pe-input-{i}.xml" for i in (5, 4, 3)]
 
 
-def test_the_newest_input_is_the_last_one_whatever_the_clock_said(tmp_path: Path) -> None:
+def test_input_order_does_not_depend_on_the_clock(tmp_path: Path) -> None:
     kept = inputs(tmp_path)
     first, second = (Path(kept.save(Decide(b"<cib/>", NOW))) for _ in range(2))
     os.utime(second, (0, 0))
@@ -181,13 +181,15 @@ def test_the_newest_input_is_the_last_one_whatever_the_clock_said(tmp_path: Path
 
 
 @pytest.mark.parametrize(("schema", "is_too_new"), [("pacemaker-4.1", False), ("none", False), ("pacemaker-5.0", True)])
-def test_nothing_is_decided_on_the_cib_of_a_later_release(tmp_path: Path, schema: str, is_too_new: bool) -> None:
+def test_a_cib_from_a_later_release_is_not_scheduled(tmp_path: Path, schema: str, is_too_new: bool) -> None:
     text = cib().replace(b"pacemaker-3.9", schema.encode())
     decided = decide(Decide(text, NOW), inputs(tmp_path), CachedCib(None))
     assert (decided.is_too_new, schema in decided.error, not decided.graph) == (is_too_new,) * 3
 
 
-def test_a_disk_that_removes_nothing_costs_no_decision(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failure_to_delete_inputs_does_not_prevent_scheduling(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def refused(_path: Path, missing_ok: bool = False) -> None:
         raise PermissionError
 
@@ -197,7 +199,7 @@ def test_a_disk_that_removes_nothing_costs_no_decision(tmp_path: Path, monkeypat
 
 
 def test_a_large_cib_does_not_fill_the_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It has grown while the node ran: what the longer series left goes, too."""
+    """When the CIB grows, older inputs are deleted to stay within the size limit."""
     kept = inputs(tmp_path)
     for number in range(30):
         kept.save(Decide(b"<cib/>", number))
@@ -207,7 +209,9 @@ def test_a_large_cib_does_not_fill_the_disk(tmp_path: Path, monkeypatch: pytest.
     assert sum(path.stat().st_size for path in newest_first(kept.folder)) <= 20_000
 
 
-def test_inputs_of_earlier_workers_count_in_the_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_inputs_of_earlier_workers_eventually_count_toward_the_size_limit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     request, earlier = Decide(bytes(100), NOW), inputs(tmp_path)
     for _ in range(4 * saved_inputs.SIZES_READ_PER_SAVE):
         last = earlier.save(request)
@@ -219,8 +223,8 @@ def test_inputs_of_earlier_workers_count_in_the_end(tmp_path: Path, monkeypatch:
     assert len(newest_first(kept.folder)) == 120
 
 
-def test_a_request_that_is_repeated_gets_the_answer_that_was_under_way() -> None:
-    """The crmd asks again after two minutes; a decision that takes longer would never count."""
+def test_a_repeated_request_gets_the_result_of_the_run_in_progress() -> None:
+    """The crmd retries after two minutes. Otherwise a longer run would never be used."""
     machine = build()
     read = executed(machine.step(ask(1), 0))
     work = executed(machine.step(Finished(read.operation, CibCopy(generation=7, version=VERSION, xml=b"<cib/>")), 1))
@@ -228,13 +232,13 @@ def test_a_request_that_is_repeated_gets_the_answer_that_was_under_way() -> None
     assert answer(machine.step(Finished(work.operation, Decided(graph="<g/>")), 130_000)).request_id == 2
 
 
-def test_a_fault_of_the_engine_is_an_answer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Else every pengine would end by the same input, and the cluster would not know why nothing is decided."""
+def test_a_scheduler_exception_is_returned_as_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Otherwise each new pengine would crash on the same input, and the cluster would not report why."""
     monkeypatch.setattr("ha.pe.io.cached_cib.schedule", lambda *_: {}["a fault"])
     assert "a fault" in decide(Decide(cib(), NOW), inputs(tmp_path), CachedCib(None)).error
 
 
-def test_a_disk_without_room_for_the_folder_costs_no_decision(tmp_path: Path) -> None:
+def test_a_failure_to_create_the_input_folder_does_not_prevent_scheduling(tmp_path: Path) -> None:
     (tmp_path / "full").touch()
     loop = OneLoop()
     adapter = decisions.DecisionAdapter(SavedInputs(tmp_path / "full" / "inputs"))
@@ -246,7 +250,7 @@ def test_a_disk_without_room_for_the_folder_costs_no_decision(tmp_path: Path) ->
 
 
 def test_a_decision_leaves_no_garbage(tmp_path: Path) -> None:
-    """Of a large cluster it is hundreds of megabytes, and looking through that of many keeps the loop from beating."""
+    """A large cluster leaves hundreds of megabytes, and collecting many runs at once stalls the loop's heartbeat."""
     text = cib(resources="".join(primitive(f"R{i}") for i in range(20)))
 
     def resources() -> int:
