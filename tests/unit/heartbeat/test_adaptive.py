@@ -28,20 +28,20 @@ def heard(*silences_ms: int) -> Arrivals:
 @pytest.mark.parametrize(
     ("silences_ms", "limit_ms"),
     [
-        ([200] * (LEAST_KNOWN - 1), 3000),  # hardly known
+        ([200] * (LEAST_KNOWN - 1), 3000),  # too few samples
         ([200] * LEAST_KNOWN, 700),  # regular: the least deadtime
         ([200] * 500 + [800] + [200] * 5000, 1400),  # one packet in thousands came late: twice as late is allowed
-        ([200] * 500 + [2500], 3000),  # deadtime bounds it
-        ([200] * 500 + [60_000], 700),  # an outage is no lateness
-        ([800] + [200] * 10_100, 700),  # forgotten after 10,000
+        ([200] * 500 + [2500], 3000),  # capped at deadtime
+        ([200] * 500 + [60_000], 700),  # an outage does not count as a late packet
+        ([800] + [200] * 10_100, 700),  # forgotten after 10,000 packets
     ],
 )
-def test_how_long_a_silence_may_be_follows_from_those_before(silences_ms: list[int], limit_ms: int) -> None:
+def test_the_silence_limit_follows_from_earlier_silences(silences_ms: list[int], limit_ms: int) -> None:
     assert heard(*silences_ms).limit_ms(TIMES) == limit_ms
 
 
 def test_a_lossy_link_is_given_enough_time() -> None:
-    """At 20 % loss five packets in a row are lost every hour or so: deadtime 1 s would accuse, and learns nothing."""
+    """At 20 % loss, five packets in a row are lost about once an hour. A fixed deadtime of 1 s reports false deaths."""
     chance = random.Random(1)
     arrivals, accused, accused_by_second = heard(), 0, 0
     silent_ms = 200
@@ -64,7 +64,7 @@ def test_the_least_deadtime_lies_between_two_keepalives_and_deadtime(time: str) 
         parse(f"node a b\nbcast eth0\ndeadtime 3\ndetector adaptive {time}\n", "ha.cf")
 
 
-def test_without_the_directive_nothing_is_adaptive() -> None:
+def test_the_detector_is_fixed_unless_configured_as_adaptive() -> None:
     for line, least_ms in (("", 0), ("detector fixed", 0), ("detector adaptive", 600), ("detector adaptive 0.8", 800)):
         assert parse(f"node a b\nbcast eth0\n{line}\n", "ha.cf").times.least_deadtime_ms == least_ms
 
@@ -77,15 +77,15 @@ def settled(names: str = "abcd") -> World:
 
 
 def time_of_death(world: World, observer: str, node: str) -> int:
-    """How long after now the observer gives the node up."""
+    """Run until the observer declares the node dead, and return the elapsed milliseconds."""
     began = world.now
     while world.hosts[observer].state_of(node) != "dead":
-        assert world.now < began + 10_000, "never"
+        assert world.now < began + 10_000, "the node was never declared dead"
         world.run(10)
     return world.now - began
 
 
-def test_a_dead_node_is_given_up_early_by_all() -> None:
+def test_all_nodes_declare_a_failed_node_dead_early() -> None:
     world = settled()
     world.kill("d")
     assert 500 <= time_of_death(world, "a", "d") <= 720
@@ -93,7 +93,7 @@ def test_a_dead_node_is_given_up_early_by_all() -> None:
     assert [world.hosts[name].state_of("d") for name in "abc"] == ["dead"] * 3
 
 
-def test_a_node_that_was_down_for_a_moment_is_given_no_more_time_for_it() -> None:
+def test_a_short_outage_does_not_raise_the_silence_limit() -> None:
     world = settled()
     world.kill("d")
     world.run(1_500)
@@ -109,11 +109,11 @@ def test_one_observer_with_a_bad_link_waits_for_deadtime() -> None:
     assert 2700 <= time_of_death(world, "a", "d") <= 3010
 
 
-def test_a_closed_port_bears_a_suspicion_out_and_shortens_nothing_else() -> None:
+def test_a_closed_port_confirms_a_suspicion_but_does_not_kill_a_live_node() -> None:
     world = World(list("abcd"), config=CONFIG, media="\n".join(f"ucast eth0 10.0.0.{n}" for n in (1, 2, 3, 4)))
     world.start()
     world.run(40_000)
-    world.cut.add(("d", "a"))  # the others hear it
+    world.cut.add(("d", "a"))  # b and c still receive d's packets
     world.run(10)
     closed = Received(Wire("ucast eth0", "10.0.0.4:694"), PortClosed())
     world.step("a", closed)
@@ -126,15 +126,15 @@ def test_a_closed_port_bears_a_suspicion_out_and_shortens_nothing_else() -> None
     assert world.hosts["a"].state_of("d") == "active"
 
 
-def test_who_has_nobody_to_ask_decides_alone() -> None:
+def test_a_node_without_other_peers_decides_alone() -> None:
     world = settled("ab")
     world.kill("b")
     assert time_of_death(world, "a", "b") <= 720
 
 
-def test_who_was_late_itself_gives_others_more_time() -> None:
+def test_a_stalled_observer_gives_its_peers_more_time() -> None:
     died_after_ms = []
-    for paused_ms in (0, 370):  # tolerated, so it is no absence, but it is remembered
+    for paused_ms in (0, 370):  # too short to count as a stall, but recorded as lateness
         world = settled("ab")
         world.pause("a", paused_ms)
         world.run(400)
@@ -143,7 +143,7 @@ def test_who_was_late_itself_gives_others_more_time() -> None:
     assert died_after_ms[1] >= died_after_ms[0] + 150
 
 
-def test_all_nodes_tell_their_evidence() -> None:
+def test_the_evidence_of_all_nodes_is_collected() -> None:
     world = settled("abc")
     world.kill("c")
     world.run(4_000)
@@ -157,8 +157,8 @@ def test_all_nodes_tell_their_evidence() -> None:
     assert answer.silent == []
 
 
-def test_each_accuser_tells_how_late_it_was_itself(capsys: pytest.CaptureFixture[str]) -> None:
-    """b is paused, and its next keepalive was due within 200 ms of that. Its evidence comes to a over the wire."""
+def test_a_failure_report_includes_the_reporters_own_stall(capsys: pytest.CaptureFixture[str]) -> None:
+    """Node b is paused within 200 ms of its next keepalive. Node a receives b's evidence over the network."""
     world = settled("abc")
     world.kill("c")
     world.pause("b", 600)
@@ -174,7 +174,7 @@ def test_each_accuser_tells_how_late_it_was_itself(capsys: pytest.CaptureFixture
     assert f"b itself was at most {lines['b'].late_ms} ms late" in capsys.readouterr().out
 
 
-def test_a_node_that_is_back_learns_why_it_was_given_up() -> None:
+def test_a_returning_node_learns_why_it_was_declared_dead() -> None:
     world = settled("abc")
     world.cut |= {("c", "a"), ("c", "b"), ("a", "c"), ("b", "c")}
     world.run(4_000)
@@ -188,7 +188,7 @@ def test_a_node_that_is_back_learns_why_it_was_given_up() -> None:
     assert all("silent for" in line.evidence for line in answer.lines)
 
 
-def test_who_does_not_answer_is_named() -> None:
+def test_nodes_that_do_not_answer_the_evidence_request_are_listed() -> None:
     world = settled("abc")
     world.kill("c")
     world.step("a", Received(Client("ha", 1, 0), GetAccusations(node="b")))

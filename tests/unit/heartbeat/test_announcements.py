@@ -32,7 +32,7 @@ def told(effects: list[Effect], kind: type) -> list[object]:
     return [e.message for e in effects if isinstance(e, Send) and e.to == WORKER and isinstance(e.message, kind)]
 
 
-def test_the_worker_is_told_of_nodes() -> None:
+def test_the_worker_receives_node_statuses_when_it_connects() -> None:
     statuses = told(old_pair().world.step("a", Connected(WORKER)), NodeStatus)
     assert {(status.node, status.state) for status in statuses} >= {("b", "active")}  # type: ignore[attr-defined]
 
@@ -48,7 +48,7 @@ def test_an_announcement_goes_to_a_heartbeat_3_as_a_numbered_packet() -> None:
     assert said[0].hexadecimal("seq")
 
 
-def test_what_a_heartbeat_3_says_reaches_the_worker_in_order_and_once() -> None:
+def test_heartbeat_3_announcements_reach_the_worker_in_order_and_once() -> None:
     peer = old_pair()
     world = peer.world
     world.step("a", Connected(WORKER))
@@ -74,7 +74,7 @@ def test_what_a_heartbeat_3_says_reaches_the_worker_in_order_and_once() -> None:
     "fields", [{}, {"t": "status"}, {"t": "resource", "src": "x"}, {"t": "resource", "info": "a\nb"},
                {"t": "resource", "info": "x" * 2000}],
 )  # fmt: skip
-def test_what_is_no_announcement_is_not_sent(fields: dict[str, str]) -> None:
+def test_an_invalid_announcement_is_not_sent(fields: dict[str, str]) -> None:
     assert not is_announcement(fields)
     peer = old_pair()
     peer.world.step("a", Connected(WORKER))
@@ -83,8 +83,8 @@ def test_what_is_no_announcement_is_not_sent(fields: dict[str, str]) -> None:
     assert not [effect for effect in effects if isinstance(effect, Send)]
 
 
-def test_a_program_that_wants_its_node_to_go_standby_is_heard_by_the_worker() -> None:
-    """Debian's ipfail says it so. Other nodes hear nothing of it, and nothing else of this kind from a program."""
+def test_a_clients_standby_request_reaches_the_local_worker() -> None:
+    """Debian's ipfail requests standby this way. The request stays local; other resource messages are not passed on."""
     world = old_pair().world
     world.step("a", Connected(WORKER))
     ipfail = signed_on(world, name="ipfail")
@@ -99,7 +99,7 @@ def test_a_program_that_wants_its_node_to_go_standby_is_heard_by_the_worker() ->
 
 
 @pytest.mark.parametrize("nothing_runs", [True, False])
-def test_goodbye_is_said_when_the_worker_says_that_nothing_runs(nothing_runs: bool) -> None:
+def test_the_leave_message_is_sent_only_if_the_worker_reports_nothing_running(nothing_runs: bool) -> None:
     world = World(["a", "b"])
     for name in ("a", "b"):
         world.start(name)
@@ -110,15 +110,18 @@ def test_goodbye_is_said_when_the_worker_says_that_nothing_runs(nothing_runs: bo
     assert any(isinstance(effect, Send) for effect in world.step("a", Stopping())) == nothing_runs
 
 
-def test_a_heartbeat_3_hears_no_goodbye_but_the_workers_shutdone() -> None:
-    """Told that a node is dead while it starts itself, it stays in transition and never takes its own groups."""
+def test_a_heartbeat_3_peer_gets_no_leave_message() -> None:
+    """The peer receives only the worker's `shutdone`.
+
+    A Heartbeat 3 that receives a dead status while it starts stays in transition and never acquires its own groups.
+    """
     world = old_pair().world
     world.step("a", Connected(WORKER))
     world.step("a", Received(WORKER, NothingRuns()))
     assert not [effect for effect in world.step("a", Stopping()) if isinstance(effect, Send)]
 
 
-def test_between_our_nodes_it_travels_in_the_association() -> None:
+def test_announcements_between_native_nodes_use_the_association() -> None:
     world = World(["a", "b"])
     for name in ("a", "b"):
         world.start(name)
@@ -131,8 +134,8 @@ def test_between_our_nodes_it_travels_in_the_association() -> None:
     assert [decode(message.body) for message in delivered] == [Announced(node="a", fields=HELD)]
 
 
-def test_what_a_heartbeat_3_says_while_the_worker_is_restarted_is_told_once() -> None:
-    """It says nothing twice, and waits for an answer for an hour."""
+def test_an_announcement_received_during_a_worker_restart_is_delivered_once() -> None:
+    """Heartbeat 3 does not repeat a request, and waits an hour for the answer."""
     peer = old_pair()
     peer.world.step("a", Connected(WORKER))
     peer.world.step("a", Lost(WORKER))
@@ -142,7 +145,7 @@ def test_what_a_heartbeat_3_says_while_the_worker_is_restarted_is_told_once() ->
     assert not told(peer.world.step("a", Connected(WORKER)), Announced)
 
 
-def test_what_is_no_utf8_can_be_told_to_the_worker() -> None:
+def test_invalid_utf8_is_replaced_before_it_reaches_the_worker() -> None:
     world = old_pair().world
     world.step("a", Connected(WORKER))
     frame = ApiFrame(data=b">>>\nt=ask_resources\ninfo=me\nrsc_hold=\xff\n<<<\n")
@@ -151,7 +154,7 @@ def test_what_is_no_utf8_can_be_told_to_the_worker() -> None:
     assert sent == [Announced(node="a", fields={"t": "ask_resources", "rsc_hold": "?"})]
 
 
-def test_a_program_cannot_speak_for_its_node_by_a_name_that_lines_would_change() -> None:
+def test_a_client_cannot_forge_a_message_type_through_classic_framing() -> None:
     world = World(["a", "b"], config="msgfmt classic")
     world.start("a")
     world.run(50)

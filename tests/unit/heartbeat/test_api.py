@@ -58,7 +58,7 @@ def signed_on(world: World, serial: int = -1, name: str = "", at: str = "a") -> 
     return who
 
 
-def test_signing_on_tells_times_and_node(world: World) -> None:
+def test_sign_on_returns_the_timeouts_and_the_node_name(world: World) -> None:
     answer = ask(world, client(), "signon", pid="4001", uid="0", gid="0")
     assert answer == [
         {
@@ -136,7 +136,7 @@ def test_names_and_uuids(world: World) -> None:
         ("", {}, "badreq"),
     ],
 )
-def test_what_cannot_be_answered_says_why(world: World, reqtype: str, fields: dict[str, str], result: str) -> None:
+def test_a_failed_request_gives_a_reason(world: World, reqtype: str, fields: dict[str, str], result: str) -> None:
     got = ask(world, signed_on(world), reqtype, **fields)
     assert [answer["result"] for answer in got] == [result]
     assert got[0]["failreason"]
@@ -147,18 +147,18 @@ def test_nothing_is_answered_before_sign_on(world: World) -> None:
 
 
 @pytest.mark.parametrize(("field", "value"), [("pid", "1"), ("uid", "7"), ("gid", "7")])
-def test_who_lies_about_itself_is_refused(world: World, field: str, value: str) -> None:
+def test_sign_on_with_false_credentials_is_refused(world: World, field: str, value: str) -> None:
     assert ask(world, client(), "signon", **{field: value})[0]["result"] == "badreq"
 
 
-def test_apiauth_decides(world: World) -> None:
+def test_apiauth_decides_which_users_may_sign_on(world: World) -> None:
     assert ask(world, client(-1, uid=100), "signon", from_id="ipfail")[0]["result"] == "OK"
     assert ask(world, client(-2, uid=101), "signon", from_id="ipfail")[0]["result"] == "badreq"
     assert ask(world, client(-3, uid=NOBODY), "signon")[0]["result"] == "badreq"
     assert ask(world, client(-4, uid=100), "signon", from_id="other")[0]["result"] == "badreq"
 
 
-def test_a_name_is_taken_once_and_free_again_after_the_hang_up(world: World) -> None:
+def test_a_client_name_is_exclusive_until_the_client_disconnects(world: World) -> None:
     first = signed_on(world, -1, "ipfail")
     assert ask(world, client(-2), "signon", from_id="ipfail")[0]["result"] == "badreq"
     world.step("a", Lost(first))
@@ -178,7 +178,7 @@ def test_clients_see_each_other_on_other_nodes(world: World) -> None:
     assert ask(world, watcher, "clientstatus", "b", node="a", cn="ipfail")[0]["cs"] == "online"
 
 
-def test_clients_of_one_name_speak_to_each_other(world: World) -> None:
+def test_clients_with_the_same_name_exchange_messages(world: World) -> None:
     here, there = signed_on(world, -1, "ipfail", at="a"), signed_on(world, -1, "ipfail", at="b")
     world.run(20)
     world.hosts["b"].executed.clear()
@@ -193,8 +193,8 @@ def test_clients_of_one_name_speak_to_each_other(world: World) -> None:
     assert answers(list(world.hosts["b"].executed), there.serial) == []
 
 
-def test_clients_are_told_of_nodes_and_links(world: World) -> None:
-    """Casual ones too, as by 3.0.6: `hb_api.py --monitor` is one."""
+def test_clients_receive_node_and_link_events(world: World) -> None:
+    """As in 3.0.6, this includes casual (unnamed) clients such as `hb_api.py --monitor`."""
     who, casual = signed_on(world, -1, "watcher"), signed_on(world, -2)
     world.hosts["a"].executed.clear()
     world.kill("b")
@@ -218,7 +218,7 @@ def test_a_filter_stops_events(world: World) -> None:
     "data", [b"", b"garbage", b"###\n", b">>>\nt=x\n", bytes(1000), encode_unsigned(Fields([("t", "x")])),
              encode_unsigned(Fields([("t", b"binary")]))]
 )  # fmt: skip
-def test_nonsense_is_hung_up_on(world: World, data: bytes) -> None:
+def test_malformed_input_closes_the_connection(world: World, data: bytes) -> None:
     effects = world.step("a", Received(client(), ApiFrame(data=data)))
     assert [e.request for e in effects if isinstance(e, Execute)] == [ApiHangUp(-1)]
     assert len([e for e in effects if isinstance(e, Note)]) == 1
@@ -233,14 +233,14 @@ def test_clients_are_limited(world: World) -> None:
 
 
 def test_programs_may_have_a_new_name_at_each_start(world: World) -> None:
-    """A monitor that signs on as name-PID."""
+    """An example is a monitor that signs on as name-PID."""
     for number in range(MAX_LANES + 10):
         world.step("a", Lost(signed_on(world, -1 - number, f"monitor-{number}")))
         world.run(20)
     assert not [note.text for _, note in world.hosts["b"].notes if "violates" in note.text]
 
 
-def test_messages_for_absent_namesakes_take_no_room_from_a_worker_that_restarts(world: World) -> None:
+def test_messages_for_absent_clients_do_not_displace_those_for_a_restarting_worker(world: World) -> None:
     for number in range(MAX_HELD_MODULES):
         who = signed_on(world, -1 - number, f"monitor-{number}")
         say(world, who, {"t": "hello"})
@@ -264,7 +264,7 @@ def test_anon_is_for_clients_without_a_name_and_default_for_the_others(rule: str
     assert {name for name, result in results.items() if result == "OK"} == admitted
 
 
-def test_who_runs_the_node_may_sign_on_by_any_name() -> None:
+def test_root_and_the_daemons_user_may_sign_on_with_any_name() -> None:
     rules = numeric_apiauth({})
     assert set(rules[ANYBODY].uids) == {str(ROOT), str(os.geteuid())}
     assert not rules[ANYBODY].gids
@@ -275,15 +275,15 @@ def test_who_runs_the_node_may_sign_on_by_any_name() -> None:
     [{f"f{number}": "" for number in range(MAX_FIELDS - 1)}, {"f": "x" * (MAX_API_MESSAGE_BYTES - 40)}],
     ids=["fields", "bytes"],
 )
-def test_a_message_without_room_for_our_fields_is_passed_to_nobody(world: World, fields: dict[str, str]) -> None:
-    """Its readers would take it for nonsense."""
+def test_a_message_too_full_for_the_added_fields_is_refused(world: World, fields: dict[str, str]) -> None:
+    """With heartbeat's own fields added, its receivers would reject it as malformed."""
     who, data = signed_on(world, -1, "chat"), encode_unsigned(Fields([("t", "x"), *fields.items()]))
     decode_unsigned(data)
     effects = world.step("a", Received(who, ApiFrame(data=data)))
     assert [e.request for e in effects if isinstance(e, Execute)] == [ApiHangUp(-1)]
 
 
-def test_the_weight_of_a_node_is_that_of_ha_cf_and_then_what_the_cluster_agrees_on() -> None:
+def test_node_weight_comes_from_ha_cf_until_ccm_sets_the_votes() -> None:
     world = World(["a", "b"], config="node_weight b 3")
     world.start()
     world.run(1_000)

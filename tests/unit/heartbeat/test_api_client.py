@@ -49,7 +49,7 @@ def connected(short_path: Path) -> Iterator[tuple[ApiClient, socket.socket]]:
                 yield client, ends[0]
 
 
-def test_a_message_that_comes_in_pieces_survives_impatience(connected: tuple[ApiClient, socket.socket]) -> None:
+def test_a_partly_received_message_survives_a_timeout(connected: tuple[ApiClient, socket.socket]) -> None:
     client, heartbeat = connected
     message = framed(t="chat", text="x" * 1000)
     for piece in (message[:3], message[3:8], message[8:500]):
@@ -61,8 +61,8 @@ def test_a_message_that_comes_in_pieces_survives_impatience(connected: tuple[Api
     assert client.receive(time.monotonic() + 5).text("t") == "next"
 
 
-def test_patience_with_an_answer_is_not_patience_with_a_reader(connected: tuple[ApiClient, socket.socket]) -> None:
-    """More than the socket's buffer takes is sent, soon after a short wait for nothing."""
+def test_a_receive_timeout_does_not_apply_to_later_sends(connected: tuple[ApiClient, socket.socket]) -> None:
+    """After a short receive has timed out, the client sends more than fits into the socket buffer."""
     client, heartbeat = connected
     with pytest.raises(ApiTimeout):
         client.receive(time.monotonic() + IMPATIENCE_S)

@@ -16,7 +16,7 @@ from ha.root import Root
 
 
 def crc_bit_by_bit(data: bytes) -> int:
-    """The definition, slowly: polynomial 0x04C11DB7, from 0, highest bit first, inverted at the end."""
+    """Compute the CRC by its definition: polynomial 0x04C11DB7, initial value 0, highest bit first, result inverted."""
     crc = 0
     for byte in data:
         crc ^= byte << 24
@@ -87,7 +87,7 @@ def test_a_file_that_others_can_use_is_refused(root: Root) -> None:
     assert load_authkeys(root).signing == 1
 
 
-def test_unreadable_files_are_errors_of_their_own(root: Root) -> None:
+def test_an_unreadable_file_raises_authkeys_error(root: Root) -> None:
     with pytest.raises(AuthKeysError, match="No such file"):
         load_authkeys(root)
     root.authkeys.write_bytes("auth 1\n1 crc\n".encode("utf-16")[:-1])

@@ -28,24 +28,24 @@ def world() -> World:
 
 
 def noted(world: World, *senders: str) -> list[str]:
-    """What node a logs of a packet with a wrong key from each."""
+    """Send node a one packet with a wrong key from each sender, and return the lines that it logs."""
     steps = [world.step("a", Received(Wire("bcast eth0", sender), WRONG_KEY)) for sender in senders]
     return [effect.text for effects in steps for effect in effects if isinstance(effect, Note)]
 
 
 @pytest.mark.parametrize("flood", [MANY_PORTS, MANY_HOSTS], ids=["ports", "hosts"])
-def test_a_flood_takes_few_lines_and_a_node_with_a_wrong_key_is_named_in_it(world: World, flood: list[str]) -> None:
+def test_a_flood_logs_few_lines_and_does_not_hide_a_misconfigured_node(world: World, flood: list[str]) -> None:
     assert 0 < len(noted(world, *flood)) < FEW_LINES
     assert "from 10.0.0.2:694" in noted(world, "10.0.0.2:694")[0]
 
 
-def test_senders_that_were_never_heard_are_named_after_a_flood(world: World) -> None:
+def test_unknown_senders_are_logged_again_after_a_flood(world: World) -> None:
     noted(world, *MANY_HOSTS)
     world.run(INTERVAL_MS)
     assert len(noted(world, "10.0.0.7:694", "10.0.0.8:694", "10.0.0.7:694")) == 2
 
 
-def test_a_flood_does_not_make_the_log_repeat_other_complaints(world: World) -> None:
+def test_a_flood_does_not_reset_the_rate_limit_of_other_warnings(world: World) -> None:
     nonsense = Received(Client("ha", 1, 0), WRONG_KEY)
     assert any(isinstance(effect, Note) for effect in world.step("a", nonsense))
     noted(world, *MANY_HOSTS)
@@ -59,12 +59,12 @@ def unopened(world: World) -> list[str]:
     return answer.unopened
 
 
-def test_a_new_node_with_a_wrong_key_is_told_of_however_many_came_before(world: World) -> None:
+def test_the_latest_sender_with_a_wrong_key_is_reported_despite_a_flood(world: World) -> None:
     noted(world, *MANY_HOSTS, "10.0.0.7:694")
     assert "10.0.0.7:694" in unopened(world)
     assert len(unopened(world)) == MAX_NODES
 
 
-def test_a_host_with_many_ports_is_told_of_once(world: World) -> None:
+def test_a_host_with_many_ports_is_reported_once(world: World) -> None:
     noted(world, "10.0.0.7:694", *MANY_PORTS)
     assert unopened(world) == ["10.0.0.7:694", MANY_PORTS[-1]]

@@ -16,7 +16,7 @@ CONFIG = "initdead 10"
 
 
 def say(world: World, hosts: str, nodes: str, deleted: tuple[str, ...] = ()) -> None:
-    """ccm tells these hosts the nodes."""
+    """Send the node list from ccm to the heartbeat of each of these hosts."""
     for host in hosts:
         told = SetNodes(nodes=dict.fromkeys(nodes, 1), deleted=deleted, farewell=b"you are deleted")
         world.say(host, "ccm", told)
@@ -27,7 +27,7 @@ def hear_each_other(world: World, names: str) -> bool:
 
 
 def newcomers(old: str, new: str, media: str) -> World:
-    """All started; the ha.cf of all is that of the old ones, and the new ones may join by it."""
+    """Start all nodes with a ha.cf that lists only the old ones. The new ones also have `autojoin any`."""
     world = World(list(old + new), CONFIG, media)
     for name, host in world.hosts.items():
         host.nodes = " ".join(old)
@@ -38,29 +38,29 @@ def newcomers(old: str, new: str, media: str) -> World:
 
 
 @pytest.mark.parametrize("media", ["bcast eth0", "ucast eth0 10.0.0.1\nucast eth0 10.0.0.2"])
-def test_who_is_added_is_heard_also_by_those_that_have_no_address_for_it(media: str) -> None:
-    """c and d have lines for a and b, and nobody has one for them."""
+def test_an_added_node_is_reached_without_a_configured_address(media: str) -> None:
+    """Nodes c and d have ucast lines for a and b, but no node has one for c or d."""
     world = newcomers("ab", "cd", media)
     world.run(2 * INITDEAD_MS)
     assert world.hosts["a"].state_of("c") == "unknown"
     say(world, "ab", "abcd")
     world.run_until(lambda: hear_each_other(world, "abcd"), INITDEAD_MS)
     say(world, "cd", "abcd")
-    for name in "abcd":  # the power fails, and all begin with what they have on disk
+    for name in "abcd":  # power failure: all nodes restart from their saved state
         world.kill(name)
     for name in "abcd":
         world.boot(name)
     world.run_until(lambda: hear_each_other(world, "abcd"), 2 * INITDEAD_MS)
 
 
-def test_a_deleted_node_is_told_and_not_heard_until_it_is_added_again() -> None:
+def test_a_deleted_node_is_notified_and_ignored_until_it_is_added_again() -> None:
     world = World(list("abc"), CONFIG + "\nautojoin any")
     world.start()
     world.run_until(lambda: hear_each_other(world, "abc"), INITDEAD_MS)
     world.stop("c")
     say(world, "ab", "ab", ("c",))
     world.kill("a")
-    world.start("a")  # it has it on disk
+    world.start("a")  # the deletion is on its disk
     say(world, "a", "ab", ("c",))
     world.start("c")
     world.run(2 * INITDEAD_MS)
@@ -71,8 +71,8 @@ def test_a_deleted_node_is_told_and_not_heard_until_it_is_added_again() -> None:
     world.run_until(lambda: hear_each_other(world, "abc"), 2 * INITDEAD_MS)
 
 
-def test_nodes_that_have_deleted_each_other_hear_of_it() -> None:
-    """An operator had a go on without b and c, which had gone on without a."""
+def test_nodes_that_deleted_each_other_are_both_notified() -> None:
+    """An operator forced a to continue without b and c, which had already deleted a."""
     world = World(list("abc"), CONFIG)
     world.start()
     world.run_until(lambda: hear_each_other(world, "abc"), INITDEAD_MS)
@@ -84,8 +84,8 @@ def test_nodes_that_have_deleted_each_other_hear_of_it() -> None:
     assert b"you are deleted" in world.hosts["a"].bodies("ccm", "b")
 
 
-def test_without_a_crm_ha_cf_counts_again() -> None:
-    """A cluster that goes back to haresources: what was agreed in the time of the CRM is over."""
+def test_without_a_crm_the_node_list_of_ha_cf_applies_again() -> None:
+    """A cluster that returns to haresources mode discards the node list that was agreed under the CRM."""
     world = World(list("ab"), CONFIG)
     host = world.hosts["a"]
     host.persisted["hostcache"] = hostcache.encode({"a": 1, "c": 1}, {})
@@ -110,7 +110,7 @@ def test_hostcache_has_a_line_for_each_node() -> None:
             hostcache.decode(broken)
 
 
-def test_a_damaged_hostcache_is_named_and_costs_nothing() -> None:
+def test_a_damaged_hostcache_is_logged_and_ignored() -> None:
     world = World(list("ab"), CONFIG)
     world.hosts["a"].persisted["hostcache"] = b"garbage"
     world.start()
@@ -123,12 +123,12 @@ def test_a_damaged_hostcache_is_named_and_costs_nothing() -> None:
     [("10.0.0.1:694", True), ("[fe80::1]:694", True), ("10.0.0.1", False), ("10.0.0.1:x", False), ("host:694", False),
      ("10.0.0.1:99999", False), ("fe80::1:694", False), ("", False)],
 )  # fmt: skip
-def test_only_an_address_with_a_port_is_taken_from_others(text: str, expected: bool) -> None:
+def test_a_peer_address_must_be_an_ip_address_with_a_port(text: str, expected: bool) -> None:
     assert is_socket_name(text) == expected
 
 
-def test_the_timer_of_a_node_that_was_just_deleted_may_ring() -> None:
-    """What disarms it waits behind what is written."""
+def test_a_late_timer_of_a_deleted_node_is_ignored() -> None:
+    """The timer can still fire because its Disarm effect waits behind the disk write."""
     world = World(list("abcd"), CONFIG)
     world.start(modules=("ccm",))
     world.run(1_000)
@@ -137,7 +137,7 @@ def test_the_timer_of_a_node_that_was_just_deleted_may_ring() -> None:
     assert core.step(Fired("dead:d"), world.now) == []
 
 
-def test_what_a_node_said_before_it_was_deleted_proves_nothing_when_it_is_added_again() -> None:
+def test_packets_replayed_from_before_a_deletion_are_ignored_after_re_adding() -> None:
     world = World(list("ab"), CONFIG)
     recorded: list[Received] = []
     travel = world.travel

@@ -16,7 +16,7 @@ ADAPTIVE = f"{FIXED}\ndetector adaptive 0.7"
 
 
 def young(config: str = ADAPTIVE, interfaces: tuple[str, ...] = ("eth0",), more: str = "") -> World:
-    """Too few packets are known for less than deadtime. a has heard d in this very millisecond."""
+    """Return a cluster with too few samples to shorten deadtime. Node a has just received a packet from d."""
     world = World(list("abcd"), config=config)
     for name, host in world.hosts.items():
         others = [number for number, other in enumerate(world.names, start=1) if other != name]
@@ -52,7 +52,7 @@ def until_dead_ms(world: World) -> int:
     ],
     ids=["at once", "just before", "later", "fixed, at once", "fixed, later"],
 )
-def test_when_a_node_with_a_closed_port_is_given_up(config: str, hint_ms: int, dead_ms: int) -> None:
+def test_the_time_at_which_a_node_with_a_closed_port_is_declared_dead(config: str, hint_ms: int, dead_ms: int) -> None:
     world = young(config)
     world.kill("d")
     world.run(hint_ms)
@@ -60,9 +60,9 @@ def test_when_a_node_with_a_closed_port_is_given_up(config: str, hint_ms: int, d
     assert hint_ms + until_dead_ms(world) == dead_ms
 
 
-def test_our_own_lateness_is_added() -> None:
+def test_the_observers_own_lateness_extends_the_deadline() -> None:
     world = young()
-    world.pause("a", 370)  # tolerated, so it is no absence, but it is remembered
+    world.pause("a", 370)  # too short to count as a stall, but recorded as lateness
     world.run(400)
     until_heard(world)
     world.kill("d")
@@ -70,7 +70,7 @@ def test_our_own_lateness_is_added() -> None:
     assert LEAST_MS + 150 <= until_dead_ms(world) <= LEAST_MS + 370
 
 
-def test_a_hint_is_void_once_the_node_is_heard() -> None:
+def test_a_packet_from_the_node_cancels_the_closed_port_hint() -> None:
     world = young()
     hint(world)
     until_heard(world)
@@ -79,7 +79,7 @@ def test_a_hint_is_void_once_the_node_is_heard() -> None:
     assert "port" not in world.hosts["a"].statuses[-1].evidence
 
 
-def test_a_heartbeat_that_is_back_within_the_least_deadtime_keeps_its_place() -> None:
+def test_a_heartbeat_restarted_within_the_least_deadtime_is_not_declared_dead() -> None:
     world = young()
     world.kill("d")
     hint(world)
@@ -90,7 +90,7 @@ def test_a_heartbeat_that_is_back_within_the_least_deadtime_keeps_its_place() ->
 
 
 @pytest.mark.parametrize(("closed", "dead_ms"), [(["eth0"], DEADTIME_MS), (["eth0", "eth1"], LEAST_MS)])
-def test_a_dead_process_closes_its_ports_on_all_links(closed: list[str], dead_ms: int) -> None:
+def test_early_detection_needs_a_closed_port_on_every_link(closed: list[str], dead_ms: int) -> None:
     world = young(interfaces=("eth0", "eth1"))
     world.kill("d")
     for interface in closed:
@@ -99,7 +99,7 @@ def test_a_dead_process_closes_its_ports_on_all_links(closed: list[str], dead_ms
 
 
 @pytest.mark.parametrize(("closed", "dead_ms"), [("eth0", DEADTIME_MS), ("eth1", LEAST_MS)])
-def test_a_dead_link_has_no_say(closed: str, dead_ms: int) -> None:
+def test_a_closed_port_counts_only_on_a_live_link(closed: str, dead_ms: int) -> None:
     world = young(interfaces=("eth0", "eth1"))
     world.cut_media.add("ucast eth0")
     world.run(DEADTIME_MS + 500)
@@ -109,14 +109,14 @@ def test_a_dead_link_has_no_say(closed: str, dead_ms: int) -> None:
     assert until_dead_ms(world) == dead_ms
 
 
-def test_a_medium_that_cannot_tell_is_not_waited_for() -> None:
+def test_a_medium_that_cannot_report_closed_ports_is_not_waited_for() -> None:
     world = young(more="bcast eth1")
     world.kill("d")
     hint(world)
     assert until_dead_ms(world) == LEAST_MS
 
 
-def test_a_firewall_that_rejects_on_one_of_two_links_causes_not_one_packet() -> None:
+def test_a_firewall_that_rejects_on_one_of_two_links_causes_no_extra_packets() -> None:
     packets = []
     for rejects in (False, True):
         world = young(interfaces=("eth0", "eth1"))
@@ -131,7 +131,7 @@ def test_a_firewall_that_rejects_on_one_of_two_links_causes_not_one_packet() -> 
 
 
 @pytest.mark.parametrize("config", [FIXED, ADAPTIVE], ids=["fixed", "adaptive"])
-def test_the_node_is_asked_at_once_and_more_hints_make_no_more_questions(config: str) -> None:
+def test_the_node_is_probed_at_once_and_only_once_for_many_hints(config: str) -> None:
     world = young(config)
     world.run(20)
     before = world.heard["d"]
@@ -141,7 +141,7 @@ def test_the_node_is_asked_at_once_and_more_hints_make_no_more_questions(config:
         assert world.heard["d"] == before + 1
 
 
-def test_the_accusation_tells_when_the_hint_came(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_failure_report_shows_when_the_port_closed(capsys: pytest.CaptureFixture[str]) -> None:
     world = young()
     world.kill("d")
     for _ in range(2):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Release 0.1.0 cut a key at `#`: its nodes keep that key until it is rotated, and all others use the whole key."""
+"""Release 0.1.0 truncated a key at `#`. Upgraded nodes keep that key until it is rotated; others use the whole key."""
 
 import pytest
 from click.testing import CliRunner
@@ -24,7 +24,7 @@ def node(path, authkeys=KEYS):
 
 
 def write_state(root):
-    """Do what a start of any release does, and all that a start of 0.1.0 does."""
+    """Write the state that every release writes at start. Release 0.1.0 writes nothing else."""
     identity.share(root)
     root.state("heartbeat").mkdir(parents=True, exist_ok=True)
     (root.state("heartbeat") / "hb_generation").write_text("7\n")

@@ -19,16 +19,16 @@ def test_a_peer_is_dead_after_deadtime_of_silence() -> None:
     assert heard_at(5_000).deadline == 6_000
 
 
-def test_each_sign_of_life_tells_how_long_the_silence_was() -> None:
+def test_each_packet_returns_the_length_of_the_preceding_silence() -> None:
     silence = heard_at(5_000)
     assert silence.heard(5_700, TIMES, "eth1") == 700
     assert (silence.longest_ms, silence.last_link, silence.deadline) == (5_000, "eth1", 6_700)
 
 
-def test_who_was_frozen_does_not_accuse_others() -> None:
-    """First idea: now - last_heard > deadtime. We are frozen for a minute; on waking all are "silent" for a minute.
+def test_a_stalled_node_does_not_declare_its_peers_dead() -> None:
+    """After a stall of a minute, `now - last_heard > deadtime` would hold for every peer.
 
-    The time in which we did not listen says nothing about them: what was left of their deadtime is left still.
+    The stall is no evidence about the peers, so each keeps the deadtime that it had left.
     """
     silence = heard_at(5_000)
     silence.excuse(60_000, 65_200, TIMES)
@@ -36,25 +36,25 @@ def test_who_was_frozen_does_not_accuse_others() -> None:
     assert "of which we were away 60000 ms" in silence.evidence(65_200, TIMES)
 
 
-def test_after_waking_there_is_always_time_to_be_heard() -> None:
-    """A peer that was 999 ms silent when we froze does not die of our first millisecond awake."""
+def test_peers_get_at_least_warntime_after_a_stall() -> None:
+    """A peer that had been silent for 999 ms when the stall began is not declared dead 1 ms after it ends."""
     silence = heard_at(5_000)
     silence.excuse(60_000, 65_999, TIMES)
     assert silence.deadline == 65_999 + TIMES.warntime_ms
 
 
-def test_a_silence_that_we_slept_through_is_not_held_against_the_peer() -> None:
+def test_a_stall_is_subtracted_from_the_peers_silence() -> None:
     silence = heard_at(5_000)
     silence.excuse(60_000, 65_100, TIMES)
     assert silence.heard(65_150, TIMES, "eth0") == 150
 
 
-def test_evidence_says_what_was_seen() -> None:
+def test_evidence_gives_the_silence_and_the_last_link() -> None:
     assert heard_at(5_000).evidence(6_003, TIMES) == ("silent for 1003 ms (deadtime 1000 ms), last heard on eth0")
     assert "never heard" in Silence(0, 0).evidence(6_003, TIMES)
 
 
-def test_a_loop_on_time_was_not_away() -> None:
+def test_a_punctual_loop_reports_no_stall() -> None:
     punctuality = Punctuality(TIMES)
     assert punctuality.stall_ms(10**9) == 0
     punctuality.expect(1_000)
@@ -62,7 +62,7 @@ def test_a_loop_on_time_was_not_away() -> None:
     assert punctuality.stall_ms(1_000 + punctuality.tolerance_ms) == 0
 
 
-def test_a_late_loop_was_away_and_says_so_once() -> None:
+def test_a_late_loop_reports_its_stall_once() -> None:
     punctuality = Punctuality(TIMES)
     punctuality.expect(1_000)
     assert punctuality.stall_ms(4_000) == 3_000

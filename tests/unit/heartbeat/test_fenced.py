@@ -16,7 +16,7 @@ def test_a_fenced_node_is_dead_after_two_keepalives() -> None:
     assert "its fencing is confirmed" in silence.evidence(1_500, TIMES)
 
 
-def test_it_never_lengthens_a_silence() -> None:
+def test_confirmed_fencing_never_extends_the_deadline() -> None:
     silence = Silence(last_heard=1_000, deadline=1_000 + TIMES.deadtime_ms)
     silence.confirm_fenced(1_990, TIMES)
     assert silence.deadline == 2_000

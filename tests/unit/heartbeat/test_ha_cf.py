@@ -18,7 +18,7 @@ from ha.root import Root
 LEAST = "node a b\nbcast eth0\n"
 
 
-def test_silence_means_our_defaults() -> None:
+def test_omitted_directives_have_their_defaults() -> None:
     ha_cf = parse(LEAST, "ha.cf")
     assert ha_cf.times == Times(200, 500, 1000, 10_000)
     assert (ha_cf.framing, ha_cf.udpport, ha_cf.autojoin, ha_cf.crm) == ("netstring", 694, "none", "off")
@@ -52,7 +52,7 @@ def test_times(word: str, milliseconds: int) -> None:
 
 
 @pytest.mark.parametrize("word", ["1s", "", "ms", "-1", "+1", "1e3", "1 ms", "nan", "١", "1mss", "1.2.3", "604801"])
-def test_no_times(word: str) -> None:
+def test_invalid_times_are_rejected(word: str) -> None:
     with pytest.raises(ValueError):
         parse_time_ms(word)
 
@@ -64,7 +64,7 @@ def test_booleans_in_any_case() -> None:
         parse_boolean("maybe")
 
 
-def test_media_and_what_stands_above_them() -> None:
+def test_media_use_the_bindaddr_that_precedes_them() -> None:
     text = """
         node a b
         bcast eth0 eth1      # at the default port
@@ -85,7 +85,7 @@ def test_media_and_what_stands_above_them() -> None:
     assert (media[4].address, media[4].ttl, media[4].loop) == ("239.1.2.3", 2, False)
 
 
-def test_udpport_holds_for_what_follows() -> None:
+def test_udpport_applies_to_the_media_that_follow() -> None:
     media = parse("node a\nudpport 7000\nbcast eth0\nucast eth1 10.0.0.1\n", "ha.cf").media
     assert [(medium.port, medium.bind_port) for medium in media] == [(7000, 7000), (7000, 7000)]
 
@@ -120,7 +120,7 @@ EXAMPLES = {
 
 
 @pytest.mark.parametrize("name", DIRECTIVES)
-def test_every_directive_is_parsed_and_told_when_it_is_not_acted_on(name: str) -> None:
+def test_every_directive_is_parsed_and_warns_if_it_has_no_effect(name: str) -> None:
     text = f"{name} {EXAMPLES[name]}\nnode a b\nbcast eth0\n"
     warnings = parse(text, "ha.cf").warnings
     silent = DIRECTIVES[name].acted_on in (True, "off")  # there is no CRM in this file
@@ -129,7 +129,7 @@ def test_every_directive_is_parsed_and_told_when_it_is_not_acted_on(name: str) -
 
 
 @pytest.mark.parametrize("mode", ["respawn", "off"])
-def test_what_needs_a_cluster_without_a_crm_is_told_with_one(mode: str) -> None:
+def test_haresources_directives_warn_when_a_crm_is_enabled(mode: str) -> None:
     text = f"crm {mode}\nauto_failback on\nstonith_host * external/ssh a b\nunfenced_takeover 3\nnode a b\nbcast eth0\n"
     read = parse(text, "ha.cf")
     assert (read.auto_failback, read.unfenced_takeover_ms) == ("on", 3000)
@@ -211,7 +211,7 @@ def test_what_needs_a_cluster_without_a_crm_is_told_with_one(mode: str) -> None:
         ("\x00\x01", "no such directive"),
     ],
 )
-def test_nonsense_is_an_error_with_file_and_line(line: str, says: str) -> None:
+def test_an_invalid_directive_is_an_error_with_file_and_line(line: str, says: str) -> None:
     with pytest.raises(HaCfError) as caught:
         parse(f"{LEAST}\n{line}\n", "etc/ha.cf")
     number = 4 + line.count("\n")
@@ -220,7 +220,7 @@ def test_nonsense_is_an_error_with_file_and_line(line: str, says: str) -> None:
     assert says in caught.value.problems[0]
 
 
-def test_all_mistakes_are_told_at_once() -> None:
+def test_all_errors_are_reported_at_once() -> None:
     with pytest.raises(HaCfError) as caught:
         parse("nod a\nkeepalive x\n", "f")
     assert [problem.split(": ")[0] for problem in caught.value.problems] == ["f:1", "f:2", "f", "f"]
@@ -255,11 +255,11 @@ def test_files_that_cannot_be_read(tmp_path: Path) -> None:
     assert load(root).nodes == ("a", "b")
 
 
-def test_the_watchdog_that_apphbd_obeys_is_not_called_idle() -> None:
+def test_the_watchdog_directive_causes_no_warning() -> None:
     assert not parse(LEAST + "watchdog /dev/watchdog\n", "ha.cf").warnings
 
 
-def test_the_manual_knows_every_directive_and_whether_it_is_acted_on() -> None:
+def test_the_manual_lists_every_directive_and_whether_it_is_acted_on() -> None:
     manual = (Path(__file__).parents[3] / "docs" / "reference" / "ha.cf.md").read_text(encoding="utf-8")
     acted_on, not_acted_on = manual.split("# authkeys")[0].split("## What is understood")
     for name, directive in DIRECTIVES.items():
@@ -269,12 +269,12 @@ def test_the_manual_knows_every_directive_and_whether_it_is_acted_on() -> None:
             assert not re.search(as_word, acted_on), name
 
 
-def test_clients_and_scripts_are_told_no_passwords() -> None:
+def test_passwords_are_withheld_from_clients_and_scripts() -> None:
     more = "stonith_host * apcmaster 192.0.2.9 apc word\ntie_breaker http https://store.example/lease?sig=word\n"
     assert parse(LEAST + more, "ha.cf").parameters == {"node": "a b", "bcast": "eth0"}
 
 
-def test_parameters_that_only_a_command_line_could_carry_are_refused_and_not_quoted() -> None:
+def test_overlong_stonith_parameters_are_refused_and_not_quoted() -> None:
     line = LEAST + "stonith_host * apcmaster "
     assert parse(line + "w" * 1022, "ha.cf").stonith_hosts
     with pytest.raises(HaCfError, match="stonith_host: the parameters have more than 1022 bytes") as refused:

@@ -57,7 +57,7 @@ def test_each_kind_of_medium_keeps_the_port_of_its_first_line():
     assert not parse(LEAST + "udpport 694\n", "f").warnings
 
 
-def test_scripts_get_the_value_that_counts():
+def test_scripts_get_the_last_value_of_a_repeated_directive():
     assert parse(LEAST + "deadtime 5\ndeadtime 7\n", "f").parameters["deadtime"] == "7"
 
 
@@ -106,6 +106,6 @@ def test_the_signing_key(text, secret, warnings):
     assert parse_file(render(content.keys), "f").keys == content.keys
 
 
-def test_a_comment_sign_is_no_key_of_our_own_methods():
+def test_a_comment_sign_is_not_a_valid_sha256_key():
     with pytest.raises(AuthKeysError, match="f:2: hmac-sha256 takes a key"):
         parse_file("auth 1\n1 sha256 # to do\n", "f")

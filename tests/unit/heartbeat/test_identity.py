@@ -28,6 +28,6 @@ def test_the_greater_generation_is_kept_for_both(short_path: Path, ours: str | N
     assert (folder / "hb_generation").read_text() == "            901\n"
 
 
-def test_a_node_on_which_it_has_never_run_is_left_alone(short_path: Path) -> None:
+def test_a_node_that_never_ran_heartbeat_3_is_left_unchanged(short_path: Path) -> None:
     share(Root.choose(str(short_path)))
     assert list(short_path.iterdir()) == []

@@ -45,7 +45,7 @@ def write(root: Root, text: str, mode: int = 0o600) -> None:
     fresh.replace(root.authkeys)
 
 
-def test_a_changed_file_is_told_once(root: Root) -> None:
+def test_a_changed_file_is_reported_once(root: Root) -> None:
     loop, watcher = Loop(), KeyFile(root)
     watcher.open(loop)  # type: ignore[arg-type]
     watcher.execute("authkeys", WatchKeys(parse_authkeys(OLD, "f")))
@@ -60,7 +60,7 @@ def test_a_changed_file_is_told_once(root: Root) -> None:
     assert len(loop.finished) == 1
 
 
-def test_a_bad_file_is_noted_once_and_waited_out(root: Root) -> None:
+def test_an_invalid_file_is_logged_once_and_the_current_keys_stay(root: Root) -> None:
     loop, watcher = Loop(), KeyFile(root)
     watcher.open(loop)  # type: ignore[arg-type]
     watcher.execute("authkeys", WatchKeys(parse_authkeys(OLD, "f")))
@@ -87,7 +87,7 @@ def test_the_core_asks_for_the_next_change() -> None:
 
 
 def test_a_key_is_rotated_without_a_missed_heartbeat() -> None:
-    """Add it everywhere, sign with it everywhere, drop the old one everywhere; nodes follow at their own pace."""
+    """Add the new key, sign with it, then drop the old one. The nodes take each step at different times."""
     world = World(["a", "b"])
     world.start()
     world.run(1_000)

@@ -29,13 +29,13 @@ UUID = bytes(range(16))
 
 
 class OldPeer:
-    """Node `b` of the cluster, by hand."""
+    """A scripted Heartbeat 3.0.6 that acts as node `b`."""
 
     def __init__(self, world: World, framing: str = "netstring") -> None:
         self.world, self.framing, self.seq, self.generation = world, framing, 0, 0x6B000000
 
     def say(self, kind: str, seq: int | None = None, **fields: str) -> list[Fields]:
-        """Send one packet; what node a sends in answer."""
+        """Send one packet, and return the packets that node a sends in response."""
         items = [("t", kind), *fields.items(), ("src", "b"), ("srcuuid", UUID)]
         if not kind.startswith("NS_"):
             self.seq = self.seq + 1 if seq is None else max(seq, self.seq)
@@ -65,7 +65,7 @@ def of_type(packets: list[Fields], kind: str) -> list[Fields]:
     return [packet for packet in packets if packet.text("t") == kind]
 
 
-def test_it_becomes_active_by_its_word(peer: OldPeer) -> None:
+def test_the_peers_state_follows_its_status_packets(peer: OldPeer) -> None:
     for state in ("init", "up", "active"):
         peer.status(state)
     assert [s.state for s in peer.world.hosts["a"].statuses if s.node == "b"] == ["init", "up", "active"]
@@ -73,7 +73,7 @@ def test_it_becomes_active_by_its_word(peer: OldPeer) -> None:
     assert peer.world.hosts["a"].statuses[-1].generation == 0x6B000000
 
 
-def test_our_first_packets_are_what_it_expects() -> None:
+def test_the_first_packets_have_the_fields_that_the_peer_expects() -> None:
     world = World(["a", "b"])
     sent: list[Fields] = []
     world.travel = lambda _host, _wire, packet: sent.append(unpack(packet.data, KEYS))  # type: ignore[method-assign]
@@ -99,7 +99,7 @@ def test_every_tenth_packet_is_acknowledged(peer: OldPeer) -> None:
     assert all(ack[0].text("dest") == "b" for ack in acks if ack)
 
 
-def test_what_is_missing_is_asked_for_until_it_comes(peer: OldPeer) -> None:
+def test_missing_packets_are_requested_until_they_arrive(peer: OldPeer) -> None:
     peer.status("active")
     asked: list[tuple[int | None, int | None]] = []
     travel = peer.world.travel
@@ -123,7 +123,7 @@ def test_what_is_missing_is_asked_for_until_it_comes(peer: OldPeer) -> None:
     assert peer.world.hosts["a"].state_of("b") == "active"
 
 
-def test_it_may_ask_for_our_packets_again(peer: OldPeer) -> None:
+def test_the_peer_can_request_retransmissions(peer: OldPeer) -> None:
     peer.status("active")
     again = of_type(peer.say("NS_rexmit", dest="a", firstseq="1", lastseq="2"), "status")
     assert [fields.hexadecimal("seq") for fields in again] == [1, 2]
@@ -133,13 +133,13 @@ def test_it_may_ask_for_our_packets_again(peer: OldPeer) -> None:
     assert [fields.hexadecimal("firstseq") for fields in refused] == [7000]
 
 
-def test_it_is_told_the_nodes(peer: OldPeer) -> None:
+def test_the_peer_can_request_the_node_list(peer: OldPeer) -> None:
     peer.status("up")
     answer = of_type(peer.say("reqnodes", dest="a"), "repnodes")
     assert [(f.text("nodelist"), f.text("delnodelist"), f.text("dest")) for f in answer] == [("a b ", " ", "b")]
 
 
-def test_it_dies_leaves_and_restarts_like_others(peer: OldPeer) -> None:
+def test_the_peer_can_die_leave_and_restart(peer: OldPeer) -> None:
     peer.status("active")
     peer.world.run(1_100)
     assert peer.world.hosts["a"].state_of("b") == "dead"
@@ -154,7 +154,7 @@ def test_it_dies_leaves_and_restarts_like_others(peer: OldPeer) -> None:
 
 
 class Chat:
-    """A program on node a that signed on as `chat`, and what it was sent."""
+    """An API client on node a that has signed on as `chat`."""
 
     def __init__(self, world: World) -> None:
         self.world, self.client = world, Client("register", -1, 0, 0, 77)
@@ -162,7 +162,7 @@ class Chat:
         self.say(t="hbapi-req", reqtype="signon", from_id="chat", pid="77", uid="0", gid="0")
 
     def say(self, **fields: str | bytes) -> list[Fields]:
-        """Send; what node a puts on the wire for it."""
+        """Send a message, and return the packets that node a transmits for it."""
         frame = ApiFrame(data=encode_unsigned(Fields(fields.items())))
         effects = self.world.step("a", Received(self.client, frame))
         return [unpack(e.message.data, KEYS) for e in effects if isinstance(e, Send) and isinstance(e.to, Wire)]  # type: ignore[attr-defined]
@@ -173,7 +173,7 @@ class Chat:
         return [decode_unsigned(data)[0] for data in sent]
 
 
-def test_messages_of_its_clients_come_in_order_and_once(peer: OldPeer) -> None:
+def test_messages_of_the_peers_clients_arrive_in_order_and_once(peer: OldPeer) -> None:
     peer.status("active")
     chat = Chat(peer.world)
     chat.read()
@@ -192,7 +192,7 @@ def test_messages_of_its_clients_come_in_order_and_once(peer: OldPeer) -> None:
     assert [m.text("n") for m in chat.read()] == ["5"]
 
 
-def test_messages_of_ours_reach_its_clients(peer: OldPeer) -> None:
+def test_messages_of_local_clients_reach_the_peers_clients(peer: OldPeer) -> None:
     peer.status("active")
     chat = Chat(peer.world)
     (sent,) = chat.say(t="hello", n="1", src="forged", to_id="other")
@@ -210,7 +210,7 @@ def test_messages_of_ours_reach_its_clients(peer: OldPeer) -> None:
 
 
 @pytest.mark.parametrize("kind", ["status", "reqnodes", "NS_rexmit", "NS_ha_hello", "hbapi-clstat", "respond-cstatus"])
-def test_a_client_cannot_speak_for_heartbeat(peer: OldPeer, kind: str) -> None:
+def test_a_client_cannot_send_heartbeats_own_message_types(peer: OldPeer, kind: str) -> None:
     peer.status("active")
     assert Chat(peer.world).say(t=kind, st="dead", leave="1", protocol="1", dest="b") == []
 
@@ -227,7 +227,7 @@ def test_a_client_cannot_hide_a_message_of_heartbeat_in_a_compressed_one(peer: O
     assert [(packet.text("t"), packet.text("src"), packet.text("st")) for packet in sent] == [("hello", "a", "")]
 
 
-def test_clients_hear_of_each_other(peer: OldPeer) -> None:
+def test_client_status_is_exchanged_with_the_peer(peer: OldPeer) -> None:
     peer.status("active")
     chat = Chat(peer.world)
     chat.read()
@@ -257,20 +257,20 @@ def test_loss_delays_acknowledgements_but_does_not_lose_them() -> None:
     assert sequence.acknowledge() == 0
 
 
-def test_it_leaves_when_it_has_released_its_resources(peer: OldPeer) -> None:
+def test_the_peer_has_left_after_its_shutdone(peer: OldPeer) -> None:
     peer.status("active")
     peer.say("resource", rsc_hold="none", isstable="0", info="shutdown")
     assert peer.world.hosts["a"].state_of("b") == "active"
     peer.say("shutdone", st="dead")
     assert peer.world.hosts["a"].state_of("b") == "left"
-    peer.status("active")  # it beats on until its processes have ended
+    peer.status("active")  # it keeps sending statuses until its processes exit
     assert peer.world.hosts["a"].state_of("b") == "left"
     peer.generation += 1
     peer.status("up")
     assert peer.world.hosts["a"].state_of("b") == "up"
 
 
-def test_what_is_held_behind_its_goodbye_is_dropped(peer: OldPeer) -> None:
+def test_messages_queued_behind_the_peers_shutdone_are_dropped(peer: OldPeer) -> None:
     peer.status("active")
     chat = Chat(peer.world)
     chat.read()
@@ -282,7 +282,7 @@ def test_what_is_held_behind_its_goodbye_is_dropped(peer: OldPeer) -> None:
     assert [m.text("n") for m in chat.read() if m.text("t") == "hello"] == ["0"]
 
 
-def test_modules_cannot_reach_it(peer: OldPeer) -> None:
+def test_worker_messages_to_the_peer_are_dropped(peer: OldPeer) -> None:
     peer.status("active")
     peer.world.transmit("a", "b", b"x")
     assert any("dropping a message from cib to node b (active)" in n.text for _, n in peer.world.hosts["a"].notes)
@@ -301,7 +301,7 @@ def test_odd_messages_change_nothing(peer: OldPeer, fields: dict[str, str]) -> N
     assert peer.world.hosts["a"].state_of("b") == "active"
 
 
-def test_a_huge_jump_starts_over() -> None:
+def test_a_huge_sequence_jump_resets_the_tracking() -> None:
     sequence = PeerSequence(3)
     assert [sequence.receive(seq, 0) for seq in (1, 2, 2, 5, 3, 3, 400, 4)] == [
         "new", "new", "duplicate", "new", "late", "duplicate", "new", "duplicate",
@@ -324,7 +324,7 @@ def test_history_is_bounded() -> None:
     ["stonith", "SHUTDONE", "shutdone\0", "status\0", "", "ns_rexmit", "delnode", "addnode", "setweight", "setsite",
      "ip-request", "ip-request-resp", "ifstat"],
 )  # fmt: skip
-def test_no_client_gives_it_orders_in_another_spelling(peer: OldPeer, kind: str) -> None:
+def test_a_client_cannot_send_control_messages_in_any_spelling(peer: OldPeer, kind: str) -> None:
     peer.status("active")
     chat = Chat(peer.world)
     assert chat.say(t=kind, st="dead", node="b") == []
@@ -339,7 +339,7 @@ def assert_no_gap(chat: Chat, before: list[Fields]) -> None:
 @pytest.mark.parametrize(
     "asks", [{"t": "hbapi-req", "reqtype": "clientstatus", "node": "b"}, {"t": "query-cstatus", "dest": "b"}]
 )
-def test_a_question_that_fits_no_datagram_takes_no_number(peer: OldPeer, asks: dict[str, str], length: int) -> None:
+def test_an_oversized_query_uses_no_sequence_number(peer: OldPeer, asks: dict[str, str], length: int) -> None:
     peer.status("active")
     chat = Chat(peer.world)
     before = chat.say(t="hello")
@@ -349,8 +349,8 @@ def test_a_question_that_fits_no_datagram_takes_no_number(peer: OldPeer, asks: d
     assert_no_gap(chat, before)
 
 
-def test_a_message_that_outgrows_a_datagram_in_lines_takes_no_number() -> None:
-    """Binary travels as base64 there."""
+def test_a_message_too_large_in_classic_framing_uses_no_sequence_number() -> None:
+    """Classic framing encodes binary values as base64, which makes them larger."""
     world = World(["a", "b"], config="msgfmt classic")
     world.start("a")
     OldPeer(world).status("active")
@@ -362,7 +362,7 @@ def test_a_message_that_outgrows_a_datagram_in_lines_takes_no_number() -> None:
 
 
 @pytest.mark.parametrize("config", ["msgfmt netstring", "msgfmt classic"])
-def test_a_message_without_room_for_the_fields_of_a_packet_takes_no_number(config: str) -> None:
+def test_a_message_with_too_many_fields_uses_no_sequence_number(config: str) -> None:
     world = World(["a", "b"], config=config)
     world.start("a")
     OldPeer(world).status("active")

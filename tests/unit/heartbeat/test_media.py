@@ -18,7 +18,7 @@ from ha.machine import Packet, Received, Wire
 
 
 class HandDrivenLoop:
-    """What Media needs of the shell's loop; time stands until the test moves it."""
+    """A fake of the shell's loop for Media. Time advances only when the test calls `pass_time`."""
 
     def __init__(self) -> None:
         self.moment = 1_000
@@ -66,7 +66,7 @@ def opened(*lines: str) -> tuple[Media, HandDrivenLoop]:
     return media, loop
 
 
-def test_packets_carry_where_they_came_from() -> None:
+def test_received_packets_carry_their_source_address() -> None:
     ports = free_port(), free_port()
     one, loop_one = opened(f"bindaddr 127.0.0.1:{ports[0]}", f"ucast lo 127.0.0.1:{ports[1]}")
     two, loop_two = opened(f"bindaddr 127.0.0.1:{ports[1]}", f"ucast lo 127.0.0.1:{ports[0]}")
@@ -79,7 +79,7 @@ def test_packets_carry_where_they_came_from() -> None:
     assert loop_one.readers == loop_two.readers == {}
 
 
-def test_a_broadcast_medium_speaks_to_one_address_too() -> None:
+def test_a_broadcast_medium_can_also_send_to_one_address() -> None:
     port = free_port()
     media, loop = opened(f"udpport {port}", "bcast lo")
     for peer in ("", f"127.0.0.1:{port}"):
@@ -92,8 +92,8 @@ def test_a_broadcast_medium_speaks_to_one_address_too() -> None:
 
 
 @pytest.mark.parametrize(("host", "medium"), [("127.0.0.1", "ucast"), ("[::1]", "ucast6")])
-def test_a_closed_port_is_told_and_harms_nobody_else(host: str, medium: str) -> None:
-    """The kernel reports it at the socket's next use, which is a packet to another peer."""
+def test_a_closed_port_is_reported_and_other_peers_are_unaffected(host: str, medium: str) -> None:
+    """The kernel reports the error at the socket's next use, which is a packet to another peer."""
     ports = [free_port() for _ in range(3)]
     lines = [f"{medium} lo {host}:{port}" for port in ports[1:]]
     if medium == "ucast6" and not socket.has_ipv6:
@@ -117,7 +117,7 @@ def test_a_closed_port_is_told_and_harms_nobody_else(host: str, medium: str) -> 
     two.close()
 
 
-def test_a_flood_is_taken_in_portions() -> None:
+def test_a_flood_is_read_in_batches() -> None:
     ports = free_port(), free_port()
     media, loop = opened(f"bindaddr 127.0.0.1:{ports[0]}", f"ucast lo 127.0.0.1:{ports[1]}")
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
@@ -131,7 +131,7 @@ def test_a_flood_is_taken_in_portions() -> None:
     media.close()
 
 
-def test_errors_are_noted_once_in_a_while() -> None:
+def test_send_errors_are_logged_at_a_limited_rate() -> None:
     media, loop = opened(f"bindaddr 127.0.0.1:{free_port()}", "ucast lo 127.0.0.1:9")
     oversized = Packet(data=bytes(70_000))
     for _ in range(100):
@@ -143,7 +143,7 @@ def test_errors_are_noted_once_in_a_while() -> None:
     media.close()
 
 
-def test_a_busy_port_is_tried_again_and_noted_once() -> None:
+def test_a_busy_port_is_retried_and_logged_once() -> None:
     port = free_port()
     squatter = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     squatter.bind(("127.0.0.1", port))
@@ -160,7 +160,7 @@ def test_a_busy_port_is_tried_again_and_noted_once() -> None:
 
 
 @pytest.mark.parametrize("turn", [1, -1])
-def test_a_cluster_that_moves_from_one_medium_to_another_has_both_on_one_port(turn: int) -> None:
+def test_different_kinds_of_media_can_share_one_port(turn: int) -> None:
     port = free_port()
     lines = ["ucast lo 127.0.0.1", f"mcast lo 239.1.2.3 {port} 1 1", "bcast lo"]
     media, loop = opened(f"udpport {port}", *lines[::turn])
@@ -192,7 +192,7 @@ class Breaking(udp.Datagrams):
         raise OSError(errno.ENODEV, "No such device")
 
 
-def test_a_medium_that_breaks_is_opened_anew(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_broken_medium_is_reopened(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(OPENERS, "bcast", Breaking)
     media, loop = opened("bcast eth0")
     (before,) = loop.readers
@@ -204,7 +204,7 @@ def test_a_medium_that_breaks_is_opened_anew(monkeypatch: pytest.MonkeyPatch) ->
     media.close()
 
 
-def test_lines_that_name_this_host_are_its_own() -> None:
+def test_ucast_lines_that_name_this_host_are_recognised() -> None:
     text = "node a\nbindaddr 127.0.0.1:7001\nucast lo 127.0.0.1:7001\nucast lo 127.0.0.1:7002\nucast lo 127.0.0.2:7001"
     assert [udp.is_own_line(medium) for medium in parse(text, "f").media] == [True, False, False]
     text = "node a\nucast lo 127.0.0.1\nucast eth0 192.0.2.1\nbcast eth0\n"

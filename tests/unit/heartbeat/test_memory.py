@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The process runs without garbage collection: what it does all day must leave no cycles behind."""
+"""The process runs without garbage collection, so its routine work must create no reference cycles."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.unit.heartbeat.wire_world import Weather, World
 FEW = 10  # objects that a warm interpreter may leave for other reasons
 
 
-def test_a_day_of_work_leaves_no_cycles() -> None:
+def test_routine_work_creates_no_reference_cycles() -> None:
     world = World(["a", "b"])
     world.start()
     world.run(1_000)

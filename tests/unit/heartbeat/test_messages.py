@@ -26,7 +26,7 @@ def settled(names: str = "abc", modules: tuple[str, ...] = ("ccm", "cib"), **how
 
 
 def news(world: World, observer: str, module: str, count: int) -> list[tuple[str, bool]]:
-    """What a module was told of its namesakes, after the first `count` tellings."""
+    """Return the statuses of its peer daemons that a module received, skipping the first `count`."""
     told = [status for to, status in world.hosts[observer].modules if to == module][count:]
     assert all(status.module == module for status in told)
     return [(status.node, status.up) for status in told]
@@ -56,8 +56,8 @@ def test_a_message_to_oneself_comes_back_at_once() -> None:
     assert world.hosts["a"].bodies("cib", "a") == [b"note to self"]
 
 
-def test_a_node_of_the_version_before_is_spoken_to_as_it_speaks(monkeypatch: pytest.MonkeyPatch) -> None:
-    """It knows no packed packets. Restarted in this version, it gets them."""
+def test_a_peer_with_the_previous_protocol_gets_no_packed_packets(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The peer cannot read packed packets. It gets them once it has restarted with the current protocol."""
     old, now_said = {"b"}, OwnNode._status_items
 
     def said(own_node: OwnNode, state: str) -> list[tuple[str, Value]]:
@@ -68,7 +68,7 @@ def test_a_node_of_the_version_before_is_spoken_to_as_it_speaks(monkeypatch: pyt
     world = settled()
 
     def packed() -> dict[str, bool]:
-        """By node, whether what `a` sends it is packed."""
+        """Return, for each peer, whether node a sends it packed packets."""
         sends = [
             effect
             for to in "bc"
@@ -110,7 +110,7 @@ def test_sizes_around_a_fragment(size: int) -> None:
     assert world.hosts["b"].bodies("cib", "a") == [body]
 
 
-def test_five_megabytes_pass_in_no_time() -> None:
+def test_five_megabytes_are_delivered_within_50_ms() -> None:
     world = settled("ab", config="fragment_size 32768")
     body = bytes(range(256)) * 4096 * 5
     world.transmit("a", "b", body)
@@ -142,7 +142,7 @@ def test_a_frozen_peer_does_not_hold_up_the_others() -> None:
 
 
 def test_large_packets_that_vanish_do_not_stop_the_small_ones() -> None:
-    """A path with a smaller MTU than thought: nodes stay alive, messages that fit pass."""
+    """If the path MTU is smaller than configured, the nodes stay alive and packets that fit still arrive."""
     world = settled("ab", config="fragment_size 4096")
     world.weather = Weather(max_bytes=1500)
     world.transmit("a", "b", bytes(100_000))
@@ -153,7 +153,7 @@ def test_large_packets_that_vanish_do_not_stop_the_small_ones() -> None:
     assert world.hosts["b"].bodies("cib", "a") == [bytes(100_000)]
 
 
-def test_two_links_and_one_of_them_dead_lose_nothing() -> None:
+def test_no_message_is_lost_when_one_of_two_links_is_dead() -> None:
     world = settled("ab", media="bcast eth0\nbcast eth1")
     world.cut_media.add("bcast eth0")
     body = bytes(200_000)
@@ -167,7 +167,7 @@ def test_two_links_and_one_of_them_dead_lose_nothing() -> None:
 # Modules -------------------------------------------------------------------------------------------------------------
 
 
-def test_modules_are_told_of_their_namesakes() -> None:
+def test_modules_receive_the_status_of_their_peer_daemons() -> None:
     world = settled("ab", modules=("ccm",))
     world.connect("a", "cib")
     world.run(10)
@@ -194,7 +194,7 @@ def test_messages_for_a_worker_that_restarts_wait_for_it() -> None:
     assert world.hosts["b"].bodies("cib", "b") == [b"own"]
 
 
-def test_what_waits_is_limited_and_the_loss_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_held_messages_are_limited_and_drops_are_logged(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(modules_limits, "MAX_HELD_MESSAGES", 3)
     world = settled("ab")
     world.lose("b", "cib")
@@ -227,7 +227,7 @@ def test_a_message_is_never_delivered_before_its_sender_is_known_alive() -> None
     assert order.index("NodeStatus") < bodies[0]
 
 
-def test_messages_to_nodes_that_are_not_there_are_dropped_with_a_note() -> None:
+def test_messages_to_dead_or_unknown_nodes_are_dropped_and_logged() -> None:
     world = settled("ab")
     world.kill("b")
     world.run(3_000)
@@ -241,8 +241,8 @@ def test_messages_to_nodes_that_are_not_there_are_dropped_with_a_note() -> None:
     assert world.hosts["b"].bodies("cib", "a") == []
 
 
-def test_what_was_under_way_to_a_restarted_heartbeat_is_lost_and_the_modules_know() -> None:
-    """Its modules sign on anew: each module of a peer is told that its counterpart begins again."""
+def test_a_heartbeat_restart_loses_messages_in_flight_and_notifies_modules() -> None:
+    """The node's modules reconnect, so each of their peer daemons sees them go down and come up."""
     world = settled("ab")
     count = told(world, "a", "cib")
     world.kill("b")
@@ -256,8 +256,8 @@ def test_what_was_under_way_to_a_restarted_heartbeat_is_lost_and_the_modules_kno
     assert world.hosts["b"].bodies("cib", "a") == [b"after"]
 
 
-def test_a_peer_that_gave_us_up_makes_our_modules_begin_anew() -> None:
-    """b loses a for a while, a never notices by silence: both sides' modules are told of the break."""
+def test_modules_on_both_sides_reconnect_after_a_one_sided_death() -> None:
+    """Node b declares a dead for a while, but a never misses b's packets. The modules of both see the break."""
     world = settled("ab")
     count = told(world, "a", "cib"), told(world, "b", "cib")
     world.cut.add(("a", "b"))
@@ -273,7 +273,7 @@ def test_a_peer_that_gave_us_up_makes_our_modules_begin_anew() -> None:
     assert world.hosts["a"].bodies("cib", "b")[-1] == b"2"
 
 
-def test_impossible_messages_are_refused() -> None:
+def test_invalid_messages_are_refused() -> None:
     world = settled("ab")
     for message in (
         Transmit(to_node="b", to_module="no such/module", body=b""),
@@ -286,7 +286,7 @@ def test_impossible_messages_are_refused() -> None:
     assert [type(effect) for effect in effects] == [Note]
 
 
-def test_the_greatest_message_fits_the_links_on_both_sides() -> None:
+def test_the_largest_message_fits_into_an_ipc_frame() -> None:
     assert MAX_FRAME_BYTES + 1024 <= limits.MAX_FRAME_BYTES
 
 
@@ -300,14 +300,14 @@ def peers_of(effects: list[object]) -> set[str]:
 
 
 def test_a_message_to_one_node_goes_to_its_address_alone() -> None:
-    """Learnt from what the peers say in their hellos; the source of their packets may be a relay's."""
+    """The address comes from the peer's hello, because the source address of its packets may be a relay's."""
     world = settled(media=UCAST)
     transmit = Received(Local("cib"), Transmit(to_node="b", to_module="cib", body=b"x"))
     assert peers_of(world.step("a", transmit)) == {"10.0.0.2:694"}
     assert peers_of(world.step("c", transmit)) == {"10.0.0.2:694"}
 
 
-def test_so_it_does_where_interfaces_have_other_names() -> None:
+def test_peer_addresses_are_learnt_when_interface_names_differ() -> None:
     world = World(list("abc"))
     for host, interface in zip(world.hosts.values(), ("eth0", "ens3", "bond0"), strict=True):
         host.media, host.medium = UCAST.replace("eth0", interface), f"ucast {interface}"
@@ -316,8 +316,8 @@ def test_so_it_does_where_interfaces_have_other_names() -> None:
     assert peers_of(world.say("a", "cib", Transmit(to_node="b", to_module="cib", body=b"x"))) == {"10.0.0.2:694"}
 
 
-def test_nodes_that_cannot_learn_addresses_ask_ever_more_seldom(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each answer was a question too, and they went to and fro as fast as the network carried them."""
+def test_nodes_that_cannot_learn_addresses_back_off(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Regression: each answer was also a request, so hellos bounced as fast as the network carried them."""
     monkeypatch.setattr(Transmitter, "reached", lambda *_: None)
     world = World(list("abc"), media=UCAST)
     world.weather = Weather(delay_ms=(4, 8))
@@ -330,9 +330,10 @@ def test_nodes_that_cannot_learn_addresses_ask_ever_more_seldom(monkeypatch: pyt
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_so_it_does_when_many_first_packets_were_lost(seed: int) -> None:
-    """Sixteen nodes on a busy machine: answers to hellos were lost, so everything went to all addresses for ever, and
-    nobody heard anybody any more."""
+def test_peer_addresses_are_learnt_despite_heavy_loss_at_start(seed: int) -> None:
+    """Regression, with sixteen nodes on a busy machine: answers to hellos were lost, so every packet went to all
+    addresses from then on, and the load made the nodes lose each other.
+    """
     names = list("abcdef")
     world = World(names, media="\n".join(f"ucast eth0 10.0.0.{number + 1}" for number in range(6)), seed=seed)
     world.weather = Weather(loss=0.6)
@@ -348,8 +349,8 @@ def test_so_it_does_when_many_first_packets_were_lost(seed: int) -> None:
 
 
 @pytest.mark.parametrize("answers", [True, False], ids=["both speak", "it is only acknowledged"])
-def test_on_a_broadcast_medium_a_node_is_spoken_to_whatever_is_wrong_with_its_address(answers: bool) -> None:
-    """It may come to be filtered, or be taken by another machine, while what the node says is still heard."""
+def test_a_broadcast_medium_reaches_a_node_whose_address_is_unreachable(answers: bool) -> None:
+    """The address may become filtered, or be taken by another machine, while the node's own packets still arrive."""
     world = settled(media="bcast eth0")
     world.filtered.add("10.0.0.2:694")
     bodies = [bytes(50_000)] * 40
@@ -362,7 +363,7 @@ def test_on_a_broadcast_medium_a_node_is_spoken_to_whatever_is_wrong_with_its_ad
     assert world.hosts["b"].bodies("cib", "a") == (bodies if answers else [])
 
 
-def test_on_a_broadcast_medium_what_is_for_one_node_is_not_read_by_all() -> None:
+def test_a_broadcast_medium_uses_unicast_for_a_message_to_one_node() -> None:
     world = settled(media="bcast eth0")
     before = world.heard["c"]
     world.transmit("a", "b", bytes(500_000))
@@ -371,7 +372,7 @@ def test_on_a_broadcast_medium_what_is_for_one_node_is_not_read_by_all() -> None
     assert world.heard["c"] - before <= len(world.names)  # keepalives
 
 
-def test_an_address_that_changed_is_learnt_anew() -> None:
+def test_a_changed_address_is_learnt_again() -> None:
     """Nodes b and c swap their addresses while they are off."""
     world = settled(media=UCAST)
     world.kill("b")
@@ -384,7 +385,7 @@ def test_an_address_that_changed_is_learnt_anew() -> None:
     assert peers_of(world.step("a", transmit)) == {"10.0.0.3:694"}
 
 
-def test_a_node_whose_new_address_is_in_nobody_s_ha_cf_is_answered() -> None:
+def test_a_node_at_an_address_that_no_ha_cf_lists_is_answered() -> None:
     world = settled(media=UCAST)
     world.kill("c")
     world.names[2:] = ["nobody", "c"]
@@ -398,8 +399,8 @@ def test_a_node_whose_new_address_is_in_nobody_s_ha_cf_is_answered() -> None:
 
 
 @pytest.mark.parametrize("media", ["bcast eth0", "\n".join(f"ucast eth0 10.0.0.{number + 1}" for number in range(16))])
-def test_nodes_that_boot_together_do_not_bury_one_another(media: str) -> None:
-    """Each finds each other one: of that n² packets come, and not n³."""
+def test_nodes_that_boot_together_do_not_flood_each_other(media: str) -> None:
+    """Discovery of every node by every other takes on the order of n² packets, not n³."""
     names = [f"n{number:02}" for number in range(16)]
     world = World(names, media=media)
     world.start()

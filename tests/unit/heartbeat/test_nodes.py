@@ -31,7 +31,7 @@ def states(world: World, observer: str, node: str) -> list[str]:
 
 
 def evidence(world: World, observer: str, node: str) -> str:
-    """What was said of the node last."""
+    """Return the evidence in the observer's latest status for the node."""
     return next(status.evidence for status in reversed(world.hosts[observer].statuses) if status.node == node)
 
 
@@ -60,7 +60,7 @@ def test_an_absent_node_is_awaited_for_initdead() -> None:
     assert f"no packet received since this node started ({INITDEAD} ms)" in evidence(world, "a", "c")
 
 
-def test_who_joins_an_active_cluster_need_not_wait_for_the_dead() -> None:
+def test_a_node_joining_an_active_cluster_does_not_wait_initdead() -> None:
     world = World(["a", "b", "c"])
     world.start()
     world.run(INITDEAD)
@@ -80,8 +80,8 @@ def test_power_off_is_noticed_within_deadtime_with_evidence() -> None:
     assert "silent for 1000 ms (deadtime 1000 ms), last heard on eth0, packet" in evidence(world, "a", "c")
 
 
-def test_a_node_that_dies_right_after_its_first_words_is_missed_after_deadtime() -> None:
-    """Not after initdead, which holds only until it was heard."""
+def test_a_node_that_fails_after_its_first_packets_is_dead_after_deadtime() -> None:
+    """Initdead applies only until the node's first packet."""
     world = World(["a", "b"])
     world.start()
     world.run_until(lambda: world.hosts["a"].state_of("b") == "up", 100)
@@ -95,7 +95,7 @@ def test_the_fast_profile_is_fast() -> None:
     assert world.run_until(lambda: world.hosts["a"].state_of("c") == "dead", 5_000) <= 155
 
 
-def test_a_booted_node_is_another_life() -> None:
+def test_a_rebooted_node_is_a_new_incarnation() -> None:
     world = settled()
     before = world.hosts["a"].statuses[-1]
     world.kill("c")
@@ -108,8 +108,8 @@ def test_a_booted_node_is_another_life() -> None:
     assert story[2].generation > story[0].generation
 
 
-def test_a_restarted_heartbeat_keeps_its_place() -> None:
-    """Killed and back within deadtime, same boot: no peer calls it dead; a new generation is told."""
+def test_a_restarted_heartbeat_is_not_declared_dead() -> None:
+    """If heartbeat is back within deadtime in the same boot, its peers report only a new generation."""
     world = settled()
     count = len(world.hosts["a"].statuses)
     world.kill("b")
@@ -133,8 +133,8 @@ def test_a_restarted_heartbeat_waits_deadtime_not_initdead_for_the_dead() -> Non
     assert took <= DEADTIME + 5
 
 
-def test_after_the_supervisors_were_gone_too_it_waits_initdead() -> None:
-    """All nodes' programs were killed and are started by hand, with pauses: the first must not fence the others."""
+def test_heartbeat_waits_initdead_if_the_supervisors_restarted_too() -> None:
+    """All daemons were killed, and the nodes are started by hand one by one. The first must not fence the others."""
     world = settled()
     for name in world.names:
         world.kill(name)
@@ -169,8 +169,8 @@ def test_leaving_needs_no_timeout_and_survives_loss() -> None:
     assert states(world, "a", "c")[-1] == "left"
 
 
-def test_no_goodbye_while_resources_may_run() -> None:
-    """Peers would start them elsewhere at once. Stopped under a living crmd, heartbeat is only being restarted."""
+def test_no_leave_message_is_sent_while_resources_may_run() -> None:
+    """The peers would start the resources at once. If heartbeat stops while crmd runs, it is only being restarted."""
     world = settled()
     world.connect("c", "crmd")
     world.stop("c")
@@ -182,8 +182,8 @@ def test_no_goodbye_while_resources_may_run() -> None:
 
 
 @pytest.mark.parametrize(("said", "state"), [(False, "active"), (True, "left")])
-def test_a_goodbye_needs_the_word_of_the_crmd(said: bool, state: str) -> None:
-    """A crmd that was too slow to leave is ended all the same: nobody knows what still runs here."""
+def test_the_leave_message_needs_confirmation_from_crmd(said: bool, state: str) -> None:
+    """A crmd that shuts down too slowly is terminated anyway, and its resources may still be running."""
     world = settled()
     world.connect("c", "crmd")
     if said:
@@ -194,7 +194,7 @@ def test_a_goodbye_needs_the_word_of_the_crmd(said: bool, state: str) -> None:
     assert world.hosts["a"].state_of("c") == state
 
 
-def test_the_word_of_a_crmd_does_not_count_for_its_successor() -> None:
+def test_a_crmd_restart_cancels_the_confirmation_that_nothing_runs() -> None:
     world = settled()
     world.connect("c", "crmd")
     world.say("c", "crmd", NothingRuns())
@@ -206,7 +206,7 @@ def test_the_word_of_a_crmd_does_not_count_for_its_successor() -> None:
     assert world.hosts["a"].state_of("c") == "active"
 
 
-def test_a_restarted_heartbeat_does_not_know_what_runs() -> None:
+def test_a_restarted_heartbeat_sends_no_leave_message_without_confirmation() -> None:
     world = settled()
     world.connect("c", "crmd")
     world.stop("c")
@@ -217,7 +217,7 @@ def test_a_restarted_heartbeat_does_not_know_what_runs() -> None:
     assert world.hosts["a"].state_of("c") == "active"
 
 
-def test_who_left_comes_back() -> None:
+def test_a_node_that_left_can_rejoin() -> None:
     world = settled()
     world.stop("c")
     world.run(3_000)
@@ -238,7 +238,7 @@ def test_one_link_of_two_may_die() -> None:
     assert LinkStatus(node="b", link="eth1", up=True) in world.hosts["a"].links[-2:]
 
 
-def test_a_one_way_link_is_no_link_for_either() -> None:
+def test_a_one_way_link_makes_both_nodes_declare_each_other_dead() -> None:
     world = settled("ab")
     world.cut.add(("b", "a"))
     world.run(DEADTIME + KEEPALIVE + 50)
@@ -273,7 +273,7 @@ def test_a_partition_heals() -> None:
     assert all(world.hosts[x].state_of(y) == "active" for x in "abc" for y in "abc")
 
 
-def test_a_frozen_node_is_given_up_but_accuses_nobody_on_waking() -> None:
+def test_a_frozen_node_is_declared_dead_but_reports_no_failures_on_waking() -> None:
     world = settled("ab")
     world.pause("b", 5_000)
     world.run(4_900)
@@ -285,7 +285,7 @@ def test_a_frozen_node_is_given_up_but_accuses_nobody_on_waking() -> None:
     assert world.hosts["a"].state_of("b") == world.hosts["b"].state_of("a") == "active"
 
 
-def test_a_short_freeze_is_nobodys_death() -> None:
+def test_a_short_freeze_changes_no_node_state() -> None:
     world = settled("ab")
     count = [len(host.statuses) for host in world.hosts.values()]
     world.pause("b", DEADTIME - KEEPALIVE - 50)
@@ -293,15 +293,15 @@ def test_a_short_freeze_is_nobodys_death() -> None:
     assert [len(host.statuses) for host in world.hosts.values()] == count
 
 
-def test_late_heartbeats_are_noted() -> None:
+def test_late_heartbeats_are_logged() -> None:
     world = settled("ab")
     world.pause("b", 700)
     world.run(2_000)
     assert any("Late heartbeat: node b was silent for" in note.text for _, note in world.hosts["a"].notes)
 
 
-def test_recorded_packets_revive_nobody() -> None:
-    """All that a node ever sent, sent again after its death: no state changes, nothing is delivered."""
+def test_replayed_packets_do_not_revive_a_dead_node() -> None:
+    """All of a node's packets are replayed after its death. No state changes and nothing is delivered."""
     world = World(["a", "b"])
     recorded: list[tuple[Wire, Packet]] = []
     travel = world.travel
@@ -335,8 +335,8 @@ def test_recorded_packets_revive_nobody() -> None:
     assert world.hosts["a"].bodies("cib", "b") == []
 
 
-def test_a_machine_restored_from_a_snapshot_is_heard() -> None:
-    """Its disk has the generation of long ago."""
+def test_a_node_restored_from_a_snapshot_can_rejoin() -> None:
+    """The restored disk holds an old generation."""
     world = settled("ab")
     host = world.hosts["b"]
     snapshot = dict(host.persisted)
@@ -380,7 +380,7 @@ def test_an_unreadable_generation_is_replaced_by_the_clock(record: bytes) -> Non
     assert int(world.hosts["a"].persisted["hb_generation"]) == (WALL_OFFSET_MS + world.now) // 1000 + 1
 
 
-def test_unknown_nodes_are_not_taken_in_unless_autojoin_says_so() -> None:
+def test_unknown_nodes_are_admitted_only_with_autojoin() -> None:
     for config, known in (("", False), ("autojoin other", True)):
         world = World(["a", "b"], config=config)
         world.start("a")
@@ -397,7 +397,7 @@ def test_a_node_alone_is_active_at_once() -> None:
     assert [s.state for s in world.hosts["a"].statuses] in (["up", "active"], ["active"])
 
 
-def test_programs_are_told_the_nodes() -> None:
+def test_clients_can_request_the_node_list() -> None:
     world = settled("ab")
     client = Client("ha", 1, 0)
     effects = world.step("a", Received(client, GetNodes()))
@@ -409,7 +409,7 @@ def test_programs_are_told_the_nodes() -> None:
 
 
 def accusations(world: World, asked: str, about: str) -> list[tuple[str, str, str]]:
-    """(accuser, evidence, links) as `ha membership why` gets them."""
+    """Return (reporter, evidence, links) for each failure report that `ha membership why` would get."""
     replies = world.hosts[asked].replies
     replies.clear()
     world.step(asked, Received(Client("ha", 1, 0), GetAccusations(node=about)))
@@ -421,7 +421,7 @@ def accusations(world: World, asked: str, about: str) -> list[tuple[str, str, st
     return [(line.accuser, line.evidence, " ".join(line.links)) for line in reply.message.lines]
 
 
-def test_every_accusation_keeps_its_evidence() -> None:
+def test_every_failure_report_keeps_its_evidence() -> None:
     world = settled("abc")
     assert accusations(world, "a", "b") == []
     world.cut.add(("b", "a"))
@@ -445,7 +445,7 @@ def test_every_accusation_keeps_its_evidence() -> None:
     ] * 2
 
 
-def test_ccm_hears_at_once_how_everybody_is() -> None:
+def test_ccm_receives_all_node_statuses_when_it_connects() -> None:
     world = settled()
     world.hosts["a"].statuses.clear()
     world.connect("a", "ccm")
@@ -480,8 +480,8 @@ def test_the_same_seed_gives_the_same_packets() -> None:
     assert run() == run()
 
 
-def test_who_has_other_keys_is_told_of_as_long_as_it_speaks() -> None:
-    """A node that was off while the keys were changed."""
+def test_a_node_with_other_keys_is_reported_while_it_sends_packets() -> None:
+    """This happens to a node that was off while the keys were changed."""
     world = World(["a", "b"])
     world.start("a")
     world.keys = parse_authkeys("auth 1\n1 hmac-sha256 another-secret\n", "authkeys")
@@ -494,8 +494,8 @@ def test_who_has_other_keys_is_told_of_as_long_as_it_speaks() -> None:
         world.kill("b")
 
 
-def test_a_copy_of_our_own_disk_is_noticed() -> None:
-    """A clone of the machine, or its backup, boots on the cluster's network with our name, keys and uuid."""
+def test_a_clone_of_this_node_is_detected() -> None:
+    """A clone or backup of this machine boots on the cluster's network with the same name, keys and UUID."""
     world, other = World(["a", "b"]), World(["a", "b"])
     world.start()
     world.run(1_000)

@@ -75,14 +75,14 @@ def test_a_group_is_up_while_any_address_answers() -> None:
 @pytest.mark.parametrize(
     "data", [b"", b"ha a 1 zz", b"ha b 1 1", b"ha a 0 1", b"\xff" * 50, b"ha a " + b"9" * 5000, b"ha a 1 -1"]
 )
-def test_echoes_that_are_no_answers_to_us_are_passed_by(data: bytes) -> None:
+def test_malformed_or_foreign_echo_replies_are_ignored(data: bytes) -> None:
     node = Alone("ping 10.0.0.1\n", set())
     for wire in (Wire("ping 10.0.0.1", "10.0.0.1"), Wire("ping other", "10.0.0.1"), Wire("ping 10.0.0.1", "10.9.9.9")):
         node.step(Received(wire, Packet(data=data)))
     assert node.states() == {"10.0.0.1": "init"}
 
 
-def test_an_answer_of_long_ago_is_none() -> None:
+def test_a_stale_echo_reply_is_ignored() -> None:
     node = Alone("ping 10.0.0.1\n", set())
     token = node.core.pings._token(1)  # type: ignore[attr-defined]
     node.run(3_000)

@@ -12,7 +12,7 @@ from tests.unit.heartbeat.wire_world import KEYS, Host, World
 
 
 class Tapped(World):
-    """Keeps the probes. What the `lossy` ones send is lost four times of five."""
+    """A world that records probes, and drops 80 % of the packets that the `lossy` nodes send."""
 
     def __init__(self, names: str = "abc", config: str = "") -> None:
         super().__init__(list(names), config)
@@ -32,13 +32,13 @@ class Tapped(World):
 
 
 @pytest.mark.parametrize("config", ["", "profile fast", "warntime 200ms", "detector adaptive"])
-def test_at_rest_nobody_is_asked(config: str) -> None:
+def test_a_healthy_cluster_sends_no_probes(config: str) -> None:
     world = Tapped(config=config)
     world.run(5_000)
     assert not world.probes
 
 
-def test_a_fifth_of_the_packets_is_lost_and_no_node() -> None:
+def test_probes_prevent_false_deaths_at_20_percent_loss() -> None:
     asking, waiting = Tapped(), Tapped(config="warntime 1")
     for world in (asking, waiting):
         world.weather.loss = 0.2
@@ -47,7 +47,7 @@ def test_a_fifth_of_the_packets_is_lost_and_no_node() -> None:
     assert asking.deaths() == 0
 
 
-def test_the_dead_are_asked_together_and_given_no_more_than_deadtime() -> None:
+def test_late_nodes_are_probed_together_and_declared_dead_at_deadtime() -> None:
     world = Tapped("abcde")
     for name in "bcde":
         world.kill(name)
@@ -56,7 +56,7 @@ def test_the_dead_are_asked_together_and_given_no_more_than_deadtime() -> None:
     assert [unpack(probe.data, KEYS).text("late") for probe in world.probes] == ["b c d e"] * PROBES
 
 
-def test_a_recorded_probe_causes_no_flood_and_keeps_nobody_alive() -> None:
+def test_a_replayed_probe_causes_no_flood_and_keeps_no_node_alive() -> None:
     world = Tapped()
     world.cut.add(("a", "b"))
     world.run_until(lambda: world.probes, 1_000)
@@ -68,7 +68,7 @@ def test_a_recorded_probe_causes_no_flood_and_keeps_nobody_alive() -> None:
     assert world.hosts["a"].state_of("b") == "dead"
 
 
-def test_the_kernel_is_spared_asking_for_a_neighbour_only_while_we_are_heard_there() -> None:
+def test_neighbour_entries_are_confirmed_only_while_the_links_work_both_ways() -> None:
     world = World(["a", "b"], media="\n".join(f"ucast eth{ring} 10.0.0.{host}" for ring in "01" for host in "12"))
     world.start()
 
@@ -87,7 +87,7 @@ def test_the_kernel_is_spared_asking_for_a_neighbour_only_while_we_are_heard_the
     assert not confirmed()
 
 
-def test_who_loses_most_packets_stays_dead_until_that_ends() -> None:
+def test_a_very_lossy_node_stays_dead_until_the_loss_ends() -> None:
     world = Tapped()
     world.lossy = "c"
     world.run(180_000)
@@ -98,7 +98,7 @@ def test_who_loses_most_packets_stays_dead_until_that_ends() -> None:
 
 
 @pytest.mark.parametrize(("names", "config"), [("ac", ""), ("abc", "node_weight c 2")])
-def test_unless_there_is_no_majority_without_it(names: str, config: str) -> None:
+def test_a_very_lossy_node_is_readmitted_if_the_majority_needs_it(names: str, config: str) -> None:
     world = Tapped(names, config)
     world.lossy = "c"
     world.run(180_000)

@@ -34,7 +34,7 @@ def salted(salt: int = 1) -> Nonces:
 
 
 @pytest.mark.parametrize("compact", [False, True])
-def test_there_and_back_and_unreadable_between(method: str, compact: bool) -> None:
+def test_a_packet_round_trips_and_hides_its_content(method: str, compact: bool) -> None:
     own = keys(f"auth 2\n1 sha1 old\n2 {method} {SECRET}\n")
     packet = pack(FIELDS, own, nonces=salted(), compact=compact)
     assert b"fence" not in packet
@@ -46,14 +46,14 @@ def test_there_and_back_and_unreadable_between(method: str, compact: bool) -> No
 @pytest.mark.parametrize(
     "others", ["1 sha1 old", "2 sha1 old", "2 {method} {OTHER}", "3 {method} {SECRET}", "2 hmac-sha256 {SECRET}"]
 )
-def test_no_other_key_opens_it(method: str, others: str) -> None:
+def test_no_other_key_decrypts_a_packet(method: str, others: str) -> None:
     packet = pack(FIELDS, keys(f"auth 2\n2 {method} {SECRET}\n"), nonces=salted())
     other = others.format(method=method, OTHER=OTHER, SECRET=SECRET)
     with pytest.raises(BadSignature):
         unpack(packet, keys(f"auth {other[0]}\n{other}\n"))
 
 
-def test_a_status_takes_the_shorter_form_once_all_know_it(method: str) -> None:
+def test_a_status_is_compact_once_all_peers_support_that(method: str) -> None:
     own = keys(f"auth 2\n2 {method} {SECRET}\n")
     outbox = Outbox()
     transmitter = Transmitter(outbox, "a", parse("node a b\nbcast lo\n", "ha.cf"), own)
@@ -68,7 +68,7 @@ def test_a_status_takes_the_shorter_form_once_all_know_it(method: str) -> None:
     assert unpack(packets[0], own) == unpack(packets[1], own)
 
 
-def test_a_key_that_encrypts_never_vouches_for_plain_packets(method: str) -> None:
+def test_an_encryption_key_never_authenticates_plain_packets(method: str) -> None:
     own = keys(f"auth 2\n2 {method} {SECRET}\n")
     for attempt in ("1 sha1 x", f"2 sha1 {SECRET}", "2 crc"):
         with pytest.raises(BadSignature):
@@ -124,7 +124,7 @@ def test_a_file_is_rendered_as_it_is_read(method: str) -> None:
 
 
 def nonces_of(packets: list[bytes]) -> list[tuple[bytes, int]]:
-    """(what the packet's subkey is made of, the count in it)."""
+    """Return, for each packet, the input of its subkey derivation and its counter."""
     found = []
     for packet in packets:
         number, length, _, generation, salt, count = HEADER.unpack_from(packet, len(START))
@@ -134,7 +134,7 @@ def nonces_of(packets: list[bytes]) -> list[tuple[bytes, int]]:
 
 
 def encrypted_world(names: list[str]) -> tuple[World, list[tuple[str, Wire, bytes]]]:
-    """A cluster that encrypts, and everything that any node has put on the wire: sender, wire, packet."""
+    """Return a cluster that encrypts, and a list that records (sender, wire, packet) for every packet sent."""
     world = World(names, keys=keys(f"auth 1\n1 chacha20-poly1305 {SECRET}\n"))
     heard: list[tuple[str, Wire, bytes]] = []
     travel = world.travel
@@ -155,7 +155,7 @@ def test_nonces_never_repeat_across_restarts_boots_and_restored_disks() -> None:
     for number in range(6):
         world.kill("b")
         if number % 2:
-            world.hosts["b"].persisted = dict(copy)  # the disk of long ago
+            world.hosts["b"].persisted = dict(copy)  # restore the old disk
         if number == 4:
             world.hosts["b"].persisted.clear()
         world.boot("b")
@@ -165,8 +165,8 @@ def test_nonces_never_repeat_across_restarts_boots_and_restored_disks() -> None:
     assert len(set(used)) == len(used)
 
 
-def test_an_old_recording_moves_nothing_after_both_restarted() -> None:
-    """All that was ever said is said again to nodes that remember none of it: nobody lives, leaves or dies by it."""
+def test_replayed_packets_have_no_effect_after_both_nodes_restart() -> None:
+    """All of b's packets are replayed to a rebooted node. They change no node state and deliver no message."""
     world, heard = encrypted_world(["a", "b", "c"])
     world.start()
     world.run(3_000)
@@ -193,7 +193,7 @@ def test_an_old_recording_moves_nothing_after_both_restarted() -> None:
     assert world.hosts["a"].bodies("cib", "b") == []
 
 
-def test_one_packet_on_two_media_has_one_nonce_and_one_text() -> None:
+def test_a_packet_sent_on_two_media_has_one_nonce_and_one_ciphertext() -> None:
     world, _ = encrypted_world(["a", "b"])
     world.hosts["a"].media = "bcast eth0 eth1"
     world.hosts["a"].life = 0

@@ -48,7 +48,7 @@ def test_all_packets_come_through_in_pieces_of_any_size(kind: str, step: int) ->
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_noise_costs_only_what_it_hits(kind: str) -> None:
+def test_noise_loses_only_the_packets_near_it(kind: str) -> None:
     dice, splitter, found = random.Random(7), Splitter(), []
     keys, framing = KINDS[kind]
     for number in range(1, 301):
@@ -112,7 +112,7 @@ def test_bytes_pass_unchanged_both_ways() -> None:
     line.close()
 
 
-def test_a_slow_line_loses_whole_packets_and_no_memory() -> None:
+def test_a_slow_line_drops_whole_packets_and_bounds_its_buffer() -> None:
     line = Line()
     for number in range(500):
         line.medium.send("", packet("netstring", number, size=500))
@@ -121,12 +121,12 @@ def test_a_slow_line_loses_whole_packets_and_no_memory() -> None:
     for _ in range(20):
         if select.select([line.test_end], [], [], 0.05)[0]:
             whole += len(splitter.feed(os.read(line.test_end, 65536)))
-        line.medium.send("", b"")  # goes on with what waits
+        line.medium.send("", b"")  # flushes the pending bytes
     assert whole >= 3
     line.close()
 
 
-def test_what_is_no_terminal_cannot_be_opened(tmp_path: Path) -> None:
+def test_a_path_that_is_not_a_terminal_cannot_be_opened(tmp_path: Path) -> None:
     path = tmp_path / "file"
     path.touch()
     for name in (str(path), str(tmp_path / "absent")):

@@ -16,8 +16,8 @@ EVERY_MS = 50
 
 
 @pytest.mark.parametrize("service_ms", [5, 20, 40])
-def test_what_a_slow_peer_is_sent_stays_in_proportion(service_ms: int) -> None:
-    """b takes one packet every `service_ms`, whatever waits in its socket."""
+def test_a_slow_peer_gets_few_retransmissions(service_ms: int) -> None:
+    """Node b reads one packet every `service_ms`, however many are queued in its socket."""
     a, b = Association(1, 1400, 250), Association(1, 1400, 250)
     a.begin(0, [])
     b.begin(0, [])
@@ -41,7 +41,7 @@ def test_what_a_slow_peer_is_sent_stays_in_proportion(service_ms: int) -> None:
 
 
 def test_an_acknowledgement_costs_no_more_in_an_old_association() -> None:
-    """Its ranges may begin at 1: who walks them from there does not come back."""
+    """Acknowledged ranges may begin at 1, so iterating over their numbers would never finish."""
     outgoing = Outgoing(fragment_bytes=1200, max_repeat_ms=250)
     outgoing.next_number = number = 2**60
     outgoing.submit(Frame("up", "cib"))

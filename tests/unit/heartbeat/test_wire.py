@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Packets of Heartbeat 3.0.6, byte for byte, and what malformed ones do: nothing but WireError."""
+"""Packets match Heartbeat 3.0.6 byte for byte, and malformed ones raise only WireError."""
 
 from __future__ import annotations
 
@@ -65,20 +65,20 @@ UUID = bytes.fromhex("f2be5c03bb71425680f870cf87ba4a7f")
 
 @pytest.mark.parametrize(("packet", "keys"), [(ACK, SHA1), (STATUS, MD5), (STATUS, SHA1)], ids=["ack", "status", "old"])
 def test_real_packets_are_authentic(packet: bytes, keys) -> None:
-    """Also when it is signed with another key than ours: each packet is checked with its own key's secret."""
+    """Each packet is verified with the key that it names, which need not be this node's signing key."""
     fields = unpack(packet, keys)
     assert fields.text("src") == "alpha"
     assert fields.binary("srcuuid") == UUID
 
 
 @pytest.mark.parametrize(("packet", "keys"), [(ACK, SHA1), (STATUS, MD5)], ids=["ack", "status"])
-def test_real_packets_are_made_again_byte_for_byte(packet: bytes, keys) -> None:
+def test_real_packets_are_re_encoded_byte_for_byte(packet: bytes, keys) -> None:
     assert pack(unpack(packet, keys), keys) == packet
 
 
 @pytest.mark.parametrize("packet", [ACK, STATUS], ids=["ack", "status"])
-def test_the_classic_signature_inside_real_packets_is_ours_too(packet: bytes) -> None:
-    """With msgfmt classic a real sender puts the classic `auth` field inside; its bytes prove our classic lines."""
+def test_the_classic_signature_inside_real_packets_verifies(packet: bytes) -> None:
+    """With msgfmt classic, a real sender includes the classic `auth` field, which checks the classic encoder."""
     fields, _ = netstring.decode(packet)
     assert SHA1.verify(classic.encode_lines(fields), fields.text("auth"))
 
@@ -119,7 +119,7 @@ def test_classic_carries_strings_and_binary(keys) -> None:
 
 
 @pytest.mark.parametrize("value", ["two\nlines", "nul\0", Fields([]), ("a",)], ids=["break", "nul", "nested", "list"])
-def test_what_lines_cannot_carry_travels_as_netstrings(value) -> None:
+def test_values_that_classic_framing_cannot_carry_use_netstrings(value) -> None:
     packet = pack(Fields([("t", value)]), CRC, "classic")
     assert packet.startswith(b"###\n")
     assert unpack(packet, CRC) == Fields([("t", value)])
@@ -144,14 +144,14 @@ def test_nesting_has_a_limit_both_ways() -> None:
         unpack(body + b"3:3 0,", CRC)
 
 
-def test_a_packet_has_a_greatest_size() -> None:
+def test_the_packet_size_is_limited() -> None:
     with pytest.raises(WireError):
         pack(Fields([("b", bytes(MAX_PACKET_BYTES))]), CRC)
     with pytest.raises(WireError):
         unpack(b"###\n" + bytes(MAX_PACKET_BYTES), CRC)
 
 
-def test_fields_have_a_greatest_number() -> None:
+def test_the_number_of_fields_is_limited() -> None:
     with pytest.raises(WireError, match="more than"):
         pack(Fields([("a", "1")] * (MAX_FIELDS + 1)), CRC)
     with pytest.raises(WireError, match="more than"):
@@ -216,7 +216,7 @@ def test_other_garbage_is_a_wire_error(packet: bytes) -> None:
 @pytest.mark.parametrize(
     "signature", ["", "1", "1 ", "9 00", "x 00", "1  00", "001 00", "-1 00", "² 00", "1 \udcff", "99999999999999 0"]
 )
-def test_impossible_signatures_are_no_signatures(signature: str) -> None:
+def test_malformed_signatures_do_not_verify(signature: str) -> None:
     assert not SHA1.verify(b"data", signature)
 
 
@@ -234,13 +234,13 @@ def test_an_unknown_key_is_a_bad_signature() -> None:
 
 
 @pytest.mark.parametrize("value", ["", "-1", "+1", " 1", "1_0", "0x1", "g", "١", "1" * 17, b"1"])
-def test_what_is_no_number_is_a_wire_error(value) -> None:
+def test_an_invalid_number_is_a_wire_error(value) -> None:
     with pytest.raises(WireError):
         Fields([("n", value)]).hexadecimal("n")
 
 
 @pytest.mark.parametrize(("algorithm", "compress"), [("zlib", zlib.compress), ("bz2", bz2.compress)])
-def test_messages_that_old_senders_compress_are_opened(algorithm: str, compress) -> None:
+def test_compressed_messages_of_old_senders_are_decoded(algorithm: str, compress) -> None:
     inner = Fields([("t", "status"), ("st", "up")])
     data = compress(encode_unsigned(inner))
     outer = Fields([("_compressed_payload", data), ("_compression_algorithm", algorithm)])
@@ -252,8 +252,8 @@ def test_messages_that_old_senders_compress_are_opened(algorithm: str, compress)
     assert unpack(signed(body), CRC).value("f") == inner
 
 
-def test_a_real_message_that_was_compressed_is_read_from_the_wire_and_from_the_register_socket() -> None:
-    """A Heartbeat 3.0.6 hands it to its programs as it came: compressed, and signed."""
+def test_a_real_compressed_message_is_read_from_the_wire_and_the_register_socket() -> None:
+    """Heartbeat 3.0.6 passes such a message to its clients unchanged: compressed and signed."""
     for fields in (unpack(COMPRESSED, LAB), decode_delivered(COMPRESSED)):
         assert (fields.text("t"), fields.text("n"), fields.text("pad")) == ("chat-hello", "7", "pad" * 1000)
     for malformed in (COMPRESSED + b"1:x,", COMPRESSED[:-1], COMPRESSED.replace(b"=zlib", b"=zlob")):
@@ -261,7 +261,7 @@ def test_a_real_message_that_was_compressed_is_read_from_the_wire_and_from_the_r
             decode_delivered(malformed)
 
 
-def test_compression_is_no_bomb() -> None:
+def test_a_decompression_bomb_is_rejected() -> None:
     bomb = zlib.compress(bytes(64 * 1024 * 1024))
     outer = Fields([("_compressed_payload", bomb), ("_compression_algorithm", "zlib")])
     with pytest.raises(WireError):
@@ -286,7 +286,7 @@ def test_local_messages_are_unsigned_in_both_framings() -> None:
 
 @pytest.mark.parametrize("framing", ["netstring", "classic"])
 def test_nothing_is_decoded_before_the_signature_is_checked(framing) -> None:
-    """A malformed packet that nobody vouches for is a bad signature: its content was not looked at."""
+    """A malformed packet with a wrong signature raises BadSignature, which shows that its content was not parsed."""
     good = pack(Fields([("t", "x"), ("b", b"binary")]), SHA256, framing)
     malformed = good.replace(b"(1)b", b"(9)b")
     with pytest.raises(BadSignature):
@@ -296,7 +296,7 @@ def test_nothing_is_decoded_before_the_signature_is_checked(framing) -> None:
 @pytest.mark.parametrize("algorithm", ["zlib", "bz2"])
 @pytest.mark.parametrize("framing", ["netstring", "classic"])
 @pytest.mark.parametrize("whole", [True, False])
-def test_what_is_sent_compressed_is_read_again(algorithm, framing, whole) -> None:
+def test_compressed_messages_round_trip(algorithm, framing, whole) -> None:
     large, small = Fields([("text", "x" * 5000)]), Fields([("text", "y")])
     fields = Fields([("t", "chat"), ("a", large), ("b", small), ("src", "n1"), ("b64", bytes(100))])
     smaller = compress(fields, Compression(algorithm, 2048, whole))

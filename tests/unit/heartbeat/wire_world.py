@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A few heartbeat cores joined by a fake wire under virtual time.
+"""A few heartbeat cores joined by a fake network under virtual time.
 
-Nothing here waits: `run` jumps from one event to the next. The wire loses, doubles, delays and reorders packets by
-its own dice, and directions may be cut.
+`run` jumps from one event to the next without waiting. The network drops, duplicates, delays and reorders packets at
+random from a seed, and each direction can be cut.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ WALL_OFFSET_MS = 1_700_000_000_000
 
 @dataclass
 class Weather:
-    """What the wire does to packets: chances from 0 to 1, delays in ms."""
+    """The network's faults: probabilities from 0 to 1, delays in ms."""
 
     loss: float = 0.0
     doubling: float = 0.0
@@ -56,16 +56,16 @@ class Weather:
 
 @dataclass
 class Host:
-    """A node and what its core said."""
+    """A node and the effects that its core has produced."""
 
     name: str
     boot_id: str
     media: str
     nodes: str = ""
-    """Those of its ha.cf, where it is another one than the others'."""
+    """The node list of its ha.cf, if that differs from the other hosts'."""
     pair_id: str = "pair"
     medium: str = ""
-    """What it calls its one medium, where the hosts' interfaces have different names."""
+    """Its own name for its only medium, if the hosts' interfaces have different names."""
     persisted: dict[str, bytes] = field(default_factory=dict)
     core: object = None
     life: int = 0
@@ -101,7 +101,7 @@ class World:
         self.cut: set[tuple[str, str]] = set()
         self.cut_media: set[str] = set()
         self.filtered: set[str] = set()
-        """Addresses at which their node hears nothing; broadcasts reach it."""
+        """Addresses at which unicast packets are dropped. Broadcasts still reach their nodes."""
         self.queue: list[tuple[Instant, int, str, int, Event]] = []
         self.count = itertools.count()
         self.packets = 0
@@ -147,7 +147,7 @@ class World:
         self.step(name, Received(Local(module), Transmit(to_node=to_node, to_module=to, body=body)))
 
     def pause(self, name: str, duration_ms: int) -> None:
-        """SIGSTOP now, SIGCONT then: what arrives meanwhile waits, in order."""
+        """Stop the process for this long, as SIGSTOP and SIGCONT do. Events that arrive meanwhile wait in order."""
         self.hosts[name].paused_until = self.now + duration_ms
 
     def step(self, name: str, event: Event) -> list[Effect]:
@@ -220,7 +220,7 @@ class World:
             self.now = max(self.now, moment)
             host = self.hosts[name]
             if isinstance(event, Received):
-                life = host.life  # packets know no lives
+                life = host.life  # a packet reaches whichever incarnation is running
             if life != host.life or host.core is None:
                 continue
             if host.paused_until > self.now:
@@ -238,7 +238,7 @@ class World:
         assert callable(condition)
         start = self.now
         while not condition():
-            assert self.now < start + limit_ms, "the condition never came to hold"
+            assert self.now < start + limit_ms, "timed out waiting for the condition"
             moment = self.queue[0][0] if self.queue else start + limit_ms
             self.run(max(moment - self.now, 1) if moment > self.now else 0)
         return self.now - start
