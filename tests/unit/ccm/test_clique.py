@@ -24,18 +24,18 @@ def by_trying_all(broken: set[tuple[str, str]]) -> tuple[str, ...]:
 
 
 def hearing(broken: set[tuple[str, str]]) -> dict[str, frozenset[str]]:
-    """Of each broken pair one end is deaf: the first and the second in turn."""
+    """Return the peers that each node receives. Each broken pair fails in one direction, alternating by pair."""
     deaf = {pair if index % 2 else pair[::-1] for index, pair in enumerate(sorted(broken))}
     return {node: frozenset(other for other in NODES if (node, other) not in deaf) for node in NODES}
 
 
 @given(st.sets(st.sampled_from(PAIRS)))
-def test_it_is_the_largest_and_of_these_the_most_senior(broken: set[tuple[str, str]]) -> None:
+def test_the_largest_set_is_chosen_and_seniority_breaks_ties(broken: set[tuple[str, str]]) -> None:
     assert fully_connected(NODES, hearing(broken)) == by_trying_all(broken)
 
 
 @given(st.sets(st.sampled_from(PAIRS)), st.sampled_from(NODES))
-def test_a_partition_is_of_disjoint_connected_sets_and_ends_with_ones_own(
+def test_partition_returns_disjoint_connected_sets_with_the_nodes_own_last(
     broken: set[tuple[str, str]], node: str
 ) -> None:
     groups = partition(NODES, hearing(broken), node)
@@ -59,8 +59,8 @@ def test_many_nodes_with_many_broken_links_end_in_a_connected_set(size: int) -> 
 
 
 @pytest.mark.parametrize("share", [5, 3, 2])
-def test_many_deaths_that_some_nodes_know_of_already_are_no_search(share: int) -> None:
-    """A quarter of 128 nodes is dead, and every second to fifth of the others has told of each of them."""
+def test_many_partly_reported_deaths_need_little_search(share: int) -> None:
+    """A quarter of 128 nodes is dead. Each death has been reported by a half, a third or a fifth of the others."""
     nodes = [f"n{number:03}" for number in range(128)]
     dead = nodes[-32:]
     hears = {

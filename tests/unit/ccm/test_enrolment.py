@@ -17,7 +17,7 @@ LOST_MS = 3 * DEADTIME_MS
 
 
 def started(names: str, listed: str, *, autojoin: bool = False) -> World:
-    """All of `names` may be switched on; those of ha.cf are, and have formed a view."""
+    """Return a world of `names` in which the `listed` nodes are powered on and have formed a view."""
     world = World(names, 1, delay_ms=(1, 1), listed=listed, autojoin=autojoin)
     for name in listed:
         world.power_on(name)
@@ -26,14 +26,14 @@ def started(names: str, listed: str, *, autojoin: bool = False) -> World:
 
 
 def changed(world: World, by: str, change: str, node: str) -> str:
-    """Ask, wait for the answer, and return why it was refused."""
+    """Request a change and wait for the answer. Return the reason for a refusal, or "" on success."""
     request = world.change(by, change, node)  # type: ignore[arg-type]
     assert world.run(SOON_MS, lambda: request in world.answers), world.log[-40:]
     return world.answers[request].refused
 
 
 def counted(world: World, name: str) -> str:
-    """The nodes that a running ccm counts by."""
+    """Return the node list that a running ccm uses for quorum."""
     core = world.nodes[name].core
     assert isinstance(core, Ccm)
     return "".join(core.context.nodes)
@@ -47,19 +47,19 @@ def all_count(world: World, among: str, nodes: str) -> bool:
 
 @pytest.mark.parametrize("by", ["a", "c"])
 def test_a_node_that_is_added_is_counted_by_all_and_can_join(by: str) -> None:
-    """Asked of the coordinator itself, and of another member."""
+    """The request goes to the coordinator in one case, and to another member in the other."""
     world = started("abcd", "abc")
     world.power_on("d")
     world.run(SOON_MS)
-    assert world.agreement("abc"), "nobody comes in unasked"
+    assert world.agreement("abc"), "a node must not join before it is added"
     assert changed(world, by, "add", "d") == ""
     assert world.run(INITDEAD_MS, lambda: world.agreement("abcd")), world.log[-40:]
     assert all_count(world, "abcd", "abcd")
-    assert changed(world, by, "add", "d") == "", "what is so already is no error"
+    assert changed(world, by, "add", "d") == "", "repeating the request must succeed"
     assert view(world, "a").node_list == 1
 
 
-def test_an_active_node_is_not_deleted_and_one_that_has_left_is() -> None:
+def test_a_node_can_be_deleted_only_after_it_has_left() -> None:
     world = started("abc", "abc")
     assert "c is active" in changed(world, "a", "delete", "c")
     world.leave("c")
@@ -92,7 +92,7 @@ def test_without_quorum_nothing_is_changed() -> None:
     assert counted(world, "a") == "abcd"
 
 
-def test_what_would_cost_the_quorum_is_refused() -> None:
+def test_a_change_that_would_lose_quorum_is_refused() -> None:
     world = started("abcd", "abc")
     world.power_off("c")
     assert world.run(LOST_MS, lambda: world.agreement("ab"))
@@ -100,7 +100,7 @@ def test_what_would_cost_the_quorum_is_refused() -> None:
     assert world.agreement("ab")
 
 
-def test_who_was_away_counts_as_the_others_when_it_is_back() -> None:
+def test_a_returning_node_adopts_the_current_node_list() -> None:
     world = started("abcdef", "abcde")
     world.power_off("e")
     assert world.run(LOST_MS, lambda: world.agreement("abcd"))
@@ -113,9 +113,11 @@ def test_who_was_away_counts_as_the_others_when_it_is_back() -> None:
     assert all_count(world, "abce", "abcef")
 
 
-def test_a_side_that_was_cut_off_and_counts_by_the_old_list_has_no_quorum() -> None:
-    """c, d and e are the majority of ha.cf's five. The others shrink the cluster to a and b first: each step took a
-    majority, so somebody on this side knows."""
+def test_deleted_nodes_get_no_quorum_from_the_old_node_list() -> None:
+    """Nodes c, d and e are a majority of the five in ha.cf, but were deleted one by one.
+
+    Each deletion needed a majority, so at least one of the three knows that the list has changed.
+    """
     world = started("abcde", "abcde")
     for gone, rest in (("e", "abcd"), ("d", "abc"), ("c", "ab")):
         world.leave(gone)
@@ -134,8 +136,8 @@ def test_a_side_that_was_cut_off_and_counts_by_the_old_list_has_no_quorum() -> N
 
 @pytest.mark.parametrize("effects", range(1, 16))
 @pytest.mark.parametrize("victim", ["a", "b"])
-def test_a_crash_between_any_two_effects_of_a_change(victim: str, effects: int) -> None:
-    """The coordinator's, or a member's: all count by the same list afterwards, and it can be asked for again."""
+def test_a_change_survives_a_crash_between_any_two_effects(victim: str, effects: int) -> None:
+    """After the coordinator or a member crashes, the request can be repeated and all nodes use the same list."""
     world = started("abcd", "abc")
     world.kill(victim, after_effects=effects)
     world.change("c", "add", "d")
@@ -147,7 +149,7 @@ def test_a_crash_between_any_two_effects_of_a_change(victim: str, effects: int) 
 
 
 def test_a_change_that_may_have_been_decided_is_finished_by_the_next_coordinator() -> None:
-    """a decides and is cut off before anybody hears of it: the others have kept the change, and go on with it."""
+    """Node a is partitioned before it announces its decision. The others have stored the change and complete it."""
     world = started("abcde", "abcd")
     world.change("a", "add", "e")
     assert world.run(SOON_MS, lambda: all(_kept(world, name) for name in "bcd"))
@@ -159,9 +161,11 @@ def test_a_change_that_may_have_been_decided_is_finished_by_the_next_coordinator
     assert world.run(SOON_MS, lambda: world.agreement("abcd") and all_count(world, "abcd", "abcde")), world.log[-40:]
 
 
-def test_who_has_not_heard_of_the_decision_counts_by_both_lists() -> None:
-    """f weighs two: a, b and f are a majority by the new list, c, d and e by the old one. a decides, and before they
-    hear of it c, d and e are cut off."""
+def test_a_node_unaware_of_the_decision_needs_a_majority_of_both_lists() -> None:
+    """Node f has two votes, so a, b and f are a majority of the new list, and c, d and e of the old one.
+
+    Node a decides the change, and c, d and e are partitioned before they receive the decision.
+    """
     world = started("abcdef", "abcde")
     world.power_on("f")
     world.change("a", "add", "f", votes=2)
@@ -176,7 +180,7 @@ def test_who_has_not_heard_of_the_decision_counts_by_both_lists() -> None:
 
 
 def test_a_loss_in_the_middle_of_a_change_costs_no_quorum() -> None:
-    """c dies, and before that is known d is added: a takes it back, and goes on with b as two of three."""
+    """Node d is added before the death of c is detected. Node a withdraws the change and keeps quorum with b."""
     world = started("abcd", "abc")
     world.power_off("c")
     world.change("a", "add", "d")
@@ -192,8 +196,8 @@ def _kept(world: World, name: str) -> bool:
     return state.change is not None or state.nodes is not None
 
 
-def test_the_list_of_another_cluster_is_not_taken_over_and_named_once() -> None:
-    """d was in one whose list has a greater number."""
+def test_the_node_list_of_another_cluster_is_rejected_and_logged_once() -> None:
+    """Node d comes from a cluster whose node list has a higher version."""
     world = started("abcd", "abc")
     core = world.nodes["a"].core
     assert core is not None
@@ -209,8 +213,8 @@ def test_the_list_of_another_cluster_is_not_taken_over_and_named_once() -> None:
     assert counted(world, "a") == "abc"
 
 
-def test_a_member_without_the_cib_holds_the_change_up() -> None:
-    """Else a majority of the new nodes could be of those that lack what was acknowledged."""
+def test_a_change_waits_until_every_member_has_the_cib() -> None:
+    """Otherwise nodes that lack acknowledged CIB changes could form a majority of the new list."""
     world = World("abcd", 1, delay_ms=(1, 1), listed="abc")
     world.cibs = False
     for name in "abc":
@@ -226,7 +230,7 @@ def test_a_member_without_the_cib_holds_the_change_up() -> None:
 
 
 def test_one_node_grows_to_three_by_autojoin() -> None:
-    """The first is the last man of two: b alone would not be the cluster."""
+    """With two nodes, a is the last man standing: b alone would have no quorum."""
     world = started("abc", "a", autojoin=True)
     world.power_on("b")
     assert world.run(INITDEAD_MS, lambda: world.agreement("ab")), world.log[-40:]
@@ -238,7 +242,7 @@ def test_one_node_grows_to_three_by_autojoin() -> None:
     assert view(world, "b").quorate
 
 
-def test_a_node_that_waits_to_be_taken_in_has_no_quorum_alone() -> None:
+def test_a_node_waiting_to_be_added_has_no_quorum_alone() -> None:
     world = World("ab", 1, delay_ms=(1, 1), listed="a", autojoin=True)
     world.power_on("b")
     world.run(3 * INITDEAD_MS)
@@ -263,4 +267,4 @@ def test_a_survivor_of_two_can_replace_the_other() -> None:
     world.run(3 * INITDEAD_MS)
     assert not world.members("b").isalpha()
     world.power_off("c")
-    assert world.run(LOST_MS, lambda: world.members("a") == "a-"), "cut off from c, which may be the cluster"
+    assert world.run(LOST_MS, lambda: world.members("a") == "a-"), "c may be running and have quorum"

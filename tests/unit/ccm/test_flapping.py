@@ -15,7 +15,7 @@ LONG_MS = 2 * MAX_HOLD_MS
 
 
 def flap(world: World, name: str, rest: str) -> int:
-    """Cut the node off until the rest has gone on, and heal; returns how long it takes until it is a member again."""
+    """Partition the node until the rest has a new view, then heal. Return the milliseconds until it rejoins."""
     for other in rest:
         world.cut_off(name, other)
     world.run(LOST_MS)
@@ -27,22 +27,22 @@ def flap(world: World, name: str, rest: str) -> int:
 
 
 def has_cluster(world: World) -> bool:
-    """Whether anybody is in a view with quorum that is not in doubt."""
+    """Return True if any node holds a quorate view that is not in doubt."""
     told = [node.told for node in world.nodes.values()]
     return any(event is not None and event.event in ("NEW_MEMBERSHIP", "PRIMARY_RESTORED") for event in told)
 
 
-def test_the_first_returns_are_free_and_then_the_time_grows_to_a_limit() -> None:
+def test_the_first_returns_are_immediate_and_then_the_hold_grows_to_a_limit() -> None:
     returns = Returns()
     holds = [returns.returned("a", 100 * number) for number in range(FREE_RETURNS + 8)]
     assert holds[:FREE_RETURNS] == [0] * FREE_RETURNS
     assert holds[FREE_RETURNS : FREE_RETURNS + 3] == [FIRST_HOLD_MS, 2 * FIRST_HOLD_MS, 4 * FIRST_HOLD_MS]
     assert holds[-1] == MAX_HOLD_MS
-    assert returns.returned("b", 0) == 0, "each node by itself"
-    assert returns.returned("a", 2 * WINDOW_MS) == 0, "what is long ago is forgotten"
+    assert returns.returned("b", 0) == 0, "returns are counted per node"
+    assert returns.returned("a", 2 * WINDOW_MS) == 0, "returns outside the window do not count"
 
 
-def test_a_flapping_node_is_held_out_and_comes_back() -> None:
+def test_a_flapping_node_is_excluded_and_then_readmitted() -> None:
     world = started("abc")
     times = [flap(world, "c", "ab") for _ in range(FREE_RETURNS + 3)]
     assert max(times[:FREE_RETURNS]) < SOON_MS
@@ -50,7 +50,7 @@ def test_a_flapping_node_is_held_out_and_comes_back() -> None:
     assert times[-1] > times[FREE_RETURNS]
 
 
-def test_while_it_is_held_out_the_others_keep_their_view() -> None:
+def test_the_others_keep_their_view_while_a_node_is_excluded() -> None:
     world = started("abc")
     for _ in range(FREE_RETURNS):
         flap(world, "c", "ab")
@@ -65,7 +65,7 @@ def test_while_it_is_held_out_the_others_keep_their_view() -> None:
     assert before.event == "NEW_MEMBERSHIP"
 
 
-def test_nobody_is_held_out_who_is_needed_for_the_quorum() -> None:
+def test_a_node_needed_for_quorum_is_not_excluded() -> None:
     world = started("abc")
     for _ in range(FREE_RETURNS):
         flap(world, "c", "ab")
@@ -79,9 +79,11 @@ def test_nobody_is_held_out_who_is_needed_for_the_quorum() -> None:
 
 
 @pytest.mark.parametrize("seed", [1, 9, 13])
-def test_a_switch_that_flips_costs_no_quorum(seed: int) -> None:
-    """Everybody sees everybody come and go. Who has no quorum holds nobody out, and that one hears others again is told
-    before what others say: there is a cluster at once."""
+def test_quorum_returns_at_once_after_a_flapping_switch(seed: int) -> None:
+    """Every node sees others flap, but a node without quorum excludes none of them.
+
+    A node also reports its restored links before it relays the reports of others, so quorum returns at once.
+    """
     world = started("abcd", seed)
     for _ in range(FREE_RETURNS + 3):
         for one in "ab":
@@ -94,7 +96,7 @@ def test_a_switch_that_flips_costs_no_quorum(seed: int) -> None:
         assert world.run(LONG_MS, lambda: world.agreement("abcd")), world.log[-20:]
 
 
-def test_a_node_that_was_started_anew_is_not_flapping() -> None:
+def test_a_rebooted_node_does_not_count_as_flapping() -> None:
     world = started("abc")
     for _ in range(FREE_RETURNS + 3):
         world.power_off("c")

@@ -13,7 +13,7 @@ from tests.unit.ccm.world import INITDEAD_MS, World
 
 
 def survivors(names: str, lost: str) -> tuple[World, str]:
-    """All of `names` were a cluster, and `lost` have burnt at once."""
+    """Form a cluster of `names` and power off `lost` all at once. Return the world and the surviving nodes."""
     world = started(names, names)
     left = "".join(name for name in names if name not in lost)
     for name in lost:
@@ -24,7 +24,7 @@ def survivors(names: str, lost: str) -> tuple[World, str]:
 
 
 def tell(world: World, listener: str, speaker: str) -> None:
-    """What a heartbeat says to a deleted node that it hears."""
+    """Deliver the speaker's node list to the listener, as heartbeat does when a deleted node contacts it."""
     core = world.nodes[speaker].core
     assert core is not None
     message = NodesInForce(nodes=core.context.node_list)
@@ -32,31 +32,31 @@ def tell(world: World, listener: str, speaker: str) -> None:
 
 
 @pytest.mark.parametrize("by", ["a", "b"])
-def test_the_rest_of_a_lost_majority_goes_on(by: str) -> None:
-    """Asked of the coordinator itself, and of another member."""
+def test_a_minority_can_be_forced_to_continue(by: str) -> None:
+    """The request goes to the coordinator in one case, and to another member in the other."""
     world, left = survivors("abcde", "cde")
     assert world.go_on(by, without="cde") == ""
     assert world.agreement(left)
     assert all_count(world, left, left)
     assert view(world, "a").quorate
     assert view(world, "a").id.era == 1
-    assert world.go_on(by, without="cde") == "", "what is so already is no error"
+    assert world.go_on(by, without="cde") == "", "repeating the request must succeed"
     assert changed(world, "a", "add", "c") == ""
     world.power_on("c")
     assert world.run(INITDEAD_MS, lambda: world.agreement("abc")), world.log[-40:]
     assert view(world, "c").node_list == view(world, "a").node_list > ERA
 
 
-def test_the_last_one_goes_on_alone() -> None:
+def test_a_single_survivor_can_be_forced_to_continue() -> None:
     world, _ = survivors("abc", "ac")
     assert world.go_on("b", without="ac") == ""
     assert world.members("b") == "b"
     world.power_off("b")
     world.power_on("b")
-    assert world.run(INITDEAD_MS + SOON_MS, lambda: world.members("b") == "b"), "it is all of the cluster now"
+    assert world.run(INITDEAD_MS + SOON_MS, lambda: world.members("b") == "b"), "b is now the whole cluster"
 
 
-def test_what_is_refused_names_the_way_out() -> None:
+def test_a_refusal_explains_its_cause() -> None:
     world, _ = survivors("abcde", "cde")
     assert "not among the other nodes of this cluster: x" in world.go_on("a", without="cdex")
     assert "not among the other nodes of this cluster: a" in world.go_on("a", without="acde")
@@ -68,8 +68,8 @@ def test_what_is_refused_names_the_way_out() -> None:
     assert "the cluster has quorum" in world.go_on("a", without="de")
 
 
-def test_not_all_that_are_away_have_to_be_given_up() -> None:
-    """e is off and well: it counts on, and learns when it is back who counts beside it."""
+def test_not_every_missing_node_has_to_be_removed() -> None:
+    """Node e is only powered off. It keeps its vote, and learns the new node list when it returns."""
     world, left = survivors("abcde", "cde")
     assert world.go_on("a", without="cd") == ""
     assert world.agreement(left)
@@ -78,8 +78,8 @@ def test_not_all_that_are_away_have_to_be_given_up() -> None:
     assert all_count(world, "abe", "abe")
 
 
-def test_the_lost_nodes_give_in_whatever_they_agreed_on_meanwhile() -> None:
-    """c, d and e were cut off, were the cluster, and deleted a and b, before they were taken for burnt."""
+def test_the_forced_node_list_overrides_changes_made_by_the_lost_nodes() -> None:
+    """Nodes c, d and e had quorum in their partition and deleted a and b before the operator declared them lost."""
     world = started("abcde", "abcde")
     for one in "ab":
         for other in "cde":
@@ -102,8 +102,8 @@ def test_the_lost_nodes_give_in_whatever_they_agreed_on_meanwhile() -> None:
     assert counted(world, "a") == "ab"
 
 
-def test_of_two_parts_that_were_both_forced_the_later_era_remains() -> None:
-    """Each operator was wrong about the other part: that ends when they meet."""
+def test_of_two_forced_partitions_the_later_era_wins() -> None:
+    """Operators wrongly forced quorum on both sides. The split brain ends when the sides meet."""
     world = started("abcde", "abcde")
     world.power_off("e")
     for one in "ab":
@@ -111,7 +111,7 @@ def test_of_two_parts_that_were_both_forced_the_later_era_remains() -> None:
             world.cut_off(one, other)
     assert world.run(LOST_MS, lambda: (world.members("a"), world.members("c")) == ("ab-", "cd-"))
     world.run(SOON_MS)
-    world._check_quorum = lambda: None  # type: ignore[method-assign]  # the price of two false words
+    world._check_quorum = lambda: None  # type: ignore[method-assign]  # both sides will have quorum
     assert world.go_on("a", without="cde") == ""
     assert world.go_on("c", without="abe") == ""
     before = view(world, "c").id
@@ -125,7 +125,7 @@ def test_of_two_parts_that_were_both_forced_the_later_era_remains() -> None:
 
 @pytest.mark.parametrize("effects", range(1, 12))
 @pytest.mark.parametrize("victim", ["a", "b", "c"])
-def test_a_crash_between_any_two_effects(victim: str, effects: int) -> None:
+def test_forced_quorum_survives_a_crash_between_any_two_effects(victim: str, effects: int) -> None:
     world, left = survivors("abcdefg", "defg")
     world.kill(victim, after_effects=effects)
     other = "b" if victim == "a" else "a"
@@ -134,8 +134,8 @@ def test_a_crash_between_any_two_effects(victim: str, effects: int) -> None:
     assert all_count(world, left, left)
 
 
-def test_it_can_be_said_again_when_more_are_lost() -> None:
-    """Those that were given up before may be named again."""
+def test_quorum_can_be_forced_again_after_more_losses() -> None:
+    """The second request may also name the nodes that the first one removed."""
     world, _ = survivors("abcde", "cde")
     assert world.go_on("a", without="cde") == ""
     world.power_off("b")
@@ -145,11 +145,11 @@ def test_it_can_be_said_again_when_more_are_lost() -> None:
     assert world.go_on("a", without="bcde") == ""
     assert world.members("a") == "a"
     world.power_on("b")
-    assert world.run(INITDEAD_MS, lambda: world.agreement("ab")), "of two nodes the other one stays a node"
+    assert world.run(INITDEAD_MS, lambda: world.agreement("ab")), "a two-node cluster keeps both nodes"
 
 
-def test_a_word_that_was_cut_short_does_not_outlive_who_was_told() -> None:
-    """a may have decided to go on with b alone. It is lost, and the others are back: they go on without it."""
+def test_an_interrupted_force_can_be_replaced_by_a_new_one() -> None:
+    """Node a is lost after it may have decided to continue with b alone. The others return and continue without a."""
     world, _ = survivors("abcde", "cde")
     core = world.nodes["b"].core
     assert core is not None
@@ -167,8 +167,11 @@ def test_a_word_that_was_cut_short_does_not_outlive_who_was_told() -> None:
     assert all_count(world, "bcde", "bcde")
 
 
-def test_a_word_that_may_have_taken_effect_is_carried_out() -> None:
-    """a may have decided to go on with b and c. It is lost; d and e are back, and a majority with b and c."""
+def test_a_force_that_may_have_taken_effect_is_completed() -> None:
+    """Node a is lost after it may have decided to continue with b and c.
+
+    Nodes d and e then return, and would be a majority of the old list together with b and c.
+    """
     world, _ = survivors("abcdefg", "defg")
     nodes = NodeList(votes={"a": 1, "b": 1, "c": 1}, version=ERA, deleted=tuple("defg"))
     change = Change(nodes=nodes, view=view(world, "b").id, proposer="a", forced=True)
@@ -183,8 +186,8 @@ def test_a_word_that_may_have_taken_effect_is_carried_out() -> None:
     assert world.agreement("bc")
 
 
-def test_who_may_be_outvoted_by_the_new_list_heeds_it_before_it_is_decided() -> None:
-    """a has decided and is gone before anybody knows: b, with all that were named, is not the cluster."""
+def test_a_pending_forced_list_denies_quorum_by_the_old_list() -> None:
+    """Node a may have decided just before it was lost, so b and the removed nodes together must not have quorum."""
     world, _ = survivors("abcdefg", "defg")
     for other in "bc":
         world.cut("a", other)

@@ -59,7 +59,7 @@ def test_nodes_that_boot_together_form_one_first_view(names: str) -> None:
     assert view(world, "a").lost == ()
 
 
-def test_one_node_that_never_comes_is_waited_for_until_initdead() -> None:
+def test_an_absent_node_is_waited_for_until_initdead() -> None:
     world = World("abc", 1)
     world.power_on("a")
     world.power_on("b")
@@ -70,7 +70,7 @@ def test_one_node_that_never_comes_is_waited_for_until_initdead() -> None:
 
 
 @pytest.mark.parametrize("victim", ["a", "b", "e"])
-def test_a_loss_is_one_view_soon_after_all_survivors_have_seen_it(victim: str) -> None:
+def test_a_loss_produces_one_view_soon_after_all_survivors_detect_it(victim: str) -> None:
     world = started("abcde")
     rest = "abcde".replace(victim, "")
     world.power_off(victim)
@@ -100,7 +100,7 @@ def test_two_losses_at_once_end_in_at_most_two_views() -> None:
         assert len(world.agreed) <= 3
 
 
-def test_a_clean_leave_needs_no_timeout_and_is_told_as_such() -> None:
+def test_a_clean_leave_needs_no_timeout_and_is_reported_as_left() -> None:
     world = started("abc")
     world.leave("b")
     assert world.run(20, lambda: world.agreement("ac"))
@@ -111,7 +111,7 @@ def test_a_clean_leave_needs_no_timeout_and_is_told_as_such() -> None:
     assert view(world, "a").joined == ("b",)
 
 
-def test_a_restarted_ccm_takes_up_its_view() -> None:
+def test_a_restarted_ccm_resumes_its_view() -> None:
     world = started("abc")
     before = view(world, "b")
     for name in "abc":
@@ -123,7 +123,7 @@ def test_a_restarted_ccm_takes_up_its_view() -> None:
     assert world.at_rest()
 
 
-def test_all_ccms_restarted_at_once_take_up_their_view() -> None:
+def test_all_ccms_restarted_at_once_resume_their_view() -> None:
     world = started("abc")
     for name in "abc":
         world.kill(name)
@@ -147,7 +147,7 @@ def test_ha_cf_may_list_other_nodes_after_a_stop(names: str, gap_ms: int, listed
     assert world.run(2 * INITDEAD_MS, lambda: world.agreement(listed))
 
 
-def test_a_restarted_heartbeat_is_no_change() -> None:
+def test_a_heartbeat_restart_does_not_change_the_view() -> None:
     world = started("abc")
     world.restart_heartbeat("b")
     world.run(500)
@@ -168,7 +168,7 @@ def test_a_node_that_reboots_faster_than_deadtime_is_lost_and_joins() -> None:
     assert view(world, "a").names() == ("a", "c", "b")
 
 
-def test_halves_that_meet_again_keep_the_age_of_the_quorate_one() -> None:
+def test_merged_partitions_keep_the_seniority_of_the_quorate_one() -> None:
     world = started("abc")
     for other in "bc":
         world.cut_off("a", other)
@@ -183,7 +183,7 @@ def test_halves_that_meet_again_keep_the_age_of_the_quorate_one() -> None:
     assert view(world, "b").joined == ("a",)
 
 
-def test_a_one_way_link_cuts_out_the_younger_end_and_it_learns_that_it_is_out() -> None:
+def test_a_one_way_link_evicts_the_younger_node_and_notifies_it() -> None:
     world = started("abc")
     world.cut("c", "a")
     assert world.run(DEADTIME_MS + 100, lambda: world.agreement("ab") and world.members("c") == "c-")
@@ -191,7 +191,7 @@ def test_a_one_way_link_cuts_out_the_younger_end_and_it_learns_that_it_is_out() 
 
 
 @pytest.mark.parametrize(("off", "stands"), [("", "PRIMARY_RESTORED"), ("defg", "INVALID")])
-def test_doubt_is_told_and_taken_back_when_the_view_stands_after_all(off: str, stands: str) -> None:
+def test_doubt_is_reported_and_withdrawn_if_the_view_holds(off: str, stands: str) -> None:
     world = started("abc" + off)
     for name in off:
         world.power_off(name)
@@ -205,12 +205,12 @@ def test_doubt_is_told_and_taken_back_when_the_view_stands_after_all(off: str, s
         messages = [effect.message for effect in effects if isinstance(effect, Send) and effect.to == CRMD]
         return [message.event for message in messages if isinstance(message, MembershipEvent)]
 
-    # c misses b and cannot know whether b died or only its link: it waits for what a makes of it.
+    # c cannot distinguish the death of b from a link failure, so it waits for the decision of a.
     assert told("dead") == ["NOT_PRIMARY"]
     assert told("active") == [stands]
 
 
-def test_a_hung_ccm_on_a_node_that_is_heard_is_cut_out_in_the_end() -> None:
+def test_a_live_node_with_a_hung_ccm_is_eventually_evicted() -> None:
     world = started("abc")
     world.kill("c", respawn_ms=5_000)
     world.run(300)
@@ -242,8 +242,8 @@ def test_two_nodes_a_clean_leave_leaves_the_other_quorate_and_last_man() -> None
     assert world.run(INITDEAD_MS + 50, lambda: world.members("a") == "a")
 
 
-def test_two_nodes_who_is_alone_without_the_cib_on_its_disk_is_no_last_man() -> None:
-    """The other may have acknowledged changes while the disk of this one failed, which has them in memory."""
+def test_two_nodes_a_survivor_without_the_cib_on_disk_is_not_last_man() -> None:
+    """The peer may have acknowledged changes that this node holds only in memory because its disk failed."""
     world = started("ab")
     world.cibs = False
     world.leave("b")
@@ -255,7 +255,7 @@ def test_two_nodes_who_is_alone_without_the_cib_on_its_disk_is_no_last_man() -> 
     assert world.members("a") == "a-"
 
 
-def test_two_nodes_who_is_not_the_last_man_waits_for_the_other_even_after_fencing_it() -> None:
+def test_two_nodes_a_node_that_is_not_last_man_waits_even_after_fencing_its_peer() -> None:
     world = started("ab")
     world.leave("b")
     world.run(50)
@@ -270,8 +270,8 @@ def test_two_nodes_who_is_not_the_last_man_waits_for_the_other_even_after_fencin
     assert world.run(500, lambda: world.agreement("ab"))
 
 
-def test_two_nodes_an_operator_has_the_first_one_go_on_without_the_other() -> None:
-    """Both lost their power, and the last man does not come back."""
+def test_two_nodes_an_operator_can_force_quorum_without_the_last_man() -> None:
+    """Both nodes are down, and the last man standing does not come back."""
     world = started("ab")
     world.leave("b")
     world.run(50)
@@ -286,13 +286,13 @@ def test_two_nodes_an_operator_has_the_first_one_go_on_without_the_other() -> No
     world.run(50)
     world.power_off("b")
     world.power_on("b")
-    assert world.run(INITDEAD_MS + 50, lambda: world.members("b") == "b"), "it is the last man now"
+    assert world.run(INITDEAD_MS + 50, lambda: world.members("b") == "b"), "b is now the last man"
     world.power_on("a")
-    assert world.run(500, lambda: world.agreement("ab")), "who was the last man before joins it"
+    assert world.run(500, lambda: world.agreement("ab")), "the former last man joins b"
     assert world.go_on("b", without="a") == "still running: a"
 
 
-def test_two_nodes_a_last_man_that_agreed_to_join_the_other_claims_nothing_any_more() -> None:
+def test_two_nodes_accepting_a_joint_view_ends_the_last_man_status() -> None:
     world = started("ab")
     world.leave("a")
     assert world.run(50, lambda: world.members("b") == "b")
@@ -300,7 +300,7 @@ def test_two_nodes_a_last_man_that_agreed_to_join_the_other_claims_nothing_any_m
     world.power_on("a")
     world.power_on("b")
     b = world.nodes["b"]
-    # b dies when a has its word, but before it could install the view that a then holds.
+    # b dies after a has received its Accept, but before it could install the view that a then holds.
     assert world.run(INITDEAD_MS, lambda: b.core is not None and b.core.context.state.promise is not None)
     assert b.told is None
     world.run(2, lambda: world.members("a") == "ab")
@@ -312,8 +312,8 @@ def test_two_nodes_a_last_man_that_agreed_to_join_the_other_claims_nothing_any_m
     assert world.members("b") == "b-"
 
 
-def test_two_nodes_who_lacks_the_cib_of_the_last_man_waits_for_it_even_after_fencing_it() -> None:
-    """What was acknowledged while the other was alone is nowhere else (swarm seed 730)."""
+def test_two_nodes_a_node_without_the_last_mans_cib_waits_even_after_fencing_it() -> None:
+    """Changes acknowledged while the peer was alone exist only on the peer (swarm seed 730)."""
     world = started("ab")
     world.leave("b")
     assert world.run(50, lambda: world.members("a") == "a")
@@ -335,7 +335,7 @@ def test_two_nodes_who_lacks_the_cib_of_the_last_man_waits_for_it_even_after_fen
     assert world.run(500, lambda: world.members("b") == "b")
 
 
-def test_two_nodes_who_left_without_knowing_it_waits_for_the_last_man() -> None:
+def test_two_nodes_a_node_that_left_waits_for_an_unreachable_last_man() -> None:
     world = started("ab")
     world.leave("b")
     assert world.run(50, lambda: world.members("a") == "a")
@@ -350,7 +350,7 @@ def test_two_nodes_who_left_without_knowing_it_waits_for_the_last_man() -> None:
     assert world.members("b") == "b-"
 
 
-def test_a_promise_is_durable_before_it_is_given_and_is_never_given_for_less() -> None:
+def test_an_accept_is_persisted_first_and_never_sent_for_a_lower_instance() -> None:
     world = started("abc")
     core = world.nodes["b"].core
     assert core is not None
@@ -362,7 +362,7 @@ def test_a_promise_is_durable_before_it_is_given_and_is_never_given_for_less() -
     core.step(Received(Remote("a", "ccm"), Reach(reports=(a_misses_c,))), world.now)
 
     def accepted(instance: int) -> list[type]:
-        """The kinds of effects up to the Accept; none when there is no Accept."""
+        """Return the types of the effects up to the Accept, or an empty list if there is no Accept."""
         proposal = Propose(id=ViewId(instance, "a-1"), members=members, quorate=True)
         effects = core.step(Received(Remote("a", "ccm"), proposal), world.now)
         accepts = [n for n, e in enumerate(effects) if isinstance(e, Send) and isinstance(e.message, Accept)]
@@ -374,8 +374,8 @@ def test_a_promise_is_durable_before_it_is_given_and_is_never_given_for_less() -
     assert core.context.state.promised == held.id.instance + 5
 
 
-def test_a_promise_and_a_view_are_durable_before_others_hear_of_them() -> None:
-    """The proposal itself goes out first: the others' disks and ours work at the same time."""
+def test_a_promise_and_a_view_are_persisted_before_they_are_reported() -> None:
+    """Only the proposal is sent before the write, so that all nodes write to their disks in parallel."""
     world = started("abc")
     core = world.nodes["a"].core
     assert core is not None
@@ -405,7 +405,7 @@ def reported(world: World, name: str) -> Report:
     return report
 
 
-def test_fencing_that_is_confirmed_for_a_node_that_is_back_counts_for_nothing() -> None:
+def test_a_fencing_confirmation_for_a_live_node_is_ignored() -> None:
     world = started("ab")
     core = world.nodes["a"].core
     assert core is not None
@@ -414,7 +414,7 @@ def test_fencing_that_is_confirmed_for_a_node_that_is_back_counts_for_nothing() 
     assert world.agreement("ab")
 
 
-def test_who_connects_is_told_at_once_and_programs_may_ask() -> None:
+def test_workers_get_the_view_on_connecting_and_clients_on_request() -> None:
     world = started("abc")
     core = world.nodes["a"].core
     assert core is not None
@@ -427,7 +427,7 @@ def test_who_connects_is_told_at_once_and_programs_may_ask() -> None:
 @pytest.mark.parametrize(
     "garbage", [b"", b"\xff\x00", b"{}x", b'{"format":2}', b'{"starts":"many"}', b"[" * 2_000_000], ids=range(6)
 )
-def test_an_unusable_durable_record_is_said_and_replaced(garbage: bytes) -> None:
+def test_unusable_saved_state_is_logged_and_replaced(garbage: bytes) -> None:
     core = build(node="a", nodes=("a", "b"))
     effects = core.step(Started("again", 1, {model.STATE_NAME: garbage}), 0)
     notes = [effect.text for effect in effects if isinstance(effect, Note) and effect.level == "error"]
@@ -437,7 +437,7 @@ def test_an_unusable_durable_record_is_said_and_replaced(garbage: bytes) -> None
     assert kept == [model.State(starts=1)]
 
 
-def test_what_is_no_business_of_ccm_is_noted_and_ignored() -> None:
+def test_unexpected_messages_are_logged_and_ignored() -> None:
     world = started("ab")
     core = world.nodes["a"].core
     assert core is not None

@@ -47,7 +47,7 @@ def sender() -> Multicaster:
 
 
 @pytest.mark.parametrize("end", ["another view", "acknowledged"])
-def test_backing_off_ends_with_its_cause(sender: Multicaster, end: str) -> None:
+def test_backoff_is_reset_by_a_new_view_or_an_acknowledgement(sender: Multicaster, end: str) -> None:
     context = sender.context
     say(sender)
     while context.armed[TIMER] - context.now < MAX_REPEAT_MS:
@@ -62,7 +62,7 @@ def test_backing_off_ends_with_its_cause(sender: Multicaster, end: str) -> None:
 
 
 def kept(sender: Multicaster) -> tuple[Cast, ...]:
-    """As its Accept has them."""
+    """Return the multicasts that the sender would include in its Accept."""
     sender.context.save(promised=2)
     delivered = sender.delivered()
     assert delivered is not None
@@ -76,7 +76,7 @@ def test_a_multicast_over_the_limit_is_dropped_and_holds_up_no_other(sender: Mul
     assert [effect.level for effect in sender.context.take() if isinstance(effect, Note)] == ["error"]
 
 
-def test_what_does_not_fit_into_the_window_waits(sender: Multicaster) -> None:
+def test_a_multicast_that_does_not_fit_into_the_window_waits(sender: Multicaster) -> None:
     say(sender, WINDOW_BYTES - 1)
     say(sender, 2)
     sender.on_acknowledged("b", CastsTaken(view=ViewId(1, "ccm"), stream="ccm", last=1))

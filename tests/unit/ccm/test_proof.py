@@ -86,7 +86,7 @@ def test_a_server_that_forbids_deleting_keeps_one_trial_key(server):
         ("data", b"<html>", "something other than a claim"),
     ],
 )
-def test_a_server_that_takes_no_claim_is_unproven(server, setting, value, cause):
+def test_a_server_that_cannot_store_a_claim_is_unproven(server, setting, value, cause):
     setattr(server, setting, value)
     proof = raced(server, "?sig=s3cret")
     assert proof.verdict == "unproven"
@@ -161,7 +161,7 @@ def test_a_proof_outlasts_a_restart_during_an_outage_and_holds_for_one_server(se
         assert "unproven" in running.refusal()
 
 
-def test_a_disproof_ends_the_trust_until_an_operator_withdraws_it(server, tmp_path):
+def test_an_unsafe_verdict_stays_until_an_operator_removes_it(server, tmp_path):
     path = tmp_path / "proof"
     proof_file.save(path, Proof(server.url, "proven"))
     server.racy = CONDITIONS

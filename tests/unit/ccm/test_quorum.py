@@ -27,7 +27,7 @@ NOTHING = Facts(complete=False, last_man=False, others_ended=False)
         ({"a": 0}, "bc", True),
     ],
 )
-def test_more_than_half_of_all_weight_is_the_cluster(weights: dict[str, int], members: str, quorate: bool) -> None:
+def test_quorum_needs_more_than_half_of_the_weight(weights: dict[str, int], members: str, quorate: bool) -> None:
     assert choose(votes_of("abcd", weights)).quorate(members, NOTHING) is quorate
 
 
@@ -40,14 +40,14 @@ def test_of_two_disjoint_sets_one_at_most_is_quorate(given_weights: list[int]) -
     assert all(one & other for one in quorate for other in quorate)
 
 
-def test_weights_of_strangers_and_of_nobody_are_refused() -> None:
+def test_weights_of_unknown_nodes_and_all_zero_weights_are_refused() -> None:
     with pytest.raises(ValueError, match="ghost"):
         votes_of("abc", {"ghost": 2})
     with pytest.raises(ValueError, match="at least one of them above 0"):
         votes_of("ab", {"a": 0, "b": 0})
 
 
-def test_two_nodes_have_their_own_rule_unless_they_are_weighed() -> None:
+def test_the_two_node_rule_applies_only_with_one_vote_each() -> None:
     assert isinstance(choose(votes_of("ab", {})), TwoNode)
     weighed = choose(votes_of("ab", {"a": 2}))
     assert weighed.quorate("a", NOTHING)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The two registers against the devices: a folder on this disk, and an HTTP server of this process."""
+"""The folder register and the HTTP register, tested on a real folder and an in-process HTTP server."""
 
 from __future__ import annotations
 
@@ -20,9 +20,10 @@ CLAIM = "/bucket/grant"
 
 
 class Store(ThreadingHTTPServer):
-    """Objects with conditional PUT. `etags` False: a server that gives none. `status`: it answers that always.
+    """An object store with conditional PUT.
 
-    `racy` names the conditions that it tests without a lock. `requests` are the method, path and headers of each.
+    If `etags` is False, it sends no ETags. If `status` is set, it always answers with that status. `racy` names the
+    conditions that it tests without a lock. `requests` records the method, path and headers of each request.
     """
 
     daemon_threads = True
@@ -108,7 +109,7 @@ class Handler(BaseHTTPRequestHandler):
             self._end(204 if self.server.deletes else 403)
 
     def log_message(self, format: str, *args: object) -> None:
-        """pytest has no use for it."""
+        """Suppress the request log."""
 
 
 @pytest.fixture
@@ -127,7 +128,7 @@ def register(request: pytest.FixtureRequest, tmp_path: Path, store: Store) -> Re
     return FolderRegister(str(tmp_path)) if request.param == "folder" else HttpRegister(store.url, 5_000)
 
 
-def test_who_has_read_it_may_replace_it_once(register: Register) -> None:
+def test_a_write_succeeds_only_on_the_current_version(register: Register) -> None:
     assert register.read() == Contents("", b"")
     assert register.write("", b"one") == Written()
     assert register.write("", b"two") == Outdated()
@@ -141,7 +142,7 @@ def test_who_has_read_it_may_replace_it_once(register: Register) -> None:
     assert second.data == b"two"
 
 
-def test_of_many_at_once_one_wins_each_round(register: Register) -> None:
+def test_one_of_many_concurrent_writers_wins_each_round(register: Register) -> None:
     for turn in range(5):
         before = register.read()
         assert isinstance(before, Contents)
@@ -162,7 +163,7 @@ def test_of_many_at_once_one_wins_each_round(register: Register) -> None:
         assert outcomes.count(Outdated()) == 3, outcomes
 
 
-def test_a_writer_that_slept_while_its_number_was_swept_away_has_not_won(tmp_path: Path) -> None:
+def test_a_stale_writer_loses_even_if_its_version_file_was_cleaned_up(tmp_path: Path) -> None:
     (tmp_path / MARK).touch()
     register = FolderRegister(str(tmp_path))
     for number in range(40):
@@ -172,24 +173,24 @@ def test_a_writer_that_slept_while_its_number_was_swept_away_has_not_won(tmp_pat
     assert register.read() == Contents("40", b"39")
 
 
-def test_a_folder_that_is_not_there_is_an_error_that_names_it(tmp_path: Path) -> None:
+def test_a_missing_folder_is_an_error_that_names_it(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError, match="gone"):
         FolderRegister(str(tmp_path / "gone")).read()
 
 
-def test_an_empty_mount_point_is_no_register(tmp_path: Path) -> None:
-    """Where the share is not mounted a node would grant itself."""
+def test_an_empty_mount_point_is_not_a_valid_register(tmp_path: Path) -> None:
+    """Otherwise a node on which the share is not mounted would grant itself quorum."""
     outcome = FolderRegister(str(tmp_path)).read()
     assert isinstance(outcome, Failed)
     assert "mounted?" in outcome.reason
 
 
-def test_a_host_that_cannot_be_asked_for_is_an_operating_error() -> None:
+def test_an_invalid_host_name_is_an_os_error() -> None:
     with pytest.raises(OSError, match="no HTTP answer"):
         HttpRegister("http://store..example.net/bucket/grant", 500).read()
 
 
-def test_strange_files_in_the_folder_are_passed_by_and_long_ones_are_cut(tmp_path: Path) -> None:
+def test_unrelated_files_are_skipped_and_long_grants_are_truncated(tmp_path: Path) -> None:
     for name in (MARK, "grant.x", "grant.", "grant.-1", "claim.other.1", "grant.9999999999999999"):
         (tmp_path / name).write_text("?")
     register = FolderRegister(str(tmp_path))
@@ -213,9 +214,7 @@ def test_a_server_without_etags_or_with_other_answers_is_refused(store: Store) -
 
 
 @pytest.mark.parametrize("etag", ['W/"1"', "1", '"\u00e9"', '"' + "1" * 1000 + '"'])
-def test_an_etag_that_names_no_single_content_is_refused(
-    store: Store, monkeypatch: pytest.MonkeyPatch, etag: str
-) -> None:
+def test_a_weak_or_malformed_etag_is_refused(store: Store, monkeypatch: pytest.MonkeyPatch, etag: str) -> None:
     monkeypatch.setattr(Handler, "_etag", lambda handler: etag)
     store.data = b"x"
     outcome = HttpRegister(store.url, 5_000).read()
@@ -223,7 +222,7 @@ def test_an_etag_that_names_no_single_content_is_refused(
     assert "ETag" in outcome.reason
 
 
-def test_nobody_listens_is_an_os_error() -> None:
+def test_a_refused_connection_is_an_os_error() -> None:
     register = HttpRegister("http://127.0.0.1:1/x", 500)
     with pytest.raises(OSError, match="refused"):
         register.read()

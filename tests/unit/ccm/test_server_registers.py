@@ -57,7 +57,7 @@ def test_a_report_keeps_a_valid_directive():
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_credentials_as_editors_save_them(tmp_path, encoding):
+def test_credentials_are_read_in_the_encodings_that_editors_use(tmp_path, encoding):
     path = protected(tmp_path / "c", "")
     path.write_bytes("# etcd\r\nUser=ha\r\n\r\npassword = a#b = ü \r\n".encode(encoding))
     assert read_credentials(str(path), ("user", "password")) == {"user": "ha", "password": "a#b = ü"}
@@ -93,7 +93,7 @@ def test_s3_shows_only_the_code_of_an_error(request, tmp_path):
     assert "/eu-west-1/s3/aws4_request" in headers["authorization"]
 
 
-def test_s3_sends_nothing_without_its_file(request, tmp_path, monkeypatch):
+def test_s3_sends_nothing_without_its_credentials_file(request, tmp_path, monkeypatch):
     server = request.getfixturevalue("store")
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "ID")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "s3cret")

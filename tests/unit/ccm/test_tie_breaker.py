@@ -30,7 +30,7 @@ from ha.sim.world import World
 
 
 def split(kind: str, count: int = 2) -> tuple[World, Cluster]:
-    """A cluster at rest in one view. Its ground alone: heartbeat and ccm."""
+    """Return an idle cluster with one view. Only the cluster layer runs: heartbeat and ccm."""
     names = [f"n{number}" for number in range(1, count + 1)]
     world = make_world(names, {"layers": "ground", "tie_breaker": kind}, 1)
     cluster = Cluster(world)
@@ -56,14 +56,14 @@ def quorate(world: World, name: str) -> bool:
     return view(world, name).quorate
 
 
-def test_one_half_alone_is_granted_and_stays_the_cluster() -> None:
+def test_exactly_one_half_is_granted_quorum() -> None:
     world, cluster = split("register")
     cut(cluster, "n1", "n2")
     world.run_for(20_000)
     assert [quorate(world, name) for name in ("n1", "n2")].count(True) == 1
 
 
-def test_a_register_that_is_dead_grants_nobody_until_it_is_back() -> None:
+def test_a_dead_register_grants_no_quorum_until_it_is_back() -> None:
     world, cluster = split("register", 4)
     world.register.is_dead = True
     cut(cluster, "n1 n2", "n3 n4")
@@ -74,7 +74,7 @@ def test_a_register_that_is_dead_grants_nobody_until_it_is_back() -> None:
     assert [name for name in world.nodes if quorate(world, name)] in (["n1", "n2"], ["n3", "n4"])
 
 
-def test_a_server_that_rejects_every_claim_is_asked_ever_more_rarely(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rejected_claims_are_retried_with_backoff(monkeypatch: pytest.MonkeyPatch) -> None:
     """WebDAV answers 409 for a missing folder, which looks like a lost race."""
     world, cluster = split("register")
     carried_out, writes = twin._carried_out, []
@@ -96,7 +96,7 @@ def test_a_server_that_rejects_every_claim_is_asked_ever_more_rarely(monkeypatch
     assert quorate(world, "n1")
 
 
-def test_half_that_reaches_the_register_goes_on() -> None:
+def test_the_half_that_reaches_the_register_gets_quorum() -> None:
     world, cluster = split("register")
     world.register.unreachable = {"n1"}
     cut(cluster, "n1", "n2")
@@ -104,7 +104,7 @@ def test_half_that_reaches_the_register_goes_on() -> None:
     assert [name for name in world.nodes if quorate(world, name)] == ["n2"]
 
 
-def test_answers_that_are_late_or_lost_are_found_in_the_register() -> None:
+def test_a_claim_with_a_late_or_lost_answer_is_found_in_the_register() -> None:
     world, cluster = split("register")
     world.register.delay_us, world.register.lost_answers = 1_500_000, 0.5
     cut(cluster, "n1", "n2")
@@ -113,7 +113,7 @@ def test_answers_that_are_late_or_lost_are_found_in_the_register() -> None:
 
 
 @pytest.mark.parametrize("after_ms", [960, 1010, 2000])
-def test_a_ccm_that_is_killed_between_asking_and_answer_asks_again(after_ms: int) -> None:
+def test_a_ccm_killed_during_a_claim_retries_it(after_ms: int) -> None:
     world, cluster = split("register")
     world.register.unreachable = {"n2"}
     world.register.delay_us = 300_000
@@ -124,7 +124,7 @@ def test_a_ccm_that_is_killed_between_asking_and_answer_asks_again(after_ms: int
     assert [name for name in world.nodes if quorate(world, name)] == ["n1"]
 
 
-def test_who_was_refused_is_not_granted_when_the_winner_is_gone() -> None:
+def test_the_losing_half_gets_no_quorum_when_the_winner_fails() -> None:
     world, cluster = split("register")
     world.register.unreachable = {"n2"}
     cut(cluster, "n1", "n2")
@@ -140,7 +140,7 @@ def test_who_was_refused_is_not_granted_when_the_winner_is_gone() -> None:
     assert quorate(world, "n2")
 
 
-def test_the_next_split_is_anybodys_again() -> None:
+def test_either_half_can_win_the_next_split() -> None:
     world, cluster = split("register")
     for unreachable, winner in (("n2", "n1"), ("n1", "n2"), ("n2", "n1")):
         world.register.unreachable = {unreachable}
@@ -180,13 +180,13 @@ def test_garbage_in_the_register_grants_nothing_and_is_left_there(data: bytes) -
     assert world.register.data == data
 
 
-def test_the_record_of_a_release_without_tie_breakers_is_taken_up() -> None:
+def test_state_saved_by_a_release_without_tie_breakers_is_loaded() -> None:
     held = View(ViewId(3, "n1-ccm-1"), (Member("n1", 1, "x"),), quorate=True)
     record = {STATE_NAME: encode_state(State(view=held, promised=3))}
     assert load(record).base == held
 
 
-def test_of_two_halves_that_reach_the_pinged_host_the_senior_goes_on() -> None:
+def test_the_senior_half_wins_if_both_reach_the_pinged_host() -> None:
     world, cluster = split("ping", 4)
     cut(cluster, "n1 n2", "n3 n4")
     world.run_for(10_000)
@@ -208,8 +208,8 @@ def test_a_half_has_quorum_while_it_reaches_the_pinged_host() -> None:
 
 
 @pytest.mark.parametrize("kind", ["register", "ping"])
-def test_the_half_that_goes_on_replaces_the_lost_one(kind: str) -> None:
-    """A room has burnt: its nodes are deleted one by one, and have no say when they are back."""
+def test_the_winning_half_can_delete_the_lost_nodes(kind: str) -> None:
+    """A site is destroyed. Its nodes are deleted one by one, and do not affect quorum when they return."""
     world, cluster = split(kind, 4)
     for name in ("n3", "n4"):
         cluster.power_off(name)
@@ -226,8 +226,8 @@ def test_the_half_that_goes_on_replaces_the_lost_one(kind: str) -> None:
     assert [quorate(world, name) for name in ("n1", "n2")] == [True, True]
 
 
-def test_claims_whose_answers_were_lost_do_not_spoil_the_next_split(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A store that is read in time, and written too slowly for an answer."""
+def test_claims_with_lost_answers_do_not_block_the_next_split(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The store answers reads in time, but completes writes only after the timeout."""
     world, cluster = split("register")
     finished = TieBreaker.on_finished
 
@@ -247,7 +247,7 @@ def test_claims_whose_answers_were_lost_do_not_spoil_the_next_split(monkeypatch:
 
 
 def test_a_half_that_may_be_outvoted_by_a_new_node_is_not_granted() -> None:
-    """n2 has accepted n3 as a node, and is cut off before it hears that this is decided."""
+    """Node n2 has accepted the addition of n3, and is partitioned before it receives the decision."""
     names = ["n1", "n2", "n3"]
     world = make_world(names, {"layers": "ground", "tie_breaker": "register", "listed": "2"}, 1)
     cluster = Cluster(world)

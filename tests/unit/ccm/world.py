@@ -50,7 +50,7 @@ DEADTIME_MS = 150
 INITDEAD_MS = 1_000
 RESPAWN_MS = 20
 MESSAGES_LIMIT = 20_000
-"""More in one run is a storm: nodes that keep correcting each other."""
+"""More messages in one run indicate a message storm: nodes that keep correcting each other."""
 
 HEARTBEAT = Local("heartbeat")
 CRMD = Local("crmd")
@@ -130,8 +130,8 @@ class World(Simulation):
         listed: str = "",
         autojoin: bool = False,
     ) -> None:
-        """`listed`: the nodes of ha.cf, all when it is empty. Any other node has the same ha.cf with `autojoin any`;
-        `autojoin`: that is so on all nodes."""
+        """`listed` are the nodes in ha.cf (default: all). Other nodes have the same ha.cf plus `autojoin any`.
+        With `autojoin`, all nodes have that directive."""
         super().__init__(between_actions=lambda: self._check_quorum())  # noqa: PLW0108  # a test replaces the method
         self.random = Random(seed)
         self.names = tuple(names)
@@ -141,7 +141,7 @@ class World(Simulation):
         self.delay_ms = delay_ms
         self.cuts: set[tuple[str, str]] = set()
         self.cibs = True
-        """Every node's cib has all at once; False: the test says when, by `synchronize`."""
+        """If True, every CIB is synchronized at once. If False, the test calls `synchronize`."""
         self.log: list[str] = []
         self.agreed: dict[ViewId, tuple[object, ...]] = {}
         self.instances: dict[str, int] = {}
@@ -202,7 +202,7 @@ class World(Simulation):
         self.power_off(name)
 
     def kill(self, name: str, *, after_effects: int = 0, respawn_ms: int = RESPAWN_MS) -> None:
-        """SIGKILL the ccm; rmd has it back soon."""
+        """SIGKILL the ccm. It is restarted after `respawn_ms`, as rmd would do."""
         node = self.nodes[name]
         if node.core is None:
             return
@@ -274,7 +274,7 @@ class World(Simulation):
         return answer.refused
 
     def change(self, by: str, change: Literal["add", "delete"], node: str, votes: int = 1) -> str:
-        """The crmd of `by` asks its ccm. Returns the request's id, by which `answers` will have the answer."""
+        """Request a node change from the ccm of `by`, as its crmd. Return the request id, a key of `answers`."""
         self._requests += 1
         request = f"r{self._requests}"
         self.trace(f"{by}: {change} {node} is asked for")
@@ -294,7 +294,7 @@ class World(Simulation):
         )
 
     def _listens(self, listener: str, speaker: str) -> bool:
-        """Whether its heartbeat takes packets of that node."""
+        """Return True if the listener's heartbeat accepts packets from the speaker."""
         nodes = self.nodes[listener].nodes
         if nodes is not None and speaker in nodes.deleted:
             return False
@@ -495,7 +495,7 @@ class World(Simulation):
             self.after(0, lambda: self.synchronize(node.name, view.id))
 
     def synchronize(self, name: str, view: ViewId) -> None:
-        """The node's cib has all that was acknowledged before the view."""
+        """Report to the node's ccm that its CIB has every change acknowledged before the view."""
         if self.nodes[name].core is not None:
             self._step(name, Received(Local("cib"), Synchronized(view=view)))
 
