@@ -22,27 +22,27 @@ def hello(kind: Literal["worker", "program"], name: str) -> Hello:
 
 @pytest.fixture
 def stranger() -> Peer:
-    """A user that every machine has, and that is neither root nor the cluster's nor we."""
+    """Return a standard system user that is not root, the cluster user or the user who runs the tests."""
     user = next(user for user in map(pwd.getpwnam, ("nobody", "daemon")) if user.pw_uid != os.geteuid())
     return Peer(pid=1, uid=user.pw_uid, gid=user.pw_gid)
 
 
 @pytest.mark.parametrize("uid", [0, os.geteuid()], ids=["root", "the node's own"])
-def test_root_and_who_runs_the_node_come_in_by_the_table_of_links(uid: int) -> None:
+def test_root_and_the_daemons_user_are_admitted_by_the_link_table(uid: int) -> None:
     peer = Peer(pid=1, uid=uid, gid=uid)
     assert refusal(hello("worker", "crmd"), peer, "lrmd") == ""
     assert refusal(hello("program", "cibadmin"), peer, "cib") == ""
     assert refusal(hello("worker", "pengine"), peer, "lrmd") == "pengine may not connect to lrmd"
 
 
-def test_a_stranger_is_neither_worker_nor_program(stranger: Peer) -> None:
+def test_an_unprivileged_user_is_refused_as_worker_and_as_program(stranger: Peer) -> None:
     for peer in (stranger, Peer(pid=1, uid=4_000_000_000, gid=0)):
         assert refusal(hello("worker", "crmd"), peer, "lrmd") == f"uid {peer.uid} may not connect as a worker"
         told = refusal(hello("program", "cibadmin"), peer, "cib")
         assert told == f"uid {peer.uid} is neither root nor in group haclient"
 
 
-def test_the_clusters_group_makes_a_program_and_no_worker(stranger: Peer, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_cluster_group_may_be_a_program_but_not_a_worker(stranger: Peer, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(credentials, "CLUSTER_GROUP", grp.getgrgid(stranger.gid).gr_name)
     assert refusal(hello("program", "cibadmin"), stranger, "cib") == ""
     assert refusal(hello("worker", "crmd"), stranger, "cib") == f"uid {stranger.uid} may not connect as a worker"

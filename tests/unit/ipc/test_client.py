@@ -24,7 +24,7 @@ WELCOME = Welcome(protocol=PROTOCOL, name="attrd", node="n1", incarnation="i")
 
 
 def listen(root: Root, worker: str) -> socket.socket:
-    """In its predecessor's place, as a worker does it: in one step."""
+    """Listen on the worker's socket, replacing any old one atomically, as a worker does."""
     path = Path(root.socket_address(worker))
     path.parent.mkdir(parents=True, exist_ok=True)
     new = path.with_suffix(".new")
@@ -43,7 +43,7 @@ def welcome_one(listener: socket.socket) -> None:
         stream.sendall(frame(codec.encode(WELCOME), MAX_FRAME_BYTES))
 
 
-def test_a_frozen_worker_that_is_killed_has_a_successor(short_path: Path) -> None:
+def test_connecting_to_a_frozen_worker_is_retried_with_its_successor(short_path: Path) -> None:
     root = Root.choose(short_path)
     frozen = listen(root, "attrd")
 
@@ -70,7 +70,7 @@ def messages(stream: socket.socket) -> Iterator[Message]:
 
 
 def serve(root: Root, listener: socket.socket, lives: list[str], heard: list[str]) -> None:
-    """A worker and its successors: each hears one request, and "dies" over it or "answers"."""
+    """Act as a worker and its successors. Each receives one request, and then "dies" or "answers" as `lives` says."""
     for number, life in enumerate(lives, 1):
         stream, _ = listener.accept()
         with stream, listener:
@@ -87,7 +87,7 @@ def serve(root: Root, listener: socket.socket, lives: list[str], heard: list[str
 
 
 def ask_mortals(root: Root, lives: list[str], value: str) -> tuple[object, list[str]]:
-    """What came of it, and the ids of the requests that were heard."""
+    """Send one request to such workers. Return the answer or error text, and the request ids that they received."""
     heard: list[str] = []
     worker = threading.Thread(target=serve, args=(root, listen(root, "attrd"), lives, heard))
     with listen(root, "rmd"):
@@ -102,24 +102,24 @@ def ask_mortals(root: Root, lives: list[str], value: str) -> tuple[object, list[
     return answer, heard
 
 
-def test_a_successor_is_asked_the_same_again(short_path: Path) -> None:
+def test_the_request_is_resent_to_the_successor(short_path: Path) -> None:
     answer, heard = ask_mortals(Root.choose(short_path), ["dies", "dies", "answers"], value="5")
     assert isinstance(answer, Updated)
     assert heard == [answer.request_id] * 3
 
 
-def test_a_request_that_kills_every_worker_ends(short_path: Path) -> None:
+def test_resends_are_limited_if_every_worker_dies(short_path: Path) -> None:
     answer, _ = ask_mortals(Root.choose(short_path), ["dies"] * (1 + MAX_RESENDS), value="5")
     assert "closed the connection" in str(answer)
 
 
 @pytest.mark.parametrize("value", ["value++", "a+=3"])
-def test_what_would_count_twice_is_asked_once(short_path: Path, value: str) -> None:
+def test_a_non_idempotent_request_is_not_resent(short_path: Path, value: str) -> None:
     answer, _ = ask_mortals(Root.choose(short_path), ["dies"], value=value)
     assert "is not known" in str(answer)
 
 
-def test_where_nothing_lives_there_is_nothing_to_wait_for(short_path: Path) -> None:
+def test_connecting_fails_at_once_if_no_daemon_runs(short_path: Path) -> None:
     root = Root.choose(short_path)
     listen(root, "attrd").close()
     listen(root, "rmd").close()

@@ -22,7 +22,7 @@ def test_every_message_has_a_tag_of_its_own() -> None:
     assert all(isinstance(tag, str) and "." in tag for tag in tags)
 
 
-def test_a_message_comes_back_equal() -> None:
+def test_a_message_round_trips() -> None:
     order = RunOperation(
         resource=Resource(id="web", agent_class="ocf", agent_type="Dummy", provider="heartbeat"),
         operation="start", timeout_ms=20_000, parameters={"state": "/a b"},
@@ -57,7 +57,7 @@ def test_a_mutated_message_decodes_or_is_refused(data: st.DataObject) -> None:
 
 
 @given(st.lists(st.binary(min_size=1, max_size=LIMIT), max_size=8), st.integers(1, 50))
-def test_frames_survive_any_cut_of_the_stream(bodies: list[bytes], step: int) -> None:
+def test_frames_survive_any_split_of_the_stream(bodies: list[bytes], step: int) -> None:
     stream = b"".join(frame(body, LIMIT) for body in bodies)
     reader = FrameReader(LIMIT)
     found = [body for i in range(0, len(stream), step) for body in reader.feed(stream[i : i + step])]

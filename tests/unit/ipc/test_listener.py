@@ -33,7 +33,7 @@ def dial(path: Path) -> socket.socket:
     return stream
 
 
-def test_a_crowd_comes_in_a_few_at_a_time(tmp_path: Path) -> None:
+def test_many_connections_are_accepted_in_batches(tmp_path: Path) -> None:
     loop, taken = Loop(), []
     path = tmp_path / "run" / "test.sock"
     listener = Listener(path, loop, taken.append, 64)

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from ha.ipc.log_limits import Moderation
 
 
-def test_the_first_lines_are_told_and_the_rest_counted() -> None:
+def test_the_first_lines_are_logged_and_the_rest_counted() -> None:
     links = Moderation("links refused", max_lines=2, period_ms=1000)
     assert [links.admits(5) for _ in range(5)] == [True, True, False, False, False]
     assert links.summary(1004) == ""
@@ -18,7 +18,7 @@ def test_the_first_lines_are_told_and_the_rest_counted() -> None:
     assert links.admits(1006)
 
 
-def test_what_was_left_out_is_told_before_a_new_period_begins() -> None:
+def test_suppressed_lines_are_reported_before_a_new_period_begins() -> None:
     links = Moderation("links refused", max_lines=1, period_ms=1000)
     assert [links.admits(0), links.admits(0), links.admits(5000)] == [True, False, False]
     assert links.summary(5000).startswith("suppressed 2 more log lines")
