@@ -33,14 +33,14 @@ def test_the_last_save_wins_and_is_private(tmp_path: Path, plain: bool) -> None:
     assert not plain or file.read_bytes() == b"two"
 
 
-def test_what_a_crash_left_half_written_is_not_loaded(tmp_path: Path) -> None:
+def test_a_half_written_file_is_not_loaded(tmp_path: Path) -> None:
     Store(tmp_path).save(Persist("view", b"whole", plain=True))
     (tmp_path / ("view" + whole_file.SUFFIX)).write_bytes(b"hal")
     assert durable.load(tmp_path) == {"view": b"whole"}
     assert [path.name for path in tmp_path.iterdir()] == ["view"]
 
 
-def test_a_file_that_cannot_be_ours_is_named(tmp_path: Path) -> None:
+def test_an_oversized_file_is_an_error_that_names_it(tmp_path: Path) -> None:
     path = tmp_path / "view"
     with path.open("wb") as file:
         file.truncate(MAX_PERSISTED_BYTES + 1)
@@ -48,8 +48,8 @@ def test_a_file_that_cannot_be_ours_is_named(tmp_path: Path) -> None:
         durable.load(tmp_path)
 
 
-def test_a_power_cut_in_a_write_leaves_the_version_before(tmp_path: Path) -> None:
-    """Each byte of the place that is being written may be the old one, the new one, or neither."""
+def test_a_power_cut_during_a_write_leaves_the_previous_version(tmp_path: Path) -> None:
+    """Each byte of the slot that is being written may have its old value, its new value, or neither."""
     store = Store(tmp_path)
     path = tmp_path / f"view{pair_file.SUFFIX}"
     for number in range(4):
@@ -72,7 +72,7 @@ def test_a_corrupt_file_has_no_data(tmp_path: Path) -> None:
     assert durable.load(tmp_path) == {"view": b"new"}
 
 
-def test_a_full_disk_takes_what_was_there_before(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_disk_accepts_data_that_fits_the_existing_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     Store(tmp_path).save(Persist("view", b"x" * 1000))
 
     def is_full(*_: object, **__: object) -> None:
@@ -86,7 +86,7 @@ def test_a_full_disk_takes_what_was_there_before(tmp_path: Path, monkeypatch: py
     assert durable.load(tmp_path) == {"view": b"y" * 1900}
 
 
-def test_a_removed_file_comes_back(tmp_path: Path) -> None:
+def test_a_removed_file_is_recreated(tmp_path: Path) -> None:
     store = Store(tmp_path / "state")
     store.save(Persist("view", b"one"))
     (tmp_path / "state" / f"view{pair_file.SUFFIX}").unlink()

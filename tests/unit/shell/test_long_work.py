@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A worker beats during a long step for as long as the size of its data justifies."""
+"""A worker sends heartbeats during a long step, for a time that depends on the size of its data."""
 
 import hashlib
 import time
@@ -17,7 +17,7 @@ def worker(grown_mb):
 @pytest.mark.parametrize(
     ("grown_mb", "allowance_ms"), [(0, 0), (FREE_MB, 0), (FREE_MB + 10, 10 * MS_PER_MB), (10_000, MAX_ALLOWANCE_MS)]
 )
-def test_an_endless_loop_falls_silent_when_its_allowance_is_spent(grown_mb, allowance_ms):
+def test_an_endless_loop_stops_heartbeats_when_its_allowance_is_spent(grown_mb, allowance_ms):
     work, beats = worker(grown_mb)
     for turn in (1, 2):
         for _ in range(2 * MAX_ALLOWANCE_MS // TICK_MS):
@@ -26,7 +26,7 @@ def test_an_endless_loop_falls_silent_when_its_allowance_is_spent(grown_mb, allo
         work.on_loop_beat()
 
 
-def test_computing_beats_also_within_a_long_call():
+def test_heartbeats_continue_within_a_long_native_call():
     work, beats = worker(100)
     with work.ticking():
         give_up = time.process_time() + 10

@@ -47,16 +47,16 @@ def fired(short_path: Path, on_first: list[Effect]) -> list[str]:
     return machine.fired
 
 
-def test_both_fire(short_path: Path) -> None:
+def test_two_timers_with_the_same_deadline_both_fire(short_path: Path) -> None:
     assert fired(short_path, []) == ["first", "second"]
 
 
-def test_a_timer_disarmed_in_the_turn_in_which_it_ran_out_does_not_fire(short_path: Path) -> None:
+def test_a_timer_disarmed_in_the_turn_in_which_it_expires_does_not_fire(short_path: Path) -> None:
     assert fired(short_path, [Disarm("second")]) == ["first"]
 
 
 class Busy:
-    """Six timers run out together, and each takes 300 ms of a clock that stands still otherwise."""
+    """Six timers expire together. Each advances a fake clock by 300 ms."""
 
     def __init__(self) -> None:
         self.now: Instant = 1_000_000
@@ -73,7 +73,7 @@ class Busy:
         return []
 
 
-def test_a_worker_with_much_to_do_is_not_taken_for_hung(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_busy_worker_sends_heartbeats_between_steps(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     machine = Busy()
     monkeypatch.setattr(loop, "boot_time_ms", lambda: machine.now)
     monkeypatch.setattr(Beater, "beat", lambda _, now: machine.beats.append(now))
@@ -86,8 +86,8 @@ def test_a_worker_with_much_to_do_is_not_taken_for_hung(short_path: Path, monkey
     assert max(silences) == 300
 
 
-def test_processors_that_disagree_on_the_time_end_no_worker(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """As after a virtual machine's move: one of them is 5 ms behind the other."""
+def test_a_clock_that_steps_back_does_not_crash_a_worker(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """After a virtual machine is migrated, the clock of one CPU can be 5 ms behind that of another."""
     clock, looks = loop.boot_time_ms, itertools.count()
     monkeypatch.setattr(loop, "boot_time_ms", lambda: clock() - 5 * (next(looks) % 2))
     assert fired(short_path, []) == ["first", "second"]

@@ -22,13 +22,13 @@ def outcomes(limit: int, *calls: Call) -> list[object]:
     for call in calls:
         threads.run(call, found.append)
     threads.close(PATIENCE_S)
-    assert found == [], "only the loop is told"
+    assert found == [], "outcomes must be delivered on the loop"
     while not on_loop.empty():
         on_loop.get()()
     return found
 
 
-def test_one_thread_keeps_the_order_also_after_an_operating_error() -> None:
+def test_one_thread_keeps_the_order_even_after_an_os_error() -> None:
     failed, *others = outcomes(1, partial(os.stat, "/nonexistent"), *(partial(int, number) for number in range(50)))
     assert isinstance(failed, FileNotFoundError)
     assert others == list(range(50))
@@ -39,6 +39,6 @@ def test_a_call_that_blocks_holds_up_no_other() -> None:
     assert set(outcomes(3, meet, meet, meet)) == {0, 1, 2}
 
 
-def test_a_broken_invariant_is_raised_on_the_loop() -> None:
+def test_an_unexpected_exception_is_raised_on_the_loop() -> None:
     with pytest.raises(ValueError, match="no number"):
         outcomes(1, partial(int, "no number"))
