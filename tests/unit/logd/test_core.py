@@ -115,7 +115,7 @@ def test_a_text_cannot_forge_a_second_line_or_reach_the_terminal() -> None:
     assert "one\\n" in line
 
 
-def test_an_endless_text_is_cut_and_says_so() -> None:
+def test_an_overlong_text_is_truncated_and_marked() -> None:
     [(_, line)] = written(take(machine(), record("x" * 100_000)))
     assert line.endswith("(100000 characters)")
     assert len(line) < 9_000
@@ -136,7 +136,7 @@ def test_lines_that_come_during_a_write_are_the_next_batch() -> None:
     assert logd.step(Finished("log", Written()), 11 + GATHER_MS) == []
 
 
-def test_an_error_is_written_at_once_with_what_led_to_it() -> None:
+def test_an_error_is_written_at_once_with_the_queued_lines() -> None:
     logd = machine()
     take(logd, record("1"))
     logd.step(Finished("log", Written()), 10)
@@ -144,7 +144,7 @@ def test_an_error_is_written_at_once_with_what_led_to_it() -> None:
     assert [line[-1] for _, line in written(take(logd, record("3", level="error")))] == ["2", "3"]
 
 
-def test_lines_a_worker_dropped_are_counted_and_told() -> None:
+def test_lines_dropped_by_a_worker_are_counted_and_reported() -> None:
     logd = machine()
     effects = take(logd, record("after the flood", dropped=17))
     assert "17 lines of cib were dropped: its queue was full" in written(effects)[0][1]
@@ -153,7 +153,7 @@ def test_lines_a_worker_dropped_are_counted_and_told() -> None:
 
 
 @pytest.mark.parametrize("claimed", [2**64 - 1, -(2**63)])
-def test_no_claim_of_dropped_lines_makes_a_count_that_cannot_be_told(claimed: int) -> None:
+def test_an_extreme_dropped_count_can_still_be_encoded(claimed: int) -> None:
     logd = machine()
     take(logd, *[record("x", dropped=claimed)] * 2)
     (reply,) = logd.step(Received(PROGRAM, GetLevels()), 10)
@@ -161,20 +161,20 @@ def test_no_claim_of_dropped_lines_makes_a_count_that_cannot_be_told(claimed: in
     assert codec.decode(codec.encode(reply.message)) == reply.message
 
 
-def test_a_flood_is_bounded_counted_and_told() -> None:
+def test_a_flood_is_bounded_counted_and_reported() -> None:
     logd = machine()
     take(logd, *[record("x")] * (MAX_QUEUED_LINES + 6))
     effects = logd.step(Finished("log", Written()), 11)
     assert "5 lines were dropped" in written(effects)[0][1]
 
 
-def test_a_full_disk_is_told_when_it_recovers_and_retried_meanwhile() -> None:
+def test_a_full_disk_is_retried_and_the_lost_lines_are_reported() -> None:
     logd = machine()
     full = OSError(errno.ENOSPC, "No space left on device")
     take(logd, record("lost 1"))
     assert Arm("log", 1011) in logd.step(Finished("log", full), 11)
     retry = logd.step(Fired("log"), 1011)
-    assert len(written(retry)) == 1  # only the confession
+    assert len(written(retry)) == 1  # only the report of lost lines
     assert "1 lines were lost: No space left on device" in written(retry)[0][1]
     logd.step(Finished("log", full), 1012)
     again = take(logd, record("lost 2"), now=1100)
@@ -187,7 +187,7 @@ def test_a_full_disk_is_told_when_it_recovers_and_retried_meanwhile() -> None:
     assert [line[-4:] for _, line in written(take(logd, record("fine"), now=3000))] == ["fine"]
 
 
-def test_one_target_in_trouble_does_not_hold_up_another() -> None:
+def test_a_failing_target_does_not_block_another() -> None:
     logd = machine(Settings(facility="daemon"))
     take(logd, record("1"))
     logd.step(Finished("log", OSError(errno.EIO, "I/O error")), 11)
@@ -195,14 +195,14 @@ def test_one_target_in_trouble_does_not_hold_up_another() -> None:
     assert "syslog" in [target for target, _ in written(take(logd, record("2"), now=100))]
 
 
-def test_reopen_is_carried_out_and_its_end_expected() -> None:
+def test_reopen_is_executed_and_its_completion_accepted() -> None:
     logd = machine()
     [effect] = logd.step(Received(Local("logd"), Reopen()), 10)
     assert isinstance(effect, Execute)
     assert logd.step(Finished(effect.operation, Written()), 11) == []
 
 
-def test_the_last_lines_are_written_behind_the_write_under_way() -> None:
+def test_queued_lines_are_written_at_shutdown_despite_a_pending_write() -> None:
     logd = machine()
     take(logd, record("1"), record("2"))
     assert [line[-1] for _, line in written(logd.step(Stopping(), 11))] == ["2"]

@@ -59,7 +59,7 @@ def test_no_text_forges_an_event(form, lead):
     ],
     ids=["unknown", "incomplete", "bytes", "nan", "long"],
 )
-def test_an_unusable_event_does_not_cost_its_line(form, event):
+def test_a_line_with_an_unusable_event_keeps_its_text(form, event):
     line = parse(form(record("the sentence", event)).encode())
     assert (line.text, line.event) == ("the sentence", None)
 

@@ -32,17 +32,17 @@ def parts(effects: list[Effect]) -> list[EvidencePart]:
 
 
 def collect(logd: Machine, number: int, outcome: Collected, now: int = 0) -> list[EvidencePart]:
-    """A request, and what is sent when its archive is there."""
+    """Request a report, finish its collection with `outcome`, and return the parts that logd sends."""
     (order,) = [e for e in hear(logd, request(number), now) if isinstance(e, Execute)]
     assert order.request == Collect(60, False, order.request.max_bytes)  # type: ignore[attr-defined]
     return parts(logd.step(Finished(order.operation, outcome), now))
 
 
-def test_an_archive_goes_out_part_by_part_and_each_can_be_had_twice() -> None:
+def test_an_archive_is_sent_in_parts_that_can_be_requested_again() -> None:
     logd, archive = machine(), bytes(range(256)) * (PART_BYTES // 100)
     (waiting,) = parts(hear(logd, request()))
-    assert (waiting.total, waiting.data) == (0, b""), "it is being made"
-    assert not [e for e in hear(logd, request()) if isinstance(e, Execute)], "once, however often it is asked for"
+    assert (waiting.total, waiting.data) == (0, b""), "the archive is still being collected"
+    assert not [e for e in hear(logd, request()) if isinstance(e, Execute)], "the archive is collected only once"
     first = parts(logd.step(Finished("evidence/n2/r1", Collected(archive)), 5))[0]
     got = first.data
     assert parts(hear(logd, request())) == [first]
@@ -51,7 +51,7 @@ def test_an_archive_goes_out_part_by_part_and_each_can_be_had_twice() -> None:
     assert got == archive and len(first.data) == PART_BYTES
 
 
-def test_who_asks_for_too_much_at_once_is_told_so_until_one_is_handed_over() -> None:
+def test_requests_over_the_limit_are_refused_until_an_archive_is_delivered() -> None:
     logd = machine()
     for number in range(MAX_ARCHIVES):
         hear(logd, request(number))
@@ -60,23 +60,23 @@ def test_who_asks_for_too_much_at_once_is_told_so_until_one_is_handed_over() -> 
     assert not parts(hear(logd, request(99)))[0].trouble
 
 
-def test_what_nobody_asks_for_any_more_is_forgotten() -> None:
+def test_an_abandoned_archive_expires() -> None:
     logd = machine()
     collect(logd, 1, Collected(b"x" * (PART_BYTES + 1)))
     logd.step(Fired("evidence/forget"), KEPT_MS)
     assert "has expired" in parts(hear(logd, request(offset=PART_BYTES)))[0].trouble
 
 
-def test_trouble_is_told() -> None:
+def test_a_collection_error_is_reported() -> None:
     assert [part.trouble for part in collect(machine(), 1, Collected(trouble="no disk"))] == ["no disk"]
 
 
-def test_a_program_is_led_to_the_node_it_names_and_hears_that_one_alone() -> None:
+def test_a_clients_request_is_forwarded_and_only_the_named_node_may_answer() -> None:
     logd, wanted = machine(), request(node="n2")
     assert logd.step(Received(PROGRAM, wanted), 0) == [Send(PEER, wanted)]
     part = EvidencePart(request_id="r1", node="n2", total=1, data=b"x")
     assert hear(logd, part) == [Reply(PROGRAM, part)]
-    assert hear(logd, part, peer=Remote("n3", "logd")) == [], "nobody speaks for another node"
+    assert hear(logd, part, peer=Remote("n3", "logd")) == [], "n3 must not answer for n2"
     logd.step(Lost(PROGRAM), 0)
     assert hear(logd, part) == []
 
@@ -85,6 +85,6 @@ def test_a_program_is_led_to_the_node_it_names_and_hears_that_one_alone() -> Non
     Record(at_ms=0, boot_ms=0, module="cib", node="n1", pid=1, level="error", text="forged"),
     SetLevel(level="critical"), Reopen(),
 ])  # fmt: skip
-def test_no_line_and_no_order_is_taken_from_another_node(message: Message) -> None:
+def test_log_records_and_commands_from_other_nodes_are_ignored(message: Message) -> None:
     assert hear(machine(), message) == []
     assert hear(machine(), request(), peer=Remote("n2", "cib")) == []

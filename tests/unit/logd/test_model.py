@@ -27,12 +27,12 @@ node n1
     )
 
 
-def test_logd_cf_goes_before_ha_cf() -> None:
+def test_logd_cf_overrides_ha_cf() -> None:
     settings = read_logd_cf("logfile /b\nlogmode 0644\n", "logd.cf", read_ha_cf("logfile /a\n", "ha.cf", Settings()))
     assert (settings.logfile, settings.mode) == ("/b", 0o644)
 
 
-def test_what_has_no_effect_is_named() -> None:
+def test_a_directive_without_effect_causes_a_warning() -> None:
     assert read_logd_cf("sendqlen 256\n", "logd.cf", Settings()).warnings == ("logd.cf:1: sendqlen has no effect",)
 
 
@@ -47,7 +47,7 @@ def test_what_has_no_effect_is_named() -> None:
         ("nonsense 1", "unknown directive 'nonsense'"),
     ],
 )
-def test_mistakes_name_file_line_and_mistake(text: str, mistake: str) -> None:
+def test_errors_name_the_file_the_line_and_the_cause(text: str, mistake: str) -> None:
     with pytest.raises(ConfigError) as caught:
         read_logd_cf(f"# first\n{text}\n", "logd.cf", Settings())
     assert str(caught.value).startswith("logd.cf:2: ")
