@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Two nodes in haresources mode under virtual time: the worker's machine on each, with a network, scripts and fencing.
 
-After each step: no resource is active on two nodes that both live, and what each node says that it holds is true.
+Checks that no resource is active on two live nodes, and that a node which reports nothing running runs nothing.
 """
 
 from __future__ import annotations
@@ -56,7 +56,11 @@ NETWORK_MS = 1
 
 @dataclass
 class Node:
-    """`broken`: (resource, action) that fail. `lives`: serial of the worker's life, so that the dead get no events."""
+    """A simulated node.
+
+    `broken` holds the (resource, action) pairs that fail. `lives` numbers the worker's incarnations, so that events for
+    a dead worker are dropped.
+    """
 
     name: str
     peer: str
@@ -90,7 +94,7 @@ class PairWorld:
         self.nodes = {"alpha": Node("alpha", "beta"), "beta": Node("beta", "alpha")}
         self.cut = False
         self.held: list[tuple[str, Callable[[], None]]] = []
-        """What heartbeat repeats until it arrives, while the network is cut."""
+        """Messages that heartbeat retransmits until the network partition heals."""
         self.sessions = 0
         self.failback, self.unfenced_ms, self.resets = failback, unfenced_ms, resets
         self.haresources = parse(haresources, "haresources")
@@ -148,7 +152,7 @@ class PairWorld:
         self.at(DEADTIME_MS if cut else NETWORK_MS, self._see)
 
     def _see(self) -> None:
-        """What heartbeat says of the peer, when deadtime has shown it."""
+        """Report to each live node any change of its peer's state, as heartbeat does."""
         for node in self.nodes.values():
             if not node.up:
                 continue
@@ -170,7 +174,7 @@ class PairWorld:
     def start_worker(self, name: str) -> None:
         node = self.nodes[name]
         node.lives += 1
-        node.left = False  # a worker that signs on anew voids what was said before
+        node.left = False  # a new worker cancels its predecessor's NothingRuns
         node.timers.clear()
         node.worker = build(settings=Settings(name, node.peer, self.haresources, f"boot {name} {node.boots}",  # type: ignore[assignment]
                                               self.failback, self.devices, self.unfenced_ms, self.resets,
@@ -180,7 +184,7 @@ class PairWorld:
         self._tell_state(node)
 
     def kill_worker(self, name: str) -> None:
-        """rmd has it back at once; scripts that it began run on."""
+        """Kill the worker and restart it soon after, as rmd does. Scripts that it started keep running."""
         node = self.nodes[name]
         node.worker = None
         node.lives += 1
@@ -249,7 +253,7 @@ class PairWorld:
         self.at(NETWORK_MS, arrive)
 
     def restart_heartbeat(self, name: str) -> None:
-        """What was under way is lost; the peer stays where it was, and is looked for first by its neighbour."""
+        """Restart the node's heartbeat. Messages in flight are lost, and the node briefly sees its peer as `init`."""
         node = self.nodes[name]
         self.sessions += 1
         node.generation += 1
@@ -263,7 +267,7 @@ class PairWorld:
             self._tell_state(node)
 
     def _stop(self, node: Node, life: int) -> None:
-        """rmd ends the workers; heartbeat's goodbye follows."""
+        """Stop the workers, as rmd does. The peer gets the leave message, or waits deadtime if there is none."""
         if node.lives == life:
             said_goodbye = node.left
             node.up, node.worker = False, None
@@ -290,7 +294,7 @@ class PairWorld:
             self.step(node, Finished(operation, ScriptEnd(0)))
 
     def _script(self, node: Node, operation: str, request: RunScript, life: int, boot: int) -> None:
-        """A script runs to its end also when its worker died; not when its node did."""
+        """Finish a script. A script survives the death of its worker, but not that of its node."""
         if not node.up or node.boots != boot:
             return
         node.scripts_under_way -= 1
@@ -338,5 +342,5 @@ class PairWorld:
         self.post(self.nodes[name], Received(Local("rmd"), LeaveCluster()))
 
     def where(self) -> dict[str, str]:
-        """Of each resource that is active, its node."""
+        """Return the node of each active resource."""
         return {resource: node.name for node in self.nodes.values() if node.up for resource in sorted(node.active)}

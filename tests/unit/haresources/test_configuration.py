@@ -70,7 +70,7 @@ def test_settings(root: Root) -> None:
         (TWO + "auto_failback on\nautojoin any\n", "alpha a\n", "autojoin"),
     ],
 )
-def test_what_the_mode_cannot_be_run_with(root: Root, ha_cf: str, groups: str, problem: str) -> None:
+def test_unsupported_configurations_are_refused(root: Root, ha_cf: str, groups: str, problem: str) -> None:
     with pytest.raises(HaresourcesError) as caught:
         settings_of(root, parse_ha_cf(ha_cf, "ha.cf"), parse(groups, "haresources"))
     assert problem in str(caught.value)
@@ -89,11 +89,11 @@ def test_a_haresources_that_is_not_text(root: Root) -> None:
         ("NOT  running", False), ("is not yet running", False), ("stopped", False), ("", False), ("is dead", False),
     ],
 )  # fmt: skip
-def test_status_is_judged_by_words(text: str, running: bool) -> None:
+def test_script_status_is_judged_by_its_output(text: str, running: bool) -> None:
     assert ScriptEnd(0, text).running == running
 
 
-def test_the_words_of_a_hold() -> None:
+def test_holds_have_wire_names_and_are_mirrored_for_the_peer() -> None:
     assert [word_of(hold) for hold in (NOTHING, LOCAL, FOREIGN, ALL)] == ["none", "local", "foreign", "all"]
     assert [seen_from_peer(hold) for hold in (NOTHING, LOCAL, FOREIGN, ALL)] == [NOTHING, FOREIGN, LOCAL, ALL]
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fencing with the program `stonith`, which counts only if that succeeds."""
+"""Fencing with the `stonith` program, which confirms it only by exiting with 0."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ REQUEST = FencePeer(FenceDevice("*", "external/switch", "alpha beta"), "beta")
         ("exit 5", False, "exit code 5"),
     ],
 )
-def test_the_programs_word_counts(
+def test_the_exit_code_decides_whether_fencing_is_confirmed(
     script: str, confirmed: bool, text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     program = tmp_path / "stonith"

@@ -13,7 +13,7 @@ HEARTBEAT = Local("heartbeat")
 
 
 class OldPeer:
-    """Node beta by hand; alpha is ours."""
+    """A scripted Heartbeat 3.0.6 as node beta. Node alpha runs the worker under test."""
 
     def __init__(self) -> None:
         self.world = PairWorld(fencing=False)
@@ -30,7 +30,7 @@ class OldPeer:
         self.world.run(20)
 
     def say(self, kind: str, hold: str, run_ms: int = 500, **fields: str) -> list[str]:
-        """What alpha says in answer."""
+        """Send a message from beta, and return the messages that alpha sends in response."""
         self.world.said.clear()
         message = Announced(node="beta", fields={"t": kind, "rsc_hold": hold, **fields})
         self.world.post(self.alpha, Received(HEARTBEAT, message))
@@ -50,7 +50,7 @@ def stable(peer: OldPeer) -> None:
     assert peer.alpha.active == {"ip::1", "web"}
 
 
-def test_two_that_start_wait_for_each_other(peer: OldPeer) -> None:
+def test_two_starting_nodes_wait_for_each_other(peer: OldPeer) -> None:
     peer.say("starting", "")
     peer.say("resource", "none", rtype="full", isstable="0", run_ms=9_000)
     assert peer.alpha.active == set()
@@ -58,7 +58,7 @@ def test_two_that_start_wait_for_each_other(peer: OldPeer) -> None:
     assert peer.alpha.active == {"ip::1", "web"}
 
 
-def test_what_it_is_about_to_release_at_its_end_is_left_alone_until_it_has_left(peer: OldPeer) -> None:
+def test_groups_of_a_stopping_peer_start_only_after_it_has_left(peer: OldPeer) -> None:
     peer.say("resource", "none", rtype="full", isstable="0", info="shutdown", run_ms=60_000)
     assert peer.alpha.active == set()
     peer.state("left")
@@ -67,7 +67,7 @@ def test_what_it_is_about_to_release_at_its_end_is_left_alone_until_it_has_left(
 
 
 @pytest.mark.parametrize("restart", [False, True])
-def test_its_standby_is_done_when_it_says_done(peer: OldPeer, restart: bool) -> None:
+def test_groups_of_a_peer_going_standby_start_only_after_its_done(peer: OldPeer, restart: bool) -> None:
     stable(peer)
     assert peer.say("ask_resources", "all", info="me") == ["ask_resources all other"]
     peer.say("resource", "none", rtype="full", isstable="0", info="standby")
@@ -81,7 +81,7 @@ def test_its_standby_is_done_when_it_says_done(peer: OldPeer, restart: bool) -> 
     assert said == ["resource all full 1", "ask_resources all done"]
 
 
-def test_what_it_has_acquired_is_not_taken_back_before_it_says_so(peer: OldPeer) -> None:
+def test_groups_handed_to_the_peer_are_not_taken_back_before_its_report(peer: OldPeer) -> None:
     stable(peer)
     peer.world.standby("alpha", "all")
     peer.world.run(100)
@@ -93,20 +93,20 @@ def test_what_it_has_acquired_is_not_taken_back_before_it_says_so(peer: OldPeer)
     assert peer.alpha.active == set()
 
 
-def test_what_its_scripts_say_in_passing_is_not_the_whole(peer: OldPeer) -> None:
+def test_a_partial_report_from_the_peers_scripts_moves_nothing(peer: OldPeer) -> None:
     stable(peer)
     peer.say("resource", "foreign", info="mach_down", run_ms=5_000)
     assert peer.alpha.active == {"ip::1", "web"}
 
 
 def blink(peer: OldPeer) -> None:
-    """Our own heartbeat is restarted, and finds the other node again."""
+    """Simulate a restart of the local heartbeat, which then rediscovers the peer."""
     peer.state("init")
     peer.state("active")
 
 
 @pytest.mark.parametrize("event", ["worker", "heartbeat"])
-def test_what_it_acquires_from_us_is_not_taken_back_after_a_restart(peer: OldPeer, event: str) -> None:
+def test_groups_handed_to_the_peer_are_not_taken_back_after_a_restart(peer: OldPeer, event: str) -> None:
     stable(peer)
     peer.world.standby("alpha", "all")
     peer.world.run(100)
@@ -123,7 +123,7 @@ def test_what_it_acquires_from_us_is_not_taken_back_after_a_restart(peer: OldPee
     assert peer.alpha.worker.conversation.phase == "stable"
 
 
-def test_what_it_releases_for_us_is_not_started_before_after_a_restart_of_heartbeat(peer: OldPeer) -> None:
+def test_a_handover_still_waits_for_done_after_a_heartbeat_restart(peer: OldPeer) -> None:
     peer.say("resource", "all", rtype="full", isstable="1")
     peer.say("ask_resources", "foreign", info="me")
     blink(peer)
@@ -133,7 +133,7 @@ def test_what_it_releases_for_us_is_not_started_before_after_a_restart_of_heartb
     assert peer.alpha.active == {"ip::1", "web"}
 
 
-def test_its_done_counts_also_while_a_restarted_worker_looks(peer: OldPeer) -> None:
+def test_the_peers_done_counts_while_a_restarted_worker_is_probing(peer: OldPeer) -> None:
     stable(peer)
     peer.say("ask_resources", "all", info="me")
     peer.world.kill_worker("alpha")
@@ -144,8 +144,8 @@ def test_its_done_counts_also_while_a_restarted_worker_looks(peer: OldPeer) -> N
     assert peer.alpha.active == {"ip::1", "web", "ip::2", "db"}
 
 
-def test_what_it_releases_at_its_end_is_left_alone_by_a_node_that_did_not_hear_of_that_end(peer: OldPeer) -> None:
-    """It was told before we were there. Asked, it says what it says at its start: that it holds nothing."""
+def test_groups_of_a_stopping_peer_wait_even_if_its_shutdown_message_was_missed(peer: OldPeer) -> None:
+    """The peer announced its shutdown before alpha started. Asked now, it reports holding nothing, as at its start."""
     peer.say("resource", "none", rtype="full", isstable="0", run_ms=60_000)
     assert peer.alpha.active == set()
     peer.state("left")
@@ -153,7 +153,7 @@ def test_what_it_releases_at_its_end_is_left_alone_by_a_node_that_did_not_hear_o
     assert peer.alpha.active == {"ip::1", "web", "ip::2", "db"}
 
 
-def test_a_promise_ends_with_the_peer_also_for_a_worker_that_is_restarted_later(peer: OldPeer) -> None:
+def test_the_peers_death_cancels_a_handover_even_across_a_worker_restart(peer: OldPeer) -> None:
     stable(peer)
     peer.say("ask_resources", "all", info="me")
     peer.state("dead")

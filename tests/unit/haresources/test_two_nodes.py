@@ -28,12 +28,12 @@ def started(**options: object) -> PairWorld:
     return world
 
 
-def test_both_start_and_take_what_is_at_home_in_order() -> None:
+def test_each_node_starts_its_own_groups_in_order() -> None:
     world = started()
     assert [resource for node, resource in world.starts if node == "alpha"] == ["ip::1", "web"]
 
 
-def test_standby_and_takeover_move_groups_and_say_so_in_heartbeats_words() -> None:
+def test_standby_and_takeover_move_groups_with_heartbeat_3_messages() -> None:
     world = started()
     world.said.clear()
     world.standby("alpha")
@@ -60,8 +60,8 @@ def test_a_node_leaves_and_comes_back(failback: bool, after: dict[str, str]) -> 
     assert world.where() == after
 
 
-def test_what_a_node_has_given_away_stays_there_until_that_node_was_away() -> None:
-    """Also with auto_failback: an operator's standby is not undone, nor that of a node whose start has failed."""
+def test_groups_fail_back_after_standby_only_when_their_node_rejoins() -> None:
+    """Even auto_failback does not undo a standby, whether an operator or a failed start caused it."""
     world = started(failback=True)
     world.standby("alpha")
     world.run(60_000)
@@ -75,8 +75,8 @@ def test_what_a_node_has_given_away_stays_there_until_that_node_was_away() -> No
     assert world.where() == AT_HOME
 
 
-def test_a_program_may_want_its_node_to_go_standby() -> None:
-    """As ipfail does when its node reaches fewer ping nodes. What it says beside that is passed over."""
+def test_a_client_can_request_standby() -> None:
+    """ipfail does this when its node reaches fewer ping nodes. A request with an invalid `rsc_hold` is ignored."""
     world = started()
     for hold in ("", "everything", "all"):
         wish = Announced(node="alpha", fields={"t": "ask_resources", "rsc_hold": hold})
@@ -89,7 +89,7 @@ def test_a_lost_node_is_fenced_before_its_groups_start() -> None:
     world = started()
     world.cut_network(True)
     world.run(3_000)
-    assert [node.name for node in world.nodes.values() if node.up] == ["alpha"], "the first by name has a head start"
+    assert [node.name for node in world.nodes.values() if node.up] == ["alpha"], "the first node by name fences first"
     assert world.where() == ALL_ON_ALPHA
 
 
@@ -106,14 +106,14 @@ def test_without_fencing_a_lost_node_keeps_its_groups_until_an_operator_confirms
     assert world.answers[-1].accepted
 
 
-def test_a_confirmation_of_a_node_that_lives_is_refused() -> None:
+def test_confirming_a_live_node_as_dead_is_refused() -> None:
     world = started()
     world.confirm("alpha")
     world.run(1_000)
     assert world.answers[-1].text == "node beta is active, not lost"
 
 
-def test_after_an_unfenced_takeover_each_keeps_what_is_at_home() -> None:
+def test_each_node_keeps_its_own_groups_when_a_split_brain_heals() -> None:
     world = started(fencing=False, unfenced_ms=500)
     world.cut_network(True)
     world.run(5_000)
@@ -147,7 +147,7 @@ def test_a_restarted_worker_restarts_nothing() -> None:
     assert world.where() == ALL_ON_ALPHA
 
 
-def test_what_cannot_be_stopped_is_not_started_elsewhere() -> None:
+def test_a_resource_that_cannot_be_stopped_is_not_started_elsewhere() -> None:
     world = started()
     world.nodes["alpha"].broken.add(("ip::1", "stop"))
     world.standby("alpha")
@@ -157,8 +157,8 @@ def test_what_cannot_be_stopped_is_not_started_elsewhere() -> None:
     assert any("cannot stop" in line for line in world.nodes["alpha"].log)
 
 
-def test_what_has_lost_its_script_is_not_started_elsewhere() -> None:
-    """A package took /etc/init.d/web away while the service runs."""
+def test_a_resource_whose_script_vanished_is_not_started_elsewhere() -> None:
+    """A package removed /etc/init.d/web while the service was running."""
     world = started()
     world.nodes["alpha"].missing.add("web")
     world.standby("alpha")
@@ -166,7 +166,7 @@ def test_what_has_lost_its_script_is_not_started_elsewhere() -> None:
     assert world.where()["web"] == "alpha"
 
 
-def test_a_script_that_was_never_there_holds_nothing_up() -> None:
+def test_a_script_that_never_existed_does_not_block_failover() -> None:
     world = PairWorld()
     world.nodes["alpha"].missing.add("web")
     world.power_on("alpha", "beta")
@@ -190,7 +190,7 @@ def test_groups_may_share_a_resource() -> None:
     assert (alpha.active, beta.active) == ({"ip::1", "mail"}, {"ip::2", "mail"})
 
 
-def test_what_could_be_stopped_beside_what_could_not_runs_on() -> None:
+def test_other_groups_keep_running_when_one_fails_to_stop_for_standby() -> None:
     world = PairWorld(haresources="alpha a\nalpha b\nbeta c\n")
     world.power_on("alpha", "beta")
     world.run(10_000)
@@ -201,7 +201,7 @@ def test_what_could_be_stopped_beside_what_could_not_runs_on() -> None:
 
 
 @pytest.mark.parametrize("first", ["alpha", "beta"])
-def test_a_group_whose_home_is_changed_in_the_file_moves_when_both_have_read_it(first: str) -> None:
+def test_a_group_reassigned_in_the_file_moves_when_both_nodes_have_read_it(first: str) -> None:
     world = PairWorld(haresources="alpha a\nalpha b\nbeta c\n")
     world.power_on("alpha", "beta")
     world.run(10_000)
@@ -212,7 +212,7 @@ def test_a_group_whose_home_is_changed_in_the_file_moves_when_both_have_read_it(
     assert world.where() == {"a": "alpha", "b": "beta", "c": "beta"}
 
 
-def test_a_machine_is_reset_when_something_cannot_be_stopped_and_the_other_node_takes_over() -> None:
+def test_a_failed_stop_resets_the_node_and_the_peer_takes_over() -> None:
     world = started(resets=True)
     world.nodes["alpha"].broken.add(("ip::1", "stop"))
     world.standby("alpha")
@@ -224,7 +224,7 @@ def test_a_machine_is_reset_when_something_cannot_be_stopped_and_the_other_node_
     assert world.where() == ALL_ON_BETA
 
 
-def test_leaving_with_something_that_cannot_be_stopped_says_no_goodbye() -> None:
+def test_a_shutdown_with_a_failed_stop_sends_no_leave_message() -> None:
     world = started()
     world.nodes["alpha"].broken.add(("ip::1", "stop"))
     world.leave("alpha")
@@ -240,7 +240,7 @@ def test_a_group_that_cannot_start_goes_to_the_other_node() -> None:
     assert world.where() == ALL_ON_BETA
 
 
-def test_a_group_that_cannot_start_goes_to_the_other_node_also_when_that_is_busy_at_first() -> None:
+def test_a_group_that_cannot_start_moves_once_the_busy_peer_is_stable() -> None:
     world = PairWorld()
     world.nodes["alpha"].broken.add(("web", "start"))
     world.nodes["beta"].broken.add(("db", "stop"))
@@ -267,8 +267,8 @@ def test_a_group_that_cannot_start_is_tried_again_when_there_is_no_other_node() 
     assert world.where() == ALL_ON_ALPHA
 
 
-def test_a_node_that_leaves_fences_nobody(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The other one, cut off, may be the only one that still runs something."""
+def test_a_leaving_node_does_not_fence_its_peer(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The unreachable peer may be the only node that still runs resources."""
     shots = []
 
     def fail(self: PairWorld, node: Node, operation: str, _target: str, life: int) -> None:
@@ -287,7 +287,7 @@ def test_a_node_that_leaves_fences_nobody(monkeypatch: pytest.MonkeyPatch) -> No
     assert ("alpha", "leaving") not in shots
 
 
-def test_a_restart_of_heartbeat_sends_nothing_home_that_an_operator_has_moved() -> None:
+def test_a_heartbeat_restart_does_not_undo_an_operators_standby() -> None:
     world = started(failback=True)
     world.standby("alpha")
     world.run(5_000)
@@ -296,8 +296,8 @@ def test_a_restart_of_heartbeat_sends_nothing_home_that_an_operator_has_moved() 
     assert world.where() == ALL_ON_BETA
 
 
-def test_a_node_whose_processes_were_all_gone_asks_before_it_starts_what_it_held() -> None:
-    """The machine, or the container's kernel, ran on; the other node has taken over by an operator's word."""
+def test_a_node_whose_daemons_all_died_asks_its_peer_before_starting_groups() -> None:
+    """The kernel kept running, so the boot id is unchanged. The peer took over after an operator's confirmation."""
     world = started(fencing=False)
     world.power_off("alpha")
     world.run(3_000)
@@ -311,7 +311,7 @@ def test_a_node_whose_processes_were_all_gone_asks_before_it_starts_what_it_held
     assert world.where() == ALL_ON_BETA
 
 
-def test_what_runs_without_being_held_is_stopped_first() -> None:
+def test_a_stray_resource_is_stopped_at_startup() -> None:
     world = PairWorld()
     world.power_on("beta")
     world.nodes["beta"].active.add("web")
@@ -319,11 +319,11 @@ def test_what_runs_without_being_held_is_stopped_first() -> None:
     assert world.nodes["beta"].active == set()
 
 
-def test_what_runs_without_being_held_is_not_started_elsewhere_before_it_is_stopped() -> None:
+def test_a_stray_resource_is_not_started_elsewhere_before_it_is_stopped() -> None:
     world = PairWorld()
     world.power_on("alpha", "beta")
     beta = world.nodes["beta"]
-    beta.active.add("web")  # the machine's own start scripts did that
+    beta.active.add("web")  # started by the machine's own init scripts
     beta.broken.add(("web", "stop"))
     world.at(5_000, beta.broken.clear)
     world.run(20_000)
@@ -338,7 +338,7 @@ def test_the_checker_finds_a_takeover_without_proof(monkeypatch: pytest.MonkeyPa
         world.run(5_000)
 
 
-def test_the_checker_finds_a_release_that_is_said_too_early(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_checker_finds_a_release_that_is_announced_too_early(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Conversation, "_disown", lambda self, kinds: setattr(self, "owned", self.owned - kinds))
     world = started()
     world.nodes["alpha"].broken.add(("ip::1", "stop"))
@@ -353,8 +353,8 @@ WORDS = st.sampled_from(["starting", "resource", "ask_resources", "hb_takeover",
 
 @given(st.lists(st.dictionaries(st.sampled_from(["t", "rsc_hold", "isstable", "info", "st"]), WORDS), max_size=8))
 @settings(max_examples=60, deadline=None)
-def test_whatever_the_peer_says_the_worker_lives(said: list[dict[str, str]]) -> None:
-    """A peer that lies can have resources started twice; it cannot end the worker."""
+def test_no_peer_message_crashes_the_worker(said: list[dict[str, str]]) -> None:
+    """False messages from the peer can cause multiple active instances, but must not crash the worker."""
     world = PairWorld(fencing=False, unfenced_ms=60_000)
     world.power_on("alpha", "beta")
     world.run(2_000)
@@ -366,8 +366,8 @@ def test_whatever_the_peer_says_the_worker_lives(said: list[dict[str, str]]) -> 
 
 
 @pytest.mark.parametrize("seed", [*range(60), 10339, 12547])
-def test_random_lives(seed: int) -> None:
-    """Whatever is done to the two: never two copies, and in the end everything runs somewhere."""
+def test_random_faults_cause_no_split_brain(seed: int) -> None:
+    """Under random faults and commands, no resource is active on both nodes, and all of them run in the end."""
     world = PairWorld(seed, failback=bool(seed % 2), fencing=bool(seed % 3))
     chance = world.random
     world.power_on("alpha", "beta")
