@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A policy engine of a page, for scenarios of the crmd: one place for each primitive, probes, monitors, fencing.
+"""A minimal scheduler for crmd scenarios: one node for each primitive, probes, monitors and fencing.
 
-It is no yardstick of scheduling. It decides from the CIB alone, so that what the crmd fails to write is missed.
+It is not a reference for scheduling. It reads only the CIB, so a test fails if the crmd omits a write.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Three crmds, told in an operator's words: start, loss with and without fencing, DC loss, leave, failures."""
+"""Scenarios for three crmds: startup, node loss with and without fencing, DC loss, shutdown and failures."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def cluster(*names: str, configuration: str = RESOURCES) -> World:
 
 
 def active_on(world: World, resource: str) -> list[str]:
-    """By the agents' own account."""
+    """Return the nodes on which the resource is active, according to the lrmds."""
     where = {}
     for name, node in world.nodes.items():
         table = node.lrm.get(resource, {})
@@ -45,7 +45,7 @@ def active_on(world: World, resource: str) -> list[str]:
     return [name for name, active in where.items() if active]
 
 
-def test_three_nodes_start_the_oldest_leads_and_resources_run() -> None:
+def test_at_startup_the_oldest_node_becomes_dc_and_resources_start() -> None:
     world = World("n1", "n2", "n3", decide=decide)
     world.configure(RESOURCES)
     for name in world.names:
@@ -86,7 +86,7 @@ def test_a_node_without_an_id_gets_the_lowest_free_number_and_the_others_keep_th
     assert {name: world.state(name)["id"] for name in world.names} == {"n1": "n1", "n2": "2", "n3": "1"}
 
 
-def test_a_quiet_cluster_stays_quiet() -> None:
+def test_an_idle_cluster_schedules_only_at_the_recheck_interval() -> None:
     world = cluster("n1", "n2", "n3")
     before = len(world.schedules)
     world.run(14 * 60_000)
@@ -96,7 +96,7 @@ def test_a_quiet_cluster_stays_quiet() -> None:
     assert world.ran == []
 
 
-def test_the_loss_of_a_node_is_fenced_before_its_resources_move() -> None:
+def test_a_lost_node_is_fenced_before_its_resources_move() -> None:
     world = cluster("n1", "n2", "n3")
     world.lose("n1")
     assert world.run_until(lambda: ("n2", "A_start_0") in world.ran) < 50 + 40, world.story()
@@ -109,18 +109,18 @@ def test_the_loss_of_a_node_is_fenced_before_its_resources_move() -> None:
     assert world.confirmed.count("n1") >= 1
 
 
-def test_a_fence_that_fails_holds_the_resources_and_is_tried_again() -> None:
+def test_failed_fencing_blocks_recovery_and_is_retried() -> None:
     world = cluster("n1", "n2", "n3")
     world.fence_ok = lambda target: len(world.fences) > 3
     world.lose("n1")
     world.run(400)
-    assert world.fences.count("n1") == 2 and world.ran == [], "at once again, then with a rest"
+    assert world.fences.count("n1") == 2 and world.ran == [], "one immediate retry, then back-off"
     world.settle()
     assert ("n2", "A_start_0") in world.ran
     assert world.fences.count("n1") == 4
 
 
-def test_without_fencing_a_loss_counts_only_after_the_grace() -> None:
+def test_without_fencing_recovery_waits_for_the_takeover_grace() -> None:
     world = cluster("n1", "n2", "n3", configuration=options(stonith_enabled="false") + RESOURCES)
     world.lose("n3")
     world.settle()
@@ -141,14 +141,14 @@ def test_the_grace_is_the_skew_and_the_longest_chain_of_stops() -> None:
     assert world.state("n1")["in_ccm"] == "false"
 
 
-def test_grace_zero_moves_at_once_with_a_warning() -> None:
+def test_a_zero_grace_recovers_immediately_with_a_warning() -> None:
     world = cluster("n1", "n2", "n3", configuration=options(stonith_enabled="false", takeover_grace="0") + RESOURCES)
     world.lose("n1")
     assert world.run_until(lambda: ("n2", "A_start_0") in world.ran) <= 30
     assert "takeover-grace=0 without fencing" in world.story()
 
 
-def test_a_node_that_comes_back_in_its_grace_keeps_its_resources() -> None:
+def test_a_node_that_returns_within_the_grace_keeps_its_resources() -> None:
     world = cluster("n1", "n2", "n3", configuration=options(stonith_enabled="false") + RESOURCES)
     world.agree("n1", quorate=True)
     world.agree("n2", "n3", quorate=True)
@@ -159,7 +159,7 @@ def test_a_node_that_comes_back_in_its_grace_keeps_its_resources() -> None:
     assert not any("A_st" in what for _, what in world.ran)
 
 
-def test_a_clean_leave_needs_no_fence_and_no_grace() -> None:
+def test_a_clean_shutdown_needs_no_fencing_and_no_grace() -> None:
     world = cluster("n1", "n2", "n3")
     leave_cluster(world, "n1")
     world.run_until(lambda: world.nodes["n1"].left)
@@ -172,8 +172,8 @@ def test_a_clean_leave_needs_no_fence_and_no_grace() -> None:
     assert world.state("n1")["expected"] == "down" and world.state("n1")["in_ccm"] == "false"
 
 
-def test_a_node_leaves_only_when_its_lrm_says_so_too() -> None:
-    """The DC may have lost sight of a start; a leave message would be believed by all."""
+def test_a_node_leaves_only_when_its_lrm_reports_nothing_active() -> None:
+    """The DC may have missed a start, and every peer would trust the leave message."""
     world = cluster("n1", "n2", "n3")
     started = world.nodes["n1"].lrm["A"]["start", 0]
     world.nodes["n3"].lrm["A"] = {("start", 0): replace(started, user_data="9:9:0:x", call_id=9)}
@@ -184,8 +184,8 @@ def test_a_node_leaves_only_when_its_lrm_says_so_too() -> None:
     assert world.nodes["n3"].left and world.nodes["n3"].nothing_runs and active_on(world, "A") == ["n1"]
 
 
-def test_a_dc_on_which_nothing_runs_leaves() -> None:
-    """Its transition is over before its LRM has said that it may."""
+def test_a_dc_without_resources_shuts_down() -> None:
+    """Its transition ends before its LRM has confirmed that nothing is active."""
     world = cluster("n1", "n2", "n3", configuration="<resources/>")
     leave_cluster(world, "n1")
     world.run(1_000)
@@ -193,19 +193,19 @@ def test_a_dc_on_which_nothing_runs_leaves() -> None:
 
 
 @pytest.mark.parametrize("node", ["n1", "n2"], ids=["the DC", "another"])
-def test_a_leave_that_took_too_long_makes_nobody_believe_that_nothing_runs(node: str) -> None:
+def test_a_shutdown_that_times_out_does_not_claim_that_nothing_runs(node: str) -> None:
     world = cluster("n1", "n2", "n3", configuration=options(shutdown_escalation="5s") + RESOURCES)
-    world.decide = lambda root: Plan().graph()  # it is never told that it may go
+    world.decide = lambda root: Plan().graph()  # the shutdown is never allowed
     leave_cluster(world, node)
     world.run(6_000)
     assert world.nodes[node].left and not world.nodes[node].nothing_runs
 
 
-def test_a_node_that_was_told_to_leave_needs_no_fence_though_its_goodbye_is_lost() -> None:
+def test_an_approved_shutdown_needs_no_fencing_if_the_leave_message_is_lost() -> None:
     world = cluster("n1", "n2", "n3")
     leave_cluster(world, "n3")
     world.run_until(lambda: world.nodes["n3"].left)
-    world.run(2)  # its answer to the order to leave has arrived
+    world.run(2)  # its reply to the shutdown request has arrived
     world.lose("n3")
     world.run(5)
     world.settle()
@@ -213,7 +213,7 @@ def test_a_node_that_was_told_to_leave_needs_no_fence_though_its_goodbye_is_lost
     assert "n3 has shut down cleanly" in world.story()
 
 
-def test_a_lost_node_that_shows_up_without_a_crmd_is_not_taken_for_one_that_left() -> None:
+def test_a_lost_node_that_returns_without_a_crmd_is_not_treated_as_cleanly_down() -> None:
     world = cluster("n1", "n2", "n3")
     world.fence_ok = lambda target: False
     world.lose("n3")
@@ -224,8 +224,8 @@ def test_a_lost_node_that_shows_up_without_a_crmd_is_not_taken_for_one_that_left
     assert (state["in_ccm"], state["join"], state["expected"]) == ("true", "down", "member")
 
 
-def test_the_oldest_feature_set_leads() -> None:
-    """Rolling upgrade: n2 and n3 run the old release yet, n1 is the oldest and new already."""
+def test_the_node_with_the_oldest_feature_set_becomes_dc() -> None:
+    """Rolling upgrade: n2 and n3 still run the old release. n1 is the oldest member and is already upgraded."""
     world = World("n1", "n2", "n3", decide=decide)
     world.feature_sets = {"n2": "3.9.10", "n3": "3.9.10"}
     world.configure(RESOURCES)
@@ -240,7 +240,7 @@ def test_the_oldest_feature_set_leads() -> None:
 
 
 @pytest.mark.parametrize("old", [("n1",), ("n3",), ("n1", "n2"), ("n2", "n3")])
-def test_who_does_not_understand_the_cib_stands_back_in_every_view(old: tuple[str, ...]) -> None:
+def test_a_node_too_old_for_the_cib_never_becomes_dc(old: tuple[str, ...]) -> None:
     world = World("n1", "n2", "n3", decide=decide)
     world.feature_sets, world.too_old = dict.fromkeys(old, "3.9.10"), set(old)
     world.configure(RESOURCES)
@@ -253,7 +253,7 @@ def test_who_does_not_understand_the_cib_stands_back_in_every_view(old: tuple[st
         assert len(active_on(world, "A")) == 1
 
 
-def test_where_nobody_understands_the_cib_there_is_a_dc_and_nothing_is_started() -> None:
+def test_if_all_nodes_are_too_old_for_the_cib_a_dc_is_elected_and_starts_nothing() -> None:
     world = World("n1", "n2", "n3", decide=decide)
     world.too_old = set(world.names)
     world.configure(RESOURCES)
@@ -289,10 +289,10 @@ def test_a_dc_hands_over_to_a_member_with_an_older_feature_set() -> None:
 @pytest.mark.parametrize("old", [("n4",), ("n1", "n4")])
 @pytest.mark.parametrize("late_ms", [3, 30])
 @pytest.mark.parametrize("is_slow", [False, True])
-def test_the_oldest_feature_set_leads_though_others_were_told_its_view_late(
+def test_the_oldest_feature_set_wins_even_if_others_get_the_view_late(
     old: tuple[str, ...], late_ms: int, is_slow: bool
 ) -> None:
-    """They cannot answer its question. Were they taken for its equals, each would wait for the other to offer."""
+    """They cannot answer its query yet. If it assumed equal feature sets, each would wait for the other's offer."""
     world = World("n1", "n2", "n3", "n4", decide=decide)
     world.feature_sets = dict.fromkeys(old, "3.9.10")
     world.configure(RESOURCES)
@@ -323,8 +323,8 @@ def test_a_failed_monitor_is_counted_and_the_resource_recovered() -> None:
     assert "A_last_failure_0" in world.operations("n1", "A")
 
 
-def test_a_failure_is_recovered_though_somebody_changes_the_cib_without_a_pause() -> None:
-    """Every decision is out of date before it is made."""
+def test_a_failure_is_recovered_while_the_cib_changes_continuously() -> None:
+    """Every scheduler result is outdated before it arrives."""
     world = cluster("n1", "n2", "n3")
     monitor = next(o for o in recurring(world, "n1") if o.operation == "monitor" and o.interval_ms)
     world.never_rests = True
@@ -343,7 +343,7 @@ def test_a_failure_is_recovered_though_somebody_changes_the_cib_without_a_pause(
     assert active_on(world, "A") == ["n1"]
 
 
-def test_a_failed_monitor_is_seen_though_the_clock_was_set_back() -> None:
+def test_a_failed_monitor_is_noticed_after_the_clock_was_set_back() -> None:
     world = cluster("n1", "n2", "n3")
     monitor = next(o for o in recurring(world, "n1") if o.resource.id == "A")
     success = int(world.operations("n1", "A")["A_monitor_10000"]["last-rc-change"])
@@ -355,7 +355,7 @@ def test_a_failed_monitor_is_seen_though_the_clock_was_set_back() -> None:
     assert ("n1", "A_start_0") in world.ran
 
 
-def test_a_failed_start_is_fatal_here_and_moves_on() -> None:
+def test_a_failed_start_moves_the_resource_to_another_node() -> None:
     world = World("n1", "n2", "n3", decide=decide)
     world.configure(RESOURCES)
     world.outcome = lambda node, order: (
@@ -390,9 +390,9 @@ def test_a_joining_node_is_probed() -> None:
     assert world.state("n3")["join"] == "member"
 
 
-def test_a_cold_start_does_not_fence_who_comes_a_little_later() -> None:
+def test_a_cold_start_does_not_fence_a_slightly_late_node() -> None:
     world = cluster("n1", "n2", "n3")
-    for name in world.names:  # the whole cluster loses power; the status it kept says that all are in
+    for name in world.names:  # the whole cluster loses power; its stored status shows all nodes as members
         world.power_off(name)
     world.run(1_000)
     for name in ("n1", "n2"):
@@ -407,7 +407,7 @@ def test_a_cold_start_does_not_fence_who_comes_a_little_later() -> None:
     assert world.fences == [] and len(active_on(world, "A")) == 1
 
 
-def test_a_cold_start_fences_who_does_not_come_at_all() -> None:
+def test_a_cold_start_fences_a_node_that_never_joins() -> None:
     world = cluster("n1", "n2", "n3")
     for name in world.names:
         world.power_off(name)
@@ -418,7 +418,7 @@ def test_a_cold_start_fences_who_does_not_come_at_all() -> None:
     assert 4_900 <= took <= 5_100, "initdead"
 
 
-def test_a_part_without_quorum_elects_its_own_dc_and_stops_everything() -> None:
+def test_a_partition_without_quorum_elects_a_dc_and_stops_everything() -> None:
     world = cluster("n1", "n2", "n3", configuration=options(stonith_enabled="false") + RESOURCES)
     world.agree("n1", quorate=False)
     world.run_until(lambda: ("n1", "B_stop_0") in world.ran)
@@ -426,7 +426,7 @@ def test_a_part_without_quorum_elects_its_own_dc_and_stops_everything() -> None:
     assert world.nodes["n1"].crmd is not None and world.nodes["n1"].crmd.member.role.is_dc
 
 
-def test_two_nodes_the_half_that_fences_goes_on_with_quorum() -> None:
+def test_of_two_nodes_the_one_that_fences_gains_quorum() -> None:
     world = cluster("n1", "n2")
     world.lose("n1", quorate=False)
     world.run_until(lambda: ("n2", "A_start_0") in world.ran)
@@ -435,7 +435,7 @@ def test_two_nodes_the_half_that_fences_goes_on_with_quorum() -> None:
     world.settle()
 
 
-def test_two_nodes_the_former_dc_shoots_first() -> None:
+def test_of_two_nodes_the_former_dc_fences_first() -> None:
     world = cluster("n1", "n2")
     world.agree("n1", quorate=False)
     world.agree("n2", quorate=False)
@@ -443,7 +443,7 @@ def test_two_nodes_the_former_dc_shoots_first() -> None:
     world.run_until(lambda: world.confirmed.count("n2") > 0)
     shooter = next(line for line in world.story().splitlines() if "fencing n2" in line)
     assert " n1 crmd" in shooter
-    assert not any("stop" in what for _, what in world.ran), "nothing is stopped while the race is open"
+    assert not any("stop" in what for _, what in world.ran), "nothing is stopped during the fencing race"
 
 
 def recurring(world: World, name: str) -> list[RunOperation]:
@@ -464,7 +464,7 @@ def recurring(world: World, name: str) -> list[RunOperation]:
     ]
 
 
-def test_the_state_is_told_to_programs_on_every_node() -> None:
+def test_the_state_can_be_queried_on_every_node() -> None:
     world = cluster("n1", "n2", "n3")
     world.ask("n2", crm.GetState(request_id="1"))
     world.ask("n2", crm.GetState(request_id="2", node="n1"))
@@ -476,7 +476,7 @@ def test_the_state_is_told_to_programs_on_every_node() -> None:
     assert answers["3"].fsm == ""
 
 
-def test_clean_up_forgets_and_probes_again() -> None:
+def test_cleanup_deletes_the_history_and_probes_again() -> None:
     world = cluster("n1", "n2", "n3")
     world.ask("n3", crm.Cleanup(request_id="1", resource_id="A", only_failed=False))
     world.run_until(lambda: any(isinstance(a, crm.Done) and a.rc == 0 for a in world.replies))
@@ -488,7 +488,7 @@ def test_clean_up_forgets_and_probes_again() -> None:
     assert not any("start" in what or "stop" in what for _, what in world.ran)
 
 
-def test_the_timeline_of_a_recovery_is_told_on_every_node() -> None:
+def test_the_recovery_timeline_is_available_on_every_node() -> None:
     world = cluster("n1", "n2", "n3")
     world.lose("n1")
     world.run(1)
@@ -509,8 +509,8 @@ def test_the_timeline_of_a_recovery_is_told_on_every_node() -> None:
     assert [p.at_ms for p in told.phases] == sorted(p.at_ms for p in told.phases)
 
 
-def test_what_let_a_dc_leave_in_one_view_does_not_in_the_next() -> None:
-    """Cut off for a moment, it leads again, and a resource starts on it. The world asserts that its goodbye is true."""
+def test_permission_for_a_dc_to_leave_does_not_carry_over_to_the_next_view() -> None:
+    """After a brief partition it is DC again and starts a resource. The world checks that its leave is clean."""
     world = cluster("n1", "n2", "n3", configuration=options(stonith_enabled="false") + RESOURCES)
     dc = world.nodes["n1"].crmd
     assert dc is not None

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The crmd of any node may be killed between any two of its effects: nothing restarts, nothing runs twice.
+"""Killing any crmd between any two of its effects restarts no resource and runs none twice.
 
-Each case replays one story and kills one crmd before its n-th effect; rmd starts it again 20 ms later.
+Each case replays one scenario and kills one crmd before its n-th effect; rmd starts it again 20 ms later.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from tests.scenarios.crm.test_cluster import RESOURCES, active_on, cluster, leav
 from tests.scenarios.crm.world import World
 
 STRIDE = 1
-"""Between all effects; raise it for a quicker look."""
+"""Crash before every effect. Raise this for a quicker run."""
 
 
 def started(world: World) -> None:
@@ -26,7 +26,7 @@ def started(world: World) -> None:
 
 
 def check_single_copies(world: World) -> None:
-    """By the agents' own log: never a start while another copy may run, and never a needless stop."""
+    """Check in the agents' log that no resource is started while another instance may be active."""
     running: dict[str, str] = {}
     for node, what in world.ran:
         resource, task, _ = what.split("_")
@@ -76,7 +76,7 @@ def test_a_crash_while_a_lost_node_is_recovered(victim: str) -> None:
 
 
 @pytest.mark.parametrize("victim", ["n1", "n2", "n3"])
-def test_a_crash_in_a_quiet_cluster_moves_nothing(victim: str) -> None:
+def test_a_crash_in_an_idle_cluster_moves_nothing(victim: str) -> None:
     world = cluster("n1", "n2", "n3")
     world.kill(victim)
     world.at(20, lambda: world.start(victim))
@@ -99,7 +99,7 @@ def test_all_crmds_crash_at_once() -> None:
 
 
 def test_the_dc_crashes_while_an_agent_starts() -> None:
-    """The new DC hears of the start under way and waits for it."""
+    """The new DC learns of the pending start and waits for it."""
     world = World("n1", "n2", "n3", decide=decide)
     world.agent_ms = 500
     started(world)
@@ -113,7 +113,7 @@ def test_the_dc_crashes_while_an_agent_starts() -> None:
     assert [what for what in world.ran if what[1] == "A_start_0"] == [("n1", "A_start_0")]
 
 
-def test_a_crmd_that_stays_away_does_not_hold_up_an_election_for_ever() -> None:
+def test_an_absent_crmd_does_not_block_an_election_forever() -> None:
     world = cluster("n1", "n2")
     world.kill("n1")
     took = world.run_until(lambda: world.dcs() == ["n2"])
@@ -124,7 +124,7 @@ def test_a_crmd_that_stays_away_does_not_hold_up_an_election_for_ever() -> None:
     assert world.dc() == "n2" and world.ran == []
 
 
-def test_a_dc_that_is_asked_to_end_hands_over_at_once() -> None:
+def test_a_stopping_dc_hands_over_immediately() -> None:
     world = cluster("n1", "n2", "n3")
     world.step("n1", "crmd", Stopping())
     assert world.run_until(lambda: world.dcs() == ["n2"], 1_000) <= 110, "an offer is repeated every 100 ms"
@@ -149,8 +149,8 @@ def test_the_tengine_crashes_while_an_agent_starts() -> None:
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_lost_messages_are_repeated(seed: int) -> None:
-    """Every n-th message between crmds is lost, in every phase; the story ends the same."""
+def test_lost_messages_are_resent(seed: int) -> None:
+    """Some messages between crmds are lost in every phase, and the outcome is the same."""
     world = World("n1", "n2", "n3", decide=decide)
     sent = 0
 
@@ -184,7 +184,7 @@ def test_a_dc_of_an_older_view_is_refused() -> None:
     assert any("rejected action" in str(e) for e in effects)
 
 
-def test_two_parts_that_merge_agree_on_one_dc() -> None:
+def test_merging_partitions_agree_on_one_dc() -> None:
     world = cluster("n1", "n2", "n3", "n4")
     world.agree("n1", "n2", quorate=False)
     world.agree("n3", "n4", quorate=False)
@@ -200,8 +200,8 @@ def test_two_parts_that_merge_agree_on_one_dc() -> None:
 
 
 @pytest.mark.parametrize("delay_ms", range(6, 40))
-def test_agents_at_work_hold_up_no_recovery(delay_ms: int) -> None:
-    """Whatever was on its way between crmd, tengine and the nodes when one was lost, which had joined."""
+def test_running_agents_do_not_delay_recovery(delay_ms: int) -> None:
+    """This holds whichever messages are in flight between crmd, tengine and the nodes when a member is lost."""
     world = World("n1", "n2", "n3", decide=decide)
     started(world)
     world.run(delay_ms)
@@ -211,7 +211,7 @@ def test_agents_at_work_hold_up_no_recovery(delay_ms: int) -> None:
     check_single_copies(world)
 
 
-def test_a_node_that_was_never_started_holds_up_no_recovery_when_the_dcs_crmd_is_replaced() -> None:
+def test_a_node_that_never_started_does_not_delay_recovery_after_a_dc_restart() -> None:
     world = World("n1", "n2", "n3", decide=decide)
     world.configure(RESOURCES)
     for name in ("n1", "n2"):

@@ -28,7 +28,7 @@ def last_status(world: World) -> str | None:
     return world.operations("n1", "A").get("A_last_0", {}).get("op-status")
 
 
-def test_without_fencing_a_start_is_in_the_status_before_it_begins() -> None:
+def test_without_fencing_a_start_is_recorded_before_it_begins() -> None:
     world = starting(UNFENCED)
     world.run_until(lambda: ("n1", "A_start_0") in world.ran)
     assert last_status(world) == "-1"
@@ -36,17 +36,17 @@ def test_without_fencing_a_start_is_in_the_status_before_it_begins() -> None:
     assert last_status(world) == "0" and active_on(world, "A") == ["n1"]
 
 
-def test_with_fencing_only_a_start_that_takes_long_is() -> None:
+def test_with_fencing_only_a_slow_start_is_recorded_as_pending() -> None:
     world = starting(RESOURCES, agent_ms=2_000)
     world.run_until(lambda: ("n1", "A_start_0") in world.ran)
-    assert last_status(world) == "0", "that of the probe"
+    assert last_status(world) == "0", "the status of the probe"
     world.run(600)
     assert last_status(world) == "-1"
     world.settle()
     assert last_status(world) == "0" and active_on(world, "A") == ["n1"]
 
 
-def test_a_start_that_the_lrm_would_not_begin_is_decided_anew() -> None:
+def test_a_start_cancelled_by_the_lrm_is_rescheduled() -> None:
     world = starting(UNFENCED)
     world.run_until(lambda: ("n1", "A_start_0") in world.ran)
     node = world.nodes["n1"]
@@ -74,8 +74,8 @@ def test_a_crash_while_an_unfenced_cluster_starts(victim: str) -> None:
 
 
 @pytest.mark.parametrize(("action", "called"), [("reload", "A_reload_0"), ("reload-agent", "A_reload-agent_0")])
-def test_an_agent_is_told_to_reload_in_its_own_words(action: str, called: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Also by a crmd that has not read its meta-data yet."""
+def test_a_reload_uses_the_advertised_action(action: str, called: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """This also holds for a crmd that has not read the agent's metadata yet."""
     parameter = '<parameter name="state" unique="0" reloadable="1"/>'
     metadata = f'<r><parameters>{parameter}</parameters><actions><action name="{action}"/></actions></r>'
     monkeypatch.setattr("tests.scenarios.crm.world.METADATA", metadata)

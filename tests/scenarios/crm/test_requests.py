@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Requests of programs through any node, and local workers that are silent, slow or restarted."""
+"""Client requests through any node, and local workers that are unresponsive, slow or restarted."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def done(world: World) -> crm.Done:
     return next(a for a in world.replies if isinstance(a, crm.Done))
 
 
-def test_a_resource_that_is_said_to_fail_is_recovered() -> None:
+def test_a_manually_failed_resource_is_recovered() -> None:
     world = cluster("n1", "n2", "n3")
     world.ask("n3", crm.FailResource(request_id="1", resource_id="A", node="n1"))
     assert done(world).rc == 0
@@ -37,7 +37,7 @@ def test_a_resource_that_is_said_to_fail_is_recovered() -> None:
         (crm.RemoveNode(request_id="1", node="n3"), 1, "stop it first"),
     ],
 )
-def test_a_request_that_makes_no_sense_is_refused_with_a_reason(request_: crm.Message, rc: int, word: str) -> None:
+def test_an_invalid_request_is_refused_with_a_reason(request_: crm.Message, rc: int, word: str) -> None:
     world = cluster("n1", "n2", "n3")
     world.ask("n2", request_)
     answer = done(world)
@@ -52,7 +52,7 @@ def test_a_node_that_was_fenced_can_be_removed() -> None:
     world.run_until(lambda: world.state("n3").get("expected") == "down")
     world.settle()
     world.ask("n2", crm.RemoveNode(request_id="1", node="n3"))
-    assert world.state("n3"), "ccm comes first: until it has agreed the node could come back"
+    assert world.state("n3"), "the entry stays until ccm has agreed to the removal"
     world.settle()
     assert done(world).rc == 0
     assert [(change.node, change.change) for change in world.changes] == [("n3", "delete")]
@@ -60,7 +60,7 @@ def test_a_node_that_was_fenced_can_be_removed() -> None:
     assert [n.get("uname") for n in world.root.iterfind("configuration/nodes/node")] == ["n1", "n2"]
 
 
-def test_what_ccm_refuses_changes_nothing() -> None:
+def test_a_node_change_refused_by_ccm_has_no_effect() -> None:
     world = cluster("n1", "n2", "n3")
     world.lose("n3")
     world.run_until(lambda: world.state("n3").get("expected") == "down")
@@ -73,7 +73,7 @@ def test_what_ccm_refuses_changes_nothing() -> None:
     assert world.state("n3")
 
 
-def test_a_node_is_added_by_way_of_any_member() -> None:
+def test_a_node_can_be_added_through_any_member() -> None:
     world = cluster("n1", "n2", "n3")
     world.ask("n3", crm.AddNode(request_id="1", node="n4", votes=2))
     world.settle()
@@ -91,10 +91,10 @@ def test_a_lost_node_that_is_not_confirmed_down_cannot_be_removed_or_cleaned_up(
     world.replies.clear()
     world.ask("n1", crm.Cleanup(request_id="2", only_failed=False))
     assert done(world).rc == 0
-    assert world.operations("n3", "A"), "what it may still run is not forgotten"
+    assert world.operations("n3", "A"), "the history of the unconfirmed node is kept"
 
 
-def test_clean_up_of_failures_leaves_what_is_well_alone() -> None:
+def test_cleanup_of_failures_leaves_healthy_resources_alone() -> None:
     world = cluster("n1", "n2", "n3")
     monitor = next(o for o in recurring(world, "n1") if o.resource.id == "A")
     world.result("n1", monitor, 7)
@@ -120,7 +120,7 @@ def test_a_node_without_a_dc_leaves_when_nothing_runs_on_it() -> None:
     assert took <= 2_000
 
 
-def test_rmd_that_starts_anew_hears_again_that_we_left() -> None:
+def test_a_restarted_rmd_is_notified_again_that_the_node_has_left() -> None:
     world = cluster("n1", "n2", "n3")
     leave_cluster(world, "n2")
     world.run_until(lambda: world.nodes["n2"].left)
@@ -131,7 +131,7 @@ def test_rmd_that_starts_anew_hears_again_that_we_left() -> None:
     assert world.nodes["n2"].left
 
 
-def test_a_person_fences_a_member_and_its_resources_move_once() -> None:
+def test_after_manual_fencing_resources_move_once() -> None:
     world = cluster("n1", "n2", "n3")
     world.power_off("n1")
     fenced = Fenced(request_id="by hand", target="n1", action="reboot", ok=True, device="switch")
@@ -143,7 +143,7 @@ def test_a_person_fences_a_member_and_its_resources_move_once() -> None:
     assert active_on(world, "A") == ["n2"] and world.fences == []
 
 
-def test_what_fails_while_attrd_is_away_is_tried_again_with_growing_pauses() -> None:
+def test_failures_while_attrd_is_down_are_retried_with_backoff() -> None:
     world = cluster("n1", "n2", "n3")
     world.mute.add("attrd")
     world.outcome = lambda node, order: 1 if (order.operation, order.interval_ms) == ("start", 0) else 0
@@ -155,14 +155,14 @@ def test_what_fails_while_attrd_is_away_is_tried_again_with_growing_pauses() -> 
     world.power_off("n3")
     world.agree("n1", "n2")
     world.run(1_000)
-    assert world.fences == ["n3"], "a loss waits for no counts"
+    assert world.fences == ["n3"], "fencing does not wait for fail counts"
     world.mute.discard("attrd")
     world.run(2_000)
     starts = [what for _, what in world.ran if what == "A_start_0"]
     assert len([name for name, _ in world.attributes if name == "fail-count-A#start_0"]) == len(starts)
 
 
-def test_an_attrd_that_does_not_answer_holds_nothing_up_for_ever() -> None:
+def test_an_unresponsive_attrd_does_not_block_recovery_forever() -> None:
     world = cluster("n1", "n2", "n3")
     world.mute.add("attrd")
     monitor = next(o for o in recurring(world, "n1") if o.resource.id == "A")
@@ -172,7 +172,7 @@ def test_an_attrd_that_does_not_answer_holds_nothing_up_for_ever() -> None:
     assert "scheduling without the latest fail counts" in world.story()
 
 
-def test_a_policy_engine_that_starts_anew_is_asked_again() -> None:
+def test_a_restarted_pengine_gets_the_request_again() -> None:
     world = cluster("n1", "n2", "n3")
     world.mute.add("pengine")
     world.configure(RESOURCES.replace('id="B"', 'id="C"'))
@@ -184,7 +184,7 @@ def test_a_policy_engine_that_starts_anew_is_asked_again() -> None:
     assert active_on(world, "C") == ["n1"]
 
 
-def test_the_cib_worker_starts_anew_and_nothing_is_lost() -> None:
+def test_a_cib_restart_loses_no_result() -> None:
     world = cluster("n1", "n2", "n3")
     monitor = next(o for o in recurring(world, "n1") if o.resource.id == "A")
     world.writer = None
@@ -200,7 +200,7 @@ def test_the_cib_worker_starts_anew_and_nothing_is_lost() -> None:
     assert "A_last_failure_0" in world.operations("n1", "A")
 
 
-def test_the_lrmd_starts_anew_and_is_asked_again() -> None:
+def test_an_lrmd_restart_neither_loses_nor_repeats_a_start() -> None:
     world = World("n1", "n2", "n3", decide=decide)
     world.configure(RESOURCES)
     world.agent_ms = 300
@@ -216,7 +216,7 @@ def test_the_lrmd_starts_anew_and_is_asked_again() -> None:
     assert active_on(world, "A") == ["n1"]
 
 
-def test_nothing_new_begins_while_the_view_is_in_doubt() -> None:
+def test_no_action_starts_while_the_view_is_in_doubt() -> None:
     world = cluster("n1", "n2", "n3")
     for name in world.names:
         world.give(name, "ccm", MembershipEvent(event="NOT_PRIMARY", view=world.views[name]))
@@ -231,7 +231,7 @@ def test_nothing_new_begins_while_the_view_is_in_doubt() -> None:
     assert active_on(world, "C") == ["n1"] and world.dc() == "n1"
 
 
-def test_the_policy_engine_says_when_time_alone_changes_the_decision() -> None:
+def test_the_scheduler_runs_again_at_the_recheck_time() -> None:
     world = World("n1", "n2", "n3", decide=decide)
     world.recheck_at_s = WALL_MS // 1000 + 60
     world.configure(RESOURCES)

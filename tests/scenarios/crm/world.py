@@ -116,7 +116,7 @@ class Node:
 
 
 class World(Simulation):
-    """`decide(cib)` is the policy engine: a graph for the CIB as text. `outcome(node, order)` is every agent."""
+    """A simulated cluster. `decide(cib)` returns the transition graph; `outcome(node, order)` an agent's exit code."""
 
     def __init__(self, *names: str, decide: Callable[[etree._Element], str] | None = None) -> None:
         super().__init__(1_000)
@@ -151,10 +151,10 @@ class World(Simulation):
         self.confirmed: list[str] = []
         self.changes: list[ChangeNodes] = []
         self.refuse_nodes = ""
-        """Why ccm changes no nodes."""
+        """If set, ccm refuses node changes with this reason."""
         self.mute: set[str] = set()
         self.never_rests = False
-        """The CIB is changed so often that news of it are always under way."""
+        """True if the CIB changes so often that a change notification is always in flight."""
         self.wall_ms = WALL_MS
         self.recheck_at_s = 0
 
@@ -180,7 +180,7 @@ class World(Simulation):
     # Machines --------------------------------------------------------------------------------------------------------
 
     def start(self, name: str) -> None:
-        """A crmd (again); its links come up in some order, then ccm tells the view."""
+        """Start or restart a crmd, connect its links, and send it the current view."""
         node = self.nodes[name]
         core = build(
             node=name,
@@ -229,7 +229,7 @@ class World(Simulation):
         self.nodes[name].daemons[module].give(event)
 
     def give(self, name: str, module: str, message: Message, delay_ms: int = 0) -> None:
-        """A message of a neighbour to a crmd, later."""
+        """Deliver a message from a local worker to a crmd after `delay_ms`."""
         incarnation = self.nodes[name].incarnations
 
         def deliver() -> None:
@@ -255,7 +255,7 @@ class World(Simulation):
     # Membership ------------------------------------------------------------------------------------------------------
 
     def agree(self, *members: str, quorate: bool | None = None, left: tuple[str, ...] = ()) -> View:
-        """A new view, told to its members."""
+        """Form a new view and send it to its members."""
         self.instance += 1
         before = [n for n in members if n in self.views]
         old = {m for n in before for m in self.views[n].names()}
@@ -284,7 +284,7 @@ class World(Simulation):
         return MembershipEvent(event="NEW_MEMBERSHIP" if view.quorate else "INVALID", view=view)
 
     def lose(self, name: str, quorate: bool | None = None) -> None:
-        """Power-off, and the others' view without it."""
+        """Power off a node, and send the others a view without it."""
         rest = [n for n in self.views if n != name]
         self.power_off(name)
         self.agree(*rest, quorate=quorate)
@@ -313,7 +313,7 @@ class World(Simulation):
     def _heartbeat(self, node: Node, message: Message) -> None:
         assert isinstance(message, NothingRuns)
         active = node.history().active()
-        assert not active, f"it is not true: {active}"
+        assert not active, f"NothingRuns was sent with active resources: {active}"
         node.nothing_runs = True
 
     def _rmd(self, node: Node, message: Message) -> None:
@@ -393,7 +393,7 @@ class World(Simulation):
                 self.give(other, "stonithd", answer, delay_ms)
 
     def _cut_power(self, target: str) -> None:
-        """The switch works; ccm misses the node a little later if it was in the view."""
+        """Power off the target. If it was a member, ccm notices the loss a little later."""
         was_member = target in self.views
         self.power_off(target)
         if was_member and self.views:
@@ -604,7 +604,7 @@ class World(Simulation):
         known[(order.operation, order.interval_ms)] = result
         self.give(name, "lrmd", result)
 
-    # Looking ---------------------------------------------------------------------------------------------------------
+    # Inspection ------------------------------------------------------------------------------------------------------
 
     def dcs(self) -> list[str]:
         return [n for n, node in self.nodes.items() if node.crmd is not None and node.crmd.member.role.is_dc]
@@ -619,7 +619,7 @@ class World(Simulation):
         return crmd.member.fsm.state if crmd is not None else ""
 
     def idle(self) -> bool:
-        """One DC, idle, everybody else its member."""
+        """Return True if there is one idle DC and all other nodes have joined it."""
         alive = [n for n, node in self.nodes.items() if node.crmd is not None and n in self.views]
         return (
             sum(self.fsm(n) == "S_IDLE" for n in alive) == 1

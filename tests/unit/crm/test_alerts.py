@@ -61,17 +61,17 @@ def result(
     )
 
 
-# What is configured ---------------------------------------------------------------------------------------------------
+# Configuration --------------------------------------------------------------------------------------------------------
 
 
-def test_without_recipients_once_and_else_once_for_each() -> None:
+def test_an_agent_is_called_once_per_recipient_or_once_without_any() -> None:
     (only,) = agents("")
     assert (only.recipient, only.timeout_ms, only.timestamp_format) == (None, 30_000, "%H:%M:%S.%06N")
     two = agents('<recipient id="r1" value="x"/><recipient id="r2" value="y"/>')
     assert [agent.recipient for agent in two] == ["x", "y"]
 
 
-def test_what_a_recipient_says_goes_before_what_its_alert_says() -> None:
+def test_recipient_settings_override_alert_settings() -> None:
     inner = pair("timeout", "5s") + pair("colour", "red", "instance_attributes", number=2)
     own = pair("timeout", "2min", number=3) + pair("colour", "blue", "instance_attributes", number=4)
     one, two = agents(inner + f'<recipient id="r1" value="x">{own}</recipient><recipient id="r2" value="y"/>')
@@ -89,7 +89,7 @@ def test_what_a_recipient_says_goes_before_what_its_alert_says() -> None:
         (pair("timeout", "soon"), 1),
     ],
 )
-def test_enabled(inner: str, count: int) -> None:
+def test_the_enabled_attribute_switches_alerts_and_recipients_off(inner: str, count: int) -> None:
     assert len(agents(inner)) == count
 
 
@@ -118,7 +118,7 @@ EVENTS = {
         ("<select><select_resources/></select>", []),
     ],
 )
-def test_selection(inner: str, wanted: list[str]) -> None:
+def test_select_chooses_the_event_kinds(inner: str, wanted: list[str]) -> None:
     (agent,) = agents(inner)
     assert [name for name, event in EVENTS.items() if agent.wants(event)] == wanted
 
@@ -136,14 +136,14 @@ def test_selection(inner: str, wanted: list[str]) -> None:
         '<nvpair name="timeout" value="999999999999999999999"/></meta_attributes></alert></alerts>',
     ],
 )  # fmt: skip
-def test_whatever_a_cib_without_validation_holds_can_be_read(section: str) -> None:
+def test_a_malformed_alerts_section_can_be_read(section: str) -> None:
     for agent in read_alerts(etree.fromstring(section), NIGHT_S):
         for event in EVENTS.values():
             agent.wants(event)
         assert agent.timeout_ms > 0
 
 
-# What events say ------------------------------------------------------------------------------------------------------
+# Event variables ------------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -156,7 +156,7 @@ def test_whatever_a_cib_without_validation_holds_can_be_read(section: str) -> No
         result("start", 1, "invalid", call_id=0),
     ],
 )
-def test_nobody_is_alerted_of_an_expected_probe_or_of_what_did_not_run(quiet: OperationResult) -> None:
+def test_expected_probes_and_unexecuted_operations_cause_no_alert(quiet: OperationResult) -> None:
     assert resource_event("n1", quiet, AT_MS) is None
 
 
@@ -170,13 +170,13 @@ def test_nobody_is_alerted_of_an_expected_probe_or_of_what_did_not_run(quiet: Op
         (result("start", 77), {"rc": "77", "desc": "code 77"}),
     ],
 )
-def test_what_is_said_of_an_operation(told: OperationResult, says: dict[str, str]) -> None:
+def test_the_variables_of_a_resource_event(told: OperationResult, says: dict[str, str]) -> None:
     event = resource_event("n1", told, AT_MS)
     assert event is not None and event.kind == "resource"
     assert {"node": "n1", "rsc": "web", **says}.items() <= event.variables.items()
 
 
-def test_what_is_said_of_nodes_fencing_and_attributes() -> None:
+def test_the_variables_of_node_fencing_and_attribute_events() -> None:
     assert EVENTS["node"].variables == {"node": "n2", "nodeid": "2", "desc": "lost"}
     assert EVENTS["attribute"].variables == {"node": "n2", "attribute_name": "pingd", "attribute_value": "100"}
     failed = Fenced(request_id="r", target="n2", action="reboot", ok=False, executor="n3", reason="no device")
@@ -205,7 +205,7 @@ NVPAIR = '<nvpair id="status-2-a.b" name="a#b" value="1"/>'
         (f'<change operation="create" path="{STATE}/lrm"/>', None),
     ],
 )  # fmt: skip
-def test_attributes_in_a_change_of_the_cib(change: str, written: tuple[str, str] | None) -> None:
+def test_attribute_changes_are_extracted_from_a_cib_diff(change: str, written: tuple[str, str] | None) -> None:
     diff = f'<diff format="2">{change}</diff>'
     changed = Changed(generation=1, version=Version(0, 1, 1), digest="", diff=diff)
     expected = () if written is None else (AttributeChange("2", "status-2-a.b", *written),)
@@ -217,7 +217,7 @@ def test_attributes_in_a_change_of_the_cib(change: str, written: tuple[str, str]
 
 
 def member(xml: str = PAGER) -> Controller:
-    """n1 under the DC n2, which has told it the alerts."""
+    """Return n1 as a member that has received the alerts section from the DC n2."""
     machine = crmd()
     view(machine, "n2", "n1")
     machine.step(Received(Remote("n2", "crmd"), msg.LeaderIs(view=VIEW, term=1, dc="n2", established=True)), 3)
@@ -248,18 +248,18 @@ def test_a_member_alerts_of_its_own_operations_once() -> None:
         "CRM_alert_node_sequence": "1",
     }.items() <= call.environment.items()
     assert "CRM_alert_recipient" not in call.environment
-    assert called(ended(machine, result("start"))) == [], "the LRM may say it twice"
+    assert called(ended(machine, result("start"))) == [], "the LRM may report a result twice"
     (call,) = called(ended(machine, result("start", call_id=6)))
     assert call.environment["CRM_alert_node_sequence"] == "2"
 
 
-def test_a_member_leaves_nodes_and_fencing_to_the_dc() -> None:
+def test_a_member_leaves_node_and_fencing_alerts_to_the_dc() -> None:
     machine = member()
     fenced = Fenced(request_id="r", target="n3", action="reboot", ok=True)
     assert called(machine.step(Received(Local("stonithd"), fenced), 6)) == []
 
 
-def test_parameters_do_not_forge_what_the_cluster_says() -> None:
+def test_parameters_cannot_override_crm_alert_variables() -> None:
     machine = member(
         '<alerts><alert id="p" path="/p"><instance_attributes id="i">'
         '<nvpair id="x" name="CRM_alert_kind" value="lie"/><nvpair id="y" name="debug" value="1"/>'
@@ -269,7 +269,7 @@ def test_parameters_do_not_forge_what_the_cluster_says() -> None:
     assert (call.environment["CRM_alert_kind"], call.environment["debug"]) == ("resource", "1")
 
 
-def test_events_wait_for_an_lrm_and_a_flood_of_them_is_counted() -> None:
+def test_events_queue_while_the_lrm_is_down_and_the_overflow_is_counted() -> None:
     machine = member()
     machine.step(Lost(Local("lrmd")), 6)
     for number in range(MAX_WAITING + 3):
@@ -281,17 +281,17 @@ def test_events_wait_for_an_lrm_and_a_flood_of_them_is_counted() -> None:
     assert not machine.step(Connected(Local("ccm")), 8), "the queue is empty"
 
 
-def test_no_event_calls_more_than_a_bounded_number_of_agents() -> None:
+def test_the_number_of_agents_per_event_is_limited() -> None:
     recipients = "".join(f'<recipient id="r{n}" value="{n}"/>' for n in range(MAX_AGENTS + 2))
     machine = member(f'<alerts><alert id="p" path="/p">{recipients}</alert></alerts>')
     effects = ended(machine, result("start"))
     assert len(called(effects)) == MAX_AGENTS
     notes = [effect.text for effect in effects if isinstance(effect, Note)]
     assert any("skipping the last 2 of" in text for text in notes)
-    assert not any("left out" in e.text for e in ended(machine, result("stop")) if isinstance(e, Note)), "said once"
+    assert not any("left out" in e.text for e in ended(machine, result("stop")) if isinstance(e, Note)), "logged once"
 
 
-def test_without_alerts_nothing_is_kept_or_sent() -> None:
+def test_without_configured_alerts_no_agent_is_called() -> None:
     machine = crmd()
     view(machine, "n1")
     assert called(ended(machine, result("start"))) == []
@@ -301,7 +301,7 @@ def test_without_alerts_nothing_is_kept_or_sent() -> None:
     "garbage",
     ["<alerts", "\x00", "no xml", '<!DOCTYPE a [<!ENTITY b "c">]><alerts>&b;', "x" * (MAX_SECTION_LENGTH + 1)],
 )
-def test_garbage_from_a_dc_is_dropped_and_what_is_held_stays(garbage: str) -> None:
+def test_an_invalid_section_from_the_dc_is_dropped_and_the_old_one_kept(garbage: str) -> None:
     machine = member()
     effects = machine.step(Received(Remote("n2", "crmd"), msg.SetAlerts(view=VIEW, term=1, xml=garbage)), 6)
     assert sent(effects, msg.AlertsHeld) == [] and any(isinstance(effect, Note) for effect in effects)
@@ -311,7 +311,7 @@ def test_garbage_from_a_dc_is_dropped_and_what_is_held_stays(garbage: str) -> No
 @pytest.mark.parametrize(
     ("sender", "instance", "term"), [("n3", 1, 1), ("n2", 2, 1), ("n2", 1, 2)], ids=["sender", "view", "term"]
 )
-def test_only_the_dc_in_office_says_who_is_alerted(sender: str, instance: int, term: int) -> None:
+def test_only_the_current_dc_can_set_the_alerts(sender: str, instance: int, term: int) -> None:
     machine = member()
     told = msg.SetAlerts(view=ViewId(instance=instance, coordinator="c"), term=term, xml="")
     machine.step(Received(Remote(sender, "crmd"), told), 6)
@@ -394,6 +394,6 @@ def test_an_alerts_section_beyond_the_limit_disables_alerts_with_an_error() -> N
     assert machine.member.alerts.digest == ""
 
 
-def test_an_agent_is_asked_by_kind_alone_where_names_are_not_given() -> None:
+def test_an_agent_without_attribute_names_gets_every_attribute_event() -> None:
     agent = AlertAgent("a", "/a", frozenset(("attribute",)))
     assert agent.wants(AlertEvent("attribute", 0, {"attribute_name": "any"}))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""crmadmin, crm_node and `ha node` against small stand-ins for the workers they ask, over real sockets."""
+"""crmadmin, crm_node and `ha node` against fake workers, over real sockets."""
 
 from __future__ import annotations
 
@@ -32,10 +32,10 @@ from ha.root import Root
 from tests.unit.pe import small_cib
 
 BUSY = iter((True, True))
-"""How often the DC has no time for a new node yet."""
+"""One item for each time that the DC rejects a new node as busy."""
 
 DEADLY: set[type[Message]] = set()
-"""Over such a message a worker dies, once; its successor listens at once."""
+"""A worker dies once on a message of these types, and is restarted immediately."""
 
 NODES = '<nodes><node id="n1" uname="n1"/><node id="7" uname="n2"/></nodes>'
 
@@ -140,7 +140,7 @@ def workers(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
         (crm_node.main, ["-f", "-R", "n9"], 105, ""),
     ],
 )
-def test_what_the_commands_print(
+def test_the_output_and_exit_code_of_each_command(
     workers: Path,
     capsys: pytest.CaptureFixture[str],
     main: Callable[[list[str]], int],
@@ -169,14 +169,14 @@ def test_ha_node_changes_and_lists_the_nodes(workers: Path, words: list[str], co
     assert text in result.output
 
 
-def test_who_waits_for_the_cluster_outlives_a_worker(workers: Path) -> None:
+def test_waiting_for_an_idle_cluster_survives_a_worker_crash(workers: Path) -> None:
     DEADLY.add(GetState)
     assert await_idle(Root.choose(str(workers)), time.monotonic() + 60)
     assert not DEADLY
 
 
-def test_a_plan_changes_nothing_of_the_running_cluster(workers: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """`ha plan crm_node -R n2` would otherwise take n2 out."""
+def test_a_plan_does_not_change_the_running_cluster(workers: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """`ha plan crm_node -R n2` would otherwise remove n2."""
     crm_node_at_work = "import sys; from ha.cli.compat.crm_node import main; sys.exit(main(sys.argv[1:]))"
     by_command(small_cib.cib(), [sys.executable, "-c", crm_node_at_work, "-n"])
     with pytest.raises(PlanError, match="exit code 102"):
@@ -191,7 +191,7 @@ def test_ha_node_without_a_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize(("main", "words"), [(crmadmin.main, ["-D"]), (crmadmin.main, ["-N"]), (crm_node.main, ["-l"])])
-def test_without_a_cluster_they_say_so(
+def test_the_commands_report_that_no_cluster_is_running(
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
     main: Callable[[list[str]], int],

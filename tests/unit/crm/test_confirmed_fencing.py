@@ -15,7 +15,7 @@ from tests.unit.crm.test_losses import saw
 FENCED = Fenced(request_id="1", target="n3", action="reboot", ok=True)
 
 
-def test_it_is_kept_for_the_day_this_node_is_dc() -> None:
+def test_a_confirmation_is_kept_until_the_node_rejoins() -> None:
     machine = crmd()
     saw(machine, 10, "n1", "n2", "n3")
     machine.step(Received(Local("stonithd"), FENCED), 1_000)
@@ -25,7 +25,7 @@ def test_it_is_kept_for_the_day_this_node_is_dc() -> None:
     assert not machine.member.confirmations.fenced
 
 
-def test_it_is_forgotten_when_others_may_have_let_the_node_in_and_lost_it_since() -> None:
+def test_a_confirmation_is_forgotten_when_a_node_joins_from_another_partition() -> None:
     machine = crmd()
     saw(machine, 10, "n1", "n2", "n3")
     machine.step(Received(Local("stonithd"), FENCED), 1_000)
@@ -35,7 +35,7 @@ def test_it_is_forgotten_when_others_may_have_let_the_node_in_and_lost_it_since(
     assert not machine.member.confirmations.fenced
 
 
-def test_a_node_that_hears_of_its_own_fence_leaves_but_not_one_that_has_booted_since() -> None:
+def test_a_node_leaves_on_its_own_fencing_unless_it_has_rebooted_since() -> None:
     own = Fenced(request_id="1", target="n1", action="reboot", ok=True, life="former")
     machine = crmd()
     saw(machine, 10, "n1", "n2", "n3")
@@ -44,8 +44,8 @@ def test_a_node_that_hears_of_its_own_fence_leaves_but_not_one_that_has_booted_s
     assert left.message == LeftCluster(nothing_runs=False)
 
 
-def test_a_fence_that_is_told_when_the_target_is_at_work_again_says_nothing_of_it() -> None:
-    """The stonithd that tells it hung, and has not heard yet of the target's new life."""
+def test_fencing_of_an_earlier_incarnation_is_ignored() -> None:
+    """The reporting stonithd was hung, and does not know the target's new incarnation yet."""
     machine = crmd()
     saw(machine, 10, "n1", "n2", "n3")
     assert not sent(machine.step(Received(Local("stonithd"), replace(FENCED, life="former")), 20), ConfirmedDown)
@@ -53,14 +53,14 @@ def test_a_fence_that_is_told_when_the_target_is_at_work_again_says_nothing_of_i
     assert sent(machine.step(Received(Local("stonithd"), replace(FENCED, life="n3's")), 30), ConfirmedDown)
 
 
-def test_power_that_was_switched_on_for_a_former_life_is_on() -> None:
+def test_powering_on_an_earlier_incarnation_is_not_logged_as_fencing() -> None:
     machine = crmd()
     saw(machine, 10, "n1", "n2", "n3")
     effects = machine.step(Received(Local("stonithd"), replace(FENCED, action="on", life="former")), 20)
     assert not [effect.text for effect in effects if isinstance(effect, Note) and "was fenced" in effect.text]
 
 
-def test_a_persons_word_counts_whatever_life_was_known_where_it_was_given() -> None:
+def test_a_manual_confirmation_applies_to_any_incarnation() -> None:
     machine = crmd()
     saw(machine, 10, "n1", "n2", "n3")
     saw(machine, 1_000, "n1", "n2", lost=("n3",))

@@ -75,19 +75,19 @@ def test_every_state_can_be_reached_and_left() -> None:
     assert [state for state, after in MAY_BECOME.items() if not after] == ["S_TERMINATE"]
 
 
-def test_an_arrival_that_the_table_lacks_is_a_broken_invariant() -> None:
+def test_an_undefined_state_transition_is_an_assertion_failure() -> None:
     fsm = Fsm(Context(Settings("n1", ("n1",), 1000, 1000)))
     with pytest.raises(AssertionError, match="S_STARTING => S_IDLE"):
         fsm.become("S_IDLE", "test")
 
 
-def test_a_node_alone_leads_at_once() -> None:
+def test_a_single_node_becomes_dc_immediately() -> None:
     machine = crmd()
     view(machine, "n1")
     assert machine.member.role.is_dc and machine.member.fsm.state == "S_INTEGRATION"
 
 
-def test_a_fresh_crmd_asks_before_it_promises() -> None:
+def test_a_new_crmd_asks_for_the_dc_before_accepting_an_offer() -> None:
     machine = crmd()
     assert {e.to for e in sent(view(machine, "n1", "n2"), msg.AskLeader)} == {Remote("n2", "crmd")}
     offer = msg.JoinOffer(view=VIEW, term=1, incarnation="n2-1", established=False)
@@ -98,7 +98,7 @@ def test_a_fresh_crmd_asks_before_it_promises() -> None:
     assert len(sent(effects, msg.JoinRequest)) == 1
 
 
-def test_who_answers_both_offers_of_a_new_dc_is_asked_for_its_history_once() -> None:
+def test_a_member_that_answers_two_offers_is_asked_for_its_history_once() -> None:
     machine, n2 = crmd(), Remote("n2", "crmd")
     view(machine, "n1", "n2")
     machine.step(Received(n2, msg.LeaderIs(view=VIEW, term=0, dc="", established=False)), 3)
@@ -108,7 +108,7 @@ def test_who_answers_both_offers_of_a_new_dc_is_asked_for_its_history_once() -> 
 
 
 @pytest.mark.parametrize(("timer", "first_ms"), [("election/offer", 100), ("join/ack", 200)])
-def test_a_slow_member_is_asked_ever_more_seldom(timer: str, first_ms: int) -> None:
+def test_retries_to_a_slow_member_back_off(timer: str, first_ms: int) -> None:
     machine, n2 = crmd(), Remote("n2", "crmd")
     view(machine, "n1", "n2")
     machine.step(Received(n2, msg.LeaderIs(view=VIEW, term=0, dc="", established=False)), 3)
@@ -120,7 +120,7 @@ def test_a_slow_member_is_asked_ever_more_seldom(timer: str, first_ms: int) -> N
     assert len(times) < 50
 
 
-def test_a_promise_binds_until_the_other_is_gone() -> None:
+def test_an_accepted_offer_is_binding_until_that_dc_is_gone() -> None:
     machine = crmd()
     view(machine, "n1", "n2", "n3")
     for node in ("n2", "n3"):
@@ -133,12 +133,12 @@ def test_a_promise_binds_until_the_other_is_gone() -> None:
     effects = machine.step(Received(Remote("n3", "crmd"), rival), 5)
     assert len(sent(effects, msg.JoinRefuse)) == 1
     machine.step(Received(Local("heartbeat"), ModuleStatus(node="n2", module="crmd", up=False)), 6)
-    assert len(sent(machine.step(Received(Remote("n3", "crmd"), rival), 7), msg.JoinRefuse)) == 1, "it may still live"
+    assert len(sent(machine.step(Received(Remote("n3", "crmd"), rival), 7), msg.JoinRefuse)) == 1, "it may be alive"
     machine.step(Received(Remote("n2", "crmd"), msg.AskLeader(view=VIEW, incarnation="n2-2")), 8)
     assert machine.member.role.dc_node == "" and machine.member.role.standing is Standing.CANDIDATE
 
 
-def test_a_dc_that_is_gone_for_long_is_not_waited_for() -> None:
+def test_a_long_absent_dc_is_replaced() -> None:
     machine = crmd()
     view(machine, "n1", "n2")
     machine.step(Received(Remote("n2", "crmd"), msg.LeaderIs(view=VIEW, term=1, dc="n2", established=True)), 3)
@@ -150,7 +150,7 @@ def test_a_dc_that_is_gone_for_long_is_not_waited_for() -> None:
     assert machine.member.role.is_dc and machine.member.role.term == 3
 
 
-def test_an_offer_of_a_view_to_come_is_kept_for_it() -> None:
+def test_an_offer_for_a_future_view_is_kept_until_that_view() -> None:
     machine = crmd()
     view(machine, "n1")
     later = ViewId(instance=2, coordinator="c")
@@ -160,7 +160,7 @@ def test_an_offer_of_a_view_to_come_is_kept_for_it() -> None:
     assert len(sent(effects, msg.JoinRequest)) == 1 and machine.member.role.dc_node == "n2"
 
 
-def test_messages_of_strangers_and_of_no_known_kind_are_dropped_with_a_note() -> None:
+def test_unexpected_messages_and_unknown_senders_are_logged_and_dropped() -> None:
     machine = crmd()
     view(machine, "n1")
     offer = msg.JoinOffer(view=VIEW, term=9, incarnation="x", established=True)
@@ -171,7 +171,7 @@ def test_messages_of_strangers_and_of_no_known_kind_are_dropped_with_a_note() ->
     assert machine.member.role.is_dc
 
 
-def test_a_message_that_no_neighbour_sends_is_a_broken_invariant() -> None:
+def test_an_unexpected_local_message_or_timer_is_an_assertion_failure() -> None:
     with pytest.raises(AssertionError, match="protocol error"):
         crmd().step(Received(Local("lrmd"), msg.Leave()), 3)  # type: ignore[arg-type]
     with pytest.raises(AssertionError, match="nobody armed"):
@@ -186,7 +186,7 @@ def test_a_message_that_no_neighbour_sends_is_a_broken_invariant() -> None:
         (msg.RemoveNode(request_id="r", node="n1"), "newly elected"),
     ],
 )
-def test_a_dc_without_its_cib_tells_programs_to_try_again(request_: msg.Message, word: str) -> None:
+def test_a_dc_without_its_cib_asks_clients_to_retry(request_: msg.Message, word: str) -> None:
     machine = crmd()
     view(machine, "n1")
     effects = machine.step(Received(Client("t", 1, 0), request_), 3)
@@ -194,13 +194,13 @@ def test_a_dc_without_its_cib_tells_programs_to_try_again(request_: msg.Message,
     assert isinstance(reply, msg.Done) and reply.rc == 102 and word in reply.reason
 
 
-def test_without_a_dc_programs_hear_so() -> None:
+def test_without_a_dc_clients_get_an_error() -> None:
     effects = crmd().step(Received(Client("t", 1, 0), msg.Cleanup(request_id="r")), 3)
     (reply,) = [e.message for e in effects if isinstance(e, Reply)]
     assert isinstance(reply, msg.Done) and reply.rc == 102 and "no DC" in reply.reason
 
 
-def test_a_program_that_hung_up_gets_no_answer() -> None:
+def test_a_disconnected_client_gets_no_reply() -> None:
     machine = crmd()
     view(machine, "n1", "n2")
     client = Client("t", 1, 0)
@@ -224,7 +224,7 @@ def test_relayed_requests_have_a_limit_and_a_deadline() -> None:
     assert any(isinstance(e, Reply) for e in effects) and len(machine.member.router.forwarded) == 255
 
 
-def test_which_resources_are_active_by_their_last_operation() -> None:
+def test_the_last_operation_decides_whether_a_resource_is_active() -> None:
     def of(name: str, operation: str, rc: int, call_id: int) -> OperationResult:
         return OperationResult(
             resource=Resource(id=name, agent_class="ocf", agent_type="D"),
@@ -254,7 +254,7 @@ def test_which_resources_are_active_by_their_last_operation() -> None:
     ).active() == {"A", "D", "F", "H", "I"}
 
 
-def test_the_view_does_not_go_back() -> None:
+def test_an_older_view_is_an_assertion_failure() -> None:
     machine = crmd()
     view(machine, "n1", instance=5)
     with pytest.raises(AssertionError, match="older view"):
@@ -262,7 +262,7 @@ def test_the_view_does_not_go_back() -> None:
 
 
 @pytest.mark.parametrize(("taken", "asked_anew"), [(3, False), (4, True)])
-def test_a_member_whose_results_another_dc_took_joins_anew(taken: int, asked_anew: bool) -> None:
+def test_a_member_whose_results_went_to_another_dc_rejoins(taken: int, asked_anew: bool) -> None:
     machine = crmd()
     view(machine, "n1")
     machine.dc.joins.joiners["n2"] = Joiner("n2-1", JoinPhase.CONFIRMED, last_report=3)
@@ -275,7 +275,7 @@ def test_a_member_whose_results_another_dc_took_joins_anew(taken: int, asked_ane
     assert machine.dc.joins.is_confirmed("n2") != asked_anew
 
 
-def test_a_member_tells_its_feature_set_when_it_joins_and_when_attrd_is_back() -> None:
+def test_a_member_sets_its_feature_set_on_joining_and_when_attrd_reconnects() -> None:
     machine = crmd()
     assert not sent(machine.step(Connected(Local("attrd")), 2), UpdateAttribute)
     view(machine, "n1")
@@ -286,7 +286,7 @@ def test_a_member_tells_its_feature_set_when_it_joins_and_when_attrd_is_back() -
         assert (told.message.name, told.message.value) == ("#feature-set", FEATURE_SET)
 
 
-def test_what_a_dc_has_taken_ends_before_the_first_report_that_waits() -> None:
+def test_the_acknowledged_range_ends_before_the_first_pending_report() -> None:
     machine = crmd()
     result = OperationResult(
         resource=Resource(id="r", agent_class="ocf", agent_type="Dummy", provider="heartbeat"),
@@ -302,8 +302,8 @@ def test_what_a_dc_has_taken_ends_before_the_first_report_that_waits() -> None:
     assert machine.member.reports.acknowledged_up_to == 3
 
 
-def test_an_order_that_was_answered_with_a_later_one_is_not_given_again() -> None:
-    """Else a start of long ago would begin when the LRM's worker is restarted, while the resource runs elsewhere."""
+def test_an_action_superseded_by_a_later_result_is_not_resent() -> None:
+    """Otherwise a restart of the lrmd would run an old start while the resource is active elsewhere."""
     machine = crmd()
     view(machine, "n1")
     web = Resource(id="web", agent_class="ocf", agent_type="Dummy", provider="heartbeat")
@@ -320,7 +320,7 @@ def test_an_order_that_was_answered_with_a_later_one_is_not_given_again() -> Non
     assert [e.message.user_data for e in again if isinstance(e.message, RunOperation)] == ["3"]
 
 
-def test_a_failure_is_dated_by_itself_not_by_a_doubt_of_long_ago() -> None:
+def test_a_failure_is_not_dated_by_an_earlier_membership_doubt() -> None:
     machine = crmd()
     view(machine, "n1")
     machine.step(Received(Local("ccm"), MembershipEvent(event="NOT_PRIMARY", view=None)), 1_000)
@@ -333,10 +333,10 @@ def test_a_failure_is_dated_by_itself_not_by_a_doubt_of_long_ago() -> None:
     assert machine.member.timeline.phases[-1].at_ms == machine.member.context.unix_ms()
 
 
-def test_an_agent_that_has_changed_is_asked_anew_what_its_parameters_mean() -> None:
+def test_the_metadata_of_a_changed_agent_is_read_again() -> None:
     machine = crmd()
     changed = AgentChanged(agent_class="ocf", provider="heartbeat", agent_type="Dummy")
-    assert not sent(machine.step(Received(Local("lrmd"), changed), 2), GetMetadata), "nobody has asked yet"
+    assert not sent(machine.step(Received(Local("lrmd"), changed), 2), GetMetadata), "the metadata was never loaded"
     agent = Agent("ocf", "heartbeat", "Dummy")
     machine.member.metadata.load(agent)
     (first,) = sent(machine.member.context.take(), GetMetadata)
@@ -349,8 +349,8 @@ def test_an_agent_that_has_changed_is_asked_anew_what_its_parameters_mean() -> N
     assert traits is not None and traits.parameters == ("p",)
 
 
-def test_a_loss_without_a_doubt_is_dated_by_itself_too() -> None:
-    """Of two nodes neither has a majority to be in doubt of."""
+def test_a_loss_is_not_dated_by_an_earlier_membership_doubt() -> None:
+    """In a two-node cluster, a loss is not preceded by a NOT_PRIMARY event."""
     machine = crmd()
     view(machine, "n1", "n2")
     machine.step(Received(Local("ccm"), MembershipEvent(event="NOT_PRIMARY", view=None)), 1_000)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the crmd writes of an operation is what the scheduler expects of it: a resource that runs well is left alone."""
+"""The scheduler interprets the operation history that the crmd writes as intended."""
 
 from __future__ import annotations
 
@@ -43,12 +43,12 @@ def running(traits: AgentTraits | None, state: str = "/a") -> bytes:
 
 
 @pytest.mark.parametrize("traits", TRAITS)
-def test_a_resource_that_runs_well_is_left_alone(traits: AgentTraits | None) -> None:
+def test_a_healthy_resource_is_left_alone(traits: AgentTraits | None) -> None:
     assert plan(running(traits)).executed() == set()
 
 
 @pytest.mark.parametrize("traits", TRAITS)
-def test_a_parameter_that_changed_is_noticed(traits: AgentTraits | None) -> None:
+def test_a_changed_parameter_causes_a_reload_or_restart(traits: AgentTraits | None) -> None:
     reloads = traits is not None and traits.reloads and "state" in traits.reloadable
     executed = plan(running(traits, "/b")).executed()
     assert "A_monitor_10000@n1" in executed
@@ -64,20 +64,20 @@ def reloaded(rc: int, monitor: str = "") -> bytes:
     return cib(resources=primitive("A", parameters=PARAMETERS.format("/a")), history=[{"n1": {"A": history}}])
 
 
-def test_what_was_reloaded_runs_and_its_next_change_is_noticed() -> None:
+def test_a_reloaded_resource_stays_active_and_its_next_change_is_noticed() -> None:
     monitor = written("monitor", 10_000, RELOADABLE, 4)
     assert not {"A_start_0@n1", "A_start_0@n2"} & plan(reloaded(0)).executed()
     changed = reloaded(0, monitor).replace(b'value="/a"', b'value="/b"')
     assert "A_reload-agent_0@n1" in plan(changed).executed()
 
 
-def test_what_could_not_reload_is_restarted() -> None:
+def test_a_failed_reload_causes_a_restart() -> None:
     assert {"A_stop_0@n1"} <= plan(reloaded(1, written("monitor", 10_000, RELOADABLE, 2))).executed()
 
 
 @pytest.mark.parametrize(("rc", "executed"), [(0, set()), (1, {"A_demote_0@n2", "A_stop_0@n2"})])
-def test_beside_a_promoted_instance_that_was_reloaded_no_other_is_promoted(rc: int, executed: set[str]) -> None:
-    """Also while its monitor has not answered yet, and where it has none."""
+def test_reloading_a_promoted_instance_promotes_no_other(rc: int, executed: set[str]) -> None:
+    """This also holds before its monitor has reported, and if it has no monitor."""
     result = OperationResult(resource=A, operation="reload-agent", interval_ms=0, call_id=7, rc=rc, status="done",
                              user_data="7:1:0:uuid", last_rc_change_s=1_600_000_000, promoted=True)  # fmt: skip
     pairs = [" ".join(f'{name}="{value}"' for name, value in entry.items()) for entry in entries(result, "n2")]

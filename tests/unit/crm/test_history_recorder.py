@@ -26,8 +26,8 @@ def recorder():
     return machine.dc.history, machine.dc.status
 
 
-def test_a_migration_that_was_given_back_for_a_stop_is_on_its_way_no_more() -> None:
-    """After a change of view nobody tells of it, and its target could never leave."""
+def test_a_stop_clears_a_pending_migration() -> None:
+    """Otherwise nothing reports its end after a view change, and its target could never shut down."""
     history, status = recorder()
     history.record_result("n2", ended("start", 5, "1:1:0:dc"))
     where = {"migrate_source": "n2", "migrate_target": "n3"}
@@ -38,7 +38,7 @@ def test_a_migration_that_was_given_back_for_a_stop_is_on_its_way_no_more() -> N
     assert not status.copy.migrations()
 
 
-def test_a_lock_ends_with_the_start_also_when_the_option_is_off_by_then() -> None:
+def test_a_start_clears_the_shutdown_lock_even_if_the_option_is_off() -> None:
     history, status = recorder()
     history.record_result("n2", ended("stop", 5, "1:1:0:dc", shutdown_lock="1700000000"))
     assert status.copy.nodes["n2"].resources["vm"].is_locked
@@ -47,8 +47,8 @@ def test_a_lock_ends_with_the_start_also_when_the_option_is_off_by_then() -> Non
 
 
 @pytest.mark.parametrize(("codes", "left"), [((0, 7), []), ((0, 7, 0), ["vm_monitor_1000"])])
-def test_a_monitor_that_still_fails_when_that_expires_is_begun_anew(codes: tuple[int, ...], left: list[str]) -> None:
-    """Else its last success would stand for a service that is dead."""
+def test_a_failing_monitor_restarts_when_its_failure_expires(codes: tuple[int, ...], left: list[str]) -> None:
+    """Otherwise its last success would make a dead service look healthy."""
     history, status = recorder()
     for rc in codes:
         history.record_result("n2", replace(ended("monitor", 5, "1:1:0:dc"), interval_ms=1_000, rc=rc))
@@ -56,8 +56,8 @@ def test_a_monitor_that_still_fails_when_that_expires_is_begun_anew(codes: tuple
     assert list(status.copy.nodes["n2"].resources["vm"].operations) == left
 
 
-def test_what_is_expected_counts_as_active_until_the_next_operation() -> None:
-    """For the DC, and for the node's own shutdown and watchdog."""
+def test_an_expected_resource_counts_as_active_until_the_next_operation() -> None:
+    """This holds for the DC, and for the node's own shutdown and watchdog."""
     history, status = recorder()
     for result, active in (
         (ended("stop", 5, "1:1:0:dc", arrives_from="n1"), {"vm"}),

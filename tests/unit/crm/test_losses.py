@@ -18,7 +18,7 @@ def saw(machine: Controller, now: int, *members: str, lost: tuple[str, ...] = ()
     machine.step(Received(Local("ccm"), MembershipEvent(event="NEW_MEMBERSHIP", view=found)), now)
 
 
-def test_a_loss_is_as_old_as_it_was_seen() -> None:
+def test_a_loss_is_dated_when_it_was_seen() -> None:
     machine = crmd()
     saw(machine, 10, "n1", "n2", "n3")
     saw(machine, 1_000, "n1", "n2", lost=("n3",))
@@ -26,8 +26,8 @@ def test_a_loss_is_as_old_as_it_was_seen() -> None:
     assert machine.member.losses.by_node == {"n3": Loss(1_000, False), "n2": Loss(5_000, False)}
 
 
-def test_who_comes_from_another_partition_may_have_seen_it_later() -> None:
-    """Found by the swarm (seed 70): n2 was cut off while n1 and n3 went on, and came back as n1 lost n3."""
+def test_a_join_from_another_partition_resets_the_loss_time() -> None:
+    """Found by the swarm (seed 70): n2 was partitioned from n1 and n3, and rejoined just as n1 lost n3."""
     machine = crmd()
     saw(machine, 10, "n1", "n2", "n3")
     saw(machine, 1_000, "n1", lost=("n2", "n3"))
@@ -35,7 +35,7 @@ def test_who_comes_from_another_partition_may_have_seen_it_later() -> None:
     assert machine.member.losses.by_node == {"n3": Loss(20_000, False)}
 
 
-def test_a_goodbye_counts_no_more_once_others_may_have_taken_the_node_in_again() -> None:
+def test_a_join_from_another_partition_invalidates_a_clean_leave() -> None:
     machine = crmd()
     saw(machine, 10, "n1", "n2", "n3")
     saw(machine, 1_000, "n1", "n2", left=("n3",))

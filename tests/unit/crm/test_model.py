@@ -60,7 +60,7 @@ def result(
 # History --------------------------------------------------------------------------------------------------------------
 
 
-def test_digests_are_those_of_the_agent_contract() -> None:
+def test_digests_match_the_agent_contract() -> None:
     assert operation_digest({"state": "/a", "fake": "x"}) == "0bc7c848f856e0cbe0dd2feeb0631c4c"
     assert operation_digest({}) == "f2317cad3d54cec5d7d7aa7d0bf35cf8"
 
@@ -87,11 +87,11 @@ def test_a_recurring_operation_has_its_timeout_in_the_digest() -> None:
         (result("monitor", 8, target=8, interval_ms=10_000), ["A_monitor_10000"]),
     ],
 )
-def test_where_a_result_is_kept(given: OperationResult, ids: list[str]) -> None:
+def test_each_result_is_stored_under_the_right_entry_ids(given: OperationResult, ids: list[str]) -> None:
     assert [entry["id"] for entry in entries(given, "n1")] == ids
 
 
-def test_the_form_of_an_entry() -> None:
+def test_the_attributes_of_a_history_entry() -> None:
     entry = entries(result("start"), "n1")[0]
     assert entry["transition-key"] == "3:7:0:uuid" and entry["transition-magic"] == "0:0;3:7:0:uuid"
     assert entry["op-digest"] == "0bc7c848f856e0cbe0dd2feeb0631c4c"
@@ -99,13 +99,13 @@ def test_the_form_of_an_entry() -> None:
     assert (entry["on_node"], entry["operation_key"], entry["exec-time"]) == ("n1", "A_start_0", "12")
 
 
-def test_an_exit_reason_that_xml_cannot_hold_is_made_harmless() -> None:
+def test_an_exit_reason_invalid_in_xml_is_sanitized() -> None:
     entry = entries(result("start", 1, reason="bad \x00\x07 \ud800 text" + "y" * 5000), "n1")[0]
     assert entry["exit-reason"].startswith("bad ?? ? text") and len(entry["exit-reason"]) == 1_000
     assert etree.tostring(etree.Element("x", {"r": entry["exit-reason"]}))
 
 
-def test_migrations_name_both_ends() -> None:
+def test_migrations_record_source_and_target() -> None:
     entry = entries(result("migrate_to", migrate_source="n1", migrate_target="n2"), "n1")[0]
     assert (entry["migrate_source"], entry["migrate_target"]) == ("n1", "n2")
 
@@ -125,7 +125,7 @@ def test_migrations_name_both_ends() -> None:
         (result("notify", 1, status="timeout"), False, False),
     ],
 )
-def test_what_is_a_failure(given: OperationResult, failure: bool, counted: bool) -> None:
+def test_which_results_count_as_failures(given: OperationResult, failure: bool, counted: bool) -> None:
     assert (is_failure(given), counts_as_failure(given)) == (failure, counted)
 
 
@@ -137,17 +137,17 @@ def test_a_pending_operation_is_shown_as_pending() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "1:2:3", "a:2:3:u", "1:2:x:u"])
-def test_no_transition_key(text: str) -> None:
+def test_an_invalid_transition_key_gives_none(text: str) -> None:
     assert parse_transition_key(text) is None
 
 
-def test_a_transition_key_reads_as_it_was_written() -> None:
+def test_a_transition_key_round_trips() -> None:
     key = parse_transition_key("3:7:8:a-b:c")
     assert key is not None and (key.action_id, key.transition_id, key.target_rc, key.te_uuid) == (3, 7, 8, "a-b:c")
     assert str(key) == "3:7:8:a-b:c"
 
 
-def test_digests_by_meta_data() -> None:
+def test_metadata_determines_the_restart_and_secure_digests() -> None:
     names = ("fake", "passwd", "state")
     traits = AgentTraits(parameters=names, reloadable=("fake",), private=("passwd",), reloads=True)
     entry = entries(result("start"), "n1", traits)[0]
@@ -173,7 +173,7 @@ def test_digests_by_meta_data() -> None:
         ),
     ],
 )
-def test_traits_from_meta_data(xml: str, expected: AgentTraits | None) -> None:
+def test_agent_metadata_is_parsed(xml: str, expected: AgentTraits | None) -> None:
     assert read_metadata(xml) == expected
 
 
@@ -199,7 +199,7 @@ def test_only_what_changed_is_written_in_one_merge() -> None:
 
 
 def test_the_history_of_a_large_cluster_is_deleted_in_few_writes() -> None:
-    """The crmd ends when too many writes wait for an answer."""
+    """The crmd exits when too many writes are unanswered."""
     status = Status()
     names = [f"r{number}" for number in range(1_000)]
     for node in (f"n{number}" for number in range(32)):
@@ -212,7 +212,7 @@ def test_the_history_of_a_large_cluster_is_deleted_in_few_writes() -> None:
     assert all(select(etree.Element("cib"), write.xpath) == [] for write in writes)
 
 
-def test_deletions_leave_before_the_merge() -> None:
+def test_deletions_are_written_before_the_merge() -> None:
     status = Status()
     status.node("n1", "1")
     status.put("n1", A, entries(result("start"), "n1"))
@@ -226,21 +226,21 @@ def test_deletions_leave_before_the_merge() -> None:
     ("operation", "key", "over"),
     [
         ("start", "4:7:0:dc", True),
-        ("start", "9:5:0:dc", False),  # an earlier start, whose place it has taken
+        ("start", "9:5:0:dc", False),  # an earlier start, which this one has replaced
         ("stop", "2:6:0:dc", False),
-        ("stop", "2:8:0:dc", True),  # ordered later: the node has come to it
+        ("stop", "2:8:0:dc", True),  # requested later, so the node is past the start
         ("monitor", "2:8:0:another", False),
         ("start", "", True),
         ("stop", "", False),
     ],
 )
-def test_what_the_end_of_one_operation_says_of_another(operation: str, key: str, over: bool) -> None:
-    """It is known only of those that nobody waits for."""
+def test_a_later_result_implies_that_an_earlier_operation_has_ended(operation: str, key: str, over: bool) -> None:
+    """This inference is used only for operations that no transition waits for."""
     order = RunOperation(resource=A, operation="start", timeout_ms=20_000, user_data="4:7:0:dc")
     assert has_ended(order, replace(result(operation), user_data=key)) is over
 
 
-def test_what_was_read_is_what_was_written() -> None:
+def test_the_status_round_trips() -> None:
     status = Status()
     status.node("n1", "1")
     status.set_state("n1", {"in_ccm": "true", "join": "member"})
@@ -256,7 +256,7 @@ def test_remote_nodes_are_not_read_as_members() -> None:
     assert Status.read(section).nodes == {}
 
 
-def test_dropping_what_is_not_there_writes_nothing() -> None:
+def test_dropping_a_missing_entry_writes_nothing() -> None:
     status = Status()
     assert not status.drop_resource("n1", "A") and not status.drop_node("n1") and not status.drop_history("n1")
     assert not status.drop_operation("n1", "A", "x")
@@ -304,14 +304,14 @@ def changed(*changes: str, whole: str = "") -> Changed:
         ('<change operation="modify" path="/elsewhere"/>', False, (True, True, True)),
     ],
 )
-def test_what_a_change_means(change: str, own: bool, expected: tuple[bool, bool, bool]) -> None:
+def test_a_change_is_classified_by_section(change: str, own: bool, expected: tuple[bool, bool, bool]) -> None:
     meaning = impact_of(changed(change), own, gone=("9",))
     assert (meaning.configuration, meaning.history, meaning.attributes) == expected
     assert meaning.needs_scheduling == any(expected)
 
 
-def test_whom_agents_promote_is_no_reason_to_decide_anew() -> None:
-    """The forms that the cib publishes when crm_attribute writes the option the first time, and then."""
+def test_a_replication_info_change_does_not_trigger_scheduling() -> None:
+    """These are the diffs that the cib publishes for the first and for later writes by crm_attribute."""
 
     def noted(*names: str) -> str:
         return "".join(f'<nvpair id="{name}" name="{name}" value="n1"/>' for name in names)
@@ -328,7 +328,7 @@ def test_whom_agents_promote_is_no_reason_to_decide_anew() -> None:
     assert impact_of(changed(f'<change operation="delete" path="{path}"/>'), own=False).configuration
 
 
-def test_an_attribute_that_nobody_heeds_is_no_reason_to_decide_anew() -> None:
+def test_an_unused_attribute_does_not_trigger_scheduling() -> None:
     def written(*names: str) -> Changed:
         pairs = "".join(f'<nvpair id="{name}" name="{name}" value="1"/>' for name in names)
         return changed(f'<change operation="create" path="/cib/status/node_state[@id=\'1\']">'
@@ -339,12 +339,12 @@ def test_an_attribute_that_nobody_heeds_is_no_reason_to_decide_anew() -> None:
 
     noted = impact_of(written("db-last-commit"), own=False, affects_scheduling=heeded)
     assert not noted.needs_scheduling
-    assert noted.written, "alerts tell of it all the same"
+    assert noted.written, "alerts still report it"
     assert impact_of(written("db-last-commit", "pingd"), own=False, affects_scheduling=heeded).attributes
     assert impact_of(written("db-last-commit"), own=False).attributes
     state = '<node_state id="1"><lrm/><transient_attributes id="1"><nvpair id="a" name="a"/></transient_attributes>'
     whole = f'<change operation="create" path="/cib/status">{state}</node_state></change>'
-    assert impact_of(changed(whole), own=False, affects_scheduling=heeded).needs_scheduling, "its history came, too"
+    assert impact_of(changed(whole), own=False, affects_scheduling=heeded).needs_scheduling, "history changed"
 
 
 @pytest.mark.parametrize(
@@ -356,7 +356,7 @@ def test_an_attribute_that_nobody_heeds_is_no_reason_to_decide_anew() -> None:
         ("/utilization[@id='nodes-1-utilization']/nvpair[@id='nodes-1-utilization-cpu']", "cpu", True),
     ],
 )
-def test_what_agents_note_on_a_node_for_good_is_no_reason_to_decide_anew(path: str, name: str, matters: bool) -> None:
+def test_an_unused_permanent_attribute_does_not_trigger_scheduling(path: str, name: str, matters: bool) -> None:
     written = (
         f'<change operation="{"modify" if path else "create"}" path="/cib/configuration/nodes/node[@id=\'1\']{path}">'
         f'<instance_attributes id="nodes-1"><nvpair id="nodes-1-{name}" name="{name}" value="1"/></instance_attributes>'
@@ -374,19 +374,19 @@ def test_what_agents_note_on_a_node_for_good_is_no_reason_to_decide_anew(path: s
     assert impact_of(changed(removed), own=False).configuration
 
 
-def test_a_change_without_a_diff_may_be_anything() -> None:
+def test_a_change_without_a_diff_is_assumed_to_affect_the_history() -> None:
     assert impact_of(changed(whole="<cib/>"), own=True).history
 
 
 @pytest.mark.parametrize("text", ["plain", "it's", 'a "b"', "both ' and \"", "''\"\"'"])
-def test_any_name_can_be_written_in_xpath(text: str) -> None:
+def test_any_name_can_be_quoted_in_xpath(text: str) -> None:
     root = etree.fromstring("<r/>")
     found = etree.SubElement(root, "x", {"id": text})
     etree.SubElement(root, "x", {"id": "other"})
     assert root.xpath(f"/r/x[@id={xpath_literal(text)}]") == [found]
 
 
-def test_who_asks_to_leave_is_named_also_when_his_whole_state_is_new() -> None:
+def test_a_shutdown_request_is_detected_in_a_newly_created_node_state() -> None:
     block = '<instance_attributes id="i"><nvpair id="s" name="shutdown" value="1"/></instance_attributes>'
     inside = f'<transient_attributes id="2">{block}</transient_attributes>'
     state = f'<node_state id="2" uname="n2">{inside}</node_state>'
@@ -397,7 +397,7 @@ def test_who_asks_to_leave_is_named_also_when_his_whole_state_is_new() -> None:
     assert impact_of(changed(gone), own=False).shutdowns == ()
 
 
-def test_a_node_is_as_important_as_what_runs_there() -> None:
+def test_node_priority_is_the_sum_of_its_active_resources() -> None:
     configuration = etree.fromstring(
         '<configuration><rsc_defaults><meta_attributes id="d"><nvpair id="dp" name="priority" value="1"/>'
         '</meta_attributes></rsc_defaults><resources><clone id="c"><meta_attributes id="cm">'

@@ -63,7 +63,7 @@ def test_moves_between_nodes_count_only_after_failures(failing):
     assert problems == ["web keeps restarting on n1, n2: 6 times in 721 s, last after a failed monitor"] * failing
 
 
-def test_a_cleanup_ends_the_report():
+def test_a_cleanup_clears_the_report():
     restarts = restarted(3, 100)
     restarts.clear("web", "n2")
     assert len(restarts.loops(400)) == 1

@@ -21,11 +21,11 @@ STATE = '<diff format="2"><change operation="modify" path="/cib/status/node_stat
 
 
 class Leader:
-    """A DC alone in its view, with the cib and the engines played by the test."""
+    """A DC alone in its view. The test simulates the cib and the engines."""
 
     def __init__(self) -> None:
         self.machine: Controller = crmd()
-        self.now = 1_000_000  # nobody is waited for any more
+        self.now = 1_000_000  # the startup wait for other nodes is over
         self.version = 1
         self.asked: list[int] = []
         self.timers: dict[str, int] = {}
@@ -58,7 +58,7 @@ class Leader:
         self.hear("cib", Changed(generation=self.version, version=version, digest="", diff=diff, whole=CIB))
 
 
-def test_a_change_is_decided_at_once_also_when_a_few_follow() -> None:
+def test_the_first_few_changes_are_scheduled_immediately() -> None:
     leader = Leader()
     for _ in range(PROMPT_CHANGES):
         leader.now += 1
@@ -66,7 +66,7 @@ def test_a_change_is_decided_at_once_also_when_a_few_follow() -> None:
     assert len(leader.asked) == PROMPT_CHANGES
 
 
-def test_the_configuration_is_asked_for_once_while_its_answer_is_on_the_way() -> None:
+def test_only_one_configuration_query_is_in_flight() -> None:
     leader = Leader()
     changes = [Changed(generation=n, version=Version(0, n, 0), digest="", diff=OPTION) for n in (7, 8)]
     steps = [leader.machine.step(Received(Local("cib"), change), leader.now) for change in changes]
@@ -74,7 +74,7 @@ def test_the_configuration_is_asked_for_once_while_its_answer_is_on_the_way() ->
 
 
 @pytest.mark.parametrize("diff", [OPTION, STATE], ids=["configuration", "status"])
-def test_of_a_stream_of_changes_many_are_decided_together(diff: str) -> None:
+def test_a_stream_of_changes_is_scheduled_in_batches(diff: str) -> None:
     leader = Leader()
     for _ in range(100):
         leader.now += 1
@@ -82,13 +82,13 @@ def test_of_a_stream_of_changes_many_are_decided_together(diff: str) -> None:
     assert len(leader.asked) == PROMPT_CHANGES
     leader.now = leader.timers["schedule/batch"]
     leader.carry_out(leader.machine.step(Fired("schedule/batch"), leader.now))
-    assert leader.asked[-1] == leader.asked[-2] + BATCH_MS, "the last of them is decided too"
+    assert leader.asked[-1] == leader.asked[-2] + BATCH_MS, "the last change is scheduled too"
     leader.now += STREAM_PAUSE_MS
     leader.change()
-    assert leader.asked[-1] == leader.now, "after a pause at once again"
+    assert leader.asked[-1] == leader.now, "after a pause, scheduling is immediate again"
 
 
-def test_other_news_do_not_wait_for_a_stream_of_changes() -> None:
+def test_other_triggers_are_not_delayed_by_a_stream_of_changes() -> None:
     leader = Leader()
     for _ in range(100):
         leader.now += 1
@@ -98,8 +98,8 @@ def test_other_news_do_not_wait_for_a_stream_of_changes() -> None:
     assert leader.asked[-1] == leader.now
 
 
-def test_a_dc_is_not_idle_while_what_it_has_done_is_on_its_way_into_the_cib() -> None:
-    """Who has waited for it reads there what came of his order."""
+def test_a_dc_is_not_idle_while_its_cib_writes_are_pending() -> None:
+    """A client that waits for idle then reads the result of its request from the CIB."""
     leader = Leader()
     assert leader.machine.state().idle
     leader.machine.dc.cib.write("modify", scope="status", xml="<status/>")

@@ -47,20 +47,20 @@ def ends(events):
         (node("promote"), node("promote"), ()),
     ],
 )
-def test_what_ran_on_the_lost_node_has_to_run_in_the_same_role(lost, survivor, down):
+def test_resources_of_the_lost_node_must_run_again_in_the_same_role(lost, survivor, down):
     timeline, events = after_the_loss_of(lost)
     timeline.on_idle("idle", {"n1": survivor, "n2": lost}, CONFIGURATION)
     assert ends(events) == [down]
 
 
-def test_a_stalled_recovery_ends_once_more_when_its_resource_runs():
+def test_a_stalled_recovery_is_reported_again_when_its_resource_runs():
     timeline, events = after_the_loss_of(node("start"))
     for survivor in (node(), node(), node("start"), node("stop")):
         timeline.on_idle("idle", {"n1": survivor}, CONFIGURATION)
     assert ends(events) == [("db",), ()]
 
 
-def test_a_deleted_resource_is_not_missed():
+def test_a_deleted_resource_is_not_reported_as_down():
     timeline, events = after_the_loss_of(node("start"))
     timeline.on_idle("idle", {"n1": node()}, Configuration())
     assert ends(events) == [()]

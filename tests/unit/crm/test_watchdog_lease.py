@@ -51,7 +51,7 @@ def later(machine: Controller, event: Event | None = None) -> list[Effect]:
     return machine.step(event or Fired("lease/renew"), machine.member.context.now + RENEW_MS)
 
 
-def test_a_quorate_member_renews_at_once_and_then_again() -> None:
+def test_a_quorate_member_renews_the_lease_immediately_and_periodically() -> None:
     machine, effects = armed("n1", "n2")
     now = machine.member.context.now
     assert leases(effects) == [now + LEASE_MS]
@@ -59,14 +59,14 @@ def test_a_quorate_member_renews_at_once_and_then_again() -> None:
 
 
 @pytest.mark.parametrize("wait_ms", [0, 15_999])
-def test_there_is_none_where_peers_do_not_wait_long_enough(wait_ms: int) -> None:
+def test_no_lease_is_taken_if_peers_do_not_wait_long_enough(wait_ms: int) -> None:
     _, effects = armed("n1", "n2", wait_ms=wait_ms)
     assert leases(effects) == [] and sent(effects, ReleaseLease)
     assert ("set it to 16000 ms or more" in notes(effects)) is (wait_ms > 0)
 
 
 @pytest.mark.parametrize("leased", [False, True])
-def test_peers_do_not_count_on_a_watchdog_that_a_killed_apphbd_would_stop(leased: bool) -> None:
+def test_peers_do_not_rely_on_a_watchdog_that_stops_when_apphbd_is_killed(leased: bool) -> None:
     """A lease from before an upgrade is renewed until the peers know, so that the upgrade resets nothing."""
     machine = crmd()
     view(machine, "n1", "n2")
@@ -78,7 +78,7 @@ def test_peers_do_not_count_on_a_watchdog_that_a_killed_apphbd_would_stop(leased
     assert sent(effects, ReleaseLease) and leases(later(machine)) == []
 
 
-def test_peers_count_on_it_once_rmd_would_not_forget_it() -> None:
+def test_peers_rely_on_the_watchdog_once_rmd_has_stored_the_lease() -> None:
     machine, effects = armed("n1", "n2")
     assert told_peers(effects) == [0]
     assert told_peers(take(machine, "rmd", LeaseKept())) == [2 * TIMEOUT_MS]
@@ -86,7 +86,7 @@ def test_peers_count_on_it_once_rmd_would_not_forget_it() -> None:
     assert told_peers(machine.step(Connected(Local("stonithd")), machine.member.context.now)) == [2 * TIMEOUT_MS]
 
 
-def test_one_that_is_switched_off_is_given_back_when_all_members_know() -> None:
+def test_a_disabled_lease_is_released_once_all_members_know() -> None:
     machine, _ = armed("n1", "n2")
     take(machine, "rmd", LeaseKept())
     effects = take(machine, "stonithd", SelfFencingOption(wait_ms=0))
@@ -94,14 +94,14 @@ def test_one_that_is_switched_off_is_given_back_when_all_members_know() -> None:
     for _ in range(2):
         effects = later(machine)
         assert leases(effects) and not sent(effects, ReleaseLease)
-    view(machine, "n1", "n2", "n3", instance=2)  # it begins anew
+    view(machine, "n1", "n2", "n3", instance=2)  # a new view restarts the wait
     for _ in range(5):
         assert leases(later(machine))
     assert sent(later(machine), ReleaseLease)
     assert leases(later(machine)) == []
 
 
-def test_who_is_cut_off_before_all_know_keeps_it() -> None:
+def test_a_node_partitioned_before_all_members_know_keeps_the_lease() -> None:
     machine, _ = armed("n1", "n2")
     take(machine, "rmd", LeaseKept())
     take(machine, "stonithd", SelfFencingOption(wait_ms=0))
@@ -111,13 +111,13 @@ def test_who_is_cut_off_before_all_know_keeps_it() -> None:
         assert leases(effects) == [] and not sent(effects, ReleaseLease)
 
 
-def test_a_member_that_is_fenced_has_rmd_reset_it() -> None:
+def test_a_self_fencing_request_makes_rmd_reset_the_node() -> None:
     machine, _ = armed("n1", "n2")
     assert sent(take(machine, "stonithd", ResetYourself(reason="web cannot be stopped")), ResetNode)
 
 
 @pytest.mark.parametrize("doubt", ["in doubt", "ccm is gone", "ccm is back and silent", "no quorum", "evicted"])
-def test_who_may_be_cut_off_renews_nothing(doubt: str) -> None:
+def test_a_possibly_partitioned_node_does_not_renew_the_lease(doubt: str) -> None:
     machine, _ = armed("n1", "n2")
     match doubt:
         case "in doubt":
@@ -149,7 +149,7 @@ EMPTY = History(results=[], running=[])
 @pytest.mark.parametrize(
     ("history", "idle"), [(ACTIVE, False), (STARTING, False), (STOP_FAILED, False), (STOPPED, True), (EMPTY, True)]
 )
-def test_without_quorum_it_is_renewed_when_nothing_is_active(history: History, idle: bool) -> None:
+def test_without_quorum_the_lease_is_renewed_only_if_nothing_is_active(history: History, idle: bool) -> None:
     machine, effects = armed("n1")
     asked_at = machine.member.context.now
     assert leases(effects) == []
@@ -157,12 +157,12 @@ def test_without_quorum_it_is_renewed_when_nothing_is_active(history: History, i
     assert leases(take(machine, "lrmd", history)) == ([asked_at + LEASE_MS] if idle else [])
 
 
-def test_what_the_lrm_said_unasked_or_to_others_renews_nothing() -> None:
+def test_an_unrequested_history_does_not_renew_the_lease() -> None:
     machine, _ = armed("n1", "n2")
     assert leases(take(machine, "lrmd", STOPPED)) == []
 
 
-def test_an_lrm_that_is_gone_is_asked_anew() -> None:
+def test_the_history_is_requested_again_after_the_lrm_reconnects() -> None:
     machine, _ = armed("n1")
     machine.step(Lost(Local("lrmd")), machine.member.context.now)
     assert not sent(later(machine), GetHistory)
@@ -170,7 +170,7 @@ def test_an_lrm_that_is_gone_is_asked_anew() -> None:
     assert sent(later(machine), GetHistory)
 
 
-def test_a_new_crmd_gives_back_what_nobody_counts_on_any_more() -> None:
+def test_a_restarted_crmd_releases_a_lease_that_is_no_longer_needed() -> None:
     machine = crmd()
     view(machine, "n1", "n2")
     take(machine, "rmd", WatchdogArmed(timeout_ms=TIMEOUT_MS, leased=True))
@@ -180,7 +180,7 @@ def test_a_new_crmd_gives_back_what_nobody_counts_on_any_more() -> None:
     assert sent(later(machine), ReleaseLease)
 
 
-def test_who_leaves_in_order_gives_it_back() -> None:
+def test_only_a_clean_shutdown_releases_the_lease() -> None:
     machine, _ = armed("n1", "n2")
     machine.member.shutdown.leave("test")
     assert sent(machine.member.context.take(), ReleaseLease)
@@ -191,7 +191,7 @@ def test_who_leaves_in_order_gives_it_back() -> None:
 
 @given(deadtime_ms=st.integers(50, 60_000), timeout_ms=st.integers(1_000, 600_000), tie_ms=st.integers(0, 60_000))
 def test_the_reset_comes_before_peers_may_start(deadtime_ms: int, timeout_ms: int, tie_ms: int) -> None:
-    """The course of docs/internals/timing.md, at its worst: times after the last packet that peers have heard."""
+    """The worst case of docs/internals/timing.md. Times count from the last packet that the peers received."""
     missed = deadtime_ms
     knows = 2 * deadtime_ms + tie_ms + 1_500
     reset = knows + LEASE_MS + timeout_ms
@@ -199,12 +199,12 @@ def test_the_reset_comes_before_peers_may_start(deadtime_ms: int, timeout_ms: in
 
 
 @pytest.mark.parametrize(("option", "wait"), [(0, 0), (-1, 20_000), (-5_000, 20_000), (7, 7)])
-def test_the_option_as_pacemaker_means_it(option: int, wait: int) -> None:
+def test_the_wait_option_has_the_same_meaning_as_in_pacemaker(option: int, wait: int) -> None:
     assert wait_of(option, TIMEOUT_MS) == wait
 
 
 @pytest.mark.parametrize("nothing_runs", [True, False])
-def test_who_has_left_renews_nothing_for_a_new_rmd(nothing_runs: bool) -> None:
+def test_a_node_that_has_left_does_not_renew_the_lease_for_a_new_rmd(nothing_runs: bool) -> None:
     machine, _ = armed("n1", "n2")
     machine.member.shutdown.leave("test", is_clean=nothing_runs)
     effects = take(machine, "rmd", WatchdogArmed(timeout_ms=TIMEOUT_MS))
