@@ -23,8 +23,8 @@ def test_a_bundled_resource_found_outside_its_bundle_is_treated_as_removed() -> 
     assert removed.removed
 
 
-def test_a_pending_probe_does_not_hide_a_later_stop_from_the_sort() -> None:
-    # The stop is of a transition before that of the probe, which the start was after: a ring. It counts from behind.
+def test_a_cyclic_history_with_a_pending_probe_leaves_the_resource_active() -> None:
+    # Transition numbers give stop, probe, start; call ids give start, stop. The order is cyclic.
     pending = operation("A", "monitor", "n1", call=-1, name="A_monitor_0").replace('rc-code="0"', 'rc-code="193"')
     pending = pending.replace('op-status="0"', 'op-status="-1"').replace(":1:0:u", ":5:0:u")
     start = operation("A", "start", "n1", call=9, name="A_start_0").replace(":1:0:u", ":6:0:u")

@@ -187,9 +187,7 @@ def test_a_cib_from_a_later_release_is_not_scheduled(tmp_path: Path, schema: str
     assert (decided.is_too_new, schema in decided.error, not decided.graph) == (is_too_new,) * 3
 
 
-def test_a_failure_to_delete_inputs_does_not_prevent_scheduling(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_failed_deletion_does_not_stop_scheduling(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def refused(_path: Path, missing_ok: bool = False) -> None:
         raise PermissionError
 
@@ -209,9 +207,7 @@ def test_a_large_cib_does_not_fill_the_disk(tmp_path: Path, monkeypatch: pytest.
     assert sum(path.stat().st_size for path in newest_first(kept.folder)) <= 20_000
 
 
-def test_inputs_of_earlier_workers_eventually_count_toward_the_size_limit(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_earlier_inputs_count_toward_the_size_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     request, earlier = Decide(bytes(100), NOW), inputs(tmp_path)
     for _ in range(4 * saved_inputs.SIZES_READ_PER_SAVE):
         last = earlier.save(request)
