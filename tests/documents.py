@@ -97,7 +97,7 @@ def blocks(document: Path) -> Iterator[Block]:
 
 
 def steps(document: Path, section: str) -> Iterator[tuple[str, str]]:
-    """(on whom, command) for what an operator types below that heading: <!-- not run: on WHOM, by TEST -->."""
+    """Return (target, command) for the operator's steps below a heading: <!-- not run: on WHOM, by TEST -->."""
     lines = document.read_text().splitlines()
     begin = lines.index(f"## {section}")
     end = next((n for n, line in enumerate(lines) if n > begin and line.startswith("## ")), len(lines))
@@ -112,7 +112,7 @@ def all_blocks() -> list[Block]:
 
 
 def inline_commands(document: Path) -> Iterator[tuple[int, str]]:
-    """`code` in the text, with its line."""
+    """Find each inline `code` span, with its line."""
     for number, line in enumerate(document.read_text().splitlines(), 1):
         for found in re.findall(r"`([^`]+)`", line):
             yield number, found

@@ -44,7 +44,7 @@ def ours(tmp_path: Path) -> Installation:
     return Installation(Root(str(tmp_path)), program)
 
 
-def test_every_command_has_a_place() -> None:
+def test_every_command_is_classified_as_tool_daemon_or_main_command() -> None:
     assert {*TOOLS, *DAEMONS, "ha", "rmd"} == set(commands())
 
 
@@ -99,7 +99,7 @@ def test_the_operators_own_diversion_and_file_are_left_alone(ours: Installation,
 
 
 @pytest.mark.parametrize("other", ["usr/sbin/crm_mon", "usr/bin/cl_status", "usr/local/sbin/cibadmin"])
-def test_an_installation_leaves_names_that_are_taken(ours: Installation, tmp_path: Path, other: str) -> None:
+def test_installation_does_not_replace_existing_commands(ours: Installation, tmp_path: Path, other: str) -> None:
     write(tmp_path / other)
     before = tree(tmp_path)
     assert not after_installation(ours, is_upgrade=False) and tree(tmp_path) == before
@@ -121,7 +121,7 @@ def test_the_commands_of_the_first_release_stay_until_a_restore(ours: Installati
     assert "/usr/local/sbin/crm_mon" in restore(ours) and not early.is_symlink()
 
 
-def test_agents_find_our_commands_and_the_systems_python(tmp_path: Path) -> None:
+def test_agents_find_heartbeats_commands_and_the_system_python(tmp_path: Path) -> None:
     ours, system = tmp_path / "ha/bin", tmp_path / "sbin"
     write(ours / "crm_attribute")
     assert search_path(str(ours), str(system)) == f"{system}:{ours}"

@@ -14,7 +14,7 @@ TEXT = "node alpha # für alle\nnode beta\n"
 
 @pytest.mark.parametrize("ends", ["\n", "\r\n", "\r"])
 @pytest.mark.parametrize("mark", [b"", b"\xef\xbb\xbf"])
-def test_saved_elsewhere_it_is_the_same_text(mark: bytes, ends: str) -> None:
+def test_text_saved_on_other_systems_reads_the_same(mark: bytes, ends: str) -> None:
     assert decoded(mark + TEXT.replace("\n", ends).encode(), "f") == TEXT
 
 
@@ -24,7 +24,7 @@ def test_wide_encodings_are_read(encoding: str) -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
-def test_utf_16_needs_no_mark(encoding: str) -> None:
+def test_utf_16_needs_no_byte_order_mark(encoding: str) -> None:
     assert decoded(TEXT.encode(encoding), "f") == TEXT
 
 
@@ -33,7 +33,7 @@ def test_truncated_utf_16_is_refused() -> None:
         decoded(TEXT.encode("utf-16")[:-1], "f")
 
 
-def test_concatenated_files_lose_every_mark() -> None:
+def test_every_byte_order_mark_of_concatenated_files_is_removed() -> None:
     assert decoded(TEXT.encode("utf-8-sig") * 2, "f") == TEXT * 2
 
 

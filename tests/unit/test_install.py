@@ -36,7 +36,7 @@ def run(script: str, place: Path, code: int = 0) -> str:
 
 @pytest.fixture
 def place(tmp_path: Path) -> Path:
-    """In a copy of the checkout, as an installation clears what an earlier one has built there."""
+    """Work in a copy of the checkout, because an installation deletes earlier build output."""
     shutil.copytree(HOUSE / "init", tmp_path / "init")
     (tmp_path / "docs").mkdir()
     for name in ("README.md", "CHANGELOG.md", "LICENSE", "docs/tutorial.md"):
@@ -54,7 +54,7 @@ def files(place: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("times", [1, 2])
-def test_what_was_there_before_is_there_again(place: Path, times: int) -> None:
+def test_uninstall_restores_the_previous_files(place: Path, times: int) -> None:
     (place / SCRIPT).write_text("of a package\n")
     for _ in range(times):
         run("install", place)
@@ -78,12 +78,12 @@ def test_nothing_of_an_earlier_build_is_installed(place: Path) -> None:
     assert "init" in found and "build" not in found
 
 
-def test_what_is_not_installed_is_said(place: Path) -> None:
+def test_uninstall_reports_a_missing_installation(place: Path) -> None:
     assert "there is no installation at" in run("uninstall", place, 1)
 
 
-def test_a_running_node_has_its_commands_while_it_is_updated(place: Path) -> None:
-    """pip takes them away until the new ones are compiled, and agents call them."""
+def test_commands_stay_available_during_an_upgrade(place: Path) -> None:
+    """Agents keep calling the commands, and pip would remove them until the new ones are compiled."""
     run("install", place)
     run("install", place)
     assert "rmd" in (place.parent / "there-meanwhile").read_text().split()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a node is called."""
+"""How a node's name is determined."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ import pytest
 from ha.root import NAME_IN_USE, Root
 
 
-def test_a_node_that_runs_keeps_its_name(tmp_path: Path) -> None:
-    """Else a worker that is started again takes itself for another node, or for none of the cluster's."""
+def test_a_running_node_keeps_its_name(tmp_path: Path) -> None:
+    """Otherwise a restarted worker would use the name of another node, or of no cluster node."""
     root = Root(str(tmp_path))
     assert root.node_name() == os.uname().nodename.lower()
     root.run_dir.mkdir(parents=True)
@@ -22,7 +22,7 @@ def test_a_node_that_runs_keeps_its_name(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() == 0, reason="nothing keeps root out")
-def test_who_is_kept_out_of_the_run_directory_gets_the_hosts_name(tmp_path: Path) -> None:
+def test_without_access_to_the_run_directory_the_host_name_is_used(tmp_path: Path) -> None:
     root = Root(str(tmp_path))
     root.run_dir.mkdir(parents=True, mode=0)
     assert root.node_name() == os.uname().nodename.lower()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Files replaced as a whole: contents, mode, and nothing left beside them when it fails."""
+"""Atomic file replacement: contents, mode, and no temporary file left after a failure."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ha import whole_file
 
 
 @pytest.mark.parametrize("durable", [True, False])
-def test_the_last_one_wins_with_its_mode_whatever_the_umask(tmp_path: Path, durable: bool) -> None:
+def test_the_last_write_wins_and_its_mode_ignores_the_umask(tmp_path: Path, durable: bool) -> None:
     target = tmp_path / "file"
     before = os.umask(0o077)
     try:
@@ -25,7 +25,9 @@ def test_the_last_one_wins_with_its_mode_whatever_the_umask(tmp_path: Path, dura
     assert list(tmp_path.iterdir()) == [target]
 
 
-def test_a_failure_leaves_the_old_file_and_nothing_beside_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failure_keeps_the_old_file_and_leaves_no_temporary_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     target = tmp_path / "file"
     whole_file.replace(target, b"old")
 
@@ -39,7 +41,7 @@ def test_a_failure_leaves_the_old_file_and_nothing_beside_it(tmp_path: Path, mon
     assert list(tmp_path.iterdir()) == [target]
 
 
-def test_a_link_that_somebody_put_in_the_way_is_not_followed(tmp_path: Path) -> None:
+def test_a_planted_symlink_is_not_followed(tmp_path: Path) -> None:
     target, bystander = tmp_path / "file", tmp_path / "bystander"
     bystander.write_bytes(b"mine")
     target.with_name(f"file.{os.getpid()}{whole_file.SUFFIX}").symlink_to(bystander)

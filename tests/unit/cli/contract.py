@@ -51,7 +51,7 @@ CIB = """\
 
 
 class Call(NamedTuple):
-    """`out` is what standard output must be, None where it is not compared (dates of now, our own wording)."""
+    """One call of a tool. `out` is the expected standard output, or None if it is not compared (dates, wording)."""
 
     command: str
     code: int

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A strict reader of OpenMetrics text, to hold ours against the specification.
+"""A strict reader of OpenMetrics text, to check our output against the specification.
 
 Source: OpenMetrics 1.0, "Overall Structure", "ABNF", "MetricFamily" (names, units, interleaving, counters' suffix).
 """
@@ -20,7 +20,7 @@ _TYPES = ("gauge", "counter", "unknown")
 
 @dataclass
 class Read:
-    """One family. The key of a sample are its labels, sorted."""
+    """One parsed metric family. Samples are keyed by their sorted labels."""
 
     kind: str = ""
     unit: str = ""
@@ -29,13 +29,13 @@ class Read:
 
 
 def check(text: str) -> dict[str, Read]:
-    """The families by name. AssertionError with the line for what the specification does not allow."""
-    assert text.endswith("# EOF\n"), "it ends in # EOF"
+    """Return the families by name. Raise AssertionError, with the line, if the text violates the specification."""
+    assert text.endswith("# EOF\n"), "the text must end in # EOF"
     lines = text.split("\n")[:-2]
     families: dict[str, Read] = {}
     current = ""
     for line in lines:
-        assert line and line != "# EOF", f"no empty line, one end: {line!r}"
+        assert line and line != "# EOF", f"empty line or early EOF: {line!r}"
         assert line.isprintable() or "\t" in line, f"{line!r}"
         if line.startswith("#"):
             current = _metadata(line, families, current)
@@ -52,7 +52,7 @@ def _metadata(line: str, families: dict[str, Read], current: str) -> str:
     assert match, f"no comment is allowed: {line!r}"
     what, name, words = match.groups()
     if name != current:
-        assert name not in families, f"{name} comes again: {line!r}"
+        assert name not in families, f"duplicate {name}: {line!r}"
         families[name] = Read()
     family = families[name]
     assert not family.samples, f"metadata after samples: {line!r}"
@@ -61,7 +61,7 @@ def _metadata(line: str, families: dict[str, Read], current: str) -> str:
         assert words in _TYPES, line
         family.kind = words
     elif what == "UNIT":
-        assert name.endswith(f"_{words}"), f"the name ends in its unit: {line!r}"
+        assert name.endswith(f"_{words}"), f"the name must end in its unit: {line!r}"
         family.unit = words
     else:
         assert re.fullmatch(r'(?:[^"\\]|\\[\\n"])*', words), f"not escaped: {line!r}"
@@ -71,16 +71,18 @@ def _metadata(line: str, families: dict[str, Read], current: str) -> str:
 
 def _sample(line: str, families: dict[str, Read], current: str) -> None:
     match = _SAMPLE.fullmatch(line)
-    assert match, f"no sample: {line!r}"
+    assert match, f"invalid sample: {line!r}"
     assert current, f"a sample before any family: {line!r}"
     family = families[current]
-    assert match[1] == (f"{current}_total" if family.kind == "counter" else current), f"not of {current}: {line!r}"
+    assert match[1] == (f"{current}_total" if family.kind == "counter" else current), (
+        f"sample does not belong to {current}: {line!r}"
+    )
     labels = [(name, _plain(value)) for name, value in _PAIR.findall(match[2] or "")]
-    assert len({name for name, _ in labels}) == len(labels), f"a label twice: {line!r}"
+    assert len({name for name, _ in labels}) == len(labels), f"duplicate label: {line!r}"
     key = tuple(sorted(labels))
-    assert key not in family.samples, f"a sample twice: {line!r}"
+    assert key not in family.samples, f"duplicate sample: {line!r}"
     value = float(match[3])
-    assert family.kind != "counter" or (value >= 0 and math.isfinite(value)), f"it counts: {line!r}"
+    assert family.kind != "counter" or (value >= 0 and math.isfinite(value)), f"invalid counter value: {line!r}"
     family.samples[key] = value
 
 
@@ -89,7 +91,7 @@ def _plain(value: str) -> str:
 
 
 def value_of(families: dict[str, Read], name: str, /, **labels: str) -> float:
-    """Of the one sample that has these labels, whatever else it has."""
+    """Return the value of the only sample that has at least these labels."""
     wanted = set(labels.items())
     (value,) = [value for key, value in families[name].samples.items() if wanted <= set(key)]
     return value

@@ -69,7 +69,7 @@ def test_agents_are_listed_and_described(root):
     assert missing.exit_code == 105 and "did you mean 'ocf:heartbeat:WebPage'?" in missing.stderr
 
 
-def test_no_two_listed_classes_have_an_agent_of_ours_under_one_name(root):
+def test_a_shipped_agent_name_is_listed_in_only_one_class(root):
     """pcs refuses a short name that it finds twice."""
     files = AgentFiles(root)
     assert [str(each) for name in STANDARDS for each in files.installed(name) if each.type == "WebPage"] == [
@@ -107,7 +107,7 @@ def test_a_refused_or_dry_change_writes_nothing(cib_file, words, code, text):
     assert cib_file.read_text() == CIB.format("")
 
 
-def test_the_check_names_a_typo_in_a_file_as_a_warning(cib_file):
+def test_config_check_warns_of_a_typo_in_a_file(cib_file):
     cib_file.write_text(CIB.format('<primitive id="web" class="ocf" provider="heartbeat" type="WebPaeg"/>'))
     report = shown(config, "check")
     assert report["errors"] == 0

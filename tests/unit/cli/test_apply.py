@@ -105,7 +105,7 @@ def test_a_file_without_a_configuration_is_refused(file, text):
     assert file.read_bytes() == before
 
 
-def test_a_finding_names_file_line_and_the_nearest_word():
+def test_a_finding_gives_file_line_and_the_closest_valid_word():
     output = apply(f"resources:\n{A}  B:\n    agent: Dummy\n    meta:\n      target-rol: Stopped\n")
     assert "f.yaml:6" in output
     assert "'target-role'" in output
@@ -153,7 +153,7 @@ def test_a_status_change_during_the_write_does_not_fail_it(file, monkeypatch, wr
     assert (resources(file), len(attempts)) == ([], 2 if writer_is_old else 1)
 
 
-def test_a_secret_is_stored_and_shows_nowhere(file, monkeypatch):
+def test_a_secret_is_stored_and_never_printed(file, monkeypatch):
     assert "f.yaml:2" in apply(SECRET, "--yes", code=Exit.NO_INPUT)
     monkeypatch.setenv("PIN", "tiger")
     shown = ha("plan", "--file", "f.yaml", "--save", "plan.json") + ha("apply", "plan.json") + ha("config", "export")
@@ -210,7 +210,7 @@ def test_history_reads_the_backups_of_the_first_release(short_path, monkeypatch)
     assert resources(short_path / "cib.xml") == ["A"]
 
 
-def test_the_history_keeps_the_newest_and_forgets_a_replaced_future(short_path, monkeypatch):
+def test_history_keeps_the_newest_and_drops_superseded_epochs(short_path, monkeypatch):
     monkeypatch.setattr(history_files, "MAX_CONFIGURATIONS", 3)
     for epoch, expected in ((8, [8]), (9, [8, 9]), (10, [8, 9, 10]), (11, [9, 10, 11]), (10, [9, 10])):
         snapshot = Document.from_bytes(cib().replace(b"<cib ", b'<cib epoch="%d" ' % epoch)).snapshot()
@@ -219,7 +219,7 @@ def test_the_history_keeps_the_newest_and_forgets_a_replaced_future(short_path, 
     assert len(etree.parse(short_path / "0.10.xml").find("status")) == 0
 
 
-def test_an_edit_is_applied_and_a_mistaken_one_is_kept(file, short_path, monkeypatch):
+def test_a_valid_edit_is_applied_and_an_invalid_one_is_saved(file, short_path, monkeypatch):
     monkeypatch.setenv("EDITOR", "true")
     assert "Nothing to change" in ha("config", "edit")
     monkeypatch.setenv("EDITOR", "sed -i 's/^  A:/  Z:/'")
@@ -250,7 +250,7 @@ def test_deleted_members_of_a_surviving_group_stop_in_order_and_alone():
     assert etree.tostring(after) == etree.tostring(cluster("C"))
 
 
-def test_the_outcome_names_failures_and_what_stays_stopped():
+def test_the_outcome_lists_failures_and_stopped_resources():
     ban = '<rsc_location id="l" rsc="C" score="-INFINITY" node="n1"/>'
     settings = {"nodes": ["n1"], "resources": "".join(map(primitive, "ABC")), "constraints": ban}
     plan = changes.plan_between(cib(nodes=["n1"]), cib(**settings), NOW)

@@ -25,7 +25,7 @@ def cluster(*, meta: dict[str, str] | None = None, constraints: str = "", monito
     return cib(resources=resources, constraints=constraints, history=ON_N1)
 
 
-def test_a_settled_cluster_has_none() -> None:
+def test_a_stable_cluster_gets_no_warning() -> None:
     assert said(cluster(meta=STICKY)) == []
     assert plan(cluster(meta=STICKY)).names == set()
 
@@ -40,26 +40,26 @@ def test_a_settled_cluster_has_none() -> None:
         (cluster(meta={**STICKY, "migration-threshold": "3"}), "stays banned until a cleanup", False),
     ],
 )
-def test_each_trap_is_named_and_is_one(text: bytes, words: str, moves: bool) -> None:
+def test_each_warning_matches_the_schedulers_behaviour(text: bytes, words: str, moves: bool) -> None:
     lines = said(text)
     assert len(lines) == 1, lines
     assert words in lines[0]
     assert any("_start_0@n2" in name for name in plan(text).names) == moves
 
 
-def test_what_nobody_watches_is_named_once() -> None:
+def test_unmonitored_resources_share_one_warning() -> None:
     assert said(cluster(meta=STICKY, monitor_s=0)) == [
         "no recurring monitor operation: A, B. Failures are not detected | "
         "give each a monitor: `monitor: 10s` in `ha config edit`"
     ]
 
 
-def test_what_an_order_of_crm_resource_left_behind_is_named_elsewhere() -> None:
+def test_constraints_from_crm_resource_get_no_warning_here() -> None:
     assert said(cluster(meta=STICKY, constraints=WISH.replace('"home"', '"cli-prefer-A"'))) == []
 
 
 @pytest.mark.parametrize(("parameter", "count"), [("ip", 1), ("pcmk_host_list", 0)])
-def test_a_board_for_each_node_has_to_say_whose_it_is(parameter: str, count: int) -> None:
+def test_per_node_fence_devices_need_a_host_list(parameter: str, count: int) -> None:
     boards = "".join(
         f'<primitive id="{name}" class="stonith" type="fence_ipmilan"><instance_attributes id="{name}-i">'
         f'<nvpair id="{name}-p" name="{parameter}" value="x"/></instance_attributes></primitive>'
@@ -68,7 +68,7 @@ def test_a_board_for_each_node_has_to_say_whose_it_is(parameter: str, count: int
     assert sum("nodes they can fence: b1, b2." in line for line in said(cib(resources=boards))) == count
 
 
-def test_a_window_for_maintenance_by_a_rule_is_named() -> None:
+def test_a_rule_based_maintenance_window_gets_a_warning() -> None:
     window = (
         b'<cluster_property_set id="nights"><rule id="r" score="0"><date_expression id="d" operation="date_spec">'
         b'<date_spec id="s" hours="2"/></date_expression></rule>'

@@ -31,7 +31,7 @@ HA_CF = "cluster c\nucast eth0 192.0.2.1\nucast eth0 192.0.2.2\nnode a b\n"
 
 @pytest.fixture
 def folder() -> Iterator[Path]:
-    with tempfile.TemporaryDirectory(dir="/tmp") as name:  # short: sockets are named below it
+    with tempfile.TemporaryDirectory(dir="/tmp") as name:  # a short path, because it holds unix sockets
         yield Path(name)
 
 
@@ -43,7 +43,7 @@ def init(folder: Path, *more: object) -> Result:
     return call("init", "trial", *NODES, "--self", "a", "--root", folder / "a", *more)
 
 
-def test_the_first_node_has_all_it_needs_and_the_second_the_same(folder: Path) -> None:
+def test_init_and_join_write_complete_matching_configurations(folder: Path) -> None:
     assert init(folder).exit_code == 0
     asked = call("invite", "--root", folder / "a")
     fingerprint = asked.stderr.removeprefix("fingerprint: ").strip()
@@ -56,12 +56,12 @@ def test_the_first_node_has_all_it_needs_and_the_second_the_same(folder: Path) -
     assert (first.node_name(), second.node_name()) == ("a", "b")
     xml, records, notes = CibFiles(first.cib_dir).load()
     assert b'value="trial"' in xml and b'epoch="1"' in xml and records == () and notes == ()
-    assert not (second.cib_dir / "cib.xml").exists(), "it has it from the cluster"
+    assert not (second.cib_dir / "cib.xml").exists(), "a joining node gets the CIB from the cluster"
     modes = [oct(path.stat().st_mode & 0o777) for path in (first.authkeys, first.ha_cf, first.cib_dir / "cib.xml")]
     assert modes == ["0o600", "0o644", "0o600"]
 
 
-def test_no_secret_is_shown_but_in_the_invitation(folder: Path) -> None:
+def test_secrets_are_printed_only_in_the_invitation(folder: Path) -> None:
     shown = init(folder, "--dry-run")
     assert shown.exit_code == 0 and "ucast lo 127.0.0.1:7002" in shown.stdout and "(keys, not shown)" in shown.stdout
     assert not (folder / "a").exists(), "a dry run writes nothing"
@@ -81,8 +81,8 @@ def test_nothing_is_overwritten(folder: Path) -> None:
     assert {path: path.read_bytes() for path in (folder / "a").rglob("*") if path.is_file()} == before
 
 
-def test_who_joins_with_a_configuration_of_former_times_is_told(folder: Path) -> None:
-    """Its version could be greater, and would then be the cluster's."""
+def test_joining_with_an_old_cib_is_reported(folder: Path) -> None:
+    """The old CIB could have a higher version, and would then replace the cluster's."""
     root = Root.choose(folder / "b")
     root.cib_dir.mkdir(parents=True)
     (root.cib_dir / "cib.xml").write_text("<cib/>")
@@ -103,7 +103,7 @@ def test_who_joins_with_a_configuration_of_former_times_is_told(folder: Path) ->
         (("join", "--from", "-oProxyCommand=x", "--self", "b"), Exit.USAGE, "invalid host name"),
     ],
 )
-def test_an_invitation_is_not_taken_unseen(arguments: tuple[str, ...], code: int, words: str, folder: Path) -> None:
+def test_an_unverified_invitation_is_refused(arguments: tuple[str, ...], code: int, words: str, folder: Path) -> None:
     made = invite("c", HA_CF, AUTHKEYS)
     done = call(*arguments, "--root", folder / "b", stdin=made.to_text())
     assert done.exit_code == code and words in done.stderr
@@ -124,7 +124,7 @@ def test_an_invitation_is_read_whole_or_not_at_all() -> None:
     made = invite("c", HA_CF, AUTHKEYS)
     text = made.to_text()
     assert read_invitation(text) == made
-    assert read_invitation("\n".join([text[:40], text[40:], ""])) == made, "mail breaks lines"
+    assert read_invitation("\n".join([text[:40], text[40:], ""])) == made, "mail programs may wrap lines"
     chance = random.Random(7)
     for _ in range(300):
         at = chance.randrange(len(text))
@@ -132,20 +132,20 @@ def test_an_invitation_is_read_whole_or_not_at_all() -> None:
         if broken != text:
             with pytest.raises(InvitationError) as caught:
                 read_invitation(broken)
-            assert "ab" * 8 not in str(caught.value), "an error quotes no secret"
+            assert "ab" * 8 not in str(caught.value), "an error must not quote a secret"
     for garbage in ("", "x", "ha-cluster-1.", "ha-cluster-1." + "A" * 600_000, "ha-cluster-2." + text[13:]):
         with pytest.raises(InvitationError):
             read_invitation(garbage)
 
 
-def test_an_invitation_of_files_that_cannot_be_used_is_refused() -> None:
+def test_an_invitation_with_invalid_files_is_refused() -> None:
     with pytest.raises(InvitationError, match=r"ha\.cf"):
         read_invitation(invite("c", "nonsense\n", AUTHKEYS).to_text())
     with pytest.raises(InvitationError, match="authkeys"):
         read_invitation(invite("c", HA_CF, "auth 2\n").to_text())
 
 
-def test_a_fingerprint_is_of_all_that_is_invited_to() -> None:
+def test_the_fingerprint_covers_the_whole_invitation() -> None:
     known = invite("c", HA_CF, AUTHKEYS).fingerprint
     assert same_fingerprint(known.upper().replace("-", " "), known) and not same_fingerprint(known[:-1], known)
     others = [invite("d", HA_CF, AUTHKEYS), invite("c", HA_CF + "#\n", AUTHKEYS), invite("c", HA_CF, AUTHKEYS + "\n")]
@@ -166,7 +166,7 @@ def test_a_fingerprint_is_of_all_that_is_invited_to() -> None:
         ([f"n{i}=10.0.{i}.1" for i in range(129)], "1 to 128"),
     ],
 )
-def test_what_is_no_cluster_is_refused(nodes: list[str], words: str) -> None:
+def test_an_invalid_cluster_definition_is_refused(nodes: list[str], words: str) -> None:
     with pytest.raises(PlanError, match=words):
         plan.check_nodes([plan.read_node(text) for text in nodes])
 
@@ -183,7 +183,7 @@ def test_two_networks_and_ipv6_are_written_as_media() -> None:
         plan.render_ha_cf(nodes, nodes[0], lambda _: "eth0", "c", "default", ["frobnicate 3"])
 
 
-def test_who_joins_puts_his_own_interface_into_ha_cf(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_join_writes_the_local_interface_into_ha_cf(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(own, "is_own_address", lambda address: address == "192.0.2.2")
     monkeypatch.setattr(own, "interface_of", lambda address: "bond0")
     assert own.adapt(HA_CF, parse(HA_CF, "ha.cf"), None) == HA_CF.replace("eth0", "bond0")
@@ -211,7 +211,7 @@ def test_one_more_node_gets_the_same_file_and_waits_to_be_added(folder: Path, mo
     assert known.exit_code == Exit.USAGE
 
 
-def test_the_first_configuration_is_judged(folder: Path) -> None:
+def test_an_invalid_first_cib_is_refused(folder: Path) -> None:
     bad = folder / "bad.xml"
     bad.write_text("<configuration><resources><primitive/></resources></configuration>")
     done = init(folder, "--cib", bad)
@@ -219,8 +219,8 @@ def test_the_first_configuration_is_judged(folder: Path) -> None:
     assert not (folder / "a").exists()
 
 
-def test_of_another_clusters_copy_neither_status_nor_foreign_nodes_are_kept(folder: Path) -> None:
-    """They would be fenced, and until then nothing would start that they once ran."""
+def test_a_cib_from_another_cluster_loses_its_status_and_foreign_nodes(folder: Path) -> None:
+    """Foreign nodes would be fenced, and the resources that they once ran would not start until then."""
     copy = folder / "saved.xml"
     copy.write_text(
         '<cib><configuration><nodes><node id="a" uname="a"/><node id="old" uname="old"/></nodes></configuration>'
@@ -231,7 +231,7 @@ def test_of_another_clusters_copy_neither_status_nor_foreign_nodes_are_kept(fold
     assert b'uname="a"' in xml and b"old" not in xml and b"node_state" not in xml
 
 
-def test_who_brings_a_fence_device_is_not_told_to_configure_one(folder: Path) -> None:
+def test_no_fencing_hint_if_the_cib_has_a_fence_device(folder: Path) -> None:
     assert "configure fencing" in init(folder).stdout
     good = folder / "good.xml"
     device = '<primitive id="power" class="stonith" type="external/ssh"/>'

@@ -28,7 +28,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     for name in ("CIB_shadow", "OCF_RESOURCE_INSTANCE"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setattr("sys.stdin", io.StringIO())
-    with tempfile.TemporaryDirectory(dir="/tmp") as root:  # short: sockets are named below it
+    with tempfile.TemporaryDirectory(dir="/tmp") as root:  # a short path, because it holds unix sockets
         monkeypatch.setenv("HA_ROOT", root)
         yield path
 
@@ -74,7 +74,7 @@ def test_boothd_sets_all_attributes_in_one_write(cib: Path, capsys: pytest.Captu
 
 
 @pytest.mark.parametrize("garbage", ["", "<rule", "<a/>" * 3, "\0", "<rule id='over'>" * 3])
-def test_a_rule_in_garbage_is_a_clear_error(garbage: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_rule_in_malformed_input_gives_a_clear_error(garbage: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert crm_rule.main(["--check", "--rule", "over", "--xml-text", garbage]) == 65
     assert "not well-formed XML" in capsys.readouterr().err
 
@@ -84,7 +84,7 @@ def test_a_shadow_name_that_leaves_its_folder_is_refused(cib: Path, monkeypatch:
         assert call(f"crm_shadow -b -f -c {name}", monkeypatch) == 64
 
 
-def test_a_shadow_copy_goes_before_a_file(cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_shadow_copy_takes_precedence_over_a_file(cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "shadow.s").write_text(CIB.replace('value="false"', 'value="true"'))
     assert call("env CIB_shadow=s crm_attribute -t crm_config -n stonith-enabled -v maybe", monkeypatch) == 0
     assert "maybe" not in cib.read_text()
@@ -122,7 +122,7 @@ def test_fail_counts_of_all_operations_are_added(
         assert capsys.readouterr().out == f"{value}\n"
 
 
-def test_the_scheduler_metadata_names_every_option_that_is_heeded() -> None:
+def test_the_scheduler_metadata_lists_every_supported_option() -> None:
     root = etree.fromstring(daemon_metadata.metadata("x", "text", daemon_metadata.scheduler()))
     named = {str(p.get("name")): p for p in root.iterfind("parameters/parameter")}
     for option in OPTIONS.values():

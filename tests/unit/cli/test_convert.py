@@ -36,7 +36,7 @@ def pairs(xml: str, path: str) -> dict[str, str]:
 
 
 def golden(made: Conversion, name: str) -> None:
-    """Compares with the reviewed result; `name` is a file of `convert_inputs`."""
+    """Compare with the reviewed result. `name` is a file in `convert_inputs`."""
     said = "\n".join(f"{r.weight}: {r.where}: {r.what}" for r in made.remarks)
     text = "".join(f"==> {file}\n{content}" for file, content in made.files.items()) + f"==> remarks\n{said}\n"
     assert text == (INPUTS / name).read_text()
@@ -49,7 +49,7 @@ def from_haresources(lines: str, ha_cf: str = HA_CF, **around: object) -> Conver
     return haresources.convert(("haresources", lines), ("ha.cf", ha_cf), haresources.Surroundings(**around))  # type: ignore[arg-type]
 
 
-def test_a_whole_cluster_of_old() -> None:
+def test_a_complete_haresources_cluster_converts() -> None:
     texts = [(name, (INPUTS / name).read_text()) for name in ("haresources", "ha.cf")]
     around = haresources.Surroundings(frozenset({"thing"}), lambda plugin: ("hostlist",))
     golden(haresources.convert(*texts, around), "haresources.expected")
@@ -91,7 +91,7 @@ def test_auto_failback_becomes_stickiness(line: str, stickiness: str) -> None:
     assert pairs(made.files["cib.xml"], ".//rsc_defaults//nvpair")["resource-stickiness"] == stickiness
 
 
-def test_times_that_ha_cf_leaves_open_keep_their_old_meaning() -> None:
+def test_timeouts_unset_in_ha_cf_keep_their_old_defaults() -> None:
     made = from_haresources("alpha apache\n", "keepalive 2\n" + HA_CF)
     new = parse_ha_cf(made.files["ha.cf"], "ha.cf")
     assert (new.keepalive_ms, new.deadtime_ms, new.initdead_ms, new.crm) == (2000, 30_000, 30_000, "respawn")
@@ -122,14 +122,14 @@ def test_a_script_of_resource_d_keeps_its_arguments() -> None:
         ("alpha apache\n#rsc_order a start after b\n", HA_CF, "a directive in a comment"),
     ],
 )
-def test_what_is_lost_is_told(lines: str, ha_cf: str, what: str) -> None:
+def test_dropped_settings_get_a_remark(lines: str, ha_cf: str, what: str) -> None:
     assert [text for text in lost(from_haresources(lines, ha_cf)) if what in text]
 
 
 # corosync.conf -------------------------------------------------------------------------------------------------------
 
 
-def test_a_corosync_conf() -> None:
+def test_corosync_conf_converts() -> None:
     source = ("corosync.conf", (INPUTS / "corosync.conf").read_text())
     golden(corosync.convert(source, corosync.Surroundings({0: "bond0"})), "corosync.expected")
 
@@ -167,7 +167,7 @@ def test_lines_of_ha_cf(text: str, line: str) -> None:
         ("", "c: the nodelist is missing"),
     ],
 )
-def test_a_corosync_conf_that_cannot_be_used(text: str, problem: str) -> None:
+def test_an_unusable_corosync_conf_is_refused(text: str, problem: str) -> None:
     with pytest.raises(ConversionError) as caught:
         corosync.convert(("c", text))
     assert any(found.startswith(problem) for found in caught.value.problems), caught.value.problems
@@ -182,7 +182,7 @@ def test_a_corosync_conf_that_cannot_be_used(text: str, problem: str) -> None:
         "uidgid {\n}\n",
     ],
 )
-def test_what_corosync_does_and_heartbeat_does_not_is_told(key: str) -> None:
+def test_unsupported_corosync_features_get_a_remark(key: str) -> None:
     assert len(lost(corosync.convert(("c", key + NODES)))) == 1
 
 
@@ -197,7 +197,7 @@ def cib(inner: str, schema: str = "pacemaker-1.2") -> tuple[str, bytes]:
     return "cib.xml", text.encode()
 
 
-def test_a_cib_of_heartbeat_2() -> None:
+def test_a_heartbeat_2_cib_converts() -> None:
     golden(older_cib.convert(("old.xml", (INPUTS / "heartbeat-2.1.xml").read_bytes())), "heartbeat-2.1.expected")
 
 
@@ -220,7 +220,7 @@ def test_older_options(option: str, value: str, path: str, expected: dict[str, s
     assert bool(lost(made)) == is_lost
 
 
-def test_a_newer_default_holds_against_a_leftover_option() -> None:
+def test_a_newer_default_overrides_a_leftover_option() -> None:
     name, text = cib('<nvpair id="x" name="default-resource-stickiness" value="0"/>|')
     newer = b"""<rsc_defaults><meta_attributes id="d"><nvpair id="d1" name="resource-stickiness" value="INFINITY"/>
         </meta_attributes></rsc_defaults></configuration>"""
@@ -248,14 +248,14 @@ def test_resources_that_cannot_be_carried_over(resource: str, lost_words: str) -
     assert lost_words in lost(older_cib.convert(cib(resource)))[0]
 
 
-def test_an_acl_of_old_is_rewritten() -> None:
+def test_a_legacy_acl_is_rewritten() -> None:
     text = cib("|")[1].replace(b"<constraints/>", b'<constraints/><acls><acl_user id="joe"><read id="r" tag="nodes"/>'
                                                   b"</acl_user></acls>")  # fmt: skip
     assert 'object-type="nodes"' in older_cib.convert(("cib.xml", text)).files["cib.xml"]
 
 
 @pytest.mark.parametrize("text", [b"", b"<x/>", b"<cib>", b"\xff", b"<!DOCTYPE a><cib/>", cib("|<wrong/>")[1]])
-def test_what_is_no_cib_is_refused(text: bytes) -> None:
+def test_input_that_is_not_a_cib_is_refused(text: bytes) -> None:
     for conversion in (older_cib.convert, pacemaker.convert):
         with pytest.raises(ConversionError):
             conversion(("cib.xml", text))
@@ -286,7 +286,7 @@ OURS = (
 )
 
 
-def test_export_takes_out_what_is_ours_and_tells() -> None:
+def test_export_removes_extensions_with_a_remark() -> None:
     made = pacemaker.convert(cib(OURS, "pacemaker-4.0"))
     assert pairs(made.files["cib.xml"], ".//crm_config//nvpair") == {"stonith-enabled": "false"}
     root = etree.fromstring(made.files["cib.xml"])
@@ -304,7 +304,7 @@ def test_export_takes_out_what_is_ours_and_tells() -> None:
         ("fencing-drill-interval", "1h", False),
     ],
 )  # fmt: skip
-def test_what_pacemaker_cannot_do_or_would_end_for_is_taken_out(option: str, value: str, is_lost: bool) -> None:
+def test_export_removes_options_unsafe_for_pacemaker(option: str, value: str, is_lost: bool) -> None:
     made = pacemaker.convert(cib(f'<nvpair id="x" name="{option}" value="{value}"/>|'))
     assert pairs(made.files["cib.xml"], ".//crm_config//nvpair") == {}
     assert [remark.where for remark in made.remarks] == [f"crm_config {option}"]
@@ -318,8 +318,8 @@ NOTED = """<status><node_state id="1" uname="alpha"><transient_attributes id="1"
 </status>"""
 
 
-def test_what_agents_have_noted_is_kept_by_commands() -> None:
-    """Without promotion scores the cluster that takes over would demote what is promoted."""
+def test_attributes_set_by_agents_are_exported_as_commands() -> None:
+    """Without promotion scores, the cluster that takes over would demote the promoted instances."""
     source = ("cib.xml", cib("|")[1].replace(b"<status/>", NOTED.encode()))
     assert node_attributes.convert(source).files["attributes.sh"].splitlines()[1:] == [
         "attrd_updater --node alpha --name master-db --update=10",
@@ -389,7 +389,7 @@ def test_exit_status_and_files(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("form", ["json", "xml"])
-def test_what_programs_read(form: str) -> None:
+def test_machine_readable_output(form: str) -> None:
     code, out, _ = run("corosync", str(INPUTS / "corosync.conf"), "--interface", "0=bond0", "--output-as", form)
     assert code == 1
     if form == "json":

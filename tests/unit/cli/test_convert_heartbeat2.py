@@ -126,7 +126,7 @@ def test_references_follow_repaired_ids():
          "</date_expression></rule>", False),
     ],
 )  # fmt: skip
-def test_a_rule_passes_when_it_did(rules, passes):
+def test_a_converted_rule_passes_at_the_same_times(rules, passes):
     root, _ = convert(f'<primitive id="a" {DUMMY}>{old_set("instance_attributes", rules, state="x")}</primitive>')
     monday = at("2024-06-03")
     monday.node_attributes = {"load": "10"}

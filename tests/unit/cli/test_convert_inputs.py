@@ -66,7 +66,7 @@ def test_a_refusal_names_the_line_in_the_users_file(conversion):
         conversion(("cib.xml", ('<!DOCTYPE cib\nSYSTEM "x">\n' + on_disk('<primitive id="p"/>')).encode()))
 
 
-def test_a_cib_that_names_no_schema_keeps_todays_defaults_and_the_properties_of_agents():
+def test_a_cib_without_a_schema_keeps_current_defaults_and_agent_properties():
     root, _ = converted(on_disk(options='<nvpair id="x" name="p_mysql_REPL_INFO" value="1"/>', head=""))
     assert pairs(root, "cluster_property_set") == {"p_mysql_REPL_INFO": "1"}
 
@@ -128,7 +128,7 @@ def test_node_names_in_the_other_conversions():
         (NODES + "logging {\nsyslog_facility: local0 x\n}\n", ["c:12: invalid value 'local0 x'"]),
     ],
 )
-def test_only_the_mistakes_of_corosync_conf_are_named(text, problems):
+def test_only_real_errors_in_corosync_conf_are_reported(text, problems):
     with pytest.raises(ConversionError) as caught:
         corosync.convert(("c", text))
     assert len(caught.value.problems) == len(problems)
@@ -149,7 +149,7 @@ def test_a_character_that_xml_cannot_hold_is_refused_with_its_line():
         haresources.convert(("h", "alpha apache\nbeta MailTo::root\x1b[A\n"), ("ha.cf", HA_CF))
 
 
-def test_ids_that_haresources_would_give_twice_are_numbered():
+def test_duplicate_ids_from_haresources_are_numbered():
     made = haresources.convert(("h", "alpha x\nalpha x_home group_1 x-monitor\n"), ("ha.cf", HA_CF))
     identities = etree.fromstring(made.files["cib.xml"]).xpath("//@id")
     assert len(identities) == len(set(identities))

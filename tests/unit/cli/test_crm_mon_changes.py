@@ -29,7 +29,7 @@ def test_a_changed_file_is_drawn_again(tmp_path: Path, how: str) -> None:
     assert time.monotonic() - began < INTERVAL_S / 2
 
 
-def test_what_else_changes_in_the_folder_is_no_news(tmp_path: Path) -> None:
+def test_changes_to_other_files_cause_no_redraw(tmp_path: Path) -> None:
     cib = tmp_path / "cib.xml"
     cib.write_text("<cib/>")
     changes = changes_of_file(cib, 0.3)

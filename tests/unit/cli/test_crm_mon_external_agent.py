@@ -20,7 +20,7 @@ mv $CRM_notify_recipient.new $CRM_notify_recipient
 """
 
 
-def test_it_hears_of_a_failure_and_not_of_what_was_there(tmp_path: Path) -> None:
+def test_the_agent_is_called_for_a_new_failure_but_not_for_old_results(tmp_path: Path) -> None:
     program = tmp_path / "agent"
     program.write_text(AGENT)
     program.chmod(0o755)
@@ -45,12 +45,12 @@ def test_it_hears_of_a_failure_and_not_of_what_was_there(tmp_path: Path) -> None
     ]
 
 
-def test_what_is_no_program_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_agent_that_is_not_executable_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["-1", "--external-agent", str(tmp_path / "absent")]) == 64
     assert "expected an executable file" in capsys.readouterr().err
 
 
-def test_watch_fencing_reports_a_fencing_that_ended_since_the_last_look(tmp_path: Path) -> None:
+def test_watch_fencing_reports_a_fencing_that_ended_since_the_last_poll(tmp_path: Path) -> None:
     program = tmp_path / "agent"
     program.write_text(AGENT)
     program.chmod(0o755)

@@ -31,7 +31,7 @@ def show(short_path, monkeypatch, capsys):
     ("value", "warning"),
     [("0", ": Connectivity is lost"), ("100", ": Connectivity is degraded (Expected=200)"), ("200", "")],
 )
-def test_the_attribute_of_a_ping_resource_is_judged(show, value, warning):
+def test_the_attribute_of_a_ping_resource_is_evaluated(show, value, warning):
     ping = primitive("p", "ping", {"name": "gateways", "host_list": "a  b", "multiplier": "100"})
     text = cib(
         f'<clone id="c">{ping}</clone>',
@@ -45,7 +45,7 @@ def test_the_attribute_of_a_ping_resource_is_judged(show, value, warning):
 
 
 @pytest.mark.parametrize("arguments", [(), ("-R",), ("-n",), ("--output-as=html",)])
-def test_control_characters_are_escaped_for_people_and_exact_in_xml(show, short_path, arguments):
+def test_control_characters_are_escaped_in_text_and_exact_in_xml(show, short_path, arguments):
     odd = "a\n\t\x9b\u202eb"
     text = cib(primitive("web"), on_n1=history("web", "start", rc=1, reason=odd), attributes={"note": odd})
     show(text, "-A", *arguments, "--output-to", str(short_path / "out"))
@@ -89,7 +89,7 @@ def test_one_part_of_a_bundle_can_be_selected(show):
     ("changes", "parts"),
     [([(True, "none,Tickets,defaults")], DEFAULT | {"tickets"}), ([(False, "none")], ALL)],
 )
-def test_words_for_several_sections(changes, parts):
+def test_keywords_that_select_several_sections(changes, parts):
     assert chosen(DEFAULT, changes)[0] == parts
 
 

@@ -70,12 +70,12 @@ def test_deleting_a_meta_attribute_of_a_group_deletes_its_members_too(tool):
     assert not tool.find("//nvpair[@name='is-managed']")
 
 
-def test_a_forgotten_meta_is_refused(tool):
+def test_a_meta_attribute_without_the_meta_option_is_refused(tool):
     tool("-r web -p target-role -v Stopped", 109)
     assert tool.find("//nvpair[@name='target-role']/@value") == ["Started"]
 
 
-def test_names_that_no_id_can_hold_get_distinct_valid_ids(tool):
+def test_names_that_are_invalid_in_ids_get_distinct_valid_ids(tool):
     for name in ("a#b", "a:b", "a b"):
         tool(f"-r app -p '{name}' -v '{name}'")
     assert tool.find("//primitive[@id='app']//nvpair/@value") == ["a#b", "a:b", "a b"]
@@ -121,13 +121,13 @@ def test_a_lifetime_counts_calendar_months(tool, monkeypatch):
     assert tool.find("//date_expression/@end")[0].startswith("2026-02-15")
 
 
-def test_pcs_finds_its_words_when_a_stopped_resource_is_moved(tool, capsys):
+def test_moving_a_stopped_resource_prints_what_pcs_expects(tool, capsys):
     assert crm_resource.main(["-M", "-r", "app"]) == 64
     assert "Resource 'app' not moved: active in 0 locations" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("name", "nodes"), [("c", "n2\nN1\n"), ("p", "n2\nN1\n"), ("p:0", "N1\n"), ("p:1", "n2\n")])
-def test_locate_tells_instances_apart(tool, name, nodes):
+def test_locate_distinguishes_instances(tool, name, nodes):
     assert tool(f"-W -Q -r {name}") == nodes
 
 

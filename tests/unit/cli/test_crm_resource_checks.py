@@ -43,7 +43,7 @@ def answer(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, et
     return code, etree.fromstring(capsys.readouterr().out)
 
 
-def test_digests_are_pacemakers(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_digests_equal_pacemakers(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
     code, root = answer(capsys, "--digests", "--resource", "d", "--node", "n1")
     assert code == 0
     assert {d.get("type"): d.get("hash") for d in root.iter("digest")} == {
@@ -59,11 +59,11 @@ def test_digests_are_pacemakers(file: Path, capsys: pytest.CaptureFixture[str]) 
     (("--validate",), 64), (("--validate", "--class", "stonith", "--agent", "x"), 3),
     (("--validate", "--class", "ocf", "--provider", "test", "--agent", "absent"), 64),
 ])  # fmt: skip
-def test_what_cannot_be_is_refused(file: Path, arguments: tuple[str, ...], code: int) -> None:
+def test_invalid_calls_are_refused(file: Path, arguments: tuple[str, ...], code: int) -> None:
     assert crm_resource.main(list(arguments)) == code
 
 
-def test_an_agent_checks_what_is_given(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_validate_passes_the_options_to_the_agent(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
     agent = ("--validate", "--class", "ocf", "--provider", "test", "--agent", "checked", "--option")
     assert answer(capsys, *agent, "ip=good")[0] == 0
     code, root = answer(capsys, *agent, "ip=bad")
@@ -73,7 +73,7 @@ def test_an_agent_checks_what_is_given(file: Path, capsys: pytest.CaptureFixture
     assert "returned 6 (not configured: ip is bad)" in capsys.readouterr().out
 
 
-def test_only_what_is_over_is_cleared(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_only_expired_constraints_are_cleared(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert crm_resource.main(["--clear", "--expired"]) == 0
     assert "cli-prefer-d" not in file.read_text() and "cli-ban-d-on-n1" in file.read_text()
     assert crm_resource.main(["--clear", "--resource", "d"]) == 0
@@ -92,7 +92,7 @@ def test_a_resource_is_deleted(file: Path) -> None:
 def test_a_group_or_clone_is_cleaned_up_member_by_member(
     order: str, file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """They have no history of their own."""
+    """Groups and clones have no operation history of their own."""
     asked = []
     monkeypatch.setattr(failures, "send", lambda root, request: asked.append(request.resource_id))
     file.write_text(

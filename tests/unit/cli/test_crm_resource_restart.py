@@ -26,7 +26,7 @@ CLONE = f'<clone id="web-clone">{primitive("web")}</clone>'
 
 
 class FileCluster:
-    """Does at once what the CIB asks for, but for what is `stuck`."""
+    """A fake cluster that applies the CIB immediately, except for what is `stuck`."""
 
     def __init__(self, file: Path) -> None:
         self.file = file
@@ -65,19 +65,21 @@ def order(line: str) -> int:
 
 
 def orders_left(file: Path) -> list[str]:
-    """What an operator's order leaves in the configuration."""
+    """Return the entries that the restart command has left in the configuration."""
     root = etree.parse(file)
     roles = [str(pair.get("value")) for pair in root.iterfind(".//nvpair[@name='target-role']")]
     return roles + [str(each.get("id")) for each in root.iter("rsc_location")]
 
 
-def test_it_stops_and_starts_where_it_is(cluster: FileCluster) -> None:
+def test_restart_stops_and_starts_on_the_same_node(cluster: FileCluster) -> None:
     assert order("-r db") == 0
     assert cluster.steps == ["stop db n1", "start db n1"]
     assert orders_left(cluster.file) == []
 
 
-def test_with_a_node_only_the_instance_there(cluster: FileCluster, capsys: pytest.CaptureFixture[str]) -> None:
+def test_restart_with_a_node_affects_only_that_instance(
+    cluster: FileCluster, capsys: pytest.CaptureFixture[str]
+) -> None:
     """One member of a database cluster is restarted, the others go on."""
     assert order("-r web-clone --node n1") == 0
     assert cluster.steps == ["stop web n1", "start web n1"]
@@ -87,7 +89,7 @@ def test_with_a_node_only_the_instance_there(cluster: FileCluster, capsys: pytes
     assert "db is not running on n2" in capsys.readouterr().err
 
 
-def test_what_did_not_happen_is_no_success(cluster: FileCluster, capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_incomplete_restart_is_an_error(cluster: FileCluster, capsys: pytest.CaptureFixture[str]) -> None:
     cluster.stuck = True
     assert order("-r db") == 1
     assert "db did not stop" in capsys.readouterr().err
@@ -98,7 +100,7 @@ def test_what_did_not_happen_is_no_success(cluster: FileCluster, capsys: pytest.
 
 
 @pytest.mark.parametrize("ending", [signal.SIGHUP, signal.SIGTERM])
-def test_a_terminal_that_closes_leaves_nothing_stopped(cluster: FileCluster, ending: signal.Signals) -> None:
+def test_a_hangup_leaves_nothing_stopped(cluster: FileCluster, ending: signal.Signals) -> None:
     cluster.meanwhile = lambda: os.kill(os.getpid(), ending)
     with pytest.raises(SystemExit) as ended:
         order("-r db")
@@ -107,7 +109,7 @@ def test_a_terminal_that_closes_leaves_nothing_stopped(cluster: FileCluster, end
 
 
 @pytest.mark.parametrize(("line", "write"), [("-r db", "values.Values.set"), ("-r web-clone --node n1", "moves.ban")])
-def test_what_is_being_written_when_the_terminal_closes_is_taken_back(
+def test_a_write_in_flight_at_hangup_is_reverted(
     cluster: FileCluster, monkeypatch: pytest.MonkeyPatch, line: str, write: str
 ) -> None:
     whole = f"ha.client.editing.{write}"

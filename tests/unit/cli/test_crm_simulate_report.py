@@ -28,7 +28,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def document(capsys: pytest.CaptureFixture[str], *options: str, code: int = 0) -> etree._Element:
     assert main([*options, "--output-as=xml"]) == code
     told = capsys.readouterr()
-    assert told.err == "", "programs read one stream"
+    assert told.err == "", "XML output must use a single stream"
     root = etree.fromstring(told.out)
     status = root.find("status")
     assert status is not None
@@ -41,7 +41,7 @@ def found(root: etree._Element, path: str) -> list[dict[str, str]]:
     return [{str(k): str(v) for k, v in element.items()} for element in root.findall(path)]
 
 
-def test_a_capacity_with_a_name_that_xml_refuses_is_told_all_the_same(
+def test_a_capacity_with_an_invalid_xml_name_is_still_reported(
     cluster: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for name in ("two words", "7", "a" * 60_000):
@@ -65,7 +65,7 @@ def test_a_simulation_as_xml_has_every_stage_in_order(cluster: Path, capsys: pyt
     assert found(root, "revised_cluster_status/nodes/node[@name='n1']")[0]["online"] == "false"
 
 
-def test_what_is_executed_is_told_as_it_was_done(cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_executed_actions_are_reported_as_they_ran(cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
     root = document(capsys, "-x", str(cluster), "-S", "-t", NOW)
     executed = found(root, "transition/rsc_action")
     assert {"resource": "P:1", "op": "monitor", "node": "n2"} in executed
@@ -79,7 +79,7 @@ def test_what_is_executed_is_told_as_it_was_done(cluster: Path, capsys: pytest.C
     assert [resource["id"] for resource in running_after] == ["X", "Y"]
 
 
-def test_scores_capacities_and_what_is_taken(cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_xml_has_scores_capacities_and_utilization(cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
     both = document(capsys, "-x", str(cluster), "-s", "-U", "-t", NOW)
     weight = {"function": "pcmk__primitive_assign", "node": "n1", "score": "0", "id": "A"}
     assert weight in found(both, "allocations_utilizations/node_weight")
@@ -111,7 +111,7 @@ def test_attributes_and_fail_counts_are_shown_when_asked_for(cluster: Path, caps
     assert (failure["op_key"], failure["node"], failure["exitstatus"]) == ("X_start_0", "n2", "error")
 
 
-def test_the_same_for_people(cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_attributes_and_fail_counts_in_text_form(cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["-x", str(cluster), "-t", NOW, "-A", "-c"]) == 0
     text = capsys.readouterr().out
     assert text.endswith(
@@ -131,7 +131,7 @@ queued=0ms, exec=10ms
     )
 
 
-def test_moves_with_roles_say_from_which_to_which(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_moves_show_the_old_and_the_new_role(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     path = tmp_path / "in.xml"
     path.write_bytes(PROMOTED)
     root = document(capsys, "-x", str(path), "-R", "-t", NOW)
@@ -154,7 +154,7 @@ def test_lost_nodes_are_fenced(tmp_path: Path, capsys: pytest.CaptureFixture[str
     assert found(root, "transition/fencing_action") == [{"target": "n2", "op": "reboot"}]
 
 
-def test_warnings_are_errors_of_the_document(cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_warnings_appear_in_the_errors_element(cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
     options = ["-q", "1", "-w", "0", "-i", "nonsense", "-i", "A_monitor_10000@n1=7"]
     root = document(capsys, "-x", str(cluster), "-S", "-t", NOW, *options)
     assert [e.text for e in root.findall("status/errors/error")] == ["Invalid operation spec: nonsense"]
@@ -172,7 +172,7 @@ def test_warnings_are_errors_of_the_document(cluster: Path, capsys: pytest.Captu
         ["-P", "/dev/null"],
     ],
 )  # fmt: skip
-def test_the_document_is_as_the_schema_of_pacemakers_clients_says(
+def test_xml_output_matches_pacemakers_schema(
     cluster: Path, options: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     if not API.exists():
@@ -221,7 +221,7 @@ def test_the_result_goes_into_a_file(cluster: Path, tmp_path: Path, capsys: pyte
         (CLUSTER, ["-P", "/nowhere"], 66),
     ],
 )
-def test_what_cannot_be_done_is_told_in_either_form(
+def test_errors_are_reported_in_text_and_xml(
     tmp_path: Path, content: bytes | None, options: list[str], code: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = tmp_path / "in.xml"
@@ -233,21 +233,19 @@ def test_what_cannot_be_done_is_told_in_either_form(
     assert root.findtext("status/errors/error")
 
 
-def test_in_place_wants_a_file(capsys: pytest.CaptureFixture[str]) -> None:
+def test_in_place_requires_a_file(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["-X", "-p"]) == 64
     assert "--in-place needs --xml-file" in capsys.readouterr().err
 
 
-def test_a_name_that_is_no_xml_name_is_still_a_capacity(cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_capacity_name_need_not_be_an_xml_name(cluster: Path, capsys: pytest.CaptureFixture[str]) -> None:
     cluster.write_bytes(CLUSTER.replace(b'name="cpu"', b'name="7 of:9"'))
     root = document(capsys, "-x", str(cluster), "-U", "-t", NOW)
     assert root.findtext("utilizations/capacity[@comment='Original'][@node='n1']/_7_of_9") == "4"
 
 
 @pytest.mark.parametrize("moment", ["9" * 30, "-9", "soon"])
-def test_an_execution_date_that_is_none_is_overlooked(
-    cluster: Path, moment: str, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_an_invalid_execution_date_is_ignored(cluster: Path, moment: str, capsys: pytest.CaptureFixture[str]) -> None:
     cluster.write_bytes(CLUSTER.replace(b"<cib ", f'<cib execution-date="{moment}" '.encode(), 1))
     assert main(["-x", str(cluster), "-R"]) == 0
     assert "execution date" not in capsys.readouterr().out
@@ -255,7 +253,7 @@ def test_an_execution_date_that_is_none_is_overlooked(
 
 @pytest.mark.parametrize("value", ["", "9" * 40, "-1", "x"])
 @pytest.mark.parametrize("name", ["rc-code", "op-status", "call-id", "interval", "last-rc-change", "exec-time"])
-def test_garbage_in_a_history_is_shown_without_a_trace_back(
+def test_a_malformed_history_is_shown_without_a_traceback(
     cluster: Path, name: str, value: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     root = etree.fromstring(CLUSTER)

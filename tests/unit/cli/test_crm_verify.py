@@ -13,7 +13,7 @@ from ha.cli.compat.crm_verify import main
 from tests.unit.pe.small_cib import cib, operation, primitive, running
 
 PCS_LEAVES_OUT = re.compile(r".*-V( -V)* .*more detail.*")
-"""What pcs takes for the advice to ask again with more -V."""
+"""The pattern by which pcs recognises the advice to rerun with more -V."""
 API = Path("/usr/share/pacemaker/api/api-result-2.25.rng")
 VERSION = b'<cib admin_epoch="0" epoch="1" num_updates="0" '
 DOUBTFUL = "fencing is disabled"
@@ -50,13 +50,13 @@ INVALID = {
 }  # fmt: skip
 
 
-def test_nothing_is_said_of_the_valid(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_valid_cib_prints_nothing(capsys: pytest.CaptureFixture[str]) -> None:
     assert verify(capsys, VALID) == (0, [])
     assert verify(capsys, VALID, "-VV") == (0, [])
 
 
 @pytest.mark.parametrize("what", INVALID)
-def test_an_error_is_named_and_makes_it_invalid(what: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_error_is_reported_and_fails_the_check(what: str, capsys: pytest.CaptureFixture[str]) -> None:
     text, expected = INVALID[what]
     code, lines = verify(capsys, text, "-VV")
     assert code == 78
@@ -65,7 +65,7 @@ def test_an_error_is_named_and_makes_it_invalid(what: str, capsys: pytest.Captur
 
 
 @pytest.mark.parametrize("what", INVALID)
-def test_programs_read_the_same_as_xml(what: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_xml_output_has_the_same_findings(what: str, capsys: pytest.CaptureFixture[str]) -> None:
     text, expected = INVALID[what]
     assert main(["-X", text.replace(b"<cib ", VERSION, 1).decode(), "--output-as=xml"]) == 78
     told = capsys.readouterr()
@@ -79,7 +79,7 @@ def test_programs_read_the_same_as_xml(what: str, capsys: pytest.CaptureFixture[
         etree.RelaxNG(etree.parse(API)).assertValid(root)
 
 
-def test_a_role_from_a_clone_is_told_once(capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_invalid_role_inherited_from_a_clone_is_reported_once(capsys: pytest.CaptureFixture[str]) -> None:
     meta = '<meta_attributes id="C-m"><nvpair id="C-m-t" name="target-role" value="Up"/></meta_attributes>'
     _, lines = verify(capsys, cib(resources=f'<clone id="C">{meta}{primitive("A")}</clone>'))
     assert [line for line in lines if "target-role" in line] == [
@@ -87,7 +87,7 @@ def test_a_role_from_a_clone_is_told_once(capsys: pytest.CaptureFixture[str]) ->
     ]
 
 
-def test_warnings_are_shown_from_two_v_on(capsys: pytest.CaptureFixture[str]) -> None:
+def test_warnings_need_two_verbose_flags(capsys: pytest.CaptureFixture[str]) -> None:
     text = cib(resources=primitive("A"))
     assert verify(capsys, text) == (0, [])
     assert verify(capsys, text, "-V") == (0, [])
@@ -96,7 +96,7 @@ def test_warnings_are_shown_from_two_v_on(capsys: pytest.CaptureFixture[str]) ->
     assert line.startswith(f"warning: {DOUBTFUL}")
 
 
-def test_what_is_hidden_is_advertised_in_the_words_that_pcs_leaves_out(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_hint_about_hidden_messages_matches_the_filter_of_pcs(capsys: pytest.CaptureFixture[str]) -> None:
     text = cib(resources=primitive("A"), options={"no-quorum-policy": "bogus"})
     for options in ([], ["-V"]):
         _, lines = verify(capsys, text, *options)
@@ -106,7 +106,7 @@ def test_what_is_hidden_is_advertised_in_the_words_that_pcs_leaves_out(capsys: p
     assert any(DOUBTFUL in line for line in lines)
 
 
-def test_a_slip_in_the_name_of_an_option_is_doubtful(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_misspelled_option_is_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
     text = cib(options={"no-quorum-polcy": "freeze", "my-own-option": "1"})
     code, lines = verify(capsys, text, "-VV")
     assert code == 0
@@ -114,13 +114,13 @@ def test_a_slip_in_the_name_of_an_option_is_doubtful(capsys: pytest.CaptureFixtu
                      "did you mean 'no-quorum-policy'?"]  # fmt: skip
 
 
-def test_a_bundle_that_asks_for_more_than_it_gets_is_doubtful(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_bundle_over_the_replica_limit_is_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
     bundle = '<bundle id="B"><podman image="i" replicas="30000"/></bundle>'
     told = verify(capsys, cib(resources=FENCER + bundle, options={"stonith-enabled": "true"}), "-VV")
     assert told == (0, ["warning: B requests 30000 instances; using the limit of 128"])
 
 
-def test_failures_in_the_status_are_doubtful(capsys: pytest.CaptureFixture[str]) -> None:
+def test_failures_in_the_status_are_warnings(capsys: pytest.CaptureFixture[str]) -> None:
     failed = {"n1": {"A": operation("A", "monitor", "n1", interval_ms=10_000, rc=7, name="A_last_failure_0")}}
     text = cib(
         resources=FENCER + primitive("A"), options={"stonith-enabled": "true"}, history=[running("A", "n1"), failed]
@@ -130,7 +130,7 @@ def test_failures_in_the_status_are_doubtful(capsys: pytest.CaptureFixture[str])
     assert lines == ["warning: A_monitor_10000 failed on n1, with exit code 7"]
 
 
-def test_three_v_tell_what_the_cluster_would_do(capsys: pytest.CaptureFixture[str]) -> None:
+def test_three_verbose_flags_show_the_planned_actions(capsys: pytest.CaptureFixture[str]) -> None:
     code, lines = verify(capsys, VALID, "-VVV")
     assert code == 0
     assert [" ".join(line.split()) for line in lines if "A " in line] == ["notice: Actions: Start A ( n2 )"]
@@ -142,7 +142,7 @@ def test_quiet_leaves_the_exit_code_alone(capsys: pytest.CaptureFixture[str]) ->
     assert "no such file" in capsys.readouterr().err
 
 
-def test_what_was_checked_is_saved(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_checked_cib_is_saved(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     text = VALID.replace(b"<cib ", VERSION, 1)
     assert main(["-X", text.decode(), "-S", str(tmp_path / "saved.xml")]) == 0
     assert (tmp_path / "saved.xml").read_bytes() == text
@@ -158,7 +158,7 @@ def test_what_was_checked_is_saved(tmp_path: Path, capsys: pytest.CaptureFixture
         (["-X", "<wrong/>"], 78),
     ],
 )  # fmt: skip
-def test_bad_input_ends_in_a_sentence(
+def test_bad_input_gives_an_error_message(
     source: list[str], code: int, options: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main([*source, *options]) == code
@@ -170,6 +170,6 @@ def test_bad_input_ends_in_a_sentence(
 
 
 @pytest.mark.parametrize("options", [[], ["-x"], ["--no-such"], ["-p", "--output-as=html"]])
-def test_a_call_that_makes_no_sense_is_refused(options: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_usage_is_refused(options: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     assert main(options) == 64
     assert "crm_verify: error:" in capsys.readouterr().err

@@ -31,7 +31,7 @@ SERVERS_OWN = {
 """Written to lab hosts by test_databases.py, test_virtual_machines.py and test_web_and_files.py in tests/real."""
 KINDS = {"console", "python", "xml", "yaml", "ha.cf", "authkeys", *SERVERS_OWN}
 SPOKEN = re.compile(r"^[A-Z][A-Z_.]*$")
-"""A word in capitals stands for what the reader puts there."""
+"""Matches a placeholder: a word in capitals that the reader replaces."""
 
 
 def test_every_block_is_of_a_kind_that_is_tested() -> None:
@@ -40,9 +40,9 @@ def test_every_block_is_of_a_kind_that_is_tested() -> None:
         if block.kind == "console":
             assert block.commands
         elif block.kind == "python":
-            assert block.file, f"{block}: a program is saved and run"
+            assert block.file, f"{block}: a program must be saved and run"
         else:
-            assert not block.reason, f"{block}: only commands are not run"
+            assert not block.reason, f"{block}: only commands may be marked as not run"
 
 
 @pytest.mark.parametrize("block", [b for b in BLOCKS if b.kind not in {"console", "python", *SERVERS_OWN}], ids=str)
@@ -68,7 +68,7 @@ def anchors(page: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
-def test_every_link_leads_somewhere(document: Path) -> None:
+def test_every_link_has_a_target(document: Path) -> None:
     for path, anchor in re.findall(r"\]\((?!http)([^)#]*)#?([^)]*)\)", document.read_text()):
         target = document.parent / path if path else document
         assert target.exists() and (not anchor or anchor in anchors(target)), f"{path}#{anchor}"
@@ -95,7 +95,7 @@ def named() -> list[tuple[Path, int, str]]:
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
-def test_every_command_that_is_named_has_these_options(document: Path) -> None:
+def test_every_documented_option_exists(document: Path) -> None:
     shown = [(line, text) for where, line, text in named() if where == document]
     shown += [(block.line, command) for block in BLOCKS if block.document == document and block.kind == "console"
               for command in block.commands if command.split()[0] in commands()]  # fmt: skip
@@ -106,14 +106,14 @@ def test_every_command_that_is_named_has_these_options(document: Path) -> None:
 def check(where: str, text: str) -> None:
     words = [word for word in shlex.split(text, comments=True) if word not in ("...", "…")]
     if any(word in ("|", "&&", ";", ">") or word.endswith(";") for word in words):
-        return  # a shell's line: it is run if it is an example
+        return  # a shell command line: it is run if it is an example
     place = manual(words[0])
     for number, word in enumerate(words[1:], 1):
         parts = {part.name.rsplit(" ", 1)[-1]: part for part in place.parts}
         if word in parts:
             place = parts[word]
         elif word == "--" or (place.name in ("ha plan", "ha playground exec") and not word.startswith("-")):
-            return  # what follows is another command's
+            return  # the remaining words belong to another command
         elif place.parts and place.name.startswith("ha") and not word.startswith("-") and not SPOKEN.match(word):
             raise AssertionError(f"{where}: `{text}`: {place.name} has no {word} ({' '.join(parts)})")
         elif word.startswith("-") and not words[number - 1].startswith("-X"):

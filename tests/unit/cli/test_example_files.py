@@ -14,12 +14,12 @@ from tests.examples import FOLDER, configuration_of
 
 
 @pytest.mark.parametrize("name", sorted(path.stem for path in FOLDER.glob("*.yaml")))
-def test_an_example_has_no_mistake_but_agents_that_are_not_installed(name):
+def test_examples_are_valid_except_for_missing_agents(name):
     findings = validate(etree.fromstring(configuration_of(name)), installed_catalog(Root.choose()))
     assert [str(each) for each in findings if each.kind != "agent"] == []
 
 
-def test_the_web_page_is_the_same_in_yaml_and_xml_but_for_advised_timeouts():
+def test_yaml_and_xml_web_page_differ_only_in_advised_timeouts():
     texts = ((FOLDER / "web-page.xml").read_text(), configuration_of("web-page"))
     xml, yaml = (etree.fromstring(f"<cib>{text}</cib>") for text in texts)
     for operation in yaml.xpath("//op[@name='start' or @name='stop']"):

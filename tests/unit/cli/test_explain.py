@@ -46,7 +46,7 @@ def said(text: bytes, resource: str = "a", node: str | None = "n2") -> list[str]
 
 
 def commands(lines: list[str]) -> list[str]:
-    """What to type for the first suggestion."""
+    """Return the commands of the first suggestion."""
     start = next(number for number, line in enumerate(lines) if "smallest change" in line)
     indented = itertools.takewhile(lambda line: line.startswith("      "), lines[start + 1 :])
     return [line.strip() for line in indented if not line.strip().startswith("(")]
@@ -109,9 +109,7 @@ SITUATIONS = {
 
 
 @pytest.mark.parametrize("words", SITUATIONS)
-def test_what_is_suggested_has_the_effect_when_typed(
-    words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_suggested_commands_have_the_stated_effect(words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     text = SITUATIONS[words]
     assert not runs_on(text, "a", "n2")
     lines = said(text)
@@ -131,7 +129,7 @@ def test_the_number_suggested_is_the_smallest(number: int) -> None:
     assert runs_on(text, "a", "n2") is (number >= 108)
 
 
-def test_a_number_that_does_not_follow_from_the_scores_is_found_by_halves() -> None:
+def test_a_number_that_does_not_follow_from_the_scores_is_found_by_bisection() -> None:
     class Counting(Search):
         trials = 0
 
@@ -165,14 +163,14 @@ def test_failures_are_named_and_cleared() -> None:
     assert any(line.endswith(": fix the cause, then clear the failures of a on n2") for line in lines), lines
 
 
-def test_a_node_that_is_down_is_to_be_started() -> None:
+def test_starting_a_down_node_is_suggested() -> None:
     lines = said(cib(resources=STICKY, history=ON_N1, down=["n2"], constraints=MUST_N2))
     assert "why not on n2: the node is offline" in lines
     assert any(line.endswith(": start the cluster on n2") for line in lines)
 
 
-def test_without_a_change_that_helps_it_says_so() -> None:
-    # n2 may be running it still: until it is fenced, nothing an operator could configure makes it usable.
+def test_reports_that_no_change_helps() -> None:
+    # n2 may still be running it: until n2 is fenced, no configuration change helps.
     fencer = '<primitive id="fencer" class="stonith" type="external/ssh"/>'
     text = cib(
         resources=primitive("a") + fencer, history=[running("a", "n1")], lost=["n2"],
@@ -182,7 +180,7 @@ def test_without_a_change_that_helps_it_says_so() -> None:
     assert lines[-1] == "  no simple change of the configuration makes it run on n2"
 
 
-def test_what_moves_with_it_is_told() -> None:
+def test_resources_that_move_along_are_listed() -> None:
     near = '<rsc_colocation id="near" rsc="b" with-rsc="a" score="INFINITY"/>'
     text = cib(resources=STICKY + primitive("b"), history=[*ON_N1, running("b", "n1")], constraints=near)
     assert "      (then b goes from n1 to n2)" in said(text)
@@ -225,7 +223,7 @@ def test_the_command_reads_the_file(
         ([], 2, "Missing argument"),
     ],
 )
-def test_wrong_names_are_told(
+def test_unknown_names_are_reported(
     arguments: list[str], code: int, words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "cib.xml"
@@ -237,7 +235,7 @@ def test_wrong_names_are_told(
 
 
 @pytest.mark.parametrize(("content", "code"), [(b"<cib", 65), (b"<nodes/>", 65)])
-def test_a_file_that_is_no_cib_is_refused(
+def test_a_file_that_is_not_a_cib_is_refused(
     content: bytes, code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "cib.xml"

@@ -53,7 +53,7 @@ def test_levels() -> None:
     assert three[-1].endswith(f"completed='{moment(100)}'")
 
 
-def test_events_as_xml_hold_what_xml_can() -> None:
+def test_events_as_xml_contain_only_valid_characters() -> None:
     parent = etree.Element("fence_history")
     history.append_events(parent, [*EVENTS, event(1, "failed", reason="\x00\x1b[31m")])
     found = [(e.get("target"), e.get("status"), e.get("completed"), e.get("exit-reason")) for e in parent]
@@ -63,7 +63,7 @@ def test_events_as_xml_hold_what_xml_can() -> None:
 
 
 @pytest.mark.parametrize("option", ["-R", "-D", "-r", "-d"])
-def test_devices_are_not_defined_behind_the_configurations_back(
+def test_devices_cannot_be_defined_outside_the_configuration(
     option: str, short_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert stonith_admin.main(["--root", str(short_path), option, "x"]) == 3
@@ -92,7 +92,7 @@ def test_readiness_as_text(capsys: pytest.CaptureFixture[str]) -> None:
     lines = capsys.readouterr().out.splitlines()
     assert "DISARMED" in lines[0]
     n1 = next(line for line in lines if line.startswith("n1 "))
-    assert "FAILED" in n1, "only n1 itself could use it; nobody could shoot n1"
+    assert "FAILED" in n1, "only n1 could use the device, so no node can fence n1"
     n2 = next(line for line in lines if line.startswith("n2 "))
     assert "(1 min)" in n2 and "drill 1.5 s" in n2
     assert any(line.split()[:3] == ["2", "scsi", "never"] for line in lines)

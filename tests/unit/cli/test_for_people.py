@@ -32,7 +32,7 @@ def found(root: Root, weight: str) -> list[str]:
     return [finding.what for finding in examine(root) if finding.weight == weight]
 
 
-def test_a_sound_configuration_has_no_errors(short_path: Path) -> None:
+def test_a_valid_configuration_has_no_errors(short_path: Path) -> None:
     root = node(short_path)
     assert found(root, "error") == []
     assert found(root, "warning") == ["the CIB was not checked: the cluster is not running on this node"]
@@ -50,13 +50,13 @@ def test_a_sound_configuration_has_no_errors(short_path: Path) -> None:
         ({"mode": 0o644}, "chmod 600"),
     ],
 )
-def test_an_error_is_named_with_its_place(short_path: Path, changes: dict[str, str], words: str) -> None:
+def test_an_error_is_reported_with_its_location(short_path: Path, changes: dict[str, str], words: str) -> None:
     errors = found(node(short_path, **changes), "error")  # type: ignore[arg-type]
     assert any(words in error for error in errors), errors
 
 
 def test_a_node_may_be_unlisted_where_heartbeat_allows_it(short_path: Path) -> None:
-    """What the check accepts and what the workers accept is the same."""
+    """The check accepts the same configurations as the workers."""
     for autojoin, accepted in (("any", True), ("other", False)):
         root = node(short_path / autojoin, HA_CF + f"autojoin {autojoin}\n", name="n9")
         assert (found(root, "error") == []) == accepted
@@ -67,7 +67,7 @@ def test_a_node_may_be_unlisted_where_heartbeat_allows_it(short_path: Path) -> N
                 load_as_member(root)
 
 
-def test_nodes_that_only_ha_cf_names_are_told(short_path: Path) -> None:
+def test_nodes_listed_only_in_ha_cf_are_reported(short_path: Path) -> None:
     root = node(short_path)
     folder = root.state("heartbeat")
     folder.mkdir(parents=True)
@@ -84,13 +84,13 @@ def test_nodes_that_only_ha_cf_names_are_told(short_path: Path) -> None:
         ({"keys": "auth 1\n1 sha1 x\n"}, "sha1 is for peers that run Heartbeat 3"),
     ],
 )
-def test_a_warning_comes_with_what_to_do(short_path: Path, changes: dict[str, str], words: str) -> None:
+def test_a_warning_has_a_remedy(short_path: Path, changes: dict[str, str], words: str) -> None:
     findings = [f for f in examine(node(short_path, **changes)) if words in f.what]  # type: ignore[arg-type]
     assert findings
     assert findings[0].remedy
 
 
-def test_the_command_ends_with_78_when_there_are_errors(short_path: Path) -> None:
+def test_the_command_exits_with_78_on_errors(short_path: Path) -> None:
     root = node(short_path, keys="auth 1\n1 crc\n")
     result = CliRunner().invoke(main, ["config", "check", "--root", root.prefix])
     assert result.exit_code == 78
@@ -114,7 +114,7 @@ CIB = """\
 """
 
 
-def test_the_cib_is_checked_for_what_does_not_count(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ignored_cib_options_are_reported(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     text = CIB.format(quorum="1", fencing="false", n2="true", n2_crmd="online", n2_join="member")
     slips = (
         '<nvpair id="a" name="no-quorum-policy" value="frieze"/><nvpair id="b" name="maintenance-mod" value="true"/>'

@@ -32,7 +32,7 @@ def started(**options: bool) -> PairWorld:
     return world
 
 
-def test_all_is_well() -> None:
+def test_a_healthy_pair_has_no_problems() -> None:
     status = status_of_pair(holding(started()), "pair")
     assert status.passes_check
     assert list(status_lines(status, Screen())) == [
@@ -50,7 +50,7 @@ def test_all_is_well() -> None:
     ]
 
 
-def test_what_is_wrong_comes_with_its_remedy() -> None:
+def test_each_problem_has_a_remedy() -> None:
     world = started(fencing=False)
     world.nodes["alpha"].broken.add(("ip::1", "stop"))
     world.standby("alpha")

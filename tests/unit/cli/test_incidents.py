@@ -72,7 +72,7 @@ def test_json_has_only_nodes_as_lost_and_the_outcome(short_path):
 
 
 @pytest.mark.parametrize("name", ["dc-loss", "partition", "failed-fencing", "failures"])
-def test_no_sentence_is_read(name):
+def test_incidents_do_not_depend_on_message_text(name):
     lines = lines_of(name)
     assert account(replace(line, text="timeline loss-seen 1: n9") for line in lines) == account(lines) != []
 
@@ -84,7 +84,7 @@ def test_a_failed_fencing_is_not_a_recovery():
     assert (incident.lost, incident.outcome.state, incident.outcome.not_fenced) == (["n3"], "not-recovered", ("n3",))
 
 
-def test_the_sides_of_a_partition_are_told_apart():
+def test_the_sides_of_a_partition_are_distinguished():
     lines = lines_of("partition")
     (incident,) = incidents_in(lines)
     assert [entry.nodes for entry in incident.entries if entry.kind == "view-agreed"][:2] == [["n2", "n3"], ["n1"]]
@@ -93,7 +93,7 @@ def test_the_sides_of_a_partition_are_told_apart():
     assert (alone.lost, alone.outcome.state) == (["n2", "n3"], "not-recovered")
 
 
-def test_a_start_that_did_not_wait_for_the_fencing_is_not_the_phase():
+def test_a_start_independent_of_the_fencing_does_not_set_the_start_phase():
     phases = incidents_in(lines_of("dc-loss"))[0].phases.since_loss_ms()
     assert list(phases.values()) == sorted(phases.values())
     assert len(phases) == 8
@@ -104,7 +104,7 @@ def test_a_start_that_did_not_wait_for_the_fencing_is_not_the_phase():
     [lambda line, _: line.node == "n1", lambda line, _: line.node != "n1", lambda line, ms: line.at_ms > ms + 6_000],
     ids=["DC", "others", "midway"],
 )
-def test_both_forms_mix(is_upgraded):
+def test_old_and_new_log_formats_can_be_mixed(is_upgraded):
     old = lines_of("failures-0.1.0")
     failed_ms = incidents_in(old)[0].begins_ms
     mixed = [
@@ -127,7 +127,7 @@ def logged(*events):
     return [LogLine(1000 + n, "n1", "rmd", 1, "info", "", event) for n, event in enumerate(events)]
 
 
-def test_what_is_not_an_incident():
+def test_routine_events_are_not_incidents():
     never_seen, left = NodeDead("n2", was_up=False, shut_down=False), NodeDead("n3", was_up=True, shut_down=True)
     assert incidents_in(logged(never_seen, left, ViewInDoubt(1), WorkerReady("cib", 1), WorkerReady("cib", 2))) == []
 

@@ -43,7 +43,7 @@ def test_every_method_gives_a_new_secret_each_time(root: Root, method: str) -> N
     assert len(secrets) == 3
 
 
-def test_a_file_that_is_there_is_not_replaced_by_mistake(root: Root) -> None:
+def test_an_existing_file_is_not_replaced_by_mistake(root: Root) -> None:
     keys(root, "generate")
     before = root.authkeys.read_bytes()
     result = keys(root, "generate")
@@ -67,7 +67,7 @@ def test_a_key_is_changed_in_three_steps(root: Root) -> None:
     assert [key.number for key in load_authkeys(root).keys] == [2]
 
 
-def test_a_second_change_by_the_numbers_of_the_first_does_not_keep_the_old_key_in_silence(root: Root) -> None:
+def test_a_second_rotation_with_the_old_key_numbers_is_reported(root: Root) -> None:
     keys(root, "generate")
     for words in (["add"], ["use", "2"], ["remove", "1"]):
         assert keys(root, *words).exit_code == 0

@@ -56,7 +56,7 @@ def test_the_end_is_shown_as_text_whatever_form_is_stored(short_path, path):
     assert [line["event"] for line in shown] == [None, None, None, {"name": "node-fenced", "node": "n2"}]
 
 
-def test_nodes_are_merged_by_time_and_those_not_asked_are_named(short_path, path, peers):
+def test_logs_are_merged_by_time_and_missing_nodes_are_listed(short_path, path, peers):
     path.write_text(lines("n1", 1, 4, 3))
     peers += [Evidence("n2", {"logs/ha-log": lines("n2", 2, 5).encode()}), Evidence("n3", remarks=["it is dead"])]
     result = show(short_path, "--all-nodes")
@@ -83,7 +83,7 @@ def test_following_gives_each_line_once_through_half_lines_rotation_and_truncati
     assert texts(next(rounds)) == ["n1@6"]
 
 
-def test_following_peers_repeats_nothing_after_one_was_away(short_path, path, peers):
+def test_following_peers_repeats_nothing_after_a_peer_was_unreachable(short_path, path, peers):
     path.write_text("")
     rounds = log.follow(Root.choose(str(short_path)), all_nodes=True, sleep=lambda _: None)
     peers[:] = [Evidence("n2", {"logs/ha-log": lines("n2", 1).encode()})]

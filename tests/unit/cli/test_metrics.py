@@ -54,15 +54,15 @@ def of_node(answers: dict[str, Message | None]) -> dict[str, Read]:
 # The text ------------------------------------------------------------------------------------------------------------
 
 
-@settings(suppress_health_check=[HealthCheck.too_slow])  # a busy machine is no failure
+@settings(suppress_health_check=[HealthCheck.too_slow])  # a slow machine must not fail the test
 @given(st.dictionaries(st.sampled_from(["a", "b", "c_d"]), st.text()), st.floats(), st.text())
-def test_any_text_and_number_can_be_told(labels: dict[str, str], value: float, words: str) -> None:
+def test_any_text_and_number_can_be_exported(labels: dict[str, str], value: float, words: str) -> None:
     family = Family("ha_any", "Any.")
     family.add(value, **labels)
     other = Family("ha_other_seconds", words, unit="seconds")
     other.add(1)
     escaped = render([family, other])
-    # What is printable is the checker's matter for our own labels; here everything may come.
+    # The checker requires our own labels to be printable; here any character may occur.
     read = check("".join(c if c.isprintable() or c == "\n" else "?" for c in escaped))["ha_any"]
     ((key, told),) = read.samples.items()
     assert told == value or (math.isnan(told) and math.isnan(value))
@@ -70,19 +70,19 @@ def test_any_text_and_number_can_be_told(labels: dict[str, str], value: float, w
 
 
 @pytest.mark.parametrize("text", ['a"b', "a\\b", "a\nb", "\\n", '"', "ü{},="])
-def test_a_label_comes_back_as_it_was(text: str) -> None:
+def test_a_label_survives_a_round_trip(text: str) -> None:
     family = Family("ha_any", "Any.")
     family.add(1, label=text)
     assert list(check(render([family]))["ha_any"].samples) == [(("label", text),)]
 
 
-def test_half_a_surrogate_pair_is_told_as_an_escape() -> None:
+def test_a_lone_surrogate_is_escaped() -> None:
     family = Family("ha_any", "Any.")
     family.add(1, label="\udc80")
     render([family]).encode("utf-8")
 
 
-def test_what_is_too_much_is_left_out_and_counted(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_samples_over_the_limit_are_dropped_and_counted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ha.client.metrics.family.MAX_SAMPLES", 3)
     family = Family("ha_any", "Any.")
     for number in range(5):
@@ -112,7 +112,7 @@ def test_a_family_without_samples_is_left_out() -> None:
         "# TYPE ha_a stateset\nha_a 1\n# EOF\n", "# TYPE ha_a gauge\nha_a one\n# EOF\n",
     ],
 )  # fmt: skip
-def test_the_checker_refuses(text: str) -> None:
+def test_the_checker_rejects_invalid_text(text: str) -> None:
     with pytest.raises(AssertionError):
         check(text)
 
@@ -133,7 +133,7 @@ def test_the_exporters_families_are_there() -> None:
     assert value_of(families, f"{PREFIX}_config_last_change") == 1795824951
 
 
-def test_resources_are_told_with_the_exporters_labels() -> None:
+def test_resources_have_the_exporters_labels() -> None:
     families = of_cluster(CLUSTER)
     a = {"node": "n1", "resource": "A", "agent": "ocf:heartbeat:Dummy", "group": "G", "role": "started",
          "managed": "true"}  # fmt: skip
@@ -145,7 +145,7 @@ def test_resources_are_told_with_the_exporters_labels() -> None:
     assert all("node" not in labels and labels["role"] == "stopped" for labels in lone)
 
 
-def test_instances_of_a_clone_that_run_nowhere_are_one() -> None:
+def test_stopped_clone_instances_share_one_sample() -> None:
     families = of_cluster(cib(resources=f'<clone id="C">{primitive("P")}</clone>', nodes=("n1", "n2", "n3")))
     assert value_of(families, f"{PREFIX}_resources", clone="C", resource="P", status="active") == 0
     assert value_of(families, "ha_metrics_left_out") == 0
@@ -161,11 +161,11 @@ def test_infinity_is_infinite() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "never", "Sat Nov 28", "Sat Nov 99 00:15:51 2026", "1795824951"])
-def test_a_date_that_is_none_gives_no_last_change(text: str) -> None:
+def test_an_invalid_date_gives_no_last_change(text: str) -> None:
     assert cluster_families.last_change_s(text) is None
 
 
-def test_a_day_of_one_digit_is_a_date() -> None:
+def test_a_date_with_a_one_digit_day_is_parsed() -> None:
     assert cluster_families.last_change_s("Tue Nov  3 00:00:00 2026") == 1793664000
 
 
@@ -177,7 +177,7 @@ def client(module: str, state: str, kind: str = "worker", silent_ms: int = 7) ->
                       kind=kind)  # type: ignore[arg-type]  # fmt: skip
 
 
-def test_what_is_down_is_left_out_and_said_so() -> None:
+def test_a_worker_that_is_down_is_marked_and_its_metrics_omitted() -> None:
     families = of_node({})
     assert set(families) == {"ha_up", "ha_metrics_left_out"}
     assert set(families["ha_up"].samples.values()) == {0}
@@ -213,7 +213,7 @@ def test_a_medium_that_misses_live_nodes_is_one_ring_error(state, errors):
     assert value_of(of_node({"heartbeat": Nodes(nodes=lines)}), "ha_cluster_corosync_ring_errors") == errors
 
 
-def test_a_node_that_is_out_has_no_quorum_and_no_members() -> None:
+def test_a_node_outside_the_cluster_has_no_quorum_and_no_members() -> None:
     families = of_node({"ccm": MembershipEvent(event="EVICTED", view=None)})
     assert value_of(families, "ha_membership_quorate") == 0
     assert value_of(families, "ha_membership_members") == 0
@@ -233,7 +233,7 @@ def test_workers_and_restarts() -> None:
     assert value_of(families, "ha_worker_restarts", module="crmd") == 4
 
 
-def test_the_crmd() -> None:
+def test_crmd_metrics() -> None:
     families = of_node({"crmd": State(request_id="r", node="n1", fsm="S_IDLE", dc="n1", idle=True)})
     assert [value_of(families, f"ha_crmd_{name}") for name in ("is_dc", "has_dc", "idle")] == [1, 1, 1]
     families = of_node({"crmd": State(request_id="r", node="n1", fsm="S_PENDING")})
@@ -246,7 +246,7 @@ def test_nodes_whose_disks_fail() -> None:
     assert value_of(families, "ha_cib_disk_failing", node="n3") == 1
 
 
-def test_a_worker_that_answers_in_other_words_is_up() -> None:
+def test_a_worker_with_an_unexpected_reply_counts_as_up() -> None:
     families = of_node({"ccm": State(request_id="r", node="n1", fsm="S_IDLE")})
     assert value_of(families, "ha_up", module="ccm") == 1
     assert "ha_membership_quorate" not in families
@@ -268,7 +268,7 @@ def test_the_phases_of_the_last_recovery() -> None:
 # The command ---------------------------------------------------------------------------------------------------------
 
 
-def test_it_answers_where_nothing_runs(short_path: Path) -> None:
+def test_the_command_works_on_a_stopped_node(short_path: Path) -> None:
     result = CliRunner().invoke(main, ["metrics", "--root", str(short_path)])
     assert result.exit_code == 0
     families = check(result.output)
@@ -276,13 +276,13 @@ def test_it_answers_where_nothing_runs(short_path: Path) -> None:
     assert value_of(families, "ha_up", module="cib-in-memory") == 0
 
 
-def test_a_file_is_replaced_as_a_whole_and_can_be_read(short_path: Path) -> None:
+def test_the_output_file_is_replaced_atomically_and_is_readable(short_path: Path) -> None:
     target = short_path / "ha.prom"
     target.write_text("old")
     held = target.open()
     result = CliRunner().invoke(main, ["metrics", "--root", str(short_path), "--output-to", str(target)])
     assert (result.exit_code, result.output) == (0, "")
-    assert held.read() == "old", "who reads the old file reads all of it"
+    assert held.read() == "old", "a reader of the old file must see all of it"
     held.close()
     check(target.read_text())
     assert target.stat().st_mode & 0o777 == 0o644
@@ -305,7 +305,7 @@ def test_a_counter_is_described_as_the_reader_of_the_file_expects(short_path, mo
     ]
 
 
-def test_a_file_that_cannot_be_is_named(short_path: Path) -> None:
+def test_an_unwritable_output_file_is_reported(short_path: Path) -> None:
     target = short_path / "missing" / "ha.prom"
     result = CliRunner().invoke(main, ["metrics", "--root", str(short_path), "--output-to", str(target)])
     assert result.exit_code == 73

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Every option that crmsh, pcs, Hawk, agents and exporters were seen to use is known by its tool; and every command
-has a manual, made from the parser that it is run with."""
+"""Each tool knows every option that crmsh, pcs, Hawk, agents and exporters were seen to use.
+
+Every command also has a manual page, generated from its own option parser.
+"""
 
 from __future__ import annotations
 
@@ -94,7 +96,7 @@ def test_a_value_may_begin_with_a_dash(line: str) -> None:
     assert "-INFINITY" in vars(parser_of(tool).parse_args(words)).values()
 
 
-def test_every_command_is_installed_and_entered_alike() -> None:
+def test_every_command_is_installed_with_a_uniform_entry_point() -> None:
     assert set(commands()) == set(SCRIPTS)
     for name, entry in SCRIPTS.items():
         assert name == "rmd" or entry == f"ha.cli.entry:{name.replace('-', '_')}", name
@@ -106,7 +108,7 @@ def test_every_command_has_a_manual(name: str) -> None:
     assert made.name == name and made.summary and made.usage.startswith(name)
     assert name in DAEMON_METADATA or any("--version" in item.names or "--help" in item.names for item in made.options)
     for part in every_part(made):
-        assert part.summary, f"{part.name} says nothing of itself"
+        assert part.summary, f"{part.name} has no description"
     page = man_page(made)
     assert page.startswith(f'.TH "{name.upper()}"') and f"{name.replace('-', chr(92) + '-')} \\- " in page
     assert not [line for line in page.splitlines() if line.startswith("'")], "text that troff would take for a request"

@@ -38,7 +38,7 @@ def steps(made: Plan) -> list[str]:
     return [f"{step.operation} {step.resource} {step.node}" for step in made.steps if not step.is_minor]
 
 
-def test_what_a_standby_would_move_is_told_in_order() -> None:
+def test_the_moves_caused_by_standby_are_listed_in_order() -> None:
     made = plan_between(two_nodes(), standby(two_nodes()), NOW)
     assert steps(made) == ["stop A n1", "start A n2"]
     assert made.rests
@@ -56,20 +56,20 @@ def test_a_resource_that_is_deleted_is_stopped_and_forgotten() -> None:
     assert made.rests
 
 
-def test_what_changes_nothing_is_said_to_do_so() -> None:
+def test_an_empty_change_is_reported_as_such() -> None:
     made = plan_between(two_nodes(), two_nodes().replace(b"<cib ", b'<cib epoch="7" '), NOW)
     assert made.patch == ""
     assert made.steps == ()
     assert "Nothing is changed" in next(describe(made, everything=False))
 
 
-def test_what_the_cluster_would_refuse_is_no_plan() -> None:
+def test_a_change_that_the_cluster_would_reject_is_refused() -> None:
     location = b'<constraints><rsc_location id="l" rsc="ghost" node="n1" score="1"/></constraints>'
     with pytest.raises(PlanError, match=r"would refuse it: .*ghost"):
         plan_between(two_nodes(), two_nodes().replace(b"<constraints></constraints>", location), NOW)
 
 
-def test_the_status_is_not_the_operators_to_write() -> None:
+def test_a_plan_cannot_write_the_status() -> None:
     with pytest.raises(PlanError, match="only the cluster itself writes"):
         plan_between(two_nodes(), two_nodes(history=[]), NOW)
 
@@ -84,7 +84,7 @@ def test_a_command_works_on_a_copy_and_sees_no_other_cib(tmp_path: Path, monkeyp
 @pytest.mark.parametrize(
     ("command", "words"), [(["false"], "exit code 1"), (["/no/such/command"], "cannot be run: No such file")]
 )
-def test_a_command_that_fails_is_no_plan(command: list[str], words: str) -> None:
+def test_a_failing_command_gives_no_plan(command: list[str], words: str) -> None:
     with pytest.raises(PlanError, match=words):
         edits.by_command(two_nodes(), command)
 
@@ -96,28 +96,28 @@ def test_an_editor_sees_a_readable_copy(monkeypatch: pytest.MonkeyPatch) -> None
     assert changed.count(b"\n") > 20
 
 
-def test_a_saved_plan_is_the_same_when_it_is_read(tmp_path: Path) -> None:
+def test_a_saved_plan_survives_a_round_trip(tmp_path: Path) -> None:
     made = plan_between(two_nodes(), standby(two_nodes()), NOW)
     made.save(tmp_path / "plan")
     assert load(tmp_path / "plan") == made
 
 
 @pytest.mark.parametrize("text", [b"", b"{}", b"[1]", b"\xff", b'{"format": 2}', b'{"format": 1, "steps": [{"x": 1}]}'])
-def test_what_is_no_plan_is_refused(tmp_path: Path, text: bytes) -> None:
+def test_a_file_that_is_not_a_plan_is_refused(tmp_path: Path, text: bytes) -> None:
     (tmp_path / "plan").write_bytes(text)
     with pytest.raises(PlanError, match="is not a plan"):
         load(tmp_path / "plan")
 
 
-def test_a_copy_that_others_have_overtaken_is_no_plan() -> None:
-    """Its patch would take back what they changed."""
+def test_a_stale_copy_gives_no_plan() -> None:
+    """The patch would revert the changes made since the copy was taken."""
     live = two_nodes().replace(b"<cib ", b'<cib epoch="6" ')
     with pytest.raises(PlanError, match="take back") as refused:
         plan_between(live, standby(two_nodes()).replace(b"<cib ", b'<cib epoch="5" '), NOW)
     assert refused.value.code == 103
 
 
-def test_a_spoiled_plan_never_gets_through(tmp_path: Path) -> None:
+def test_a_corrupted_plan_is_refused(tmp_path: Path) -> None:
     made = plan_between(two_nodes(), standby(two_nodes()), NOW)
     good = msgspec.json.encode(made)
     for cut in range(0, len(good) - 1, 7):

@@ -30,8 +30,8 @@ def test_every_node_gets_a_configuration_that_heartbeat_accepts(short_path: Path
         assert load_authkeys(root).key(1) is not None
 
 
-def test_a_node_that_has_ended_by_itself_takes_nobody_with_it(short_path: Path) -> None:
-    """Its first process's number may be another one's by now."""
+def test_stopping_a_dead_node_kills_no_other_process(short_path: Path) -> None:
+    """The pid of its first process may have been reused."""
     supply = PowerSupply(layout.create(short_path / "p", 1, "fast"))
     with subprocess.Popen(["sleep", "60"]) as other:
         ended = subprocess.Popen(["true"])
@@ -55,7 +55,7 @@ def test_an_impossible_number_of_nodes_is_refused(short_path: Path, count: int) 
         layout.create(short_path / "p", count, "default")
 
 
-def test_a_directory_of_somebody_elses_things_is_left_alone(short_path: Path) -> None:
+def test_a_directory_with_foreign_files_is_left_alone(short_path: Path) -> None:
     (short_path / "letters").write_text("dear")
     with pytest.raises(PlaygroundError, match="neither empty nor a playground"):
         layout.create(short_path, 1, "default")
@@ -63,25 +63,25 @@ def test_a_directory_of_somebody_elses_things_is_left_alone(short_path: Path) ->
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", '{"folder": 1}', "\x00" * 10])
-def test_a_damaged_description_is_named(short_path: Path, text: str) -> None:
+def test_a_damaged_description_is_reported(short_path: Path, text: str) -> None:
     (short_path / "playground.json").write_text(text)
     with pytest.raises(PlaygroundError, match=r"playground\.json is damaged"):
         layout.load(short_path)
 
 
-def test_no_playground_is_told_with_the_remedy(short_path: Path) -> None:
+def test_a_missing_playground_is_reported_with_the_remedy(short_path: Path) -> None:
     with pytest.raises(PlaygroundError, match="ha playground up"):
         layout.load(short_path)
 
 
-def test_orders_to_a_playground_that_is_down_say_so(short_path: Path) -> None:
+def test_commands_report_that_the_playground_is_down(short_path: Path) -> None:
     place = layout.create(short_path / "p", 1, "default")
     with pytest.raises(PlaygroundError, match="is down"):
         control.order(place, "list")
 
 
 class Wires:
-    """The nodes' own ends of a switch."""
+    """The nodes' sockets on a switch."""
 
     def __init__(self, folder: Path) -> None:
         self.place = layout.create(folder, 2, "default")
@@ -94,7 +94,7 @@ class Wires:
             self.ends[node].setblocking(False)
 
     def carry(self, a: str, b: str) -> bytes:
-        """What arrives at b of a packet from a; empty when it is lost."""
+        """Send a packet from a, and return what b receives: empty if it is lost."""
         self.ends[a].sendto(b"beat", ("127.0.0.1", self.place.uplinks[a][b]))
         ready = self.selector.select(5)
         assert ready, "the switch never saw the packet"
@@ -106,7 +106,7 @@ class Wires:
             return b""
 
 
-def test_the_switch_carries_and_cuts_each_direction(short_path: Path) -> None:
+def test_the_switch_forwards_and_blocks_each_direction(short_path: Path) -> None:
     wires = Wires(short_path / "p")
     assert wires.carry("n1", "n2") == b"beat"
     wires.switch.cut("n1", "n2", one_way=True)

@@ -31,7 +31,7 @@ def on_a_file(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 @pytest.mark.parametrize("command", FORMS)
-def test_each_form(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_each_form_matches_the_recording(command: str, capsys: pytest.CaptureFixture[str]) -> None:
     program, *arguments = command.split()
     assert {"crm_mon": main, "crm_resource": crm_resource.main}[program](arguments) == 0
     assert timeless(capsys.readouterr().out) == FORMS[command]
@@ -54,7 +54,7 @@ def test_a_page_has_every_line_of_the_text(capsys: pytest.CaptureFixture[str]) -
         ("corosync", ("3.19.5", ""), True),
     ],
 )
-def test_a_node_that_has_just_joined_is_no_other_version(stack: str, told: tuple[str, ...], is_mixed: bool) -> None:
+def test_a_newly_joined_node_is_not_shown_as_another_version(stack: str, told: tuple[str, ...], is_mixed: bool) -> None:
     names = ("n1", "n2")
     transient = {name: {FEATURE_SET_ATTRIBUTE: value} for name, value in zip(names, told, strict=True) if value}
     text = cib(nodes=names, options={"cluster-infrastructure": stack}, transient=transient)

@@ -73,8 +73,8 @@ def test_no_secret_is_in_a_report(root: Root, short_path: Path) -> None:
             "n1/configuration/ha.cf", "n1/configuration/authkeys.methods", "n1/machine.txt"} <= set(files)  # fmt: skip
     for name, data in files.items():
         assert not [secret for secret in SECRETS if secret in data], name
-    assert b"no more" in files["n1/logs/ha-log"], "a short secret is not looked for in texts"
-    assert b'name="pin" value="******"' in files["n1/cib-on-disk.xml"], "but it is masked where it stands"
+    assert b"no more" in files["n1/logs/ha-log"], "a short secret is not searched for in free text"
+    assert b'name="pin" value="******"' in files["n1/cib-on-disk.xml"], "but its own field is masked"
     assert b'name="ip" value="h"' in files["n1/cib-on-disk.xml"]
     manifest = json.loads(files["manifest.json"])
     for file in manifest["nodes"]["n1"]["files"]:
@@ -93,13 +93,13 @@ def test_old_logs_are_left_out(root: Root) -> None:
     assert "logs/ha-log" not in collect(root, 2_000_000).files
 
 
-def test_a_cib_that_is_no_xml_is_left_out(root: Root) -> None:
+def test_a_malformed_cib_is_left_out(root: Root) -> None:
     (root.cib_dir / "cib.xml").write_bytes(CIB[:-9])
     found = collect(root, 0)
     assert "cib-on-disk.xml" not in found.files and any("not valid XML" in remark for remark in found.remarks)
 
 
-def test_reports_of_other_nodes_are_put_into_one(root: Root, short_path: Path) -> None:
+def test_reports_of_other_nodes_are_merged(root: Root, short_path: Path) -> None:
     other = Evidence("n2", {"logs/ha-log": b"line\n"}, ["a remark"])
     with (short_path / "n2.tar.gz").open("wb") as out:
         write_archive(out, "x", [other], 0)
@@ -128,7 +128,7 @@ def garbage() -> list[bytes]:
 
 
 @pytest.mark.parametrize("number", range(5))
-def test_what_is_no_report_is_refused(number: int) -> None:
+def test_a_file_that_is_not_a_report_is_refused(number: int) -> None:
     with pytest.raises(ArchiveError):
         read_archive(io.BytesIO(garbage()[number]))
 
@@ -138,14 +138,14 @@ def test_what_is_no_report_is_refused(number: int) -> None:
     ("community", True), ("passthrough", False), ("passive", False), ("ip", False), ("keepalive", False),
     ("pcmk_host_map", False), ("monitor_username_format", False),
 ])  # fmt: skip
-def test_names_tell_what_is_secret(name: str, is_secret: bool) -> None:
+def test_secrets_are_recognised_by_name(name: str, is_secret: bool) -> None:
     cib = f'<cib><nvpair name="{name}" value="worth-it"/></cib>'.encode()
     assert (secrets_of(cib) == {"worth-it"}) == is_secret
     assert (MASK.encode() in (mask_cib(cib) or b"")) == is_secret
 
 
-def test_what_nodes_and_resources_are_called_is_no_secret() -> None:
-    """The user mysql runs mysql, and external/ipmi is told the name of its node: logs without them tell nothing."""
+def test_node_and_resource_names_are_not_masked() -> None:
+    """A parameter may equal a name (user mysql, the node of external/ipmi), and logs without names are useless."""
     cib = (b'<cib><configuration><crm_config><nvpair id="o" name="no-quorum-policy" value="no"/></crm_config>'
            b'<resources><primitive id="mysql" type="mysql"><nvpair id="u" name="user" value="mysql"/>'
            b'<nvpair id="p" name="pin" value="no"/></primitive></resources></configuration></cib>')  # fmt: skip
@@ -158,7 +158,7 @@ def test_what_nodes_and_resources_are_called_is_no_secret() -> None:
 
 
 def test_a_large_cib_is_masked_in_time() -> None:
-    """Half a thousand passwords, and the history of as many resources: 20 such files are in a report."""
+    """The CIB has 500 passwords and the history of 500 resources. A report holds 20 such files."""
     pairs = "".join(f'<nvpair id="p{n}" name="password" value="word-{n}-"/>' for n in range(500))
     done = "".join(f'<lrm_rsc_op id="r{n}" operation="monitor" exit-reason="word-{n % 500}-"/>' for n in range(20_000))
     began_s = time.process_time()
@@ -167,19 +167,19 @@ def test_a_large_cib_is_masked_in_time() -> None:
     assert time.process_time() - began_s < 3
 
 
-def test_an_input_that_is_dropped_meanwhile_costs_no_report(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_input_deleted_meanwhile_does_not_fail_the_report(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
     gone = folder_of(root) / "pe-input-2.xml"
     monkeypatch.setattr(Path, "iterdir", lambda folder: iter([gone, folder / "pe-input-3.xml"]))
     assert "pengine/pe-input-3.xml" in collect(root, 0).files
 
 
-def test_the_longest_secret_goes_first() -> None:
+def test_the_longest_secret_is_masked_first() -> None:
     assert mask_text("abcdef abcd", {"abcd", "abcdef", "no"}) == f"{MASK} {MASK}"
     text, secrets = masked_keys("# note\nauth 2\n1 crc\n2 sha1 my word\nwhat is this\n")
     assert secrets == {"my", "my word"} and "my word" not in text and "what" not in text and "2 sha1" in text
 
 
-def test_crm_report_takes_what_pcs_gives(root: Root, short_path: Path) -> None:
+def test_crm_report_accepts_the_options_of_pcs(root: Root, short_path: Path) -> None:
     target = short_path / "pcs"
     done = CliRunner().invoke(crm_report, ["-f", "2026-01-01 10:00:00", "-t", "2026-01-02", "-S", str(target)],
                               env={"HA_ROOT": root.prefix})  # fmt: skip

@@ -88,9 +88,9 @@ def said(**parts: str) -> list[str]:
         ),
     ],
 )
-def test_what_is_wrong_is_named_with_its_remedy(parts: dict[str, str], words: str) -> None:
+def test_each_problem_is_reported_with_its_remedy(parts: dict[str, str], words: str) -> None:
     assert [line for line in said(**parts) if words in line], said(**parts)
-    assert not [line for line in said() if words in line], "and not where it is not so"
+    assert not [line for line in said() if words in line], "reported for a cluster without the problem"
 
 
 @pytest.mark.parametrize(("reason", "told"), [
@@ -109,21 +109,21 @@ NOWHERE = '<rsc_location id="never" rsc="webs" score="-INFINITY"><rule id="r" sc
 
 
 @pytest.mark.parametrize(("begin", "end"), [GROUP, CLONE])
-def test_a_group_or_clone_that_runs_nowhere_is_not_well(begin: str, end: str) -> None:
+def test_a_group_or_clone_that_runs_nowhere_is_a_problem(begin: str, end: str) -> None:
     stopped = '<meta_attributes id="s"><nvpair id="s-r" name="target-role" value="Stopped"/></meta_attributes>'
     line = "web is not running | to see why: ha explain web"
     assert line in said(clone=begin, end=end, constraint=NOWHERE)
     assert line not in said(clone=begin + stopped, end=end)
 
 
-def test_of_a_group_the_first_member_that_is_missing_is_named() -> None:
+def test_the_first_missing_member_of_a_group_is_reported() -> None:
     first = '<primitive id="address" class="ocf" provider="heartbeat" type="Dummy"/>'
     runs = NODE.format("n1", RUNS.format(0).replace("web", "address"))
     lines = said(clone=GROUP[0] + first, end=GROUP[1], n1=runs)
     assert "web is not running | to see why: ha explain web" in lines
 
 
-def test_what_leaves_services_alone_is_named_where_it_is_set() -> None:
+def test_maintenance_and_unmanaged_are_reported_where_they_are_set() -> None:
     runs = NODE.format("n1", RUNS.format(0))
     node = '<node id="n1" uname="n1" type="member"/>'
     wish = '<instance_attributes id="i"><nvpair id="i-m" name="maintenance" value="true"/></instance_attributes></node>'
@@ -158,7 +158,7 @@ def test_a_primitive_may_run_once_and_a_clone_on_each_node() -> None:
     assert not [line for line in said(clone="<clone id='webs'>", end="</clone>", **both) if "web" in line]
 
 
-def test_of_a_promotable_clone_it_is_told_who_is_promoted() -> None:
+def test_promoted_instances_are_shown() -> None:
     clone = {"clone": f"<clone id='dbs'>{PROMOTABLE}", "end": "</clone>", "n2": NODE.format("n2", RUNS.format(0))}
     assert any("no instance of dbs is promoted" in line for line in said(**clone, n1=NODE.format("n1", "")))
     promoted = {**clone, "n1": NODE.format("n1", RUNS.format(8))}
@@ -171,7 +171,7 @@ def test_a_resource_that_failed_is_named_with_the_reason() -> None:
     assert [line for line in lines if "no such disk" in line]
 
 
-def test_a_clones_failure_is_told_once_and_by_the_name_that_commands_take() -> None:
+def test_a_clone_failure_is_reported_once_under_the_name_that_commands_accept() -> None:
     count = (
         '<transient_attributes id="n1"><instance_attributes id="t"><nvpair id="t-f" name="fail-count-web#start_0" '
         'value="INFINITY"/></instance_attributes></transient_attributes></node_state>'
@@ -181,7 +181,7 @@ def test_a_clones_failure_is_told_once_and_by_the_name_that_commands_take() -> N
     assert len(lines) == 2 and not any("web:" in line for line in lines), lines
 
 
-def test_a_node_out_of_reach_is_offline_and_keeps_what_it_may_still_run() -> None:
+def test_an_unreachable_node_is_offline_and_keeps_the_resources_it_may_still_run() -> None:
     last = (
         FAILED.format(rc=0, status=0, reason="").replace("web_last_failure_0", "web_last_0").replace("monitor", "start")
     )
@@ -192,7 +192,7 @@ def test_a_node_out_of_reach_is_offline_and_keeps_what_it_may_still_run() -> Non
 
 
 @pytest.mark.parametrize("is_fenced", [True, False])
-def test_a_node_that_waits_for_the_only_other_one_says_for_whom_and_the_way_out(is_fenced: bool) -> None:
+def test_a_node_waiting_for_its_only_peer_reports_the_peer_and_the_remedy(is_fenced: bool) -> None:
     """Without fencing the takeover grace changes nothing: there is no quorum when it is over."""
     lost = "" if is_fenced else NODE.format("n2", "").replace("<node_state", '<node_state awaited="takeover-grace"')
     cib = CIB.format(dc='dc-uuid="n1"', option="", device=DEVICE, meta="", constraint="", clone="", end="",
@@ -208,8 +208,8 @@ def test_a_node_that_waits_for_the_only_other_one_says_for_whom_and_the_way_out(
     ]
 
 
-def test_who_lost_the_other_node_in_maintenance_is_told_the_way_out() -> None:
-    """Nobody fences it, and to end the maintenance takes the quorum that only a fence gives."""
+def test_losing_the_peer_in_maintenance_is_reported_with_the_remedy() -> None:
+    """The lost node is not fenced, and ending maintenance needs the quorum that only fencing would give."""
     option = '<nvpair id="m" name="maintenance-mode" value="true"/>'
     cib = CIB.format(dc='dc-uuid="n1"', option=option, device=DEVICE, meta="", constraint="", clone="", end="",
                      n1=NODE.format("n1", ""), n2="").replace('have-quorum="1"', 'have-quorum="0"')  # fmt: skip
@@ -217,7 +217,7 @@ def test_who_lost_the_other_node_in_maintenance_is_told_the_way_out() -> None:
     assert [remedy.rpartition(": ")[2] for remedy in remedies] == ["ha fencing fence n2"]
 
 
-def test_who_lost_the_majority_is_told_the_way_out() -> None:
+def test_losing_the_majority_is_reported_with_the_remedy() -> None:
     n3 = '<node id="n3" uname="n3" type="member"/></nodes>'
     cib = CIB.format(dc='dc-uuid="n1"', option="", device=DEVICE, meta="", constraint="", clone="", end="",
                      n1=NODE.format("n1", ""), n2="").replace("</nodes>", n3)  # fmt: skip
@@ -254,7 +254,7 @@ def test_a_node_pending_recovery_is_in_maintenance_only_if_that_is_set(is_set: b
     assert status_of(cluster).nodes[1].flags == ("maintenance",) * is_set + ("pending-recovery",)
 
 
-def test_one_of_two_nodes_that_ignores_quorum_is_not_said_to_wait() -> None:
+def test_one_of_two_nodes_that_ignores_quorum_is_not_reported_as_waiting() -> None:
     text = CIB.replace('have-quorum="1"', 'have-quorum="0"').format(
         dc='dc-uuid="n1"', option='<nvpair id="q" name="no-quorum-policy" value="ignore"/>', device=DEVICE, meta="",
         constraint="", clone="", end="", n1=NODE.format("n1", ""), n2="",

@@ -61,7 +61,7 @@ def test_a_cloned_primitive_is_listed_once_with_all_its_nodes():
         ),
     ],
 )  # fmt: skip
-def test_the_check_fails_only_for_what_is_wanted_and_missing(parts, passes):
+def test_the_check_fails_only_for_wanted_resources_that_are_missing(parts, passes):
     found = status(**{"history": ON_N1, **parts})
     assert found.passes_check is passes
     assert any(problem.severity == "error" for problem in found.problems) is not passes

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha config check` finds out before a split whether the tie-breaker can decide one, and `ha status` reports it."""
+"""`ha config check` tests in advance whether the tie-breaker can decide a partition. `ha status` reports it too."""
 
 from __future__ import annotations
 
@@ -32,12 +32,14 @@ def folder(short_path: Path) -> Path:
     return made
 
 
-def test_a_folder_that_can_decide(short_path: Path, folder: Path) -> None:
+def test_a_usable_folder_passes(short_path: Path, folder: Path) -> None:
     assert troubles(short_path, folder) == []
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root is somebody else than the cluster's user")
-def test_root_may_write_where_ccm_may_not(short_path: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_folder_that_root_can_write_but_ccm_cannot_is_reported(
+    short_path: Path, folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     nobody = pwd.getpwnam("nobody")
     for above in folder.parents:
         if not above.stat().st_mode & 1:
@@ -46,7 +48,7 @@ def test_root_may_write_where_ccm_may_not(short_path: Path, folder: Path, monkey
     assert ["Permission denied" in what for what in troubles(short_path, folder)] == [True]
 
 
-def test_a_share_that_hangs_holds_up_no_report(short_path: Path, folder: Path) -> None:
+def test_a_hanging_share_does_not_block_the_report(short_path: Path, folder: Path) -> None:
     os.mkfifo(folder / "grant.1")
     assert ["no answer" in what for what in troubles(short_path, folder, "200ms")] == [True]
 
@@ -72,7 +74,7 @@ def test_a_server_that_cannot_decide_safely_is_an_error(short_path, request, set
     assert "s3cret" not in repr(finding)
 
 
-def test_a_stored_disproof_is_reported_while_it_concerns_the_configured_register(short_path, folder, monkeypatch):
+def test_a_stored_failed_check_is_reported_only_for_the_configured_register(short_path, folder, monkeypatch):
     monkeypatch.delenv("CIB_file", raising=False)
     root = node(short_path)
     without = root.ha_cf.read_text()

@@ -52,10 +52,10 @@ def run(root: Path, *words: str) -> Result:
     return CliRunner().invoke(main, ["timeline", "--root", str(root), *words])
 
 
-# The account ---------------------------------------------------------------------------------------------------------
+# Incidents -----------------------------------------------------------------------------------------------------------
 
 
-def test_the_story_is_told_once_in_order() -> None:
+def test_each_event_is_listed_once_in_order() -> None:
     incident = the_only(lines_of("n1", "n2", "n3"))
     assert [entry.kind for entry in incident.entries] == STORY
     assert incident.lost == ["n1"]
@@ -76,7 +76,7 @@ def test_phases_are_measured_by_the_dc_alone() -> None:
     }  # fmt: skip
 
 
-def test_one_log_alone_tells_what_its_node_knows() -> None:
+def test_a_single_log_gives_that_nodes_view() -> None:
     incident = the_only(lines_of("n3"))
     assert [entry.kind for entry in incident.entries] == [
         "silent", "in-doubt", "loss-seen", "view-agreed", "fenced", "started",
@@ -87,14 +87,14 @@ def test_one_log_alone_tells_what_its_node_knows() -> None:
     assert incidents_in(lines_of("n1")) == []
 
 
-def test_the_same_log_twice_says_no_more() -> None:
+def test_a_duplicate_log_adds_nothing() -> None:
     once = the_only(lines_of("n2", "n3"))
     twice = the_only(lines_of("n2", "n3", "n2", "n3"))
     assert [entry.events for entry in twice.entries] == [entry.events for entry in once.entries]
 
 
 @pytest.mark.parametrize("ms", [-7_000, -900, 900, 7_000])
-def test_causes_come_first_whatever_the_clocks_say(ms: int) -> None:
+def test_causes_come_first_despite_clock_skew(ms: int) -> None:
     incident = the_only([*lines_of("n1", "n2"), *slowed(lines_of("n3"), ms)])
     place = {(entry.kind, entry.first.subject): n for n, entry in enumerate(incident.entries)}
     assert place["start-ordered", ("guarded", "n3")] < place["started", ("guarded", "n3")]
@@ -104,7 +104,7 @@ def test_causes_come_first_whatever_the_clocks_say(ms: int) -> None:
     assert incident.skews
     for skew in incident.skews:
         assert (skew.slow if ms > 0 else skew.fast) == "n3"
-        assert 0.6 * abs(ms) <= skew.ms <= abs(ms), "a part of it hides behind what really took time"
+        assert 0.6 * abs(ms) <= skew.ms <= abs(ms), "real delays hide a part of the skew"
 
 
 def test_a_second_loss_is_an_incident_of_its_own() -> None:
@@ -120,7 +120,7 @@ def test_a_recovery_that_follows_at_once_is_an_incident_of_its_own() -> None:
 
 
 def test_a_restart_on_the_same_node_is_not_mixed_up_with_the_start_before() -> None:
-    """The start that nobody lost anything for is 25 s older, and of the same resource on the same node."""
+    """The unrelated start is 25 s older, and is of the same resource on the same node."""
     notes = [
         (0, "lrmd", "start of a: done, rc 0, 40 ms"),
         (25_000, "crmd", "timeline loss-seen {}: a monitor on n1 gave rc 7, done"),
@@ -138,21 +138,21 @@ def test_a_restart_on_the_same_node_is_not_mixed_up_with_the_start_before() -> N
     assert phases.since_loss_ms()["started"] == 300
 
 
-def test_a_worker_that_was_replaced_is_told() -> None:
+def test_a_restarted_worker_is_reported() -> None:
     notes = ["crmd (pid 10) ready after 17 ms", "pengine (pid 11) ready after 17 ms", "crmd (pid 12) ready after 9 ms",
              "pengine (pid 13) ready after 17 ms"]  # fmt: skip
     incident = the_only(LogLine(1000 + n, "n1", "rmd", 1, "info", note) for n, note in enumerate(notes))
     assert [(entry.kind, entry.detail) for entry in incident.entries] == [("worker", "crmd (pid 12) ready after 9 ms")]
 
 
-def test_a_time_that_cannot_be_is_not_believed() -> None:
+def test_an_impossible_time_is_ignored() -> None:
     told = LogLine(2 * MAX_DOUBT_MS, "n1", "crmd", 1, "notice", "timeline loss-seen 7: n2")
     (event,) = recognise([told])
     assert event.at_ms == told.at_ms
     assert event.is_retold
 
 
-def test_words_of_another_module_are_no_phase() -> None:
+def test_messages_of_another_module_do_not_count_as_a_phase() -> None:
     assert recognise([LogLine(1, "n1", "lrmd", 1, "notice", "timeline loss-seen 1: n2")]) == []
 
 
@@ -180,7 +180,7 @@ GARBAGE = [
 
 
 @pytest.mark.parametrize("raw", GARBAGE, ids=range(len(GARBAGE)))
-def test_garbage_is_no_line(raw: bytes) -> None:
+def test_garbage_is_not_parsed_as_a_line(raw: bytes) -> None:
     assert parse(raw) is None
 
 
@@ -206,8 +206,8 @@ def test_garbage_between_the_lines_changes_nothing(tmp_path: Path) -> None:
     assert [entry.kind for entry in incident.entries] == STORY
 
 
-def test_lines_that_contradict_each_other_are_told_all_the_same() -> None:
-    """A forged log: each process says that the other's view was proposed before its own."""
+def test_contradictory_lines_are_still_shown() -> None:
+    """A forged log: each process claims that the other's view was proposed before its own."""
     notes = [("n1", "view 2 (n1) => view 3 (n1) x", 3), ("n1", "view 4 proposed: n1", 4),
              ("n2", "view 2 (n1) => view 4 (n1) x", 1), ("n2", "view 3 proposed: n1", 2),
              ("n2", "view 9 is in doubt: n1 lost", 5)]  # fmt: skip
@@ -217,7 +217,7 @@ def test_lines_that_contradict_each_other_are_told_all_the_same() -> None:
     assert ordered.index(events[2]) < ordered.index(events[3]) < ordered.index(events[4]), "as n2 wrote them"
 
 
-def test_of_a_large_log_the_end_is_read(tmp_path: Path) -> None:
+def test_only_the_end_of_a_large_log_is_read(tmp_path: Path) -> None:
     path = tmp_path / "ha-log"
     path.write_bytes(b"".join(text_line(Record(at_ms=n, boot_ms=n, module="crmd", node="n1", pid=1, level="info",
                                                text=str(n))).encode() + b"\n" for n in range(1, 1000)))  # fmt: skip
@@ -240,7 +240,7 @@ def three_logs() -> list[str]:
     return [word for node in ("n1", "n2", "n3") for word in ("--log", str(LOGS / f"{node}.log"))]
 
 
-def test_people_are_told(short_path: Path) -> None:
+def test_text_output(short_path: Path) -> None:
     result = run(short_path, *three_logs())
     assert result.exit_code == 0
     assert result.output.startswith("2026-11-27T20:06:37.814Z  n1 lost; recovered 794 ms after it was seen\n")
@@ -250,7 +250,7 @@ def test_people_are_told(short_path: Path) -> None:
     assert unasked.startswith("  Other nodes could not be asked: the cluster is not running on this node")
 
 
-def test_programs_are_told(short_path: Path) -> None:
+def test_machine_readable_output(short_path: Path) -> None:
     document = json.loads(run(short_path, *three_logs(), "--output-as=json", "--last").output)
     (incident,) = document["incidents"]
     assert [event["what"] for event in incident["events"]] == STORY
@@ -258,7 +258,7 @@ def test_programs_are_told(short_path: Path) -> None:
     assert sorted(log["nodes"] for log in document["logs"]) == [["n1"], ["n2"], ["n3"]]
 
 
-def test_this_nodes_own_log_is_read_where_ha_cf_puts_it_and_the_rotated_one_too(short_path: Path) -> None:
+def test_the_local_log_and_its_rotated_copy_are_found_through_ha_cf(short_path: Path) -> None:
     (short_path / "etc/ha.d").mkdir(parents=True)
     (short_path / "etc/ha.d/ha.cf").write_text("logfile /var/log/mine\n")
     (short_path / "var/log").mkdir(parents=True)
@@ -270,7 +270,7 @@ def test_this_nodes_own_log_is_read_where_ha_cf_puts_it_and_the_rotated_one_too(
     assert "n1 lost; recovered 794 ms" in result.output
 
 
-def test_what_is_long_past_is_left_out(short_path: Path) -> None:
+def test_old_incidents_are_left_out(short_path: Path) -> None:
     assert stamp(0).startswith("1970")
     result = run(short_path, "--since", "1ms", *three_logs())
     assert result.output.startswith("No incident in the logs of n1, n2, n3")
@@ -286,7 +286,7 @@ def test_what_is_long_past_is_left_out(short_path: Path) -> None:
         (["--log", "/dev/null"] * 65, 64, "at most 64"),
     ],
 )
-def test_mistakes_are_named(short_path: Path, words: list[str], status: int, says: str) -> None:
+def test_invalid_input_is_reported(short_path: Path, words: list[str], status: int, says: str) -> None:
     result = run(short_path, *words)
     assert result.exit_code == status
     assert says in result.output

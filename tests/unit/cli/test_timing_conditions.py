@@ -26,7 +26,7 @@ SELF = "stonith-watchdog-timeout"
 
 
 def weights(timing: Timing) -> list[tuple[str, str]]:
-    """Of each breach, and its first words."""
+    """Return the severity and the first words of each violation."""
     return [(breach.weight, " ".join(breach.what.split()[:2])) for breach in breaches(timing)]
 
 
@@ -41,7 +41,7 @@ def weights(timing: Timing) -> list[tuple[str, str]]:
         (replace(UNFENCED, deadtime_ms=526), []),
         (replace(FENCED, deadtime_ms=525), [("warning", "deadtime 525")]),
         (Timing(keepalive_ms=25, deadtime_ms=150), [("warning", "deadtime 150")]),
-        # an adaptive detector may accuse after its least deadtime
+        # an adaptive detector may report a node as dead after its minimum deadtime
         (replace(UNFENCED, deadtime_ms=3_000, least_deadtime_ms=525), [("error", "the least")]),
         (replace(UNFENCED, deadtime_ms=3_000, least_deadtime_ms=526), []),
         (
@@ -52,7 +52,7 @@ def weights(timing: Timing) -> list[tuple[str, str]]:
         # takeover-grace: 2 deadtimes, a hung worker, the chain of stops
         (replace(UNFENCED, takeover_grace_ms=43_499), [("error", "takeover-grace 43499")]),
         (replace(UNFENCED, takeover_grace_ms=43_500), []),
-        (replace(UNFENCED, takeover_grace_ms=0), []),  # the explicit choice, warned of elsewhere
+        (replace(UNFENCED, takeover_grace_ms=0), []),  # an explicit choice, which gets a separate warning
         (replace(FENCED, takeover_grace_ms=1), []),
         (replace(FENCED, fencing=None, takeover_grace_ms=1), []),
         # the watchdog: interval + the pair's deadline + 500
@@ -73,7 +73,10 @@ def weights(timing: Timing) -> list[tuple[str, str]]:
         (replace(PETTED, watchdog_wait_ms=16_000, tie_breaker_wait_ms=1), [("error", f"{SELF} 16000")]),
         (replace(PETTED, watchdog_timeout_ms=5_999, watchdog_wait_ms=-1), [("error", f"{SELF} 11998")]),
         (replace(PETTED, watchdog_timeout_ms=6_000, watchdog_wait_ms=-1), []),
-        (replace(FENCED, watchdog_wait_ms=-1), [("warning", f"{SELF} is")]),  # without a device nobody counts on it
+        (
+            replace(FENCED, watchdog_wait_ms=-1),
+            [("warning", f"{SELF} is")],
+        ),  # without a watchdog device the condition does not apply
         (
             replace(UNFENCED, watchdog_timeout_ms=30_000, watchdog_wait_ms=-1, takeover_grace_ms=59_999),
             [("error", "takeover-grace 59999")],
@@ -97,7 +100,7 @@ def test_the_deadtime_that_is_recommended_is_enough(keepalive_ms: int, deadtime_
         assert weights(replace(timing, deadtime_ms=least_ms)) == []
 
 
-def test_what_is_assumed_of_the_other_modules_is_so() -> None:
+def test_assumed_defaults_match_the_other_modules() -> None:
     assert heartbeat.MIN_HANG_DEADLINE_MS == MIN_HANG_MS
     default, timing = PROFILES["default"], Timing()
     assert (default.keepalive_ms, default.deadtime_ms) == (timing.keepalive_ms, timing.deadtime_ms)
@@ -115,7 +118,7 @@ def test_what_is_assumed_of_the_other_modules_is_so() -> None:
          "nobody pets the watchdog"),
     ],
 )  # fmt: skip
-def test_the_root_pairs_files_are_read_too(short_path: Path, files: dict[str, str], words: str) -> None:
+def test_the_files_of_rmd_and_apphbd_are_read_too(short_path: Path, files: dict[str, str], words: str) -> None:
     root = node(short_path)
     for name, text in files.items():
         (root.config_dir / name).write_text(text)
@@ -132,7 +135,7 @@ def test_the_root_pairs_files_are_read_too(short_path: Path, files: dict[str, st
         ("false", "25s", ""),
     ],
 )
-def test_the_cibs_grace_is_held_against_its_stops(
+def test_takeover_grace_is_checked_against_stop_timeouts(
     short_path: Path, monkeypatch: pytest.MonkeyPatch, fencing: str, grace: str, words: str
 ) -> None:
     option = f'<nvpair id="o-g" name="takeover-grace" value="{grace}"/></cluster_property_set>'
@@ -149,7 +152,7 @@ def test_the_cibs_grace_is_held_against_its_stops(
 @pytest.mark.parametrize(
     ("grace", "is_none"), [("0", True), ("0s", True), ("0ms", True), ("auto", False), ("25s", False)]
 )
-def test_no_grace_without_fencing_is_warned_of(
+def test_zero_grace_without_fencing_gets_a_warning(
     short_path: Path, monkeypatch: pytest.MonkeyPatch, grace: str, is_none: bool
 ) -> None:
     option = f'<nvpair id="o-g" name="takeover-grace" value="{grace}"/></cluster_property_set>'

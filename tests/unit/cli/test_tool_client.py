@@ -24,12 +24,12 @@ pytestmark = pytest.mark.skipif(not CLIENT.exists(), reason="there was no C comp
 WORDS = st.binary(max_size=20).map(lambda word: word.replace(b"\0", b" "))
 NAMES = WORDS.map(lambda word: word.replace(b"=", b"") or b"A")
 BY_PYTHON = 42
-"""What the stand-in for Python exits with."""
+"""The exit code of the fake Python interpreter."""
 Answer = Callable[[socket.socket], None]
 
 
 class Toolsd:
-    """Below a root directory: takes one call, keeps the request, and does what `answer` says."""
+    """A fake toolsd below a root directory. It accepts one call, stores the request, and responds as `answer` says."""
 
     def __init__(self, root: str) -> None:
         self.root = root
@@ -46,7 +46,7 @@ class Toolsd:
         self._listener.close()
 
     def hang_up(self) -> None:
-        """On a call that nobody has taken."""
+        """Hang up on a call that has not been accepted."""
         self._listener.accept()[0].close()
 
     def call(self, answer: Answer, *arguments: bytes, **options: object) -> subprocess.CompletedProcess[bytes]:
@@ -95,7 +95,9 @@ def exit_with(code: int) -> Answer:
 
 @settings(max_examples=50, deadline=None)
 @given(st.lists(WORDS), st.dictionaries(NAMES, WORDS))
-def test_everything_comes_through(toolsd: Toolsd, arguments: list[bytes], environment: dict[bytes, bytes]) -> None:
+def test_the_whole_request_reaches_toolsd(
+    toolsd: Toolsd, arguments: list[bytes], environment: dict[bytes, bytes]
+) -> None:
     environment[b"HA_ROOT"] = os.fsencode(toolsd.root)
     environment.pop(b"HA_TOOLSD", None)
     done = toolsd.call(exit_with(7), *arguments, env=environment)
@@ -110,7 +112,7 @@ def test_a_request_longer_than_a_packet(toolsd: Toolsd) -> None:
 
 
 def refuse(connection: socket.socket) -> None:
-    """The connection ends."""
+    """Close the connection."""
 
 
 def say_nothing(connection: socket.socket) -> None:
@@ -118,11 +120,11 @@ def say_nothing(connection: socket.socket) -> None:
 
 
 @pytest.mark.parametrize("answer", [refuse, say_nothing])
-def test_python_does_what_was_not_begun(toolsd: Toolsd, answer: Answer) -> None:
+def test_a_call_that_toolsd_did_not_start_falls_back_to_python(toolsd: Toolsd, answer: Answer) -> None:
     assert toolsd.call(answer).returncode == BY_PYTHON
 
 
-def test_what_was_begun_is_not_done_twice(toolsd: Toolsd) -> None:
+def test_a_call_that_toolsd_started_is_not_run_twice(toolsd: Toolsd) -> None:
     done = toolsd.call(take_go)
     assert (done.returncode, done.stderr) == (137, b"the process that did the work was killed\n")
 
@@ -134,13 +136,13 @@ def test_without_toolsd(toolsd: Toolsd, environment: dict[str, str]) -> None:
     assert done.returncode == BY_PYTHON
 
 
-def test_it_is_not_called_by_hand() -> None:
+def test_calling_the_client_directly_is_refused() -> None:
     done = subprocess.run([CLIENT], capture_output=True, text=True, timeout=30, check=False)
     assert done.returncode == 64 and "not called by hand" in done.stderr
 
 
 def test_a_frozen_toolsd_does_not_keep_the_output_open(toolsd: Toolsd) -> None:
-    """Nobody takes the call out of its queue: who reads the output sees its end all the same."""
+    """The call is never accepted, but the reader of the output still sees EOF."""
     command = [CLIENT, f"{toolsd.root}/python", "/usr/sbin/crm_mon"]
     done = subprocess.run(command, env={"HA_ROOT": toolsd.root}, capture_output=True, timeout=30, check=False)
     assert done.returncode == BY_PYTHON

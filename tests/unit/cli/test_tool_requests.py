@@ -24,7 +24,7 @@ def test_garbage_is_refused(body: bytes) -> None:
 
 
 def test_another_version_is_refused() -> None:
-    """Its options or messages may be others."""
+    """Another version may have different options or messages."""
     with pytest.raises(RequestError, match=r"0\.0\.1"):
         unpack(b"0.0.1\0crm_mon\0000")
 
@@ -38,12 +38,12 @@ def test_another_version_is_refused() -> None:
         ("crm_mon -p pid -d -i 15 --output-as=html --output-to=page", False),  # ocf:pacemaker:ClusterMon
     ],
 )  # fmt: skip
-def test_what_ends_by_itself_is_served(call: str, served: bool) -> None:
+def test_only_calls_that_terminate_are_served(call: str, served: bool) -> None:
     command, *arguments = call.split()
     assert is_served(command, arguments) == served
 
 
-def test_what_only_the_caller_has_open_it_reads_itself() -> None:
+def test_a_file_descriptor_of_the_caller_is_not_served() -> None:
     """ocf:heartbeat:redis looks for a promoted instance with `CIB_file=<(cibadmin -Q | sed ...) crm_mon -1 ...`."""
     assert not is_served("crm_mon", ["-1", "--output-as=xml"], "/dev/fd/63")
     assert not is_served("crm_verify", ["-x", "/dev/fd/63"])

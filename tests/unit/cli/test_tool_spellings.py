@@ -164,7 +164,7 @@ def test_every_name_keeps_its_own_value(cib: Path) -> None:
     assert {"nodes-1-.health-x", "nodes-1-größe"} <= {pair.get("id") for pair in pairs}
 
 
-def test_an_agent_means_the_node_of_its_operation(
+def test_an_agents_call_defaults_to_the_node_of_its_operation(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("OCF_RESKEY_CRM_meta_on_node", "alpha")

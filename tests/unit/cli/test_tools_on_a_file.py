@@ -88,7 +88,7 @@ def test_xml_is_read_in_the_encoding_that_it_declares(
     assert 'id="fürth"' in capsys.readouterr().out
 
 
-def test_a_command_speaks_utf8_whatever_the_locale(cib: Path) -> None:
+def test_output_is_utf8_in_any_locale(cib: Path) -> None:
     cib.write_text(cib.read_text().replace("<cib ", '<cib update-origin="fürth" ', 1), encoding="utf-8")
     latin = os.environ | {"PYTHONIOENCODING": "latin-1"}
     command = [sys.executable, "-c", "from ha.cli.entry import cibadmin; cibadmin()", "--query"]
@@ -114,7 +114,7 @@ def test_a_query_of_several_elements_is_wrapped(cib: Path, capsys: pytest.Captur
     assert [e.get("id") for e in found] == ["web", "db"]
 
 
-def test_a_query_tells_where_its_matches_are(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_query_prints_the_paths_of_its_matches(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(cibadmin, ["-Q", "--xpath", "//primitive|//constraints", "--node-path"]) == 0
     assert capsys.readouterr().out.splitlines() == [
         "/cib/configuration/resources/primitive[@id='web']",
@@ -196,20 +196,20 @@ def constraints(cib: Path) -> dict[str | None, dict[str, str]]:
     return {each.get("id"): dict(each.attrib) for each in etree.parse(cib).iter("rsc_location")}
 
 
-def test_an_order_takes_back_only_what_stands_against_it(cib: Path) -> None:
-    """A ban because of a broken disk outlives a move, and a ban of one node no earlier move: db would go home."""
+def test_move_and_ban_remove_only_conflicting_constraints(cib: Path) -> None:
+    """A ban, say for a broken disk, survives a move. A move survives the ban of another node, or db would move back."""
     assert run(crm_resource, "--ban -r web -N n1") == 0
     assert run(crm_resource, "--move -r web -N n2") == 0
     assert set(constraints(cib)) == {"cli-ban-web-on-n1", "cli-prefer-web"}
     assert run(crm_resource, "--move -r web -N n1 --lifetime soon") == 64
-    assert set(constraints(cib)) == {"cli-ban-web-on-n1", "cli-prefer-web"}, "a mistake changes nothing"
+    assert set(constraints(cib)) == {"cli-ban-web-on-n1", "cli-prefer-web"}, "a refused command must change nothing"
     assert run(crm_resource, "--move -r web -N n1") == 0
     assert set(constraints(cib)) == {"cli-prefer-web"}
     assert run(crm_resource, "--ban -r web -N n2") == 0
     assert set(constraints(cib)) == {"cli-ban-web-on-n2", "cli-prefer-web"}
 
 
-def test_a_ban_that_ends_and_one_that_does_not_are_never_mixed(cib: Path) -> None:
+def test_temporary_and_permanent_bans_replace_each_other(cib: Path) -> None:
     assert run(crm_resource, "--ban -r web -N n1") == 0
     assert run(crm_resource, "--ban -r web -N n1 --lifetime PT5M") == 0
     assert "score" not in constraints(cib)["cli-ban-web-on-n1"]
@@ -242,8 +242,8 @@ def test_the_promoted_instance_is_moved_without_naming_its_node(
     assert (found.get("role"), found.get("node"), found.get("score")) == ("Promoted", "n2", "-INFINITY")
 
 
-def test_what_programs_ask_of_a_resource(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Facts: what Debian's crm_resource 2.1.5 answers."""
+def test_resource_queries_print_what_clients_expect(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """The expected output is that of Debian's crm_resource 2.1.5."""
     history = [small_cib.running("a", "n2")]
     tie = '<rsc_colocation id="t" rsc="a" with-rsc="db" with-rsc-role="Promoted" score="5"/>'
     resources = small_cib.primitive("a") + PROMOTABLE
@@ -291,12 +291,12 @@ def test_exit_codes_of_crm_resource(cib: Path, line: str, code: int) -> None:
 
 
 @pytest.mark.parametrize("order", ["-G", "-v on", "-D"])
-def test_a_node_that_is_not_there_is_named(cib: Path, capsys: pytest.CaptureFixture[str], order: str) -> None:
+def test_an_unknown_node_is_reported(cib: Path, capsys: pytest.CaptureFixture[str], order: str) -> None:
     assert run(crm_standby, f"-N nobody {order}") == 105
     assert "node 'nobody' is not configured" in capsys.readouterr().err
 
 
-def test_a_meta_attribute_is_the_one_in_force(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_meta_attribute_query_returns_the_effective_value(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """PAF refuses to run unless its primitive has notify=true, which the clone around it has."""
     clone = (
         '<clone id="dbs"><meta_attributes id="m"><nvpair id="n" name="notify" value="true"/></meta_attributes>'
@@ -318,7 +318,7 @@ def test_a_parameter_is_set_and_read_back(cib: Path, capsys: pytest.CaptureFixtu
     assert capsys.readouterr().out == "", "no value and no error, as with Pacemaker 2.1.5"
 
 
-def test_verify_accepts_the_valid_and_names_what_is_wrong(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_verify_accepts_a_valid_cib_and_reports_errors(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(crm_verify, ["-x", str(cib)]) == 0
     broken = CIB.replace("<constraints/>", '<constraints><rsc_order id="o" first="web" then="gone"/></constraints>')
     assert run(crm_verify, ["-X", broken]) == 78
@@ -328,7 +328,7 @@ def test_verify_accepts_the_valid_and_names_what_is_wrong(cib: Path, capsys: pyt
 
 
 @pytest.mark.parametrize(("text", "code", "errors"), [(CIB, 0, 0), ("<cib", 78, 1)])
-def test_verify_answers_programs_in_xml(text: str, code: int, errors: int, capsys: pytest.CaptureFixture[str]) -> None:
+def test_verify_supports_xml_output(text: str, code: int, errors: int, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(crm_verify, ["--output-as=xml", "-X", text]) == code
     answer = etree.fromstring(capsys.readouterr().out)
     assert answer.tag == "pacemaker-result"
@@ -351,7 +351,7 @@ def test_a_diff_applied_gives_the_new_configuration(
     assert found.get("type") == "Stateful"
 
 
-def test_without_a_cluster_the_tools_say_so(
+def test_tools_report_that_no_cluster_is_running(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.delenv("CIB_file", raising=False)
@@ -361,7 +361,7 @@ def test_without_a_cluster_the_tools_say_so(
 
 
 def test_a_client_sees_the_change_through_the_file_it_holds_open(cib: Path) -> None:
-    """As pcs does: it makes the file, has it changed, and reads on without opening it anew."""
+    """pcs creates the file, runs a tool on it, and then reads it without reopening it."""
     with cib.open() as held:
         before = held.read()
         assert run(crm_resource, "--move --resource web --node n1") == 0
@@ -448,16 +448,16 @@ STACK_OF_C = """\
         ),
     ],
 )
-def test_crm_resource_tells_ties_and_operations_as_pacemaker_does(
+def test_crm_resource_lists_constraints_and_operations_as_pacemaker_does(
     cib: Path, capsys: pytest.CaptureFixture[str], order: str, expected: str
 ) -> None:
-    """Recorded from Pacemaker 2.1.5; crmsh asks so for `crm resource constraints` and `crm resource operations`."""
+    """Recorded from Pacemaker 2.1.5. crmsh uses these for `crm resource constraints` and `crm resource operations`."""
     cib.write_text(TIED.replace("RING", ""))
     assert run(crm_resource, order) == 0
     assert capsys.readouterr().out == expected
 
 
-def test_a_ring_of_colocations_is_shown_once(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_colocation_cycle_is_shown_once(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     cib.write_text(TIED.replace("RING", '<rsc_colocation id="back" rsc="d" with-rsc="cl" score="5"/>'))
     assert run(crm_resource, "--stack -r g") == 0
     assert "* g (score=INFINITY, id=co) (loop)" in capsys.readouterr().out
@@ -478,7 +478,7 @@ esac
 
 @pytest.fixture
 def agent(cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Resources web and cl (a clone of `many`) of an agent of ours. Returns the file that tells its service's pid."""
+    """Configure web and cl (a clone of `many`) with a test agent. Return the pid file of its service."""
     provider = tmp_path / "ocf" / "test"
     provider.mkdir(parents=True)
     (provider / "it").write_text(AGENT)
@@ -512,22 +512,24 @@ def agent(cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         ("--force-check -r web -T nonsense", 2, ""),
     ],
 )
-def test_an_agent_is_run_past_the_cluster(
+def test_an_agent_can_be_run_outside_the_cluster(
     agent: Path, capsys: pytest.CaptureFixture[str], order: str, code: int, out: str
 ) -> None:
     assert run(crm_resource, order) == code
     assert capsys.readouterr().out.endswith(out)
 
 
-def test_a_service_that_was_started_by_hand_lives_on(agent: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """It holds the agent's output open, as careless services do: nobody waits for its end."""
+def test_a_manually_started_service_keeps_running(agent: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """The service keeps the agent's output open, as some do. The tool must not wait for EOF."""
     assert run(crm_resource, "--force-start -r web") == 0
     assert "Operation force-start for web (ocf:test:it) returned 0 (ok)\nstart of web" in capsys.readouterr().out
     os.kill(int(agent.read_text()), 0)
     assert run(crm_resource, "--force-stop -r web") == 0
 
 
-def test_what_the_cluster_runs_is_not_started_again(agent: Path, cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_resource_that_the_cluster_runs_is_not_started_again(
+    agent: Path, cib: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     started = TIED[TIED.index("<status>") : TIED.index("</cib>")].replace('"c_', '"web_').replace('"c"', '"web"')
     cib.write_text(cib.read_text().replace("<status/>", started.replace("pacemaker", "test").replace("Dummy", "it")))
     assert run(crm_resource, "--force-start -r web") == 107

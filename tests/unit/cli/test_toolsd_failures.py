@@ -19,7 +19,7 @@ from ha.toolsd.request import OPENING, number
 
 
 class Loop:
-    """What a listener needs of the worker's loop; the test has the listener called by itself."""
+    """A stub of the worker's event loop. The test calls the listener directly."""
 
     def __init__(self, root: Root) -> None:
         self.root = root
@@ -41,10 +41,10 @@ class Loop:
     [(OPENING + b"crm_node", True, True), (OPENING + b"crm_node", False, False), (b"0.0\0crm_node", True, False)],
     ids=["a call", "it has given up", "of another version"],
 )
-def test_only_a_call_is_forked_for_and_there_may_be_no_process(
+def test_toolsd_forks_only_for_a_call_and_survives_a_failed_fork(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, body: bytes, stays: bool, is_forked_for: bool
 ) -> None:
-    """The caller sees the connection end, and works by itself."""
+    """The caller sees the connection close, and runs the command itself."""
 
     def fork() -> int:
         raise BlockingIOError(11, "Resource temporarily unavailable")
@@ -66,7 +66,7 @@ def test_only_a_call_is_forked_for_and_there_may_be_no_process(
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to be somebody else")
-def test_a_number_that_is_somebody_elses_by_now_lends_no_groups() -> None:
+def test_groups_are_not_taken_from_a_reused_pid() -> None:
     other = subprocess.Popen(["sleep", "9"], user=1, group=1, extra_groups=[6])
     try:
         with pytest.raises(caller.Refused):

@@ -78,7 +78,7 @@ def test_delete_removes_references_and_what_is_left_empty(file):
     assert len(found(file, "//constraints/*")) == 1
 
 
-def test_a_level_is_replaced_and_goes_with_any_of_its_devices(file):
+def test_a_fencing_level_is_replaced_and_is_deleted_with_any_of_its_devices(file):
     for name in "fg":
         ha(f"fencing add {name} fence_playground socket=/s")
     ha("fencing level N1 1 f")
@@ -126,7 +126,7 @@ def test_lists_are_json(file):
         ("cluster stop", 3, "needs a running cluster"),
     ],
 )
-def test_a_mistake_is_named_and_changes_nothing(file, line, code, text):
+def test_an_error_is_reported_and_changes_nothing(file, line, code, text):
     before = file.read_bytes()
     assert text in ha(line, code)
     assert file.read_bytes() == before

@@ -81,7 +81,7 @@ def test_a_node_starts_with_a_cib_file_in_a_declared_encoding(tmp_path):
     assert "状态" in xml.decode() and not notes
 
 
-def test_the_acls_of_cib_user_hold_on_a_file(cib, monkeypatch, capsys):
+def test_the_acls_of_cib_user_apply_to_a_file(cib, monkeypatch, capsys):
     monkeypatch.setenv("CIB_user", "reader")
     assert cibadmin.main(["-Q"]) == 0
     shown = capsys.readouterr().out
@@ -110,7 +110,7 @@ def test_only_a_path_may_be_other_than_utf8(line, culprit):
     assert first_invalid(name, arguments) == culprit
 
 
-def test_a_command_refuses_what_is_not_utf8_in_one_sentence(cib):
+def test_invalid_utf8_is_refused_with_a_short_message(cib):
     for done in (command("crm_attribute", "-n", "a", "-v", NOT_UTF8), command("cibadmin", "-Q", CIB_user=NOT_UTF8)):
         assert done.returncode == 64 and b"not valid UTF-8" in done.stderr and done.stderr.count(b"\n") == 1
     assert not is_served("crm_attribute", ["-v", NOT_UTF8])
@@ -191,7 +191,7 @@ def test_a_damaged_shadow_copy_can_be_reset(cib):
     assert Path("shadow.s").read_text(encoding="utf-8") == CIB
 
 
-def test_crm_report_takes_what_sos_gives_and_masks_in_any_encoding(cib, short_path):
+def test_crm_report_accepts_the_options_of_sos_and_masks_in_any_encoding(cib, short_path):
     root = Root.choose(str(short_path))
     for folder in (root.cib_dir, root.config_dir):
         folder.mkdir(parents=True)

@@ -11,8 +11,8 @@ CIB = b"""<cib><configuration><resources><primitive id="db"><instance_attributes
 <instance_attributes id-ref="shared"/></primitive></resources></configuration></cib>"""
 
 
-def test_a_reference_is_not_taken_for_what_stands_before_it() -> None:
-    """`cibadmin --delete` took the resource's own parameters."""
+def test_a_reference_is_not_confused_with_its_preceding_sibling() -> None:
+    """Regression test: `cibadmin --delete` deleted the resource's own parameters."""
     (place,) = places(CIB, "//primitive/instance_attributes[not(@id)]")
     assert is_direct(place)
     assert [found.get("id-ref") for found in select(Document.from_bytes(CIB).root, place)] == ["shared"]

@@ -19,7 +19,7 @@ REQUEST = re.compile(r' request=".*?"', re.MULTILINE)
 
 
 def recorded() -> Iterator[tuple[str, str]]:
-    """(command line, what it prints)"""
+    """Return the recorded pairs of command line and output."""
     for block in RECORDED.read_text().split("\n$ ")[1:]:
         command, _, printed = block.partition("\n")
         yield command, printed
