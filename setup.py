@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""All about the package is in pyproject.toml. This is for COMPILED=1: the scheduler as machine code (`make install`).
+"""Compiles the scheduler with mypyc for `make install COMPILED=1`. All other packaging is in pyproject.toml.
 
-mypyc makes it from the same source, which then decides in half the time; the rest of the program stays as it is. The
-modules become part of the wheel, so that none is left behind when the program is replaced.
+The compiled scheduler takes half the time; the rest of the program stays interpreted. The compiled modules are part of
+the wheel, so an upgrade leaves none behind.
 """
 
 import os
@@ -20,7 +20,7 @@ LANGUAGE = ("date_rules", "dates", "digits", "options", "rules", "scores", "valu
 
 
 def scheduler() -> list:
-    """The extensions; none when the packages that make them are yet to come: the build asks twice."""
+    """Return the extension modules, or none if mypyc is not installed yet: the build calls this twice."""
     try:
         from mypyc.build import mypycify
     except ImportError:

@@ -9,7 +9,7 @@
 #     <recipient id="log-file" value="/var/log/heartbeat/alerts.log"/>
 #   </alert>
 #
-# The instance attribute `kinds` (words of: node fencing resource attribute) leaves out all other kinds.
+# The instance attribute `kinds` (any of: node fencing resource attribute) selects the events to log.
 
 case ${CRM_alert_recipient:-} in
 /*) ;;

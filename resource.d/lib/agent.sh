@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Common ground of the shipped OCF agents; sourced, POSIX sh only.
+# Shared functions of the shipped OCF agents; sourced, POSIX sh only.
 # Contract: OCF Resource Agent API 1.1.
 
 OCF_SUCCESS=0 OCF_ERR_GENERIC=1 OCF_ERR_ARGS=2 OCF_ERR_UNIMPLEMENTED=3
@@ -9,7 +9,7 @@ instance=${OCF_RESOURCE_INSTANCE:-default}
 node=${HA_CURHOST:-$(uname -n)}
 state_dir=${HA_RSCTMP:-/run/resource-agents}
 
-# The reason of a failure, for the operator.
+# Report the reason for a failure to the operator.
 reason() {
 	printf 'ocf-exit-reason:%s\n' "$*" >&2
 }
@@ -20,7 +20,7 @@ need_state_dir() {
 	exit $OCF_ERR_PERM
 }
 
-# When the process began, in clock ticks since boot: tells it from a later one with its number. Fails without one.
+# Print the start time of process $1 in clock ticks since boot, to detect pid reuse. Fails if there is no such process.
 start_ticks() {
 	[ -r "/proc/$1/stat" ] || return 1
 	stat=$(cat "/proc/$1/stat" 2>/dev/null) || return 1
@@ -29,12 +29,12 @@ start_ticks() {
 	[ "$1" != Z ] && [ "$1" != X ] && echo "${20}"
 }
 
-# Whether the process of a "pid ticks ..." line is the one that was noted, and lives.
+# Succeed if process $1 is alive and has the recorded start time $2.
 is_alive() {
 	[ -n "$1" ] && [ -n "$2" ] && [ "$(start_ticks "$1")" = "$2" ]
 }
 
-# A short rest between two looks; sleeps of less than a second are not POSIX, but common.
+# Sleep briefly between two polls. Fractional sleeps are not POSIX, but common.
 nap() {
 	sleep 0.02 2>/dev/null || sleep 1
 }

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Common ground of the shipped heartbeat resource scripts; sourced, POSIX sh only.
-# Each puts its arguments into OCF_RESKEY_ variables and lets the OCF agent of the same deed do it. The action is the
-# last argument, and the status is told in words ("running", "stopped"). Source: Linux-HA Heartbeat, resource.d.
+# Shared functions of the shipped heartbeat resource scripts; sourced, POSIX sh only.
+# Each script puts its arguments into OCF_RESKEY_ variables and calls the matching OCF agent. The action is the
+# last argument, and the status is printed ("running", "stopped"). Source: Linux-HA Heartbeat, resource.d.
 
-# As OCF agent $1 do action $2.
+# Run action $2 of OCF agent $1.
 as_ocf() {
 	agent=${0%/*}/../ocf/heartbeat/$1
 	OCF_RESOURCE_INSTANCE=${OCF_RESOURCE_INSTANCE:-$instance}
