@@ -59,8 +59,8 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def spans(text: bytes) -> list[float]:
-    """Of reading, deciding and writing, from the text."""
-    decide_on(read(b"<cib><configuration/></cib>", NOW_S))  # Raises the depth that walks may have.
+    """Time the three phases: reading the text, scheduling and writing the graph."""
+    decide_on(read(b"<cib><configuration/></cib>", NOW_S))  # Raises the recursion limit.
     clock = time.process_time
     with paused_collector():
         at = [clock()]
@@ -77,7 +77,7 @@ def spans(text: bytes) -> list[float]:
 
 
 def at_rest(text: bytes) -> bytes:
-    """The same cluster, with what its resources were started with noted in the history: else all would be restarted."""
+    """Return the cluster with its start parameters recorded in the history. Otherwise every resource would restart."""
     root = etree.fromstring(text)
     for entry in root.iter("lrm_rsc_op"):
         if entry.get("op-digest") is None:
@@ -86,7 +86,7 @@ def at_rest(text: bytes) -> bytes:
 
 
 def times_after(kind: str, text: bytes) -> list[float]:
-    """Seconds for each of DIFFS decisions after a change of this kind, on a model that is kept."""
+    """Return the seconds of each of DIFFS incremental scheduler runs after a change of this kind."""
     document = Document.from_bytes(text)
     sender = Document.from_bytes(text)
     document.snapshot()
@@ -114,7 +114,7 @@ def times_after(kind: str, text: bytes) -> list[float]:
 
 
 def steps_ahead(text: bytes) -> list[float]:
-    """Seconds for each step of looking ahead after the first decision."""
+    """Return the seconds of each precomputation step after the first scheduler run."""
     model = IncrementalScheduler(Document.from_bytes(text).root)
     model.schedule(NOW_S)
     times = []
@@ -128,20 +128,20 @@ def steps_ahead(text: bytes) -> list[float]:
 
 
 def _result(change: Transaction, sender: Document, number: int) -> None:
-    """A result of one resource is recorded anew."""
+    """Record a result of one resource again."""
     state = sender.root.findall("status/node_state")[-1]
     place = next(state.iter("lrm_rsc_op"), state)
     change.set_attributes(place, {**attributes_of(place), "crm-debug-origin": f"bench-{number}"})
 
 
 def _failure(change: Transaction, sender: Document, number: int) -> None:
-    """A fail count of one resource."""
+    """Change the fail count of one resource."""
     id = next(sender.root.iterfind("configuration/resources//primitive")).get("id")
     _set_transient(change, sender, f"fail-count-{id}#monitor_10000", str(number + 1))
 
 
 def _attribute(change: Transaction, sender: Document, number: int) -> None:
-    """An attribute of a node that nothing asks for."""
+    """Change a node attribute that nothing uses."""
     _set_transient(change, sender, "bench", str(number))
 
 
@@ -151,13 +151,13 @@ def _standby(change: Transaction, sender: Document, number: int) -> None:
 
 
 def _option(change: Transaction, sender: Document, number: int) -> None:
-    """A cluster option."""
+    """Change a cluster option."""
     block = next(sender.root.iterfind("configuration/crm_config/cluster_property_set"))
     _set_pair(change, block, "batch-limit", str(number + 10))
 
 
 def _definition(change: Transaction, sender: Document, number: int) -> None:
-    """A meta attribute of one resource."""
+    """Change a meta attribute of one resource."""
     element = sender.root.findall("configuration/resources//primitive")[-1]
     block = element.find("meta_attributes")
     if block is not None:
@@ -176,7 +176,7 @@ def _resource(change: Transaction, sender: Document, number: int) -> None:
 
 
 def _removal(change: Transaction, sender: Document, number: int) -> None:
-    """A resource is deleted, with the constraints that name it alone; it still runs."""
+    """Delete a running resource, and the constraints that refer only to it."""
     gone = sender.root.findall("configuration/resources/primitive")[-1]
     for constraint in sender.root.findall("configuration/constraints/*"):
         if constraint.get("rsc") == gone.get("id"):
@@ -185,7 +185,7 @@ def _removal(change: Transaction, sender: Document, number: int) -> None:
 
 
 def _quorum_policy(change: Transaction, sender: Document, number: int) -> None:
-    """An option that says nothing to a cluster with quorum."""
+    """Change an option that has no effect while the cluster has quorum."""
     block = next(sender.root.iterfind("configuration/crm_config/cluster_property_set"))
     _set_pair(change, block, "no-quorum-policy", ("freeze", "stop")[number % 2])
 
@@ -199,7 +199,7 @@ def _constraint(change: Transaction, sender: Document, number: int) -> None:
 
 
 def _loss(change: Transaction, sender: Document, number: int) -> None:
-    """A node is lost, and comes back: two of three are losses."""
+    """Lose a node and bring it back. Two of three changes are losses."""
     state = sender.root.findall("status/node_state")[-1]
     lost = {"in_ccm": "false", "crmd": "offline", "join": "down"}
     back = {"in_ccm": "true", "crmd": "online", "join": "member"}
@@ -207,19 +207,19 @@ def _loss(change: Transaction, sender: Document, number: int) -> None:
 
 
 def _return(change: Transaction, sender: Document, number: int) -> None:
-    """A node comes back, of which all is known still (it was cut off): two of three are returns."""
+    """Bring back a partitioned node whose history is still known. Two of three changes are returns."""
     _loss(change, sender, number + 1)
 
 
 def _boot(change: Transaction, sender: Document, number: int) -> None:
-    """A node comes back with no history, so that every resource has to be probed there: two of three are returns."""
+    """Bring back a node without history, so that every resource must be probed. Two of three changes are returns."""
     for history in sender.root.findall("status/node_state")[-1].findall("lrm/lrm_resources/*"):
         change.remove(history)
     _return(change, sender, number)
 
 
 def _answers(change: Transaction, sender: Document, number: int) -> None:
-    """A node has booted, and answers in two halves what it was asked: that nothing runs there."""
+    """A booted node reports its probe results in two batches: nothing runs there."""
     place = sender.root.findall("status/node_state")[-1].find("lrm/lrm_resources")
     if place is None:
         return
@@ -241,7 +241,7 @@ def _answers(change: Transaction, sender: Document, number: int) -> None:
 
 
 def _maintenance(change: Transaction, sender: Document, number: int) -> None:
-    """All resources are left alone, and looked after again."""
+    """Turn maintenance mode on and off."""
     block = next(sender.root.iterfind("configuration/crm_config/cluster_property_set"))
     _set_pair(change, block, "maintenance-mode", ("true", "false")[number % 2])
 
@@ -266,7 +266,7 @@ CHANGES: dict[str, Callable[[Transaction, Document, int], None]] = {
 
 
 def _set_transient(change: Transaction, sender: Document, name: str, value: str) -> None:
-    """An attribute of the last node, as attrd writes it."""
+    """Set a transient attribute of the last node, as attrd does."""
     state = sender.root.findall("status/node_state")[-1]
     owner = state.find("transient_attributes")
     if owner is not None:

@@ -29,7 +29,7 @@ AGENT = ("/bin/date", "+%s.%N")
 
 
 def direct() -> tuple[float, float]:
-    """Milliseconds to the agent's first line, and to its end."""
+    """Return the milliseconds until the agent's first line, and until its exit."""
     began, ordered = time.monotonic(), time.time()
     done = subprocess.run(AGENT, capture_output=True, check=True)
     return (float(done.stdout) - ordered) * 1000, (time.monotonic() - began) * 1000
@@ -68,7 +68,7 @@ def main() -> int:
     assert ha.lrm.daemon.main is not None
     with tempfile.TemporaryDirectory(prefix="ha-", dir="/dev/shm") as directory:
         bench = Bench(Path(directory))
-        # In turns, so that whatever else the machine does weighs on both alike.
+        # Alternate, so that other load on the machine affects both equally.
         figures = [(direct(), bench.by_runner()) for _ in range(ROUNDS)]
         bench.runners.close()
     alone = show("direct", [pair[0] for pair in figures])

@@ -20,7 +20,7 @@ from tests.lab import measure
 
 STACKS = ("ours", "pacemaker")
 SETTLE_S = 30
-"""Corosync says more while its links are new."""
+"""Corosync sends more packets while its links are new."""
 COLUMNS = {"distinct": "MB", "cpu%": "% of a core", "tx p/s": "packets/s sent", "tx B/s": "bytes/s sent"}
 
 

@@ -39,7 +39,7 @@ def document(size_bytes: int) -> Document:
 
 
 def step(cib: Document, number: int) -> PublishCib:
-    """The next version: one attribute of one node_state is another."""
+    """Make the next version by changing one attribute of one node_state."""
     transaction = Transaction(cib)
     element = cib.root[1][number % len(cib.root[1])]
     transaction.set_attributes(element, {**dict(element.items()), "crm-debug-origin": f"bench-{number}"})

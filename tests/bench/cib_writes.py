@@ -69,7 +69,7 @@ def one_caller(root: Root, what: str) -> str:
 
 
 def many_callers(root: Root, what: str, callers: int = 16) -> str:
-    """Each with one write under way."""
+    """Write from many callers, each with one write in flight."""
     make = MAKERS[what]
     links = [Connection.open(root, "cib", program="bench") for _ in range(callers)]
     start, sent, done = time.perf_counter(), 0, 0
@@ -94,7 +94,7 @@ def _expect_committed(written: Message) -> None:
 
 
 def cpu_ms(cluster: TestCluster) -> dict[str, float]:
-    """What each kind of worker has used so far, all nodes together."""
+    """Return the CPU time used so far by each kind of worker, summed over all nodes."""
     used: dict[str, float] = dict.fromkeys(WORKERS, 0.0)
     for node in cluster.layout.nodes:
         for worker, pid in cluster.workers(node).items():

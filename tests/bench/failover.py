@@ -41,12 +41,14 @@ P99_FROM = 100
 TIMEOUT_S = 40
 MEND_ATTEMPTS = 3
 APART_S = 0.2
-"""Between the blows of a wave, on average: more than the work of one recovery."""
+"""The mean time between the faults of one round. It is longer than the work of one recovery."""
 
 
 @dataclass(frozen=True)
 class Contender:
-    """`labs`: clusters side by side; the more of its time is timers, and the less it costs at rest, the more."""
+    """A stack to measure. `labs` is the number of parallel clusters: higher for stacks that mostly wait and idle
+    cheaply.
+    """
 
     stack: str
     settings: tuple[str, ...]
@@ -54,7 +56,7 @@ class Contender:
     hosts: int = 3
     victims: tuple[str, ...] = ("other", "dc")
     rest_s: float = 1
-    """Between the moment when it says that it is idle and the first blow; it is asked twice in that time."""
+    """The wait between reporting idle and the first fault. The stack is queried twice in that time."""
 
 
 HEARTBEAT_TIMES = ("keepalive=100ms", "warntime=300ms", "deadtime=500ms", "initdead=2")
@@ -81,7 +83,7 @@ class Cell:
 
 @dataclass(frozen=True)
 class Sample:
-    """`total_ms` is None when nothing started elsewhere within TIMEOUT_S. `parts_ms`: what the stack tells of it."""
+    """One measurement. `total_ms` is None without a failover within TIMEOUT_S; `parts_ms` are the reported phases."""
 
     cell: Cell
     total_ms: float | None
@@ -89,7 +91,7 @@ class Sample:
 
 
 class Cluster:
-    """One lab with one contender in it, which is struck and mended again and again."""
+    """One lab with one stack, in which faults are repeatedly injected and repaired."""
 
     def __init__(self, contender: Contender) -> None:
         self.contender = contender
@@ -102,7 +104,9 @@ class Cluster:
         self.rig = self.struck = None
 
     def mend(self, victim: str) -> None:
-        """Until it rests with the resource on such a host. One that does not get there is replaced, with a word."""
+        """Repair the cluster until it is idle with the resource on a `victim` host. If that fails, report and replace
+        it.
+        """
         for attempts_left in reversed(range(MEND_ATTEMPTS)):
             try:
                 self._bring_hosts_back()
@@ -169,7 +173,7 @@ class Cluster:
     def _blow(self, fault: str) -> Callable[[], object]:
         host = self.struck
         if fault == "process":
-            processes = host.processes(*self.rig.stack.daemons)  # found before the clock runs
+            processes = host.processes(*self.rig.stack.daemons)  # looked up before timing starts
             return lambda: kill(processes)
         return {
             "power": host.power_off,
@@ -183,15 +187,15 @@ class Cluster:
 
 
 def kill(processes: list[Any]) -> None:
-    """Stopped first, so that none is left to start another one again."""
+    """Kill the processes. All are stopped first, so that none can restart another."""
     for number in (signal.SIGSTOP, signal.SIGKILL):
         for process in processes:
-            with contextlib.suppress(ProcessLookupError):  # the policy engine's goes with the crmd
+            with contextlib.suppress(ProcessLookupError):  # the pengine's process exits with the crmd
                 process.signal(number)
 
 
 class Samples:
-    """All that was measured. With a file, a run that was interrupted goes on where it was."""
+    """All measurements. If they are saved to a file, an interrupted run can resume."""
 
     def __init__(self, path: Path | None) -> None:
         self.path = path
@@ -205,7 +209,7 @@ class Samples:
                 print(json.dumps(asdict(sample)), file=file)
 
     def lacking(self, cells: list[Cell], reps: int) -> list[Cell]:
-        """One entry for each repetition to come, the cells by turns: a bad minute of the machine is no cell's own."""
+        """Return one entry per remaining repetition. Cells are interleaved, so a load spike affects all alike."""
         counts = Counter(sample.cell for sample in self.all)
         return [cell for number in range(reps) for cell in cells if number >= counts[cell]]
 
@@ -217,7 +221,7 @@ def measure_cells(contender: Contender, lacking: list[Cell], samples: Samples) -
         with ThreadPoolExecutor(contender.labs) as pool:
             for done in range(0, len(lacking), contender.labs):
                 wave = lacking[done : done + contender.labs]
-                # By chance, or the blows would keep in step with the keepalives.
+                # Random, so that the faults do not synchronise with the keepalives.
                 delays_s = [contender.rest_s + (number + random.random() / 2) * APART_S for number in range(len(wave))]
                 with quiet():
                     list(pool.map(Cluster.mend, clusters, [cell.victim for cell in wave]))

@@ -40,7 +40,7 @@ HOSTS = 5
 HOGS_PER_CORE = 40
 LONG_PAUSE_S = 0.8
 AFTER_PAUSE_S = 3.0
-"""For removals that a pause may still lead to."""
+"""The time after a pause in which it may still cause a removal."""
 REMOVAL_TIMEOUT_S = 30
 LEFT_FREE_BYTES = 1_500_000_000
 TAKE_MEMORY = f"""
@@ -57,7 +57,7 @@ while True:
 
 @dataclass(frozen=True)
 class View:
-    """What a host told of in its log. `members` is empty when they have no quorum. `at`: CLOCK_MONOTONIC, seconds."""
+    """A view from a host's log. `members` is empty without quorum; `at` is CLOCK_MONOTONIC in seconds."""
 
     at: float
     members: frozenset[str] = frozenset()
@@ -118,7 +118,7 @@ class Cluster:
     read_to: dict[str, int] = field(default_factory=dict)
     """By host: how far its log was read."""
     views: dict[str, View] = field(default_factory=dict)
-    """By host: the last one that it told of."""
+    """By host: the last view that it logged."""
 
     def begin(self) -> None:
         for host in self.lab:
@@ -132,7 +132,9 @@ class Cluster:
             measure.wait_until(lambda host=host: self.stack.is_whole(host), 120, every=0.2, what=f"{host} sees all")
 
     def removed(self) -> int:
-        """How often a host was left out since the last call, by the word of the one that tells most of it."""
+        """Return the number of exclusions since the last call. For each host, the highest count of any observer is
+        used.
+        """
         told: defaultdict[str, Counter[str]] = defaultdict(Counter)
         for host in self.lab.on():
             for view in self._new_views(host):
@@ -151,7 +153,7 @@ class Cluster:
         return [view for line in text.decode(errors="replace").splitlines() if (view := self.stack.view(line))]
 
     def without(self, name: str) -> list[float]:
-        """Since when each host that has a view with quorum has one without it."""
+        """Return the sorted times at which hosts with quorum got their current view, if it excludes `name`."""
         self.removed()
         views = (self.views[host.name] for host in self.lab.on() if host.name in self.views)
         return sorted(view.at for view in views if view.members and name not in view.members)
@@ -164,7 +166,7 @@ class Figures:
     detection_ms: list[float | None] = field(default_factory=list)
 
 
-# Troubles -------------------------------------------------------------------------------------------------------------
+# Faults ---------------------------------------------------------------------------------------------------------------
 
 
 @contextlib.contextmanager
@@ -212,7 +214,7 @@ def pause_hosts(cluster: Cluster, until: float, figures: Figures, chance: random
 
 
 def crash(cluster: Cluster, host: Any) -> float | None:
-    """Milliseconds until most hosts have a view without it; None when they agree on none."""
+    """Return the milliseconds until most hosts have a view without the crashed host, or None if they never agree."""
     began = host.power_off()
     deadline = time.monotonic() + REMOVAL_TIMEOUT_S
     while len(told := cluster.without(host.name)) <= HOSTS // 2:
@@ -234,7 +236,7 @@ def measure_one(cluster: Cluster, trouble: str, minutes: float) -> Figures:
 
 
 def crash_some(cluster: Cluster, figures: Figures) -> None:
-    """As many members as leave a quorum, one after the other: the start of a host would disturb the other labs."""
+    """Crash members one by one while a quorum remains. None is restarted, as a boot would disturb the other labs."""
     for _ in range(HOSTS // 2):
         pause(AFTER_PAUSE_S + random.random())
         members = [host for host in cluster.lab.on() if not cluster.without(host.name)]

@@ -20,12 +20,12 @@ from tests.real.support import cluster
 BUDGET_MB = 80
 BUDGET_PERCENT = 0.5
 REST_S = 5
-"""After the cluster has settled: what its start left to do is done."""
+"""The wait after the cluster has settled, so that start-up work can finish."""
 
 
 @dataclass(frozen=True, slots=True)
 class Look:
-    """One process at one moment: kB, nanoseconds of CPU, times it went to sleep."""
+    """A sample of one process: memory in kB, CPU time in nanoseconds, and voluntary context switches."""
 
     pss: int
     anonymous: int

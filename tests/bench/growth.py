@@ -29,7 +29,7 @@ def constraints(numbers):
 
 
 def chain(numbers):
-    """Orders against the order of the configuration."""
+    """Build a chain of ordering constraints that runs opposite to the order of the configuration."""
     orders = (f'<rsc_order id="o{i}" first="r{i + 1}" then="r{i}"/>' for i in numbers[:-1])
     return f"<constraints>{''.join(orders)}</constraints>"
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Heartbeat alone: messages between two real processes on loopback, detection of a killed node, cost at rest.
+"""Heartbeat alone: messages between two real processes on loopback, detection of a killed node, idle cost.
 
 python -m tests.bench.heartbeat_messages [--rounds N]
 
@@ -34,7 +34,7 @@ TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
 
 class LossyRelay(threading.Thread):
-    """Between two nodes: forwards datagrams and loses some. In a thread of its own, so that nobody waits for it."""
+    """Forwards datagrams between two nodes and drops some. It runs in its own thread, so that it blocks nothing."""
 
     def __init__(self, ports: tuple[int, int], loss: float) -> None:
         super().__init__(daemon=True)

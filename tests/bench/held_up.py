@@ -24,7 +24,7 @@ SLOW = (
     '<op id="slow-start" name="start" interval="0" timeout="120s"/></operations></primitive></resources>'
 )
 SETTLED_S = 2
-"""The slow start has begun for certain, and what came with it has ended."""
+"""After this time the slow start is certainly running, and the other actions of its transition are complete."""
 
 
 def sample_s(rig: Any, start_s: int) -> float:

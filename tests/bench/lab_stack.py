@@ -34,7 +34,7 @@ TITLES = (
     "ha-runners {} stonithd",
     SPARE_TITLE,
 )
-"""Of all processes of a node at rest."""
+"""The titles of all processes of an idle node."""
 
 FENCE_AGENT = """#!/bin/bash
 # A fence agent of the lab: asks the harness outside to switch a host off, and confirms when that was done.
@@ -67,7 +67,8 @@ LOG_TAIL_BYTES = 50_000
 
 BOOT_ANEW = """[ -e /run/boot_id ] || {
 cat /proc/sys/kernel/random/uuid > /run/boot_id && mount --bind /run/boot_id /proc/sys/kernel/random/boot_id; }"""
-"""Hosts share their kernel: by its word a host that was switched off and on would never have booted."""
+"""Simulates a new boot. Hosts share their kernel, so a power-cycled host would otherwise seem never to have rebooted.
+"""
 
 
 def prepare() -> bool:
@@ -145,8 +146,10 @@ class Ours(stacks.Pacemaker):
             self.lab.on()[0].run(["cibadmin", *options])
 
     def marks(self, since: float, hosts: Any = None) -> dict[str, float]:
-        """When each phase of a recovery was first reached since then, on any host; monotonic seconds. The start of
-        the fence device is none."""
+        """Return when each recovery phase was first reached on any host after `since`, in monotonic seconds.
+
+        The start of the fence device does not count as a phase.
+        """
         first: dict[str, float] = {}
         for host in hosts or self.lab.on():
             with host.open(self.log, "rb") as log:
@@ -181,7 +184,7 @@ class FenceServer(threading.Thread):
     """Switches off the hosts that the fence agent asks for, and confirms it. Ends with the lab."""
 
     LOOK_S = 1
-    """So often it looks whether the lab is still there."""
+    """The interval at which the server checks that the lab still exists."""
 
     def __init__(self, lab: Any) -> None:
         super().__init__(daemon=True)
@@ -207,13 +210,13 @@ class FenceServer(threading.Thread):
 
 
 class Power:
-    """The hosts' power: from now on a frozen host can be switched off too, and each death is noted."""
+    """Controls the hosts' power. It can also power off a frozen host, and records each death."""
 
     def __init__(self, lab: Any) -> None:
         self.lab = lab
         self.frozen: set[str] = set()
         self.lock = threading.Lock()
-        """Fencing, in a thread of its own, and a test both switch."""
+        """Both the fencing thread and the test switch the power."""
         self.deaths: list[tuple[float, str]] = []
         """(moment at which a host was dead for certain, host), monotonic seconds."""
         for host in lab:
@@ -231,7 +234,7 @@ class Power:
         return off
 
     def _kill_frozen(self, host: Any) -> None:
-        """A frozen process dies only when it is thawed; nothing of it runs before that."""
+        """Kill a frozen host. Its processes die only when they are thawed, and run no code before that."""
         self.lab.switch_ip(f"link set {host.port} down")
         for process in host.processes():
             process.signal(signal.SIGKILL)

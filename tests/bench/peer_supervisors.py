@@ -29,7 +29,7 @@ with open(sys.argv[1] + ".new", "w") as file:
 os.rename(sys.argv[1] + ".new", sys.argv[1])
 signal.pause()
 """
-"""Ready is when its number stands in the file; what it loads is what our test worker has loaded."""
+"""The worker's source. It loads the same modules as our test worker, and is ready once its pid is in the file."""
 
 
 def _run_script(folder: Path) -> Path:
@@ -64,7 +64,7 @@ PEERS: dict[str, tuple[str, Callable[[Path], list[str]]]] = {
     "s6": ("s6-svscan", _scanned("s6-svscan")),
     "runit": ("runsvdir", _scanned("runsvdir")),
 }
-"""By name: the program that has to be there, and what prepares a folder and says how it is run."""
+"""By name: the required program, and a function that prepares a folder and returns the command to run."""
 
 
 def is_installed(name: str) -> bool:
@@ -73,7 +73,7 @@ def is_installed(name: str) -> bool:
 
 @contextlib.contextmanager
 def running(name: str) -> Iterator[Path]:
-    """Yields the file in which the worker's number stands when it is ready."""
+    """Yield the file to which the worker writes its pid when it is ready."""
     with tempfile.TemporaryDirectory(prefix="ha-peer-", ignore_cleanup_errors=True) as text:
         folder = Path(text)
         (folder / "worker.py").write_text(WORKER)
@@ -88,7 +88,7 @@ def running(name: str) -> Iterator[Path]:
 
 
 def _end(process: subprocess.Popen[bytes], ready: Path) -> None:
-    """Its supervisors have sessions or groups of their own: all descendants are ended, the parents first."""
+    """Kill all descendants, parents first, because supervisors create their own sessions or process groups."""
     family = [process.pid]
     for pid in family:
         with contextlib.suppress(FileNotFoundError):
@@ -100,7 +100,7 @@ def _end(process: subprocess.Popen[bytes], ready: Path) -> None:
 
 
 def killed_times_ms(ready: Path, rounds: int, settle: Callable[[], None]) -> list[float]:
-    """From SIGKILL of the worker to the next one's word."""
+    """Return the milliseconds from SIGKILL of the worker until its replacement is ready."""
     times = []
     for _ in range(rounds):
         settle()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""From the death of a resource's process to its start again, where the process is watched and where it is polled.
+"""The time from the death of a resource's process to its restart, for watched and for polled processes.
 
     python -m tests.bench.process_death [--reps 10] [--interval 2]
 

@@ -35,7 +35,7 @@ def free_port() -> int:
 
 
 def recover(place: Layout, url: str) -> dict[str, float]:
-    """Pull the plug of the page's node; milliseconds from the loss to each phase, and those of its return."""
+    """Power off the web page's node. Return the milliseconds from the loss to each phase, and those of its rejoin."""
     home = demo.await_served(url)
     pulled_ms = time.time() * 1000
     control.order(place, f"off {home}")

@@ -31,14 +31,14 @@ from tests.real.support.workers import DEADLINE_MS
 
 WORKERS = 5
 SETTLE_S = 2.2
-"""Between two kills: a worker that lived for 2 s is restarted at once, as in operation."""
+"""The wait between two kills. A worker that lived for 2 s is restarted immediately, as in production."""
 
 
 SETTLE_PAIR_S = 3.5
-"""An rmd that lived for 3 s counts as one that can live."""
+"""An rmd that has lived for 3 s counts as started successfully."""
 
 ASK_AGAIN_S = 0.001
-"""Long enough to leave the processor to those who are measured."""
+"""The poll interval: long enough to leave the CPU to the measured processes."""
 
 
 def pause(seconds: float) -> None:
@@ -46,7 +46,7 @@ def pause(seconds: float) -> None:
 
 
 class Watcher:
-    """Asks rmd over its own socket as quickly as it answers: finer than supervisorctl."""
+    """Polls rmd over its socket, which gives a finer resolution than supervisorctl."""
 
     def __init__(self, node: Node) -> None:
         self.node = node

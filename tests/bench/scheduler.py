@@ -7,7 +7,7 @@ Goals: 32x1000 in 1.5 s (all running), 1.5 s (one node lost) and 2 s (all stoppe
 
 With --every 4 all of it takes some eight minutes on a quiet machine, most of it for 64x5000. In pieces: --part, --size
 and --scenario choose, --results FILE keeps what was measured of the sizes from one piece to the next, so that the last
-one prints the whole table of growth. Decisions after a diff are measured in clusters at rest, up to 32x1000.
+one prints the whole table of growth. Decisions after a diff are measured in idle clusters, up to 32x1000.
 """
 
 from __future__ import annotations
@@ -41,17 +41,17 @@ DIFFS = (
     "result", "fail count", "attribute", "option", "policy", "definition", "resource", "removal", "constraint",
     "standby", "loss", "return", "boot", "answers", "maintenance",
 )  # fmt: skip
-"""The last three concern every resource: a thousand probes are due on a node that has booted, and are answered."""
+"""The last three affect every resource: a booted node needs a thousand probes, and then reports their results."""
 YARDSTICK = ("32x1000", "running", 2.7)
-"""What the peer takes, in CPU seconds, on the machine that the goals are meant for."""
+"""Pacemaker's CPU seconds on the reference machine for the goals."""
 LIMIT_S = 75
-"""Of wall time for one run; the peer needs 57 s for 64x5000 all running, and more than 120 s all stopped."""
+"""The wall time limit of one run. Pacemaker needs 57 s for 64x5000 all running, and over 120 s all stopped."""
 _DURATION = re.compile(r'duration="([\d.]+)"')
 
 
 @dataclass(frozen=True)
 class Run:
-    """One process, begun and ended."""
+    """The measurements of one finished process."""
 
     wall_s: float
     cpu_s: float
@@ -61,9 +61,11 @@ class Run:
 
 @dataclass
 class Row:
-    """One size in one state. A run that took longer than LIMIT_S, or could not be made, is None; `spans` are reading,
-    deciding and writing within one process, in CPU seconds, `diffs` the decisions after a diff by its kind, and `ahead`
-    the steps in which the next ones are prepared."""
+    """The results for one size and scenario. A run that exceeded LIMIT_S or could not be made is None.
+
+    `spans` are the CPU seconds for reading, scheduling and writing in one process. `diffs` are the incremental runs by
+    kind of diff, and `ahead` the precomputation steps.
+    """
 
     size: str
     scenario: str
@@ -80,7 +82,7 @@ class Row:
 
 
 def run(command: Sequence[str]) -> Run | None:
-    """None when it took longer than LIMIT_S of wall time."""
+    """Run and measure a process. Return None if it exceeds LIMIT_S of wall time."""
     began = time.monotonic()
     quiet = subprocess.DEVNULL
     process = subprocess.Popen(["timeout", str(LIMIT_S), *command], stdout=quiet, stderr=quiet)
@@ -105,7 +107,7 @@ def measure(size: str, scenario: str, kinds: Sequence[str], peer: str | None, fo
     arguments = ["scale", "--size", size, "--scenario", scenario, "-o", str(cib)]
     subprocess.run([sys.executable, "-m", "tests.conformance.generator", *arguments], check=True)
     theirs = from_file((peer,), cib, folder / "theirs.xml") if peer else None
-    # What no cluster of ours would take, crm_simulate refuses: the process that times its own decisions stands for it.
+    # crm_simulate refuses clusters above the supported size, so the process that times its own phases is used.
     refused = cib.stat().st_size > MAX_DOCUMENT_BYTES
     ours = None if refused else from_file(OURS, cib, folder / "ours.xml")
     assert ours is None or ours.status == 0, f"{cib.name}: exit status {ours.status}"
@@ -129,7 +131,7 @@ def large(
         f"{'':24}{'crm_simulate 2.1':>20}{'MB':>6}{'ours':>18}{'MB':>6}{'ratio':>8}{'read':>9}{'decide':>9}{'write':>9}"
     )
     for size, scenario in wanted:
-        # Each kind takes two whole decisions more: the first one, and the one that the last is compared with.
+        # Each kind costs two extra full runs: the first one, and the one that the last result is compared with.
         few = kinds if scenario == "running" and size != SIZES[-1] else ()
         row = measure(size, scenario, few, peer, folder)
         rows[:] = [other for other in rows if (other.size, other.scenario) != (size, scenario)]
@@ -147,7 +149,7 @@ def shown(run: Run | None, width: int) -> str:
 
 
 def diffs(rows: Sequence[Row]) -> None:
-    """The peer keeps nothing between two decisions: its figure is the one from the file."""
+    """Report the incremental runs. Pacemaker caches nothing between runs, so its figure is that of a full run."""
     print("\nFrom a diff to the graph, the model kept, the cluster at rest; CPU milliseconds by what changed (goal 50)")
     slower = times_slower(rows)
     if slower is not None:
@@ -165,7 +167,7 @@ def diffs(rows: Sequence[Row]) -> None:
 
 
 def times_slower(rows: Sequence[Row]) -> float | None:
-    """This machine than the one the goals are meant for; None where the peer was not measured."""
+    """Return how much slower this machine is than the reference machine, or None if Pacemaker was not measured."""
     size, scenario, goal_s = YARDSTICK
     theirs = [row.theirs for row in rows if (row.size, row.scenario) == (size, scenario)]
     return theirs[0].cpu_s / goal_s if theirs and theirs[0] else None
@@ -218,7 +220,7 @@ def a_process_each(programs: dict[str, Sequence[str]], cases: Sequence[Path], fo
     print("\nPacemaker's cases, a process for each: from its start to the graph in a file")
     for name, program in programs.items():
         tried = [from_file(program, path, folder / "graph.xml") for path in cases]
-        # The peer is older than some of the cases, and refuses their schema.
+        # The installed Pacemaker is older than some of the cases, and rejects their schema.
         runs = [run for run in tried if run is not None and run.status == 0]
         if runs:
             wall, cpu = quantiles([run.wall_s for run in runs]), quantiles([run.cpu_s for run in runs])

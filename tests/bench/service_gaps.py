@@ -26,11 +26,11 @@ RESOURCE = "r1"
 PEER = "pacemaker"
 TIMEOUT_S = 60
 ORDERS = ("restart", "move", "cleanup", "refresh")
-"""`crm_resource --restart`, `--move`, `--cleanup` of a service that is well, and `--refresh`, which probes it anew."""
+"""`crm_resource --restart`, `--move`, `--cleanup` of a healthy service, and `--refresh`, which probes it again."""
 
 
 class Cluster:
-    """One stack with one probe that runs."""
+    """One stack with one running test resource."""
 
     def __init__(self, name: str, settings: list[str]) -> None:
         self.name = name
@@ -57,7 +57,7 @@ class Cluster:
         return wait_until(one, TIMEOUT_S, every=0.05, what="the service runs on one host")
 
     def measure(self, order: str) -> tuple[float, float]:
-        """Gap and command, in milliseconds."""
+        """Return the service's downtime and the command's duration, in milliseconds."""
         home = self.home()
         began = time.monotonic()
         if order in ("cleanup", "refresh"):

@@ -53,7 +53,7 @@ def timed_ms(command: list[str], environment: dict[str, str]) -> tuple[float, fl
     process = subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     _, _, used = os.wait4(process.pid, 0)
     wall_ms = (time.perf_counter() - began) * 1000
-    process.returncode = 0  # it is reaped: Popen need not look for it
+    process.returncode = 0  # already reaped, so Popen need not wait for it
     return wall_ms, (used.ru_utime + used.ru_stime) * 1000
 
 
@@ -93,7 +93,7 @@ def main() -> None:
 
 
 def measure_python(environment: dict[str, str]) -> str:
-    """What no tool in Python can be faster than."""
+    """Measure the start of Python itself: the lower bound for any tool written in Python."""
     return median([timed_ms([sys.executable, "-c", "pass"], environment) for _ in range(ROUNDS)])
 
 
