@@ -122,7 +122,7 @@ TICKET = {
 
 
 def altered(cib: bytes, chance: random.Random) -> tuple[bytes, list[str]]:
-    """`cib` with one to three changes, and what they are."""
+    """Return `cib` with one to three changes, and their descriptions."""
     root = etree.fromstring(cib)
     done: list[str] = []
     wanted = chance.choice((1, 1, 2, 2, 3))
@@ -135,7 +135,7 @@ def altered(cib: bytes, chance: random.Random) -> tuple[bytes, list[str]]:
     return etree.tostring(root), done
 
 
-# What is there --------------------------------------------------------------------------------------------------------
+# Lookups --------------------------------------------------------------------------------------------------------------
 
 
 def resources(root: Element) -> list[Element]:
@@ -143,7 +143,7 @@ def resources(root: Element) -> list[Element]:
 
 
 def members(root: Element) -> list[Element]:
-    """States of cluster nodes."""
+    """Return the node_state elements of cluster nodes."""
     return [s for s in root.iterfind("status/node_state") if s.get("remote_node") != "true"]
 
 
@@ -156,7 +156,7 @@ def _of(elements: list[Element], chance: random.Random) -> Element | None:
 
 
 def _set_pair(holder: Element, block: str, name: str, value: str) -> None:
-    """Sets a name-value pair in the first such block of `holder`, which is made where it is missing."""
+    """Set a name-value pair in the first such block of `holder`, creating the block if needed."""
     pair = next((p for p in holder.iterfind(f"{block}/nvpair") if p.get("name") == name), None)
     if pair is None:
         place = holder.find(block)
@@ -210,7 +210,7 @@ def node_attribute(root: Element, chance: random.Random) -> str:
 
 
 def utilization(root: Element, chance: random.Random) -> str:
-    """Gives a capacity to a node, or takes one for a resource."""
+    """Give a node a capacity, or a resource a utilization."""
     primitives = [found for found in resources(root) if found.tag == "primitive"]
     holder = _of([*root.iterfind("configuration/nodes/node"), *primitives], chance)
     if holder is None:
@@ -253,7 +253,7 @@ def state_gone(root: Element, chance: random.Random) -> str:
 
 
 def transient(root: Element, chance: random.Random) -> str:
-    """A shutdown, a request to fence, a promotion score, a health: what daemons and agents note of a node."""
+    """Set a transient attribute: a shutdown, a fencing request, a promotion score or node health."""
     state = _of(list(root.iterfind("status/node_state")), chance)
     primitive = _of([found for found in resources(root) if found.tag == "primitive"], chance)
     if state is None or primitive is None:
@@ -297,7 +297,7 @@ def _set_result(entry: Element, status: int, rc: int) -> None:
 
 
 def result(root: Element, chance: random.Random) -> str:
-    """Another end of an operation: failed, timed out, not installed, still running, found elsewhere."""
+    """Change an operation's result: failed, timed out, not installed, still running or found elsewhere."""
     entry = _of(_operations(root), chance)
     if entry is None:
         return ""
@@ -312,7 +312,7 @@ def result(root: Element, chance: random.Random) -> str:
 
 
 def failure(root: Element, chance: random.Random) -> str:
-    """A failure on top of what is known, with its count."""
+    """Add a failure to the history, with its fail count."""
     entry = _of(_operations(root), chance)
     if entry is None:
         return ""
@@ -340,7 +340,7 @@ def failure(root: Element, chance: random.Random) -> str:
 
 
 def forgotten(root: Element, chance: random.Random) -> str:
-    """An operation, or all that is known of a resource on a node, is gone from the history."""
+    """Delete an operation, or a resource's whole history on a node."""
     entry = _of(_operations(root), chance)
     if entry is None:
         return ""
@@ -353,7 +353,7 @@ def forgotten(root: Element, chance: random.Random) -> str:
 
 
 def doubled(root: Element, chance: random.Random) -> str:
-    """What is known of a resource on one node is known on another as well."""
+    """Copy a resource's history from one node to another."""
     entry = _of(list(root.iterfind("status/node_state/lrm/lrm_resources/lrm_resource")), chance)
     place = _of(list(root.iterfind("status/node_state/lrm/lrm_resources")), chance)
     if entry is None or place is None:
@@ -548,7 +548,7 @@ DATES: tuple[tuple[dict[str, str], str, dict[str, str]], ...] = (
 
 
 def dated(root: Element, chance: random.Random) -> str:
-    """A preference that holds at some times only."""
+    """Add a location preference with a date rule."""
     place = root.find("configuration/constraints")
     resource = _of(resources(root), chance)
     if place is None or resource is None:

@@ -64,7 +64,7 @@ def given(files: list[Path]) -> list[tuple[str, Path, list[str]]]:
 
 
 def made(options: argparse.Namespace, folder: Path) -> Iterator[tuple[str, Path, list[str]]]:
-    """(name, file, further options) of each seed's CIB; the file is gone when the next one is asked for."""
+    """Yield (name, file, extra options) for each seed's CIB. Requesting the next one removes the file."""
     cases = checker.CaseSet(options.cases)
     try:
         for seed in options.seeds:
@@ -83,7 +83,7 @@ def made(options: argparse.Namespace, folder: Path) -> Iterator[tuple[str, Path,
 
 
 def upgrade(program: Path, old: Path, new: Path) -> None:
-    """Writes the CIB in the newest schema's words, with a moment to decide at if it has none."""
+    """Upgrade the CIB to the newest schema, and add an execution date if it has none."""
     command = [program.resolve(), "-x", old.resolve(), "-Q", "-I", new.resolve()]
     subprocess.run(command, check=True, capture_output=True)
     cib = new.read_bytes()

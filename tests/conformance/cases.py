@@ -31,13 +31,13 @@ def case_folders(folder: Path) -> list[Path]:
 
 
 def part_of(items: Sequence[T], part: str) -> Sequence[T]:
-    """`K/N`: the K-th of N parts, so that a long run can be done in pieces; each N-th item is in it. `1`: all."""
+    """Select part `K/N` of a long run: every N-th item, for the K-th of N parts. `1` selects all."""
     number, _, parts = part.partition("/")
     return items[int(number) - 1 :: int(parts or 1)]
 
 
 def verdicts(folder: Path, names: frozenset[str] | None = None) -> Iterator[Any]:
-    """The judge's verdict on every case (of these names) of a folder, in the folder's order."""
+    """Check each case of a folder, or only the named ones, in the folder's order."""
     cases = checker.CaseSet(folder)
     try:
         for case in cases.cases:
@@ -48,7 +48,7 @@ def verdicts(folder: Path, names: frozenset[str] | None = None) -> Iterator[Any]
 
 
 def produce(cases: Any, case: Any) -> Any:
-    """What our crm_simulate gives for one case: the two runs that the judge would make."""
+    """Return the output of our crm_simulate for one case, from the same two runs that the checker makes."""
     out = checker.Output()
     xml = str(cases.path(case, "xml"))
     with tempfile.TemporaryDirectory(prefix="simulate-") as folder:
@@ -62,7 +62,7 @@ def produce(cases: Any, case: Any) -> Any:
 
 
 def call(options: list[str], out: Any, *, merge: bool = False) -> tuple[str, str]:
-    """What our crm_simulate prints, on each channel (with `merge`, both on the first). `out.trouble` grows."""
+    """Run our crm_simulate and return stdout and stderr, with `merge` both in stdout. Add errors to `out.trouble`."""
     told, warned = io.StringIO(), io.StringIO()
     try:
         with contextlib.redirect_stdout(told), contextlib.redirect_stderr(told if merge else warned):

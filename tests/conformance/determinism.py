@@ -2,7 +2,7 @@
 """`python -m tests.conformance.determinism`: equal inputs give equal bytes, on every case of Pacemaker's.
 
 Each case is decided under two hash seeds of the interpreter, and under a third from an equal text: attributes in
-another order, other white space between elements. Graph, scores, picture and summary must be the same bytes.
+another order, other white space between elements. Graph, scores, dot file and summary must be the same bytes.
 Where the cases are not here, it says so and does nothing.
 """
 
@@ -28,7 +28,7 @@ ANOTHER_SEED = "1"
 
 
 def equal_text(text: bytes, chance: random.Random) -> bytes:
-    """The same document written otherwise."""
+    """Return an equivalent document with different attribute order and white space."""
     root = etree.fromstring(text)
     for element in root.iter(etree.Element):
         pairs = list(element.attrib.items())
@@ -43,7 +43,7 @@ def equal_text(text: bytes, chance: random.Random) -> bytes:
 
 
 def digests(otherwise: bool, part: str) -> dict[str, str]:
-    """Of all that is printed and written for each case of that part, in this process."""
+    """Return digests of all output for each case of that part, computed in this process."""
     found = {}
     for folder in case_folders(CASES):
         cases = checker.CaseSet(folder)

@@ -46,7 +46,7 @@ class Count:
 
 
 def calm(chance: random.Random) -> bytes:
-    """A cluster in which nothing is to be done: some resources alone, in groups, in clones, tied by constraints."""
+    """Generate a stable cluster of primitives, groups, clones and constraints."""
     nodes = tuple(f"n{number}" for number in range(1, chance.randint(2, 6) + 1))
     resources, constraints, history, options = "", "", [], {}
     if chance.random() < 0.5:
@@ -97,7 +97,7 @@ def follow(text: bytes, chance: random.Random, change: Callable[[etree._Element,
 
 
 def starts(sequences: int, first: int) -> Iterator[tuple[str, bytes]]:
-    """(name, text) of every case once, then generated and calm clusters in turn."""
+    """Yield (name, text) of every case once, then of generated and stable clusters alternately."""
     for folder in ("scheduler", "random"):
         cases = checker.CaseSet(CASES / folder)
         try:
@@ -109,7 +109,7 @@ def starts(sequences: int, first: int) -> Iterator[tuple[str, bytes]]:
 
 
 def made(sequences: int, first: int) -> Iterator[tuple[str, bytes]]:
-    """(name, text) of generated clusters and calm ones, in turn."""
+    """Yield (name, text) of generated and stable clusters alternately."""
     for number in range(first, first + sequences):
         if number % 3 == 0:
             yield f"generated {number}", make_random(number, 2 + number % 4, 3 + number % 8, "mix", "2.1").encode()

@@ -62,7 +62,7 @@ def bases() -> list[bytes]:
 
 
 def attempt(number: int, cib: bytes, path: Path) -> tuple[str, int]:
-    """What is wrong with the tools' answer to one input ('' if nothing), and the exit code."""
+    """Run the tools on one input. Return what is wrong with their response ('' if nothing), and the exit code."""
     path.write_bytes(cib)
     told, warned = io.StringIO(), io.StringIO()
     tool = crm_verify if number % VERIFY_EVERY == 0 else crm_simulate
@@ -101,7 +101,7 @@ def wrong_words(warned: str, code: int) -> str:
 
 
 def wrong_document(told: str, code: int) -> str:
-    """What is wrong with an answer in XML."""
+    """Return what is wrong with an XML response."""
     try:
         root = etree.fromstring(told)
     except etree.XMLSyntaxError as error:

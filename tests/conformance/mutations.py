@@ -15,7 +15,7 @@ WRONG_VALUES = (
     "Stopped", "Promoted", "\u00e9\u4e2d", "%s%n", "../../etc/passwd", "a" * 70_000, "0x10", "NaN", "2026-02-30", "/",
     "#uname", "10s", "-5min", "\t\n",
 )  # fmt: skip
-"""What an attribute may turn into: empty, out of range, of another type, very long, of another alphabet."""
+"""Replacement attribute values: empty, out of range, of the wrong type, very long, or in another script."""
 BOMB = (
     b'<!DOCTYPE cib [<!ENTITY a "ha">'
     + b"".join(b'<!ENTITY %c "%s">' % (98 + i, b"&%c;" % (97 + i) * 10) for i in range(9))
@@ -74,7 +74,7 @@ _OF_BYTES: tuple[Callable[[bytes, random.Random], bytes], ...] = (_truncate, _cu
 
 
 def _in_tree(cib: bytes, chance: random.Random) -> bytes:
-    """Changes the tree; what is no tree any more stays as it is."""
+    """Apply a change to the tree. Input that is no longer well-formed is left unchanged."""
     try:
         root = etree.fromstring(cib, etree.XMLParser(resolve_entities=False, no_network=True))
     except etree.XMLSyntaxError:
@@ -96,14 +96,14 @@ def _drop_attribute(element: Element, elements: list[Element], chance: random.Ra
 
 
 def _borrow(element: Element, elements: list[Element], chance: random.Random) -> None:
-    """Gives it another element's value: doubles an id, closes a ring of references, contradicts a constraint."""
+    """Copy a value from another element, to duplicate an id, create a reference cycle or contradict a constraint."""
     other = chance.choice(elements)
     if element.attrib and other.attrib:
         element.set(chance.choice(sorted(element.attrib)), other.attrib[chance.choice(sorted(other.attrib))])
 
 
 def _refer(element: Element, elements: list[Element], chance: random.Random) -> None:
-    """Makes it a reference: to itself, to its parent, to anything."""
+    """Turn the element into a reference to itself, its parent or any other element."""
     target = chance.choice((element, element.getparent(), chance.choice(elements)))
     if target is not None:
         element.set(chance.choice(("id-ref", "template", "rsc", "with-rsc", "first", "then")), target.get("id", "none"))
@@ -116,7 +116,7 @@ def _remove(element: Element, elements: list[Element], chance: random.Random) ->
 
 
 def _copy(element: Element, elements: list[Element], chance: random.Random) -> None:
-    """Puts a copy of it into any other element."""
+    """Copy the element into any other element."""
     if sum(1 for _ in element.iter()) < 200:
         chance.choice(elements).append(deepcopy(element))
 
@@ -127,7 +127,7 @@ def _rename(element: Element, elements: list[Element], chance: random.Random) ->
 
 
 def _nest(element: Element, elements: list[Element], chance: random.Random) -> None:
-    """Puts it into itself, many levels deep."""
+    """Nest the element in itself, many levels deep."""
     tag = str(element.tag)
     for level in range(chance.choice((3, 50, 240))):
         element = etree.SubElement(element, tag, {"id": f"nested-{level}"})

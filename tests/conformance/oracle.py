@@ -89,7 +89,7 @@ def explain_all(folder: Path, options: argparse.Namespace) -> int:
 
 
 def explain(cases: Any, case: Any, newer: Path | None, agreed: dict[str, str]) -> tuple[str, list[str]]:
-    """(why our answer differs from the old release's, if it does; what differs, if that is not known)."""
+    """Return why our result differs from the old release's, if it does, and the differences that remain unexplained."""
     out = produce(cases, case)
     verdict = checker.judge(case, cases, out, set(checker.ASPECTS))
     if all(verdict.passed(level) for level in LEVELS):
@@ -110,14 +110,14 @@ def explain(cases: Any, case: Any, newer: Path | None, agreed: dict[str, str]) -
 
 
 def keep(agreed: dict[str, str], asked: set[str]) -> None:
-    """Writes down the answers to the cases that were asked about; other runs may have written others meanwhile."""
+    """Store the results of the checked cases, keeping those that other runs have stored meanwhile."""
     others = {name: found for name, found in json.loads(RECORD.read_text()).items() if name not in asked}
     found = {name: agreed[name] for name in asked & agreed.keys()}
     RECORD.write_text(json.dumps(others | found, indent=0, sort_keys=True) + "\n")
 
 
 def digest(out: Any) -> str:
-    """Of all that is judged, without numbering."""
+    """Return a digest of all compared output, ignoring the numbering."""
     graph = checker.Graph(out.graph)
     synapses = sorted(repr((s.value, sorted(reference for _, reference in s.triggers))) for s in graph.synapses)
     sections = checker.sections(out.summary)
@@ -127,7 +127,7 @@ def digest(out: Any) -> str:
 
 
 def record(folder: Path, options: argparse.Namespace) -> None:
-    """Lets the old release decide. Clusters that it cannot finish, or fails on, are left out and counted."""
+    """Record the old release's results. Clusters on which it fails or does not finish are skipped and counted."""
     seeds: range = options.seeds
     command = [
         sys.executable, "-m", "tests.conformance.generator", "record", "--simulate", str(options.simulate),
@@ -140,17 +140,17 @@ def record(folder: Path, options: argparse.Namespace) -> None:
 
 
 def speak_as_now(folder: Path) -> None:
-    """Gives what the old release calls otherwise its present name, in everything recorded."""
+    """Replace the old release's terms with the current ones in all recorded output."""
     for where, pattern, replacement in checker.DIALECTS[DIALECT]:
         for path in sorted((folder / where).iterdir()):
             path.write_text(re.sub(pattern, replacement, path.read_text(), flags=re.MULTILINE))
 
 
 def name_nodes(folder: Path) -> None:
-    """Says of each operation on which node it was, in the inputs that we are given.
+    """Add on_node to each operation in the inputs.
 
-    What an older crm_simulate injects lacks on_node. To it such an operation is one of the node in whose history it
-    stands; to the newest it is one of no known node, so that the order of a history would be another.
+    An older crm_simulate injects operations without on_node, and assigns them to the node whose history contains them.
+    The newest treats their node as unknown, which would change the order of the history.
     """
     for path in sorted((folder / "xml").iterdir()):
         cib = etree.parse(path)

@@ -38,27 +38,31 @@ UNENDING = " (the other program's own transition comes to no end)"
 FINISHED, PROBED, FOLLOWED, UNFINISHED, RESTLESS, CRASHED = (
     "finished", "probed afterwards", "followed up", "unfinished", "restless", "crashed"
 )  # fmt: skip
-"""`probed afterwards`: the second transition has only probes and what they decide, on nodes that the first brought up.
-`followed up`: more than that was left, but it came to rest within MOST_RUNS. `restless`: it did not."""
+"""The kinds of outcome.
+
+* `probed afterwards`: the second transition has only probes and their consequences, on nodes that the first started.
+* `followed up`: more was left to do, but the cluster converged within MOST_RUNS.
+* `restless`: the cluster did not converge.
+"""
 
 
 @dataclass(slots=True)
 class Outcome:
-    """What became of one cluster. `runs` counts the transitions up to the first empty one."""
+    """The result for one cluster. `runs` counts the transitions up to the first empty one."""
 
     seed: int
     verdict: str
     runs: int = 0
     notes: list[str] = field(default_factory=list)
     turns: list[list[str]] = field(default_factory=list)
-    """What each transition did, of which the kind of restlessness is read."""
+    """The actions of each transition, used to classify a cluster that does not converge."""
     beside: list[str] = field(default_factory=list)
-    """What `compare` said of each state."""
+    """The result of `compare` for each state."""
 
 
 @dataclass(slots=True)
 class Beside:
-    """Another crm_simulate, asked in every state. `became` counts what `compare` says."""
+    """Another crm_simulate that is run on every state. `became` counts the results of `compare`."""
 
     program: Path
     folder: Path
@@ -66,7 +70,7 @@ class Beside:
     became: Counter[str] = field(default_factory=Counter)
 
     def ask(self, name: str, cib: bytes) -> tuple[str, list[str]]:
-        """What `compare` says."""
+        """Return the result of `compare`."""
         path = self.folder / f"{name}.xml"
         path.write_bytes(without_validation(cib, NOW_S))
         became, notes = compare(self.program, path, [])
@@ -109,7 +113,7 @@ def play(seed: int, cib: bytes, beside: Beside | None = None) -> Outcome:
 
 
 def _carried_out(copy: EditedCib, graph: bytes, cluster: Cluster, notes: list[str]) -> bool:
-    """Plays one transition; whether it completed."""
+    """Play one transition, and return True if it completed."""
 
     def is_known(name: str) -> bool:
         return cluster.find(name) is not None
@@ -156,7 +160,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def attempt(seed: int, make: Callable[..., str], options: argparse.Namespace, beside: Beside | None) -> Outcome:
-    """One cluster. A crash is an outcome to be counted, with its place."""
+    """Play one cluster. A crash is counted as an outcome, with its location."""
     span = max(1, options.nodes - 1)
     nodes, resources = 2 + seed % span, 3 + seed * 7 % max(1, options.resources - 2)
     cib = make(seed, nodes, resources, options.features, "2.1").encode()

@@ -28,13 +28,15 @@ from tests.conformance.cases import LEVELS, call
 TIMEOUT_S = 300
 WORK = re.compile(r"  \* (?:Resource|Cluster) action:|  \* Fencing ")
 EQUAL, UNFINISHED, DIFFERENT, REFUSED, ASSERTION = "equal", "equal but unfinished", "different", "refused", "assertion"
-"""`refused`: by the other program, as no configuration. `assertion`: one failed in it. Neither can be compared."""
+"""The results of a comparison. Two cannot be compared: `refused` (the other program rejected the CIB) and `assertion`
+(an assertion failed in it).
+"""
 SCORE = re.compile(r"^(?:Assignment Scores:|  \* .* score (?:on .*|\(inactive\)): \S+)\n", re.MULTILINE)
 
 
 @dataclass(slots=True)
 class Answer:
-    """What a crm_simulate gives for one CIB, by the names under which the judge asks for it."""
+    """The output of a crm_simulate for one CIB, under the names that the checker uses."""
 
     summary: str = ""
     scores: str = ""
@@ -49,7 +51,7 @@ class Answer:
 
 
 def compare(program: Path, cib: Path, args: list[str]) -> tuple[str, list[str]]:
-    """(what became of it, what is different or went wrong in ours)."""
+    """Return the result of the comparison, and the differences or errors of our crm_simulate."""
     wanted = answer(program, cib, args)
     said = wanted.summary + wanted.stderr
     unfinished = "Transition failed" in said or "invalid transition" in said
@@ -74,7 +76,7 @@ def compare(program: Path, cib: Path, args: list[str]) -> tuple[str, list[str]]:
 
 
 def answer(program: Path | None, cib: Path, args: list[str]) -> Answer:
-    """Of another program, or of ours in this process."""
+    """Run another program, or our crm_simulate in this process."""
     with tempfile.TemporaryDirectory(prefix="answer-") as folder:
         dot, written = Path(folder, "out.dot"), Path(folder, "out.exp")
         options = ["-x", str(cib.resolve()), "-S", "-s", "-D", str(dot), "-G", str(written), *args]
@@ -98,9 +100,9 @@ def answer(program: Path | None, cib: Path, args: list[str]) -> Answer:
 
 
 def without_validation(cib: bytes, now_s: int) -> bytes:
-    """`cib` to be decided on at that moment, if it names none, and to be taken as it is.
+    """Return `cib` with validation disabled, and with an execution date if it has none.
 
-    Upgrading and validating takes the other program ten times as long as deciding.
+    Upgrading and validating takes the other program ten times as long as scheduling.
     """
     root = etree.fromstring(cib)
     root.set("validate-with", "none")
@@ -109,12 +111,12 @@ def without_validation(cib: bytes, now_s: int) -> bytes:
     return etree.tostring(root)
 
 
-# What waits for ever --------------------------------------------------------------------------------------------------
+# Ordering cycles ------------------------------------------------------------------------------------------------------
 
 
 @contextmanager
 def rings_left_alone() -> Iterator[None]:
-    """Has our engine write graphs as they follow from the orderings, whether they can come to an end or not."""
+    """Make our scheduler write graphs with their ordering cycles intact, even if they cannot complete."""
     before = graph.completable
     graph.completable = as_ordered
     try:
@@ -124,7 +126,7 @@ def rings_left_alone() -> Iterator[None]:
 
 
 def as_ordered(synapses: list[Synapse]) -> list[Synapse]:
-    """Stands in for `completable`: the graph with its rings. What is not in it is waited for by nobody."""
+    """Replace `completable`: keep the graph's cycles, and drop only inputs that are not in the graph."""
     ids = {synapse.action.id for synapse in synapses}
     for synapse in synapses:
         synapse.inputs = [relation for relation in synapse.inputs if relation.action.id in ids]
@@ -132,7 +134,7 @@ def as_ordered(synapses: list[Synapse]) -> list[Synapse]:
 
 
 def without_loose_triggers(text: str) -> str:
-    """A graph without waiting for what is not in it."""
+    """Return the graph without triggers that refer to actions outside it."""
     root = etree.fromstring(text.encode())
     there = {action.get("id") for action in root.iterfind("synapse/action_set/*")}
     for trigger in root.findall("synapse/inputs/trigger"):
@@ -142,7 +144,7 @@ def without_loose_triggers(text: str) -> str:
 
 
 def carried_out(summary: str) -> set[str]:
-    """What was done in simulation, but for marks and notifications, which may announce what is not done."""
+    """Return the simulated actions, except pseudo actions and notifications, which may announce what never runs."""
     executed = summary.partition("Executing Cluster Transition:")[2].partition("Revised Cluster Status:")[0]
     return {" ".join(line.split()) for line in executed.splitlines() if WORK.match(line) and "notify on" not in line}
 

@@ -9,13 +9,13 @@ from lxml import etree
 
 
 def work_in(graph: bytes) -> list[str]:
-    """The actions of a graph, by key and node. Marks alone are no work."""
+    """Return the actions of a graph, by key and node. Pseudo actions alone do not count as work."""
     actions = etree.fromstring(graph).iterfind("synapse/action_set/*")
     return [f"{a.get('operation_key')}@{a.get('on_node', '')}" for a in actions if a.tag != "pseudo_event"]
 
 
 def kind_of(turns: list[list[str]]) -> str:
-    """In a few words, from the work of the last three transitions."""
+    """Return a short classification, based on the actions of the last three transitions."""
     before, swing, last = (set(work) for work in turns[-3:])
     tasks = {
         re.sub(r".*?_((?:pre|post)_notify|[a-z]+(?:_to|_from)?)(?:_[a-z]+)?_\d+@.*", r"\1", action) for action in last

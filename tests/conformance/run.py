@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`python -m tests.conformance.run CASES`: how many of Pacemaker's cases reach each level.
 
-L1 the same summary and outcome, L2 the same actions, L3 the same graph, L4 the same scores and picture.
+L1 the same summary and outcome, L2 the same actions, L3 the same graph, L4 the same scores and dot file.
 """
 
 from __future__ import annotations

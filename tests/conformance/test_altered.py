@@ -22,14 +22,14 @@ exit $code
 
 
 def program(folder: Path, change: str) -> Path:
-    """A crm_simulate whose answer is ours, but for a change by sed."""
+    """Create a crm_simulate that prints our output, modified by sed."""
     path = folder / "crm_simulate"
     path.write_text(SCRIPT.format(program=Path(sys.executable).with_name("crm_simulate"), change=change))
     path.chmod(0o755)
     return path
 
 
-def test_each_alteration_says_what_it_did_and_the_seed_decides() -> None:
+def test_each_alteration_is_described_and_determined_by_the_seed() -> None:
     told = set()
     for seed in range(300):
         cib, changes = altered(EXAMPLE, random.Random(seed))
@@ -48,7 +48,7 @@ def test_each_alteration_says_what_it_did_and_the_seed_decides() -> None:
         ("s/Started n1/Started n2/", DIFFERENT, "misses L1"),
     ],
 )
-def test_two_programs_are_held_against_each_other(change: str, became: str, missed: str, tmp_path: Path) -> None:
+def test_two_programs_are_compared(change: str, became: str, missed: str, tmp_path: Path) -> None:
     cib = tmp_path / "cib.xml"
     cib.write_bytes(EXAMPLE.replace(b"<cib ", b'<cib execution-date="1700000000" ', 1))
     found, notes = compare(program(tmp_path, change), cib, [])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Our grammar takes every CIB of the scheduler's conformance cases, but for those that break a rule on purpose."""
+"""Our schema accepts the CIB of every scheduler case, except those that are invalid on purpose."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.conformance.cases import CASES, NO_CASES
 EXCEPTIONS = {
     "colocation-influence.xml": "influence='invalid' is not allowed",  # tests how the scheduler takes a bad value
     "failcount-block.xml": "lacks the attribute 'id'",  # a node_state of a node without an id
-    "intervals.xml": "timeout='bad' is not allowed",  # as the first
+    "intervals.xml": "timeout='bad' is not allowed",  # same reason as the first entry
     "resource-discovery.xml": "<lrm> is not allowed in <status>",  # a history outside of its node_state
 }
 

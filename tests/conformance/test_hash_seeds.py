@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""crm_simulate prints and writes the same bytes whatever the interpreter's hash seed, however equal text is written.
+"""crm_simulate's output does not depend on the interpreter's hash seed, or on how equivalent XML is formatted.
 
-Some cases; `python -m tests.conformance.determinism` takes all of them.
+This tests a sample of the cases; `python -m tests.conformance.determinism` tests all.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ SEEDS = ("0", "1", "4711")
 
 
 def outputs(xml: Path, seed: str, folder: Path) -> tuple[bytes, bytes, bytes, bytes]:
-    """Standard output of a simulation, then the scores, the graph and the picture."""
+    """Return the standard output of a simulation, then the scores, the graph and the dot file."""
     command = [sys.executable, "-m", "ha.cli.compat.crm_simulate", "-x", str(xml)]
     environment = {**os.environ, "PYTHONHASHSEED": seed, "TZ": "UTC"}
     graph, dot = folder / f"{seed}.exp", folder / f"{seed}.dot"

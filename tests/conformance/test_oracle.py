@@ -13,7 +13,7 @@ from tests.conformance.oracle import AGE, NOT_ASKED, UNEXPLAINED, digest, explai
 from tests.conformance.reference import EQUAL, Answer
 
 
-def test_a_difference_is_put_down_to_age_by_the_digest_of_our_answer(tmp_path: Path) -> None:
+def test_a_stored_digest_explains_a_difference_from_the_old_release(tmp_path: Path) -> None:
     path = tmp_path / "cib.xml"
     path.write_bytes(EXAMPLE.replace(b"<cib ", b'<cib execution-date="1700000000" ', 1))
     case = checker.Case("some")

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""No case of Pacemaker's that once passed at a level may be lost.
+"""A Pacemaker case that once passed at a level must keep passing.
 
-`python -m tests.conformance.run CASES --update` takes new ones in.
+`python -m tests.conformance.run CASES --update` adds newly passing cases.
 """
 
 import json
@@ -16,7 +16,7 @@ RECORDED: dict[str, dict[str, list[str]]] = json.loads(RATCHET.read_text())
 
 @pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 @pytest.mark.parametrize("name", sorted(RECORDED))
-def test_no_case_is_lost(name: str) -> None:
+def test_no_case_regresses(name: str) -> None:
     folder = CASES / name
     passed = passed_cases(list(verdicts(folder)))
     lost = {level: sorted(set(cases) - set(passed[level])) for level, cases in RECORDED[name].items()}

@@ -30,11 +30,11 @@ pytestmark = pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 NOW = 1_700_000_000
 PART = os.environ.get("HA_REASONS_ALL")
 STRIDE = 16
-"""Of every folder of cases, which are sorted by group, each so manieth is looked at."""
+"""The sampling interval within each folder of cases, which are sorted by group."""
 
 
 class Auditor(Reasons):
-    """Compares the account with the score at each moment at which crm_simulate -s would print it."""
+    """Compares the sum of the reported terms with the score, wherever crm_simulate -s would print it."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -97,7 +97,7 @@ def test_terms_add_up_and_every_action_has_a_cause(folder: Path) -> None:
 
 
 @pytest.mark.parametrize("folder", case_folders(CASES) if CASES.is_dir() else [], ids=lambda folder: folder.name)
-def test_what_is_suggested_has_the_effect(folder: Path) -> None:
+def test_suggestions_have_the_stated_effect(folder: Path) -> None:
     cases = checker.CaseSet(folder)
     tried = 0
     try:
@@ -109,7 +109,7 @@ def test_what_is_suggested_has_the_effect(folder: Path) -> None:
 
 
 def _try_suggestions(text: bytes, number: int, name: str) -> int:
-    """How many suggestions were made for one resource of the case, on two nodes; each must do what it claims."""
+    """Check each suggestion for one resource of the case on two nodes, and return their number."""
     judged = judge(text, NOW)
     resources, nodes = judged.cluster.resources, judged.cluster.nodes
     if not resources:

@@ -88,7 +88,7 @@ def events(root: ET.Element, rng: random.Random) -> list[str]:
 
 
 def evolve(cmd: list[str], text: str, steps: int, seed: int, timeout: float) -> tuple[str, int]:
-    """Let the simulator move the CIB on, with injected events; how many steps it took."""
+    """Advance the CIB with the simulator and injected events. Return the number of steps."""
     rng = random.Random(f"evolve:{seed}")
     done = 0
     with tempfile.TemporaryDirectory(prefix="evolve-") as cwd:
@@ -175,7 +175,7 @@ def disturb(root: ET.Element, rng: random.Random) -> None:
 
 
 def features_of(root: ET.Element) -> list[str]:
-    """Features that a CIB really has, whatever was asked for."""
+    """Return the features that a CIB actually has, regardless of those requested."""
 
     option, metas, node_attr, have = (partial(query, root) for query in (_option, _metas, _node_attr, _have))
 
@@ -240,7 +240,7 @@ def record_one(args: argparse.Namespace, cmd: list[str], seed: int) -> tuple[dic
     """Record one seed: the case, or None and why the reference refused it."""
     rng = random.Random(f"size:{seed}")
     nodes = rng.randint(args.min_nodes, args.nodes)
-    # Small cases are the most telling, so the number of resources leans to the low end.
+    # Small cases are the easiest to analyse, so the number of resources is biased low.
     rscs = args.min_resources + int((args.resources - args.min_resources + 1) * rng.random() ** 1.6)
     words = ("2.1", "3.1") if args.vocabulary == "both" else (args.vocabulary,)
     text = make_random(seed, nodes, rscs, args.features, rng.choice(words))
@@ -285,7 +285,7 @@ def record_one(args: argparse.Namespace, cmd: list[str], seed: int) -> tuple[dic
 
 
 def pack(out: Path) -> None:
-    """cases.tar.xz from the data folders, which are removed; the same bytes every time."""
+    """Pack the data folders into a reproducible cases.tar.xz, and remove them."""
     with tarfile.open(out / "cases.tar.xz", "w:xz", preset=9) as tar:
         for part in PARTS:
             for path in sorted((out / part).iterdir()):
