@@ -14,15 +14,15 @@ from tests.fuzz.spoiling import chosen
 from tests.fuzz.targets import TARGETS, Target, corpus
 
 MAX_GROWTH_KB = 64 * 1024
-"""Of the whole process, after the first tenth: parsers keep nothing of what they are given."""
+"""The allowed memory growth of the process after the first tenth of the run. Parsers must not retain their input."""
 
 
 class Found(Exception):
-    """A parser did what it may not; the text says where its input is."""
+    """A parser has failed. The message gives the location of its input."""
 
 
 def run(name: str, target: Target, examples: int, seed: int) -> str:
-    """What happened, in a line. Raises Found."""
+    """Fuzz one target and return a one-line summary. Raises Found."""
     chance, pieces = random.Random(f"{seed} {name}"), corpus(name)
     refused, slowest_s, warm_kb = 0, 0.0, 0
     began = time.monotonic()

@@ -34,11 +34,11 @@ MESSAGES = 500
 PAUSES_MS = (0, 0, 1, 10)
 AFTERMATH_MS = 5_000
 SHOWN = 8
-"""Of the last messages, with a failure."""
+"""The number of most recent messages that are shown with a failure."""
 
 
 def run(seed: int, messages: int = MESSAGES) -> int:
-    """How many answers there were. Raises what would have ended a worker, with a note of the seed and what was said."""
+    """Return the number of replies. An exception that would crash a worker is raised with the seed and the messages."""
     world = World(production({}), NODES, seed=seed)
     cluster, chance = Cluster(world), world.chance("programs")
     cluster.start(NODES)
@@ -74,7 +74,7 @@ def main() -> int:
     for seed in options.seeds:
         try:
             answers += run(seed, options.messages)
-        except Exception:  # told, and the other seeds may find something else
+        except Exception:  # reported; continue, because other seeds may find other bugs
             traceback.print_exc(limit=-4)
             failed.append(seed)
         if seed % 100 == 0:

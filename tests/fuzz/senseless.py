@@ -19,7 +19,8 @@ PACKAGES = {
     "apphbd": "apphbd", "logd": "logd", "heartbeat": "heartbeat", "ccm": "ccm", "cib": "cib",
     "stonithd": "stonith", "lrmd": "lrm", "attrd": "attrd", "crmd": "crm",
 }  # fmt: skip
-"""The workers that answer programs, and whose `msg` is theirs. Not rmd: all that it can be told is to end them."""
+"""The workers that serve clients, and the packages of their messages. rmd is omitted: its requests only stop workers.
+"""
 
 ODD_TEXTS = (
     "", " ", "\0", "a\0b", "\x01", "\ufffe", "\n", "a\nb", "'\"", "<&>", "]]>", "ä\u0663", "..", "../..", "/", "a/b",
@@ -46,20 +47,20 @@ TEXTS = {
                "<primitive id='web'/>", "<lrm_rsc_op id='web_last_0' call-id='x' rc-code=''/>",
                "<primitive id='other' class='ocf' provider='heartbeat' type='Dummy'/>"),
 }  # fmt: skip
-"""What fields get whose names contain one of these words: nonsense alone would be refused at the first check."""
+"""Plausible values for fields whose names contain these words. Pure garbage would fail the first check."""
 ANY_TEXTS = tuple(text for texts in TEXTS.values() for text in texts)
 
 ODD_SHARE = 0.15
 LEFT_OUT_SHARE = 0.4
-"""Of fields that have a default."""
+"""The share of fields with a default that are omitted."""
 STRANGE_SHARE = 0.05
-"""Of messages that are meant for another worker."""
+"""The share of messages that are meant for another worker."""
 MAX_ITEMS = 3
 MAX_DEPTH = 6
 
 
 def senseless(chance: Random, worker: str) -> Message:
-    """One that the codec takes."""
+    """Return a random message that the codec accepts."""
     while True:
         kind = chance.choice(codec.MESSAGES if chance.random() < STRANGE_SHARE else _own(worker))
         try:

@@ -17,7 +17,7 @@ TOKENS = (
     "\u0663".encode(), "\u00b2".encode(), b"{", b"}", b"[" * 200, b"<a>" * 300, b"%s%n", b"../", b"A" * 5000,
     b"###\n", b"%%%\n", b"(0)", b"ha.cf",
 )  # fmt: skip
-"""What parsers stumble over: ends of text, digits that are none, numbers out of every range, nesting, entities."""
+"""Tokens that often break parsers: terminators, unusual digits, out-of-range numbers, nesting and entities."""
 
 MAX_BYTES = 64 * 1024
 
@@ -26,7 +26,7 @@ _WORD = re.compile(rb"[A-Za-z0-9_.:+-]+")
 
 @dataclass(frozen=True, slots=True)
 class Edit:
-    """`at` and `length` are parts of the whole, in thousandths; `value` chooses a byte, a token or another piece."""
+    """One edit. `at` and `length` are thousandths of the sample; `value` picks a byte, a token or another sample."""
 
     kind: Kind
     at: int
@@ -62,7 +62,7 @@ def spoil(data: bytes, edits: list[Edit], others: list[bytes]) -> bytes:
 
 
 def _with_another_word(data: bytes, at: int, edit: Edit, others: list[bytes]) -> bytes:
-    """In the place of the next word stands one of another piece, or a token: the form holds, the meaning does not."""
+    """Replace the next word by a token or a word of another sample. This keeps the syntax and changes the meaning."""
     word = _WORD.search(data, at)
     if word is None:
         return data
@@ -73,7 +73,7 @@ def _with_another_word(data: bytes, at: int, edit: Edit, others: list[bytes]) ->
 
 
 def chosen(chance: random.Random, pieces: list[bytes]) -> bytes:
-    """A piece with one to eight edits, or now and then bytes of no sense at all."""
+    """Return a sample with one to eight edits, or occasionally random bytes."""
     if chance.random() < 0.02:
         return chance.randbytes(chance.randrange(400))
     edits = [

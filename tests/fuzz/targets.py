@@ -57,24 +57,24 @@ NOW_S = 1_700_000_000
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """`take` ends, or raises one of `refusals`. Everything else is a fault of the program."""
+    """A parser to fuzz. `take` must return or raise one of `refusals`; anything else is a bug."""
 
     take: Callable[[bytes], object]
     refusals: tuple[type[Exception], ...] = ()
 
 
 def corpus(name: str) -> list[bytes]:
-    """Its pieces, in the order of their names; an empty one first."""
+    """Return an empty sample, and then the target's samples sorted by name."""
     return [b"", *(path.read_bytes() for path in sorted((CORPUS / name).iterdir()))]
 
 
 def _text(take: Callable[[str], object]) -> Callable[[bytes], object]:
-    """For files, which are read as UTF-8: what is not is refused before."""
+    """Adapt a parser of UTF-8 files. Other encodings are rejected before they reach it."""
     return lambda data: take(data.decode("utf-8", "replace"))
 
 
 def _packet(data: bytes) -> None:
-    """As it comes, and as if its signature were right: nobody who guesses would come so far."""
+    """Parse the packet as it is, and as if its signature were valid, which random input would never achieve."""
     with contextlib.suppress(WireError):
         unpack(data, KEYS)
     fields, framing = decode_unsigned(data)
@@ -95,7 +95,7 @@ def _frames(data: bytes) -> None:
 
 
 def _tool_request(data: bytes) -> None:
-    """Of this version, whichever that is: any other is refused at once."""
+    """Parse the request with the current version, because any other version is rejected immediately."""
     request.unpack(request.OPENING + data)
 
 
@@ -131,7 +131,7 @@ def _environment(text: str) -> None:
 
 
 def _invitation(data: bytes) -> None:
-    """As it comes, and packed with a right checksum: anybody can make one."""
+    """Parse the invitation as it is, and with a valid checksum, which anyone can compute."""
     with contextlib.suppress(invitation.InvitationError):
         invitation.read_invitation(data.decode("utf-8", "replace"))
     packed = zlib.compress(data) + hashlib.sha256(data).digest()[: invitation.CHECK_BYTES]
@@ -139,14 +139,14 @@ def _invitation(data: bytes) -> None:
 
 
 def _report(data: bytes) -> None:
-    """As it comes, and compressed: spoilt gzip hardly ever leads to a tar."""
+    """Parse the report as it is, and compressed, because corrupted gzip data rarely yields a tar archive."""
     with contextlib.suppress(ArchiveError):
         read_archive(io.BytesIO(data))
     read_archive(io.BytesIO(gzip.compress(data, 1)))
 
 
 def _acl_xpath(xpath: str) -> None:
-    """What is walked leg by leg finds what libxml2 finds at once."""
+    """Check that evaluating the XPath step by step finds the same elements as libxml2."""
     root = Document.from_bytes((CORPUS / "cib" / "cluster.xml").read_bytes()).root
     assert acl_xpath.selected(root, xpath) == set(select(root, xpath))
 

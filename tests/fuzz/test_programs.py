@@ -20,5 +20,5 @@ def test_every_message_of_a_worker_is_tried(worker: str) -> None:
 
 
 @pytest.mark.parametrize("seed", range(1, 13))
-def test_senseless_requests_are_answered_or_ignored(seed: int) -> None:
+def test_invalid_requests_are_answered_or_ignored(seed: int) -> None:
     assert programs.run(seed) > 0

@@ -26,7 +26,7 @@ def test_every_target_has_a_corpus_and_every_corpus_a_target() -> None:
 
 
 @pytest.mark.parametrize("name", TARGETS)
-def test_each_piece_of_the_corpus_is_taken_or_refused(name: str) -> None:
+def test_each_corpus_sample_is_accepted_or_rejected(name: str) -> None:
     for data in corpus(name):
         with contextlib.suppress(*TARGETS[name].refusals):
             TARGETS[name].take(data)
@@ -35,7 +35,7 @@ def test_each_piece_of_the_corpus_is_taken_or_refused(name: str) -> None:
 @pytest.mark.parametrize("name", TARGETS)
 @settings(max_examples=60, deadline=None, suppress_health_check=list(HealthCheck))
 @given(piece=st.integers(0, 2**16), changes=edits)
-def test_spoilt_pieces_are_taken_or_refused(name: str, piece: int, changes: list[Edit]) -> None:
+def test_corrupted_samples_are_accepted_or_rejected(name: str, piece: int, changes: list[Edit]) -> None:
     pieces = corpus(name)
     data = spoil(pieces[piece % len(pieces)], changes, pieces)
     with contextlib.suppress(*TARGETS[name].refusals):
