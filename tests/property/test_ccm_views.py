@@ -17,7 +17,7 @@ import pytest
 from tests.unit.ccm.world import World
 
 SEEDS = int(os.environ.get("CCM_SEEDS", "25"))
-"""Per kind of test; any number by the environment."""
+"""The number of seeds per test. The environment can override it."""
 
 CALM_LIMIT_MS = 6_000
 
@@ -46,7 +46,7 @@ def random_fault(world: World, chance: Random) -> None:
     elif choice < 0.97:
         world.leave(name)
     else:
-        # The machine did not go down: only the cluster's programs were started again.
+        # The machine did not reboot: only the cluster's processes were restarted.
         world.leave(name)
         world.power_on(name, same_boot=True)
 
@@ -82,7 +82,7 @@ def describe(world: World) -> str:
 
 
 @pytest.mark.parametrize("size", [2, 3, 4, 5])
-def test_faults_break_no_promise_and_all_come_together_afterwards(size: int) -> None:
+def test_faults_violate_no_guarantee_and_the_cluster_converges(size: int) -> None:
     for seed in range(SEEDS):
         chance = Random(f"{size} {seed}")
         world = World("abcde"[:size], seed, delay_ms=chance.choice(((1, 1), (1, 4), (1, 40))))
@@ -130,10 +130,11 @@ def test_broken_links_end_in_the_largest_fully_connected_sets(size: int) -> None
                 assert world.reachable(other, one), f"seed {seed}: {describe(world)}"
 
 
-def test_nodes_come_and_go_for_good_under_faults() -> None:
-    """Additions and deletions are asked for at any node and at any moment, also on both sides of a split.
+def test_nodes_are_added_and_deleted_under_faults() -> None:
+    """Additions and deletions are requested on any node at any time, also on both sides of a partition.
 
-    The world sees to it that no two disjoint sets have quorum at any moment. In the end all who are left count alike.
+    The simulation checks that no two disjoint sets ever have quorum. In the end all remaining nodes use the same node
+    list.
     """
     for seed in range(8 * SEEDS):
         chance = Random(f"nodes {seed}")
@@ -168,8 +169,7 @@ def change_nodes(world: World, chance: Random) -> None:
 
 
 def one_cluster(world: World) -> bool:
-    """Whether one view with quorum has all nodes that its list names, all count by that list, and nobody else has
-    quorum."""
+    """Return True if exactly one view has quorum, it contains all listed nodes, and all of them use that node list."""
     lists = [core.context.node_list for node in world.nodes.values() if (core := node.core) is not None]
     newest = max(lists, key=lambda each: each.version)
     members = "".join(sorted(newest.votes))
@@ -184,7 +184,7 @@ def one_cluster(world: World) -> bool:
 
 
 def largest_set(world: World) -> int:
-    """By trying all sets: another way than the one under test."""
+    """Find the largest fully connected set by brute force, independently of the algorithm under test."""
     for size in range(len(world.names), 0, -1):
         for group in itertools.combinations(world.names, size):
             if all(world.reachable(a, b) and world.reachable(b, a) for a, b in itertools.combinations(group, 2)):

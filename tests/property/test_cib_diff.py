@@ -65,7 +65,7 @@ def test_diff_then_apply(old: Document, new: Document) -> None:
 
 @settings(max_examples=60, deadline=None)
 @given(_documents(), _documents(), _documents())
-def test_the_transactions_diff_repeats_it_elsewhere(first: Document, second: Document, third: Document) -> None:
+def test_a_transactions_diff_reproduces_it_on_a_replica(first: Document, second: Document, third: Document) -> None:
     """Several changes on top of one another; a replica that gets the diff has the same bytes."""
     replica = Document.from_bytes(first.snapshot().to_bytes())
     transaction = Transaction(first)

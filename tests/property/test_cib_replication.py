@@ -23,7 +23,7 @@ NAMES = ("n1", "n2", "n3", "n4", "n5")
 
 
 class History:
-    """What was asked and answered so far, by request. Time is the number of steps."""
+    """The requests and replies so far, by request. Time is the number of steps."""
 
     def __init__(self) -> None:
         self.fates: dict[str, Fate] = {}
@@ -82,7 +82,7 @@ def _disturb(world: World, chance: Random, history: History) -> None:
 
 
 def _run(seed: int, nodes: int, steps: int) -> list[str]:
-    """The breaches of what was acknowledged, in words; whatever else must hold is asserted on the way."""
+    """Describe each violation of an acknowledged write. All other invariants are asserted during the run."""
     chance = Random(seed)
     history = History()
     world = World(*NAMES[:nodes])
@@ -113,7 +113,7 @@ def test_nothing_acknowledged_is_lost(seed: int, nodes: int, steps: int) -> None
     assert _run(seed, nodes, steps) == []
 
 
-def test_a_writer_that_takes_memory_for_a_disk_is_found_out(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_writer_that_treats_memory_as_durable_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     def cannot_store(self: Writer, node: str, message: CannotStore) -> None:
         if message.seq < 0:
             self.on_have(node, message.have)

@@ -116,7 +116,7 @@ class Troubled:
 
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=True)
 @given(story=st.lists(troubles, max_size=12))
-def test_any_trouble_leaves_one_copy_and_one_dc(story: list[tuple[str, str, int]]) -> None:
+def test_any_faults_leave_a_single_instance_and_a_single_dc(story: list[tuple[str, str, int]]) -> None:
     troubled = Troubled()
     for what, name, number in story:
         troubled.do(what, name, number)
@@ -130,7 +130,7 @@ def test_any_trouble_leaves_one_copy_and_one_dc(story: list[tuple[str, str, int]
 
 @settings(max_examples=60, deadline=None)
 @given(data=st.data())
-def test_the_same_story_gives_the_same_trace(data: Any) -> None:
+def test_the_same_inputs_give_the_same_trace(data: Any) -> None:
     """Determinism: the trace depends only on the inputs."""
     story = data.draw(st.lists(troubles, max_size=4))
     traces = []

@@ -132,20 +132,20 @@ def running(members: tuple[str, ...]) -> Controller:
 
 @settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(members=st.sampled_from((("n1",), ("n1", "n2"), ("n2", "n1", "n3"))), story=st.lists(heard, max_size=12))
-def test_no_message_stops_a_crmd(members: tuple[str, ...], story: list[tuple[str, Message]]) -> None:
+def test_no_message_crashes_a_crmd(members: tuple[str, ...], story: list[tuple[str, Message]]) -> None:
     hear(running(members), story)
 
 
 @settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(story=st.lists(st.tuples(st.just("n2"), st.one_of(joins, reports)), max_size=12))
-def test_no_history_stops_a_dc(story: list[tuple[str, Message]]) -> None:
+def test_no_history_crashes_a_dc(story: list[tuple[str, Message]]) -> None:
     crmd = running(("n1",))
     view = View(
         id=ViewId(instance=1, coordinator="c"),
         quorate=True,
         members=(Member(node="n1", born_on=1), Member(node="n2", born_on=1)),
     )
-    crmd.member.membership.view = view  # n2 is taken in without an election, so that its history is heard
+    crmd.member.membership.view = view  # n2 joins without an election, so that its history is processed
     crmd.member.election.on_vote("n2", msg.JoinRequest(view=view.id, term=1, incarnation="i", feature_set="3.19.5"))
     hear(crmd, story)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Any graph, any results, any limit: the transition engine obeys the inputs, asks once, and ends."""
+"""For any graph, results and limit, the transition engine respects inputs, requests each action once, and ends."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.unit.te.test_engine import Bench, graph, pseudo, rsc
 
 @st.composite
 def graphs(draw: st.DrawFn) -> dict[int, tuple[bool, tuple[int, ...]]]:
-    """Action -> whether it is a pseudo event, and the actions before it (smaller numbers: no circles)."""
+    """Generate action -> (is a pseudo event, its inputs). Inputs have smaller numbers, so there are no cycles."""
     size = draw(st.integers(1, 12))
     return {
         number: (
@@ -71,6 +71,6 @@ def test_the_engine_obeys_the_graph_and_ends(
         look(bench.effects)
     assert len(ends) == 1
     wanted = {n for n, (is_pseudo, inputs) in plan.items() if not is_pseudo and all(done(i) for i in inputs)}
-    assert aborted or set(requested) == wanted, "what may run has run"
+    assert aborted or set(requested) == wanted, "every runnable action must have run"
     everything = all(done(n) for n in plan)
     assert (ends[0].outcome == "complete") == everything or aborted

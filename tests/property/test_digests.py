@@ -90,7 +90,7 @@ def rewrite_as_0_1_0(entry, result, traits):
 
 
 def started(parameters, by_0_1_0=False, operations=MONITOR):
-    """The history after the start and the monitor that the scheduler has ordered."""
+    """Return the history after the start and the monitor that the scheduler has requested."""
     history, traits = [], traits_of(parameters)
     for action in actions(cluster(parameters, operations=operations)):
         interval_ms = int(action.meta.get("interval", "0"))

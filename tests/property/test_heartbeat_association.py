@@ -27,13 +27,13 @@ class End:
     sent: dict[int, list[Frame]] = field(default_factory=dict)
     """By session, what was submitted in it."""
     received: dict[int, list[Frame]] = field(default_factory=dict)
-    """By the peer's session, what was handed over."""
+    """By the peer's session, the frames that were delivered."""
 
     def __post_init__(self) -> None:
         self.known = (self.association.session, self.association.outgoing)
 
     def follow(self) -> None:
-        """A session that only got a new number takes along what was submitted in it."""
+        """Carry the submitted frames over to a session that was only renumbered."""
         session, outgoing = self.known
         self.known = (self.association.session, self.association.outgoing)
         if outgoing is self.association.outgoing and session != self.association.session:
@@ -58,7 +58,7 @@ class Wire:
             end.association.begin(self.now, [])
 
     def turn(self) -> None:
-        """One millisecond."""
+        """Advance by one millisecond."""
         self.now += 1
         arrived = sorted(entry for entry in self.under_way if entry[0] <= self.now)
         self.under_way = [entry for entry in self.under_way if entry[0] > self.now]
@@ -139,7 +139,7 @@ orders = st.lists(
     delay_ms=st.integers(1, 40),
     orders=orders,
 )
-def test_in_order_once_and_only_of_the_present_session(
+def test_delivery_is_in_order_once_and_from_the_current_session(
     seed: int, loss: float, doubling: float, delay_ms: int, orders: list[tuple[str, object, object]]
 ) -> None:
     wire = Wire(seed, loss, doubling, delay_ms)

@@ -53,7 +53,7 @@ def test_messages_arrive_in_order_and_once(
     [Weather(), Weather(loss=0.05, doubling=0.05, delay_ms=(1, 4)), Weather(loss=0.2, delay_ms=(1, 20))],
     ids=["calm", "bad", "awful"],
 )
-def test_five_megabytes_pass_in_every_weather(weather: Weather) -> None:
+def test_five_megabytes_arrive_under_all_network_conditions(weather: Weather) -> None:
     world = World(["a", "b"], config="deadtime 60\ninitdead 60")
     world.start()
     world.run(1_000)
@@ -78,10 +78,10 @@ def test_five_megabytes_pass_in_every_weather(weather: Weather) -> None:
         max_size=25,
     ),
 )
-def test_after_any_trouble_the_cluster_is_whole_again(
+def test_the_cluster_recovers_from_any_faults(
     seed: int, weather: Weather, troubles: list[tuple[str, str, str, int]]
 ) -> None:
-    """No assertion of the cores fails on the way, and with fair weather everybody is active and reachable."""
+    """No assertion of the cores fails, and all nodes are active and reachable once the network is healthy."""
     world = World(["a", "b", "c"], seed=seed)
     world.start()
     world.weather = weather

@@ -68,7 +68,7 @@ anything = st.recursive(
 
 
 @given(st.sampled_from(["NS_ha_data", "NS_ha_ack"]), st.one_of(st.binary(max_size=40), anything.map(encode)))
-def test_nonsense_that_is_packed_is_a_wire_error(kind: str, data: bytes) -> None:
+def test_packed_garbage_is_a_wire_error(kind: str, data: bytes) -> None:
     with contextlib.suppress(WireError):
         from_fields(Fields([("t", kind), ("p", data)]))
 
@@ -92,13 +92,13 @@ nonsense = st.one_of(texts, st.binary(max_size=9), st.sampled_from(["NS_ha_data"
 
 
 @given(st.dictionaries(st.sampled_from(FIELD_NAMES), nonsense))
-def test_nonsense_in_an_association_is_a_wire_error(items: dict[str, str | bytes]) -> None:
+def test_garbage_in_an_association_is_a_wire_error(items: dict[str, str | bytes]) -> None:
     with contextlib.suppress(WireError):
         from_fields(Fields(items.items()))
 
 
 @given(st.binary(max_size=400))
-def test_bytes_from_nowhere(data: bytes) -> None:
+def test_arbitrary_bytes_raise_only_wire_errors(data: bytes) -> None:
     for packet in (data, b"###\n" + data, b">>>\n" + data + b"\n<<<\n\0"):
         with contextlib.suppress(WireError):
             unpack(packet, KEY)
@@ -128,8 +128,8 @@ def mutate(packet: bytes, changes: list[tuple[float, str, int]]) -> bytes:
 
 @settings(max_examples=300)
 @given(st.sampled_from([ACK, STATUS]), mutations)
-def test_mutated_real_packets_with_a_true_signature(packet: bytes, changes: list[tuple[float, str, int]]) -> None:
-    """An authentic sender that speaks nonsense: signed anew after the mutation, so that parsing gets that far."""
+def test_mutated_real_packets_with_a_valid_signature(packet: bytes, changes: list[tuple[float, str, int]]) -> None:
+    """An authenticated sender sends garbage. Packets are signed after the mutation, so that they reach the parser."""
     body = mutate(packet[: packet.index(b"%%%\n")], changes) + b"%%%\n"
     signature = CRC.sign(body).encode()
     with contextlib.suppress(WireError):
@@ -138,8 +138,8 @@ def test_mutated_real_packets_with_a_true_signature(packet: bytes, changes: list
 
 @settings(max_examples=60, deadline=None)
 @given(st.integers(0, 10_000), mutations)
-def test_no_mutated_packet_of_the_cluster_stops_a_core(index: int, changes: list[tuple[float, str, int]]) -> None:
-    """Packets of a running cluster, mutated and signed anew with its own key, given to a core: it goes on."""
+def test_no_mutated_packet_of_the_cluster_crashes_a_core(index: int, changes: list[tuple[float, str, int]]) -> None:
+    """A core survives packets of a running cluster that were mutated and signed again with the cluster's key."""
     world = World(["a", "b"])
     recorded: list[Packet] = []
     travel = world.travel

@@ -45,7 +45,7 @@ def start() -> bytes:
 
 @settings(max_examples=SEQUENCES, deadline=None)
 @given(st.integers(min_value=0))
-def test_a_kept_model_decides_as_a_new_one(seed: int) -> None:
+def test_incremental_scheduling_equals_a_full_run(seed: int) -> None:
     chance = random.Random(seed)
     follower = Follower(start())
     now_s = NOW

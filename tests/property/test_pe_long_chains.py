@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Chains longer than anybody has them, decided in a process of their own (`tests.unit.pe.long_chain`)."""
+"""Extremely long chains of constraints, scheduled in a separate process (`tests.unit.pe.long_chain`)."""
 
 from __future__ import annotations
 
