@@ -39,9 +39,9 @@ class Removals(Watcher):
     def __init__(self, world: World) -> None:
         self.world = world
         self.lost: dict[tuple[int, str], int] = {}
-        """(instance, node): when it was told first, in ms."""
+        """By (instance, node): when the exclusion was first reported, in ms."""
         self.told: dict[str, tuple[int, tuple[str, ...]]] = {}
-        """By node: when it was told its present view, and the members."""
+        """By node: when it received its current view, and the members."""
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
         if process.name != "ccm" or not isinstance(effect, Send) or not isinstance(effect.message, MembershipEvent):
@@ -61,7 +61,7 @@ class Standstills:
     chance: Random
     waits: Callable[[Random, list[str]], tuple[int, str, int]]
     long_ones: dict[str, list[tuple[int, int]]] = field(default_factory=dict)
-    """By node: from when to when it stood for so long that it may have been silent for SHORTEST_MS."""
+    """By node: the start and end of each freeze that may have silenced it for SHORTEST_MS."""
 
     def next(self) -> None:
         wait_ms, name, lasts_ms = self.waits(self.chance, list(self.cluster.world.nodes))
@@ -80,7 +80,7 @@ class Standstills:
 
 
 def _pauses(chance: Random, names: list[str]) -> tuple[int, str, int]:
-    """Every ten seconds or so one machine stands still for 0.1 to 2 s."""
+    """Freeze one machine for 0.1 to 2 s about every ten seconds."""
     return chance.randrange(5_000, 15_000), chance.choice(names), chance.randrange(100, 2_000)
 
 

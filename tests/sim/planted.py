@@ -128,7 +128,7 @@ class EverQuorateCcm(Planted):
 
 
 class FlatteredCcm(Planted):
-    """Takes every grant in the tie-breaker's register for an old one, and overwrites it."""
+    """Treats every grant in the tie-breaker's register as stale, and overwrites it."""
 
     worker = "ccm"
 
@@ -140,7 +140,7 @@ class FlatteredCcm(Planted):
 
 
 class CredulousCcm(Planted):
-    """Believes of a refused claim that it was written."""
+    """Treats a refused claim as written."""
 
     worker = "ccm"
 
@@ -279,7 +279,7 @@ class HastyStonith(Planted):
 
 
 class CredulousStonith(Planted):
-    """Takes a failure or timeout of its device for a confirmation."""
+    """Treats a failure or timeout of its device as a confirmation."""
 
     worker = "stonithd"
 
@@ -303,7 +303,7 @@ class PoliteHeartbeat(Planted):
 
 
 class RashHeartbeat(Planted):
-    """Takes a closed port for the node's death, at once."""
+    """Declares a node dead as soon as its port is closed."""
 
     worker = "heartbeat"
     verdict: NodeState = "dead"
@@ -324,13 +324,13 @@ class RashHeartbeat(Planted):
 
 
 class GullibleHeartbeat(RashHeartbeat):
-    """Takes a closed port for a clean shutdown, so that there is neither fencing nor a takeover grace."""
+    """Treats a closed port as a clean shutdown, so that there is neither fencing nor a takeover grace."""
 
     verdict = "left"
 
 
 class TrustingCrmd(Planted):
-    """Takes every lost node for cleanly shut down, so that there is neither fencing nor a takeover grace."""
+    """Treats every lost node as cleanly shut down, so that there is neither fencing nor a takeover grace."""
 
     worker = "crmd"
 
@@ -366,7 +366,7 @@ class HeedlessCrmd(Planted):
 
 
 class ImpatientStonith(Planted):
-    """Takes a node for reset by its watchdog a second after its loss."""
+    """Assumes that a node was reset by its watchdog one second after its loss."""
 
     worker = "stonithd"
 

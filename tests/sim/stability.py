@@ -78,7 +78,7 @@ def _one_way(cluster: Cluster) -> None:
 
 
 def _flip_flop(cluster: Cluster) -> None:
-    """The last node's cable is out and in by turns, 20 s each time, three times."""
+    """Disconnect and reconnect the last node three times, for 20 s each."""
     names = _names(cluster)
     last = names[-1]
 
@@ -109,7 +109,7 @@ def _crashing(names: list[str]) -> list[str]:
 
 
 def _switch_reboots(cluster: Cluster) -> None:
-    """Nothing passes for 30 s."""
+    """Drop all packets for 30 s."""
     cluster.world.network.quality.loss = 1.0
 
     def back() -> None:
@@ -200,11 +200,11 @@ def main(arguments: list[str]) -> int:
     options = parser.parse_args(arguments)
     print("| nodes | event | healthy left out | views | agreed after, ms | bytes/s a node, at rest | through it |")
     print("|---|---|---|---|---|---|---|")
-    gc.disable()  # a world makes next to no garbage, and a large one takes long to look through
+    gc.disable()  # a simulation creates almost no garbage, and scanning a large one is slow
     for count in options.sizes or SIZES:
         settled = settle(count, "fast" if options.fast else "default")
         for case in (case for case in CASES if options.case in case.name):
-            # Each event strikes a copy: the start of a large cluster takes longer than most of them.
+            # Each fault is injected into a copy, because starting a large cluster takes longer than most faults.
             copy = multiprocessing.get_context("fork").Process(target=show, args=(case, *settled))
             copy.start()
             copy.join()

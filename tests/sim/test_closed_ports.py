@@ -45,7 +45,7 @@ class Ears(Watcher):
 
 
 def serving(options: dict[str, str], words: list[str] = WORDS, seed: int = 1) -> Cluster:
-    """web runs on n2, and the detectors have learnt that the network loses packets, and at times all for a second."""
+    """Run web on n2, after the detectors have adapted to packet loss and to occasional outages of one second."""
     cluster = Cluster(make_world(NODES, options, seed))
     cluster.start(NODES)
     cluster.world.run_for(1_000)
@@ -89,12 +89,12 @@ def test_a_dead_stack_is_fenced_sooner_than_a_dead_machine() -> None:
     assert ordered_ms < confirmed_ms <= started_ms
 
 
-def test_a_fixed_deadtime_is_waited_for() -> None:
+def test_a_fixed_deadtime_is_not_shortened() -> None:
     ordered_ms, *_ = failover_ms(serving(FIXED), stack_dies, *FENCING)
     assert ordered_ms >= DEADTIME_MS
 
 
-def test_without_fencing_the_grace_is_kept_for_a_node_whose_firewall_lies() -> None:
+def test_without_fencing_the_grace_is_kept_if_a_firewall_fakes_a_closed_port() -> None:
     """It is declared dead at the minimum deadtime, notices the partition only at deadtime, and still stops in time."""
 
     def rejects(cluster: Cluster) -> None:
@@ -107,7 +107,7 @@ def test_without_fencing_the_grace_is_kept_for_a_node_whose_firewall_lies() -> N
     assert LEAST_MS <= dead_ms < SOON_MS < stopped_ms < LEAST_MS + 30_000 <= started_ms
 
 
-def test_a_heartbeat_that_is_replaced_costs_nothing() -> None:
+def test_a_heartbeat_restart_does_not_disturb_the_cluster() -> None:
     cluster = serving(ADAPTIVE)
     world, ears, lines = cluster.world, Ears(cluster), len(cluster.world.trace)
     for _ in range(40):
@@ -131,7 +131,9 @@ def test_a_heartbeat_that_is_replaced_costs_nothing() -> None:
     ],
     ids=["told", "bcast", "off", "paused", "no way there", "no way back", "all is lost"],
 )
-def test_only_a_running_kernel_within_reach_tells(medium: str, more: Callable[[Cluster], None], is_told: bool) -> None:
+def test_only_a_reachable_running_kernel_reports_a_closed_port(
+    medium: str, more: Callable[[Cluster], None], is_told: bool
+) -> None:
     cluster = Cluster(make_world(NODES[:2], {"medium": medium, "layers": "ground"}, 1))
     cluster.start(NODES[:2])
     cluster.world.run_for(2_100)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The whole production stack under virtual time: equal runs, crashes between any two effects, recordings."""
+"""The whole production stack under virtual time: determinism, crashes between any two effects, and recordings."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def whole_run(seed: int) -> str:
     return Swarm(seed, make_world, swarm_configuration).run().fingerprint
 
 
-def test_equal_seeds_are_equal_runs_under_any_hash_seed() -> None:
+def test_equal_seeds_give_equal_runs_under_any_hash_seed() -> None:
     program = "from tests.sim.test_cluster import whole_run; print(whole_run(3))"
     prints = {
         subprocess.run(
@@ -92,7 +92,7 @@ def test_a_crash_between_any_two_effects_of_a_failover(node: str, worker: str, e
     cluster.run_until_idle(120_000)
     assert len(cluster.places().get("web", [])) == 1
     fences = sum(line.kind == "fence" and line.text == "reboot n2" for line in world.trace)
-    assert 1 <= fences <= 2, "a DC that dies before it wrote the fencing down may have it done again, once"
+    assert 1 <= fences <= 2, "a DC that dies before it records the fencing may cause one more fencing"
 
 
 def test_recordings_of_every_worker_replay_to_equal_effects() -> None:
@@ -121,12 +121,12 @@ def test_recordings_of_every_worker_replay_to_equal_effects() -> None:
         (Header("apphbd", "n1", {}), "no core of 'apphbd'"),
     ],
 )
-def test_a_recording_that_cannot_be_built_again_is_refused(header: Header, reason: str) -> None:
+def test_a_recording_whose_core_cannot_be_rebuilt_is_refused(header: Header, reason: str) -> None:
     with pytest.raises(RecordingError, match=reason):
         build_recorded(header)
 
 
-def test_a_plan_is_its_seed_and_nothing_else() -> None:
+def test_a_plan_depends_only_on_its_seed() -> None:
     assert plan(5) == plan(5)
     assert len({plan(seed) for seed in range(200)}) > 150
     assert {plan(seed).fencing for seed in range(50)} == {True, False}

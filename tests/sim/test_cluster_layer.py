@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""heartbeat and ccm together, under virtual time: swarm, crashes between any two effects, equal runs."""
+"""heartbeat and ccm together, under virtual time: random faults, crashes between any two effects, and determinism."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def test_nodes_are_added_and_deleted_under_random_faults(seed: int) -> None:
     assert result.ok, f"{result.failure}\nreplay: tests.sim.cluster_layer.cluster_layer_run({seed})"
 
 
-def test_equal_seeds_are_equal_runs_under_any_hash_seed() -> None:
+def test_equal_seeds_give_equal_runs_under_any_hash_seed() -> None:
     program = "from tests.sim.cluster_layer import cluster_layer_run; print(cluster_layer_run(11).fingerprint)"
     prints = {
         subprocess.run(
@@ -75,7 +75,7 @@ def test_equal_seeds_are_equal_runs_under_any_hash_seed() -> None:
 @pytest.mark.parametrize("worker", ["heartbeat", "ccm"])
 @pytest.mark.parametrize("effects", range(0, 60, 2))
 def test_a_crash_between_any_two_effects_of_a_join(worker: str, effects: int) -> None:
-    """n3 joins while a worker of n2, its peer, dies after so many more effects: one view of all three comes of it."""
+    """A worker of n2 crashes after a given number of effects while n3 joins. All three still end in one view."""
     world = make_cluster_layer(NODES, {}, 5)
     cluster = Cluster(world)
     cluster.start(["n1", "n2"])
@@ -89,7 +89,7 @@ def test_a_crash_between_any_two_effects_of_a_join(worker: str, effects: int) ->
     assert {node for node, _ in views.views[newest.pop()].members} == set(NODES)
 
 
-def test_a_node_with_a_bad_cable_does_not_make_the_others_talk() -> None:
+def test_a_flapping_node_causes_no_message_storm() -> None:
     """The node keeps leaving and joining, and every node forwards its connectivity reports."""
     names = [*NODES, "n4", "n5", "n6"]
     world = make_cluster_layer(names, {}, 5)
@@ -103,7 +103,7 @@ def test_a_node_with_a_bad_cable_does_not_make_the_others_talk() -> None:
     assert all(messages.sent[name] < 30 * MAX_MESSAGES_PER_S for name in names[:-1]), messages.sent
 
 
-def test_of_nodes_that_crash_together_the_others_speak_once() -> None:
+def test_simultaneous_crashes_cause_one_report_per_survivor() -> None:
     """The nodes are declared dead one after the other, because their last keepalives came at different times.
 
     Each ccm sends one report, the coordinator proposes one view, and each ccm accepts it.
@@ -166,7 +166,7 @@ def test_a_heavy_node_outweighs_two_light_ones() -> None:
 
 
 @pytest.mark.parametrize("seed", range(1, 7))
-def test_any_cuts_among_many_nodes_end_in_agreed_views_and_silence(seed: int) -> None:
+def test_any_link_failures_in_a_large_cluster_end_in_agreed_views_and_no_traffic(seed: int) -> None:
     """In a cluster this large, only some nodes forward a report, and changes are reviewed in batches."""
     names = [f"n{number}" for number in range(1, 12)]
     chance, messages = Random(seed), CcmMessages(len(names))
@@ -191,7 +191,7 @@ def test_any_cuts_among_many_nodes_end_in_agreed_views_and_silence(seed: int) ->
     assert not messages.sent
 
 
-def test_a_slow_disk_costs_nobody_its_place_when_a_node_is_added(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_slow_disk_evicts_no_member_when_a_node_is_added(monkeypatch: pytest.MonkeyPatch) -> None:
     world = make_world(["n1", "n2", "n3", "n4"], {"profile": "fast", "listed": "3"}, 1)
     cluster = Cluster(world)
     cluster.start(["n1", "n2", "n3"])

@@ -51,7 +51,7 @@ class Group(Watcher):
             program.send(ClearNode(node=word))
 
 
-def test_all_hear_all_in_order_beyond_the_window_and_then_there_is_silence() -> None:
+def test_all_receive_everything_in_order_beyond_the_window_and_then_go_idle() -> None:
     group, words = Group(), [str(number) for number in range(2 * WINDOW + 5)]
     group.world.network.quality.loss = 0.1
     group.send("n2", *words)
@@ -63,7 +63,7 @@ def test_all_hear_all_in_order_beyond_the_window_and_then_there_is_silence() -> 
 
 
 @pytest.mark.parametrize(("sender", "witness"), [("n4", "n1"), ("n4", "n3"), ("n1", "n2"), ("n1", "n4")])
-def test_last_words_that_one_has_heard_reach_all_survivors_before_the_view(sender: str, witness: str) -> None:
+def test_a_lost_nodes_partly_delivered_messages_reach_all_survivors_before_the_view(sender: str, witness: str) -> None:
     group = Group()
     survivors = [node for node in NODES if node != sender]
     for node in survivors:
@@ -77,7 +77,7 @@ def test_last_words_that_one_has_heard_reach_all_survivors_before_the_view(sende
     assert [group.heard[node] for node in survivors] == [["last", "words", "view of 3"]] * 3
 
 
-def test_what_all_have_costs_a_change_of_view_nothing() -> None:
+def test_messages_that_all_members_have_need_no_flush_at_a_view_change() -> None:
     group = Group()
     group.cluster.power_off("n4")
     group.send("n2", "never stable")
@@ -86,7 +86,7 @@ def test_what_all_have_costs_a_change_of_view_nothing() -> None:
     assert (group.between_ccms["Accept"], group.between_ccms["Flush"]) == (2, 0)
 
 
-def test_what_is_said_while_a_view_is_agreed_is_heard_in_it() -> None:
+def test_messages_sent_during_a_view_change_are_delivered_in_the_new_view() -> None:
     group = Group()
     group.cluster.power_off("n4")
     group.world.run_for(700)
@@ -98,7 +98,7 @@ def test_what_is_said_while_a_view_is_agreed_is_heard_in_it() -> None:
 
 
 @pytest.mark.parametrize("worker", ["heartbeat", "ccm"])
-def test_what_dies_with_a_worker_of_the_receiver_is_cast_again(worker: str) -> None:
+def test_messages_lost_in_a_receivers_worker_crash_are_resent(worker: str) -> None:
     group = Group()
     group.send("n2", "before")
     group.world.run_for(50)
@@ -112,7 +112,7 @@ def test_what_dies_with_a_worker_of_the_receiver_is_cast_again(worker: str) -> N
     assert [word for word in group.heard["n3"] if word != "view of 4"] == ["before", "lost", "after"]
 
 
-def test_a_flood_is_cut_off_and_told_of_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_flood_is_dropped_and_logged_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(multicast, "MAX_WAITING", 10)
     group, words = Group(), [str(number) for number in range(WINDOW + 50)]
     group.cluster.power_off("n4")
@@ -145,7 +145,7 @@ class OlderN3(Planted):
         return event
 
 
-def test_a_member_of_an_older_release_hears_it_too() -> None:
+def test_a_member_of_an_older_release_receives_multicasts_too() -> None:
     group = Group(wrap=lambda node, worker, machine: OlderN3(machine, node) if worker == "ccm" else machine)
     words = [str(number) for number in range(WINDOW + 5)]
     group.send("n2", *words)
@@ -154,9 +154,9 @@ def test_a_member_of_an_older_release_hears_it_too() -> None:
 
 
 @pytest.mark.parametrize("seed", range(1, 13))
-def test_all_speak_while_links_and_workers_come_and_go(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_all_nodes_multicast_while_links_and_workers_fail(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     if seed % 2:
-        monkeypatch.setattr(review, "NODES_PER_REVIEW_MS", 1)  # news is gathered, as in a large cluster
+        monkeypatch.setattr(review, "NODES_PER_REVIEW_MS", 1)  # changes are batched, as in a large cluster
     group, chance = Group(seed), Random(seed)
     group.world.network.quality.loss, group.world.network.quality.jitter_us = 0.05, 5_000
     for number in range(300):

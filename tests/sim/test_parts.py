@@ -13,7 +13,7 @@ from ha.sim.configuration import ConfigurationError, to_xml
 
 
 @given(st.lists(st.integers(0, 50), max_size=60), st.data())
-def test_the_agenda_keeps_time_and_then_order(times: list[int], data: st.DataObject) -> None:
+def test_the_agenda_sorts_by_time_and_then_by_insertion(times: list[int], data: st.DataObject) -> None:
     agenda = Agenda()
     done: list[tuple[int, int]] = []
     tickets = [agenda.at(at, lambda n=n: done.append((agenda.now_us, n))) for n, at in enumerate(times)]  # type: ignore[misc]
@@ -40,7 +40,7 @@ def test_the_wall_clock_is_the_boot_clock_and_an_offset() -> None:
     assert unix_ms == 1_700_000_000_000 + 60_000 - 3_000
 
 
-def test_words_become_the_cib_schema() -> None:
+def test_the_configuration_syntax_compiles_to_cib_xml() -> None:
     assert to_xml(
         [
             "property stonith-enabled=false",
@@ -78,6 +78,6 @@ def test_words_become_the_cib_schema() -> None:
         ("primitive web lsb:web params x", "no NAME=VALUE"),
     ],
 )
-def test_what_is_not_understood_is_named(line: str, reason: str) -> None:
+def test_invalid_syntax_is_reported(line: str, reason: str) -> None:
     with pytest.raises(ConfigurationError, match=reason):
         to_xml([line])

@@ -20,7 +20,7 @@ def run(seed: int, *, cluster_layer_only: bool, wrap: Wrap | None) -> Result:
 
 
 @pytest.mark.parametrize("plant", PLANTS, ids=lambda plant: plant.name)
-def test_the_swarm_finds(plant: Plant) -> None:
+def test_the_swarm_finds_the_planted_bug(plant: Plant) -> None:
     """Some seed violates the expected guarantee with the bug, and passes without it."""
     found: list[str] = []
     for seed in (plant.likely, *range(1, plant.seeds + 1)):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Recordings: every event and effect survives the way through bytes; garbage is refused; a replay finds differences."""
+"""Recordings: events and effects survive serialisation, garbage is refused, and a replay finds differences."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ EFFECTS: list[Effect] = [
 ]
 
 
-def test_what_was_recorded_is_read_back() -> None:
+def test_a_recording_survives_a_round_trip() -> None:
     entries: list[Header | Step] = [Header("ccm", "n1", {"nodes": ("n1", "n2"), "options": {"x": 1}})]
     entries += [Step(number, event, EFFECTS) for number, event in enumerate(EVENTS)]
     data = b"".join(map(frame, entries))
@@ -83,7 +83,7 @@ class Stranger(msgspec.Struct):
     value: int
 
 
-def test_types_that_are_not_ours_are_refused_both_ways() -> None:
+def test_foreign_types_are_refused_in_writing_and_reading() -> None:
     with pytest.raises(RecordingError, match="no type of ours"):
         frame(Step(1, Finished("x", Stranger(1)), []))
     body = msgspec.msgpack.encode(["object", "subprocess:Popen", "true"])

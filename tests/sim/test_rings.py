@@ -24,7 +24,7 @@ def test_the_swarm_is_green(seed: int) -> None:
     assert result.ok, "\n".join([result.failure, *result.trace[-60:]])
 
 
-def test_a_seed_is_replayed_to_the_same_run_and_is_another_on_the_first_ground(
+def test_a_seed_is_reproducible_and_differs_between_cluster_layers(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     options = parser().parse_args(["replay", "2", "--ground", "rings"])
@@ -47,7 +47,7 @@ class Late:
         return self.door.step(event, now)
 
 
-def test_without_fencing_p1_rests_on_the_time_that_the_page_promises() -> None:
+def test_without_fencing_single_instance_depends_on_the_documented_time_limit() -> None:
     def wrap(node: str, worker: str, machine: Machine) -> Machine:
         return Late(machine) if worker == "ccm" else machine
 
@@ -64,6 +64,6 @@ def test_without_fencing_p1_rests_on_the_time_that_the_page_promises() -> None:
         ("ground=sand", "unknown cluster layer sand"),
     ],
 )
-def test_what_it_cannot_do_is_refused(options: str, refusal: str) -> None:
+def test_unsupported_features_are_refused(options: str, refusal: str) -> None:
     with pytest.raises(ScenarioError, match=refusal):
         Scenario(make_world, SCENARIOS).run(f"cluster 2 {options}\n")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The scenario runner itself, with toy machines: blocks, traces, differences, mistakes."""
+"""The scenario runner itself, with toy machines: blocks, traces, differences and errors."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def run(text: str) -> Outcome:
     return Scenario(make_world, Path(__file__).parent).run(text)
 
 
-def test_a_true_trace_agrees_and_prints_the_same_file() -> None:
+def test_a_matching_trace_passes_and_prints_the_same_file() -> None:
     outcome = run(TEXT)
     assert outcome.differences == []
     assert printed(outcome.blocks) == TEXT
@@ -56,7 +56,7 @@ def test_a_true_trace_agrees_and_prints_the_same_file() -> None:
         ("nothing runs\n", "nothing runs\nmore\n", "expected also 'more'"),
     ],
 )
-def test_another_trace_is_told_by_its_first_line(old: str, new: str, difference: str) -> None:
+def test_a_different_trace_is_reported_at_its_first_difference(old: str, new: str, difference: str) -> None:
     [found] = run(TEXT.replace(old, new)).differences
     assert difference in found
 
@@ -71,12 +71,12 @@ def test_another_trace_is_told_by_its_first_line(old: str, new: str, difference:
         ("cluster 1\nstart n1\nexpect web on n1", "web is on no node"),
     ],
 )
-def test_mistakes_are_named(text: str, reason: str) -> None:
+def test_errors_are_reported(text: str, reason: str) -> None:
     with pytest.raises(ScenarioError, match=reason):
         run(text)
 
 
-def test_what_an_operator_cannot_do_is_part_of_the_trace() -> None:
+def test_a_failed_operator_command_is_part_of_the_trace() -> None:
     outcome = run("cluster 1\nstart n1\nkill n9 attrd\nkill n1 cib\n")
     assert [line.split("operator ")[-1] for line in outcome.blocks[0].actual[-3:]] == [
         "kill n9 attrd: there is no node n9; there are n1",

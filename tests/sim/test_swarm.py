@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The swarm as an operator calls it: HA_SIM_SEEDS seeds of the whole stack, on two cores; and the exit codes."""
+"""The swarm's command line: HA_SIM_SEEDS seeds of the whole stack on two cores, and the exit codes."""
 
 from __future__ import annotations
 
@@ -32,26 +32,26 @@ LATER_KINDS = (
 
 FOUND = (
     319,  # a rejoin while a slow stop runs made the DC believe that the resource was gone, and start it again
-    615,  # a member had led and reported to itself meanwhile: the DC waited for ever for results it never received
+    615,  # a member had been DC and reported to itself meanwhile: the DC waited for ever for those results
     730,  # of two nodes the one without the survivor's CIB fenced it and took over
     2197,  # a node lost while it was leaving and starting a service was not fenced before that started elsewhere
     613,  # an expired timer was cancelled before its event, by effects that had waited for the disk
     10437,  # of two nodes with a tie-breaker one that had come back without the CIB of the other was granted alone
-    5091,  # without fencing, what a lost node was just starting was in nobody's status, and started elsewhere
+    5091,  # without fencing, a resource that a lost node was starting was in no status, and started elsewhere
     5219,  # a deleted node that came back waited for ever for nodes that ignore it
     70,  # the grace of an old loss let a node start what the lost one had started in the other partition since
     315,  # a view without quorum was split, the next one waited for the tie-breaker, and both sides had a DC
-    770,  # a new attrd's question for the tables overtook what its predecessor had multicast
-    3850,  # a partitioned node took a stop that had failed for the end of its service, and kept its watchdog quiet
+    770,  # a new attrd's request for the tables overtook its predecessor's multicasts
+    3850,  # a partitioned node treated a failed stop as successful, and kept petting its watchdog
     3000122,  # the source of a migration had a late clock: an old stop on the target seemed to have come after it
-    3000279,  # a migration was killed for an urgent stop when its guest had gone over, and nobody looked there
-    3001053,  # what a node was allowed to leave running was managed again before it had gone
-    3002942,  # a start waited behind a stop, whose end told a new DC that the service was stopped
-    3003172,  # the source of a migration was partitioned, stopped, and came back as DC: nobody knew of the guest
-    3003178,  # a node left running what waited for another node, and a later DC did not know
-    3004207,  # the source of a migration booted, and the DC was lost: nobody knew of the guest
+    3000279,  # a migration was killed for an urgent stop after its guest had moved, and the target was not probed
+    3001053,  # a resource that a node was allowed to leave running became managed again before the node had gone
+    3002942,  # a start was queued behind a stop, whose result made a new DC believe that the service was stopped
+    3003172,  # the source of a migration was partitioned, stopped, and came back as DC: the guest was untracked
+    3003178,  # a node left a resource running that waited for another node, and a later DC did not know
+    3004207,  # the source of a migration rebooted, and the DC was lost: the guest was untracked
     7004111,  # a guest that was wanted elsewhere before its source was cleaned up was restarted
-    7007712,  # a newcomer that had not heard of a lost node's watchdog made the others forget it
+    7007712,  # a joining node that did not know of a lost node's watchdog made the others forget it
     7007941,  # the source of a migration was unreachable, and was told to stop for ever
     7008364,  # a failure expired before it was acted on, and the dead service counted as running
     7009597,  # stonithd sent a result during an election, and the former DC wrote to the CIB
@@ -65,7 +65,7 @@ FOUND = (
     8004124,  # a node that had to leave stopped a guest that had not come yet
     8021852,  # a resource was deleted while it was probed: it was forgotten, and ran on
     8600193,  # the simulator's own fault: the scheduler cancels a failed monitor for ever, as Pacemaker's does
-    9021569,  # a partitioned DC left running what it alone had been told not to manage
+    9021569,  # a partitioned DC left a resource running that only it knew to be unmanaged
     9021667,  # the same with its node's maintenance
     10001221,  # a monitor that was cancelled before its first result stayed in the status as pending
     12100164,  # a frozen DC sent a start whose record it had committed alone
@@ -96,7 +96,7 @@ def test_seeds_that_found_bugs(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", [4000012, 4000015, 4000016])
 def test_a_disaster_that_one_node_survives(seed: int) -> None:
-    """Of five, of two, and of four with a tie-breaker."""
+    """One node survives, out of five, out of two, and out of four with a tie-breaker."""
     done = sim("replay", str(seed))
     assert done.returncode == 0, done.stdout[-20_000:]
 
@@ -119,6 +119,6 @@ def test_replay_of_a_good_seed() -> None:
         (("recording", "README.md"), 65, "README.md"),
     ],
 )
-def test_mistakes_have_their_exit_codes(arguments: tuple[str, ...], status: int, words: str) -> None:
+def test_each_error_has_its_exit_code(arguments: tuple[str, ...], status: int, words: str) -> None:
     done = sim(*arguments)
     assert (done.returncode, words in done.stdout + done.stderr) == (status, True), done.stdout + done.stderr

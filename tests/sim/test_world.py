@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The world proved with toy machines: order, crashes, freezing, power, disk, network, determinism."""
+"""Tests the simulator with toy machines: order, crashes, freezing, power, disk, network and determinism."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def notes(world: World) -> list[str]:
     return [line.text for line in world.trace if line.kind in ("notice", "info")]
 
 
-def test_everyone_hears_every_pulse_in_order() -> None:
+def test_every_node_receives_every_pulse_in_order() -> None:
     world = started(pulse_stack(), ["n1", "n2", "n3"])
     world.run_for(2_000)
     for listener in world.nodes:
@@ -30,7 +30,7 @@ def test_everyone_hears_every_pulse_in_order() -> None:
             assert heard == list(range(1, len(heard) + 1))
 
 
-def test_a_one_way_cut_cuts_one_way() -> None:
+def test_a_one_way_link_failure_blocks_only_one_direction() -> None:
     world = started(pulse_stack(), ["n1", "n2"])
     world.network.cut("n1", "n2")
     world.run_for(1_000)
@@ -55,7 +55,7 @@ def test_loss_duplication_and_reordering_happen() -> None:
     assert len(set(heard)) < max(heard), "nothing was lost"
 
 
-def test_a_killed_worker_comes_back_and_its_peers_hear_of_both() -> None:
+def test_a_killed_worker_restarts_and_its_peers_are_notified_of_both() -> None:
     world = started(pulse_stack(), ["n1", "n2"])
     world.run_for(1_000)
     node = world.nodes["n1"]
@@ -69,7 +69,7 @@ def test_a_killed_worker_comes_back_and_its_peers_hear_of_both() -> None:
     world.run_for(100)
     successor = pulse(world, "n1")
     assert successor is not survivor
-    assert successor.count >= count - 1, "what was durable is still known"
+    assert successor.count >= count - 1, "durable state must survive"
     first = successor.events[0]
     assert isinstance(first, Started)
     assert first.incarnation != survivor.events[0].incarnation  # type: ignore[union-attr]
@@ -82,7 +82,7 @@ def test_messages_for_a_dead_worker_wait_for_its_successor() -> None:
     node.supervisor.died(node.processes["heartbeat"])
     world.run_for(1_000)
     heard = [int(value) for speaker, value in pulse(world, "n2").heard if speaker == "n1"]
-    assert heard == list(range(1, len(heard) + 1)), "a pulse that was decided while heartbeat was away is lost"
+    assert heard == list(range(1, len(heard) + 1)), "a pulse sent while heartbeat was down is lost"
 
 
 def test_a_frozen_worker_is_replaced_at_its_deadline_and_a_thawed_one_is_not() -> None:
@@ -106,7 +106,7 @@ def test_a_frozen_worker_is_replaced_at_its_deadline_and_a_thawed_one_is_not() -
     assert node.processes["attrd"] is not process
 
 
-def test_effects_after_a_persist_wait_for_the_disk_and_die_with_the_power() -> None:
+def test_effects_after_a_persist_wait_for_the_disk_and_are_lost_with_the_power() -> None:
     made: list[Script] = []
     world = started(script_stack([[Persist("a", b"1"), Note("notice", "after")]], made), ["n1"])
     world.run_until_us(100)
@@ -144,7 +144,7 @@ def test_timers_fire_once_for_the_last_arm_and_not_after_disarm() -> None:
     assert [now for _, now in made[0].events][-1] == begin + 90
 
 
-def test_a_timer_that_rang_unheard_can_still_be_disarmed() -> None:
+def test_an_expired_timer_can_be_disarmed_before_its_event_is_delivered() -> None:
     made: list[Script] = []
     first = [Arm("a", 10_050), Arm("b", 10_050)]
     world = started(script_stack([first, [Disarm("b")]], made), ["n1"])
@@ -152,7 +152,7 @@ def test_a_timer_that_rang_unheard_can_still_be_disarmed() -> None:
     assert made[0].fired() == ["a"]
 
 
-def test_a_ring_is_taken_back_by_effects_that_waited_for_the_disk() -> None:
+def test_an_expired_timer_is_cancelled_by_effects_that_waited_for_the_disk() -> None:
     made: list[Script] = []
     world = started(script_stack([[]], made), ["n1"])
     world.run_for(1_000)
@@ -179,7 +179,7 @@ def test_a_paused_machine_fires_its_timers_late() -> None:
     assert made[0].events[-1][1] >= 10_550, "BOOTTIME goes on while the machine is suspended"
 
 
-def test_a_worker_that_is_told_to_stop_says_its_last_words_and_is_gone() -> None:
+def test_a_stopped_worker_emits_its_final_effects_and_exits() -> None:
     world = started(script_stack([[]]), ["n1"])
     world.run_for(50)
     process = world.nodes["n1"].processes["attrd"]
@@ -187,17 +187,17 @@ def test_a_worker_that_is_told_to_stop_says_its_last_words_and_is_gone() -> None
     world.run_until_us(world.agenda.now_us + 100)
     assert not process.alive
     world.run_for(1_000)
-    assert "attrd" not in world.nodes["n1"].processes, "nobody asked for another one"
+    assert "attrd" not in world.nodes["n1"].processes, "no restart was requested"
 
 
-def test_what_nothing_serves_is_a_broken_invariant() -> None:
+def test_an_unhandled_effect_violates_an_invariant() -> None:
     world = World(script_stack([[Execute("x", object())]]), ["n1"], seed=1)
     world.nodes["n1"].power_on()
     with pytest.raises(AssertionError, match="nothing serves object"):
         world.run_for(100)
 
 
-def test_agents_keep_state_on_the_node_until_its_power_goes() -> None:
+def test_agents_keep_state_on_the_node_until_it_loses_power() -> None:
     world = started(script_stack([[]]), ["n1"])
     node = world.nodes["n1"]
     outcomes: list[AgentOutcome] = []
@@ -218,7 +218,7 @@ def test_agents_keep_state_on_the_node_until_its_power_goes() -> None:
     [("fails", 1, False, "started"), ("hangs", 1, True, "started"), ("lies", 0, False, "started"),
      ("slow", 0, False, "stopped")],
 )  # fmt: skip
-def test_agents_misbehave_as_told(kind: str, rc: int, timed_out: bool, state: str) -> None:
+def test_agents_misbehave_as_configured(kind: str, rc: int, timed_out: bool, state: str) -> None:
     world = started(script_stack([[]]), ["n1"])
     agents = world.nodes["n1"].agents
     agents.states["web"] = "started"
