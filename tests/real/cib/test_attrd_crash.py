@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""attrd is killed while a tool waits for its answer: agents must not fail for that."""
+"""A tool's request survives the death of attrd, so that the agent that called the tool does not fail."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def alone() -> Iterator[TestCluster]:
 
 
 def asked_of_a_dying_attrd(alone: TestCluster, *command: str) -> subprocess.CompletedProcess[str]:
-    """The request is under way, because the cib does not write, when attrd is killed."""
+    """Kill attrd while a request is pending. The request stays pending because the cib does not write."""
     cib = alone.pid_of("n1", "cib")
     os.kill(cib, signal.SIGSTOP)
     with ThreadPoolExecutor(1) as pool:
@@ -38,20 +38,20 @@ def asked_of_a_dying_attrd(alone: TestCluster, *command: str) -> subprocess.Comp
             wait_for(lambda: "value=" in alone.run("n1", *known, check=False).stdout, "attrd has heard of it")
             os.kill(alone.pid_of("n1", "attrd"), signal.SIGKILL)
         finally:
-            with contextlib.suppress(ProcessLookupError):  # the watch over hung workers may have been faster
+            with contextlib.suppress(ProcessLookupError):  # rmd may have killed it as hung already
                 os.kill(cib, signal.SIGCONT)
         return asking.result()
 
 
 @pytest.mark.parametrize("program", ["attrd_updater", "crm_attribute -N n1 -l reboot"])
-def test_a_request_outlives_the_attrd_that_it_was_asked_of(alone: TestCluster, program: str) -> None:
+def test_a_pending_request_survives_the_death_of_attrd(alone: TestCluster, program: str) -> None:
     name = f"of-{program.split()[0]}"
     done = asked_of_a_dying_attrd(alone, *program.split(), "-n", name, "-v", "7")
     assert (done.returncode, done.stderr) == (0, "")
     assert 'value="7"' in alone.run("n1", "cibadmin", "-Q", "--xpath", f"//nvpair[@name='{name}']").stdout
 
 
-def test_a_count_that_may_have_been_made_is_not_made_again(alone: TestCluster) -> None:
+def test_an_increment_with_an_unknown_outcome_is_not_retried(alone: TestCluster) -> None:
     done = asked_of_a_dying_attrd(alone, "attrd_updater", "-n", "tries", "-v", "value++")
     assert done.returncode == Exit.NOT_CONNECTED
     assert "whether tries was counted by value++ is not known" in done.stderr

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A write that takes longer than the hang deadline is done, and no worker is killed for it."""
+"""A write that takes longer than the hang deadline completes, and no worker is killed as hung."""
 
 import pytest
 
@@ -9,7 +9,7 @@ from tests.real.support import cluster
 pytestmark = pytest.mark.real
 
 
-def test_ten_thousand_primitives_kill_no_worker(tmp_path):
+def test_writing_ten_thousand_primitives_kills_no_worker(tmp_path):
     inside = '<operations><op id="r{0}-m" name="monitor" interval="10s"/></operations>'
     resources = "".join(f'<primitive id="r{i}" {AGENT}>{inside.format(i)}</primitive>' for i in range(10_000))
     (tmp_path / "resources.xml").write_text(f"<resources>{resources}</resources>")

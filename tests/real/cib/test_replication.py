@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cib in a real cluster: workers killed while it is written; what was acknowledged is everywhere, byte for byte."""
+"""Acknowledged CIB writes reach every node byte for byte, even if workers are killed during the writes."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def cluster() -> Iterator[TestCluster]:
 
 
 def write(cluster: TestCluster, node: str, request_id: str, name: str) -> Written | None:
-    """One attempt; None when the cib went away meanwhile."""
+    """Try the write once. Return None if the cib went away meanwhile."""
     xml = f'<cluster_property_set id="test"><nvpair id="test-{name}" name="{name}" value="1"/></cluster_property_set>'
     order = Write(request_id=request_id, operation="modify", scope="crm_config", xml=xml, allow_create=True)
     try:
@@ -42,7 +42,7 @@ def write(cluster: TestCluster, node: str, request_id: str, name: str) -> Writte
 
 
 def insist(cluster: TestCluster, node: str, name: str) -> Written:
-    """The same request until its fate is known."""
+    """Retry the same request until its outcome is known."""
 
     def attempt() -> Written | None:
         written = write(cluster, node, f"test-{name}", name)
@@ -57,7 +57,7 @@ def copies(cluster: TestCluster) -> list[CibCopy]:
 
 
 def equal(cluster: TestCluster) -> list[CibCopy]:
-    """Every node's CIB, once they are the same."""
+    """Wait until the CIBs of all nodes are equal, and return them."""
 
     def settled() -> list[CibCopy]:
         found = copies(cluster)
@@ -86,7 +86,7 @@ def test_no_acknowledged_write_is_lost_when_cibs_are_killed(cluster: TestCluster
     assert not missing
 
 
-def test_a_frozen_cib_stops_no_reader(cluster: TestCluster) -> None:
+def test_a_frozen_cib_does_not_block_readers(cluster: TestCluster) -> None:
     node = cluster.layout.nodes[-1]
     pid = wait_for(lambda: cluster.pid_of(node, "cib"), "the cib lives")
     before = CibReader(cluster.layout.root(node)).read()
@@ -102,7 +102,7 @@ def test_a_frozen_cib_stops_no_reader(cluster: TestCluster) -> None:
     assert after.version > before.version
 
 
-def test_refusals_reach_the_command_line(cluster: TestCluster) -> None:
+def test_the_command_line_reports_rejected_writes(cluster: TestCluster) -> None:
     node = cluster.layout.nodes[-1]
     xml = '<rsc_location id="l" rsc="ghost" node="x" score="1"/>'
     refused = cluster.run(node, "cibadmin", "-C", "-o", "constraints", "-X", xml, check=False)
@@ -116,8 +116,8 @@ def as_user(cluster: TestCluster, node: str, user: str, *command: str) -> subpro
     return cluster.run(node, "env", f"CIB_user={user}", *command, check=False)
 
 
-def test_acls_hold_for_the_tools_of_a_user(cluster: TestCluster) -> None:
-    """As root, with the rights of another (CIB_user): he sees and changes what his role says, and no more."""
+def test_acls_apply_to_the_tools_of_a_user(cluster: TestCluster) -> None:
+    """Root acts as another user (CIB_user), and can read and change only what that user's role allows."""
     node = cluster.layout.nodes[-1]
     where = "//crm_config//nvpair[@name='mine']"
     role = f'<acl_role id="r"><acl_permission id="r-w" kind="write" xpath="{where}"/></acl_role>'
@@ -144,7 +144,7 @@ def test_acls_hold_for_the_tools_of_a_user(cluster: TestCluster) -> None:
 
 @contextlib.contextmanager
 def failing_disk(cluster: TestCluster, node: str) -> Iterator[None]:
-    """A file where the folder of the node's cib was: nothing can be written there."""
+    """Replace the node's CIB folder with a file, so that every write there fails."""
     folder = cluster.layout.root(node).cib_dir
     aside = folder.with_name("aside")
     folder.rename(aside)
@@ -160,7 +160,7 @@ def complains(cluster: TestCluster, asked: str, victim: str) -> bool:
     return f"{victim} cannot write the CIB to its disk" in cluster.run(asked, "ha", "status").stdout
 
 
-def test_while_the_disk_of_one_node_fails_the_others_store_what_changes(cluster: TestCluster) -> None:
+def test_other_nodes_store_changes_while_one_disk_fails(cluster: TestCluster) -> None:
     cluster.settle()
     dc = cluster.run("n1", "crmadmin", "-D").stdout.split()[-1]
     for victim in (dc, next(node for node in cluster.layout.nodes if node != dc)):

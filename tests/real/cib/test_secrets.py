@@ -28,7 +28,7 @@ AGENT = Path(__file__).parents[1] / "support" / "agents" / "fence_nosy"
 
 @dataclass
 class Seen:
-    """While the fence agent ran: its environment and descriptors, and all of the password that others could read."""
+    """The fence agent's environment and descriptors, and every readable copy of the password while it ran."""
 
     cluster: TestCluster
     environment: dict[str, str]
@@ -62,7 +62,7 @@ def holding_the_password(paths: list[Path]) -> list[Path]:
 
 
 def exposed(c: TestCluster) -> list[Path]:
-    """Every command line of the machine, the logs, and the nodes' files that have a right to read for others."""
+    """Search all command lines, the logs, and the nodes' world-readable files for the password."""
     places = [Path("/proc", pid, "cmdline") for pid in os.listdir("/proc") if pid.isdigit()]
     logs = [c.layout.root(node).log_dir for node in c.layout.nodes]
     for path in [*(c.folder / "p").rglob("*"), *Path("/dev/shm").iterdir()]:
@@ -110,7 +110,7 @@ def test_the_password_is_in_no_title_log_or_file_that_others_can_read(seen: Seen
     places = exposed(seen.cluster)
     assert seen.leaks == holding_the_password(places) == []
     logs = [path for path in places if path.is_relative_to(seen.cluster.folder)]
-    assert any(b"the switch does not answer" in path.read_bytes() for path in logs), "the logs were among them"
+    assert any(b"the switch does not answer" in path.read_bytes() for path in logs), "the logs were searched too"
 
 
 def test_a_fence_agent_inherits_no_variable_and_no_descriptor(seen: Seen) -> None:

@@ -42,8 +42,8 @@ def _start(root: Root) -> subprocess.Popen[str]:
     return writer
 
 
-def test_killed_writers_stop_nobody_and_tear_nothing(root: Root) -> None:
-    """Three writers that share a lock; one is killed again and again, wherever it is just then."""
+def test_killed_writers_cause_no_deadlock_and_no_torn_read(root: Root) -> None:
+    """Three writers share a lock. One is killed repeatedly, at arbitrary points."""
     chance = Random(7)
     writers = [_start(root) for _ in range(3)]
     reader = CibReader(root)
@@ -68,7 +68,7 @@ def test_killed_writers_stop_nobody_and_tear_nothing(root: Root) -> None:
             writer.wait()
 
 
-def test_kills_at_any_instruction_lose_nothing_that_was_acknowledged(root: Root, tmp_path: Path) -> None:
+def test_kills_at_any_instruction_lose_no_acknowledged_write(root: Root, tmp_path: Path) -> None:
     root.run_dir.mkdir(parents=True)
     tally = kill_many(root, tmp_path, kills=60, seed=5)
     assert tally.faults() == []
@@ -76,7 +76,7 @@ def test_kills_at_any_instruction_lose_nothing_that_was_acknowledged(root: Root,
     assert tally.acknowledged > 0
 
 
-def test_readers_go_on_when_every_writer_is_dead_or_frozen(root: Root) -> None:
+def test_reads_succeed_when_every_writer_is_dead_or_frozen(root: Root) -> None:
     writer = _start(root)
     reader = CibReader(root)
     wait_for(lambda: reader.generation() > 3, "something is published")

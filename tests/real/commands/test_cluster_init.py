@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Three nodes that `ha cluster init` and `join` made, as an operator would, each below a root of its own."""
+"""`ha cluster init` and `ha cluster join` form a cluster of three nodes, each with its own root directory."""
 
 from __future__ import annotations
 
@@ -57,4 +57,4 @@ def test_three_machines_become_a_cluster_and_run_a_service(machines: Machines) -
              "Online: [ alpha beta gamma ]" in seen, "the service runs in a cluster of three", 60)  # fmt: skip
     assert (machines.folder / "agent.log").read_text().count(" started\n") == 1
     name = machines.type("beta", "crm_attribute", "-t", "crm_config", "-n", "cluster-name", "-G", "-q")
-    assert name.stdout.strip() == "trial", "the first configuration is everybody's"
+    assert name.stdout.strip() == "trial", "every node has the initial configuration"

@@ -21,7 +21,7 @@ SECRET = "correct-horse-battery"
 
 @dataclass(frozen=True, slots=True)
 class Incident:
-    """`lost` ran the service and has no power now; it runs on one of `rest`."""
+    """`lost` ran the service and is powered off. The service now runs on one of `rest`."""
 
     cluster: TestCluster
     lost: str
@@ -45,7 +45,7 @@ def incident() -> Iterator[Incident]:
         yield Incident(c, home, (first, second))
 
 
-def test_any_node_tells_the_whole_incident(incident: Incident) -> None:
+def test_every_node_reports_the_whole_incident(incident: Incident) -> None:
     running, lost, rest = incident.cluster, incident.lost, incident.rest
     accounts = []
     for node in rest:
@@ -53,14 +53,14 @@ def test_any_node_tells_the_whole_incident(incident: Incident) -> None:
         assert {name for log in told["logs"] for name in log["nodes"]} == set(rest)
         assert told["unasked"] == [f"{lost}: not asked: it is dead"]
         accounts.append(told["incidents"])
-    assert accounts[0] == accounts[1], "it is one account, wherever it is asked for"
+    assert accounts[0] == accounts[1], "the timeline is the same on every node"
     (told,) = accounts[0]
     assert {"loss-seen", "view-agreed", "decided", "fencing", "fenced", "started", "done"} <= set(told["phases"])
     alone = json.loads(running.run(rest[0], "ha", "timeline", "--here", "--output-as", "json").stdout)
     assert {name for log in alone["logs"] for name in log["nodes"]} == {rest[0]}
 
 
-def test_a_report_holds_every_member_and_no_secret(incident: Incident) -> None:
+def test_a_report_contains_every_member_and_no_secret(incident: Incident) -> None:
     running, lost, rest = incident.cluster, incident.lost, incident.rest
     target = running.folder / "report.tar.gz"
     done = running.run(rest[0], "ha", "report", str(target))
@@ -73,7 +73,7 @@ def test_a_report_holds_every_member_and_no_secret(incident: Incident) -> None:
         assert not [name for name, data in found[node].files.items() if SECRET.encode() in data]
 
 
-def test_a_logd_that_is_away_holds_nobody_up(incident: Incident) -> None:
+def test_an_unavailable_logd_does_not_block_collection(incident: Incident) -> None:
     running, (asked, other) = incident.cluster, incident.rest
     supervisor = str(running.layout.root(other).run_dir / "supervisorctl.conf")
     running.run(other, "supervisorctl", "-c", supervisor, "stop", "logd")

@@ -19,13 +19,13 @@ pytestmark = pytest.mark.real
 
 BIN = Path(sys.executable).parent
 QUIET = (0, 1, 128 + signal.SIGPIPE)
-"""click ends with 1, as it does for all it cannot say."""
+"""The exit codes of a quiet exit. click exits with 1 when it cannot write its output."""
 
 
 @pytest.mark.parametrize("name", commands())
-def test_a_command_whose_reader_has_gone_says_nothing(name: str) -> None:
+def test_help_to_a_closed_pipe_exits_quietly(name: str) -> None:
     reading, writing = os.pipe()
-    os.close(reading)  # as `| head -0` would, but surely before the command writes
+    os.close(reading)  # like `| head -0`, but certainly before the command writes
     try:
         done = subprocess.run([BIN / name, "metadata" if name in DAEMON_METADATA else "--help"], stdout=writing,
                               stderr=subprocess.PIPE, text=True, timeout=60, check=False)  # fmt: skip
@@ -36,7 +36,7 @@ def test_a_command_whose_reader_has_gone_says_nothing(name: str) -> None:
 
 @pytest.mark.parametrize("call", ["cibadmin -Q", "crm_mon -1", "crm_mon --output-as=xml", "crm_resource --list",
                                   "crm_resource --list-standards", "crm_verify -L -VVV", "ha status"])  # fmt: skip
-def test_so_does_one_that_answers(call: str, tmp_path: Path) -> None:
+def test_query_output_to_a_closed_pipe_exits_quietly(call: str, tmp_path: Path) -> None:
     (tmp_path / "cib.xml").write_text(CIB)
     name, *rest = call.split()
     reading, writing = os.pipe()
@@ -51,13 +51,13 @@ def test_so_does_one_that_answers(call: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", [name for name in commands() if name not in DAEMON_METADATA])
-def test_a_command_explains_itself(name: str) -> None:
+def test_a_command_prints_its_help(name: str) -> None:
     done = subprocess.run([BIN / name, "--help"], text=True, capture_output=True, timeout=60, check=False)
     assert done.returncode == 0 and name in done.stdout.split("\n")[0] and not done.stderr, done
 
 
 def test_crm_mon_keeps_a_file_up_to_date_in_the_background(tmp_path: Path) -> None:
-    """As the agent ClusterMon runs it."""
+    """The ClusterMon agent runs crm_mon this way."""
     cib, page, pid = tmp_path / "cib.xml", tmp_path / "page.html", tmp_path / "pid"
     cib.write_text(CIB)
     environment = {**os.environ, "CIB_file": str(cib), "HA_ROOT": "/tmp/ha-none"}

@@ -24,13 +24,13 @@ def metrics(c: TestCluster) -> dict[str, Read]:
 
 
 def well(c: TestCluster) -> dict[str, Read]:
-    """The metrics, when every worker has answered in time; else nothing."""
+    """Return the metrics if every worker answered in time, else an empty result."""
     families = metrics(c)
     return families if set(families["ha_up"].samples.values()) == {1} else {}
 
 
 def recovered(c: TestCluster) -> dict[str, Read]:
-    """The metrics, when they tell of a recovery that is over; else nothing."""
+    """Return the metrics if they show a completed recovery, else an empty result."""
     families = metrics(c)
     phases = families.get("ha_failover_phase_milliseconds", Read()).samples
     return families if (("phase", "done"),) in phases else {}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha plan` and `ha apply` on a running cluster; `python -m tests.real.programs.plans` does the same by the hundred."""
+"""`ha plan` and `ha apply` on a running cluster. `python -m tests.real.programs.plans` runs hundreds of rounds."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.real.support import cluster
 pytestmark = pytest.mark.real
 
 
-def test_what_was_planned_is_done_and_what_is_out_of_date_is_refused() -> None:
+def test_a_plan_is_executed_and_an_outdated_one_is_refused() -> None:
     with cluster.running(3) as c:
         figures = plans.run(c, 8, 4, lambda text: None)
     assert figures.done

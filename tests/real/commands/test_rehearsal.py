@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a rehearsal predicts for the loss of a node is what a playground then does."""
+"""A playground reacts to the loss of a node as the rehearsal predicted."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def placements(c, node):
 
 
 @pytest.mark.parametrize("seed", [n if n < QUICK_SEEDS else pytest.param(n, marks=pytest.mark.slow) for n in range(20)])
-def test_the_prediction_for_a_lost_node_comes_true(playground, seed):
+def test_the_prediction_for_a_lost_node_is_correct(playground, seed):
     c, file = playground, playground.folder / "cluster.yaml"
     file.write_text(json.dumps(random_form(seed, c.layout.nodes)))
     applied = c.run("n1", "ha", "apply", "--yes", "--no-wait", str(file), check=False)

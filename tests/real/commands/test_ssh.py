@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What goes to another node by ssh: `ha cluster join --from` and `ha report --node`, with a real sshd."""
+"""`ha cluster join --from` and `ha report --node` reach another node through a real sshd."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_a_machine_joins_by_ssh(machines: Machines) -> None:
     assert again.returncode == 108 and "nothing was written" in again.stderr
 
 
-def test_who_cannot_be_reached_gives_no_invitation(machines: Machines) -> None:
+def test_an_unreachable_node_gives_no_invitation(machines: Machines) -> None:
     failed = machines.type("gamma", "ha", "cluster", "join", "--from", "nobody.invalid", "--self", "gamma")
     assert failed.returncode == 69 and "ssh nobody.invalid" in failed.stderr
     assert not machines.root("gamma").ha_cf.exists()

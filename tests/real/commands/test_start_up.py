@@ -43,7 +43,7 @@ CALLS = (
     ("crm_simulate -L", "Current cluster status:"),
     ("ha status --output-as json", "{"),
 )
-"""Calls with what their output begins with."""
+"""Command lines, each with the expected start of its output."""
 
 
 @pytest.fixture(scope="module")
@@ -54,8 +54,10 @@ def node() -> Iterator[dict[str, str]]:
 
 @contextlib.contextmanager
 def one_node() -> Iterator[dict[str, str]]:
-    """The environment of the one node of a cluster that runs a web page. Every user may pass its directories, as those
-    of a machine."""
+    """Provide the environment of a one-node cluster that runs a web page.
+
+    Every user may traverse its directories, as on a real machine.
+    """
     folder = Path(tempfile.mkdtemp(prefix="ha-", dir="/tmp"))
     folder.chmod(0o711)
     place = cluster.up(folder / "p", 1, "default", lambda text: None)

@@ -24,7 +24,7 @@ def problems(c, words):
     return [problem for problem in status["problems"] if words in problem["text"]]
 
 
-def test_a_stopped_worker(c):
+def test_a_stopped_worker_is_reported(c):
     control = ("supervisorctl", "-c", str(c.layout.root("n1").run_dir / "supervisorctl.conf"))
     c.run("n1", *control, "stop", "toolsd")
     assert problems(c, "the worker toolsd on this node is stopped")
@@ -33,7 +33,7 @@ def test_a_stopped_worker(c):
     wait_for(lambda: not problems(c, "toolsd"), "the worker is back")
 
 
-def test_a_misspelt_agent_of_a_disabled_resource(c):
+def test_a_misspelt_agent_of_a_disabled_resource_is_reported(c):
     meta = '<meta_attributes id="m"><nvpair id="m-r" name="target-role" value="Stopped"/></meta_attributes>'
     xml = f'<primitive id="t" class="ocf" provider="heartbeat" type="Dumy">{meta}</primitive>'
     c.run("n1", "cibadmin", "-C", "-o", "resources", "-X", xml)
@@ -42,7 +42,7 @@ def test_a_misspelt_agent_of_a_disabled_resource(c):
     assert not problems(c, "did you mean")
 
 
-def test_a_pause_of_most_of_the_deadtime(c):
+def test_a_pause_of_most_of_the_deadtime_is_reported(c):
     for node in c.layout.nodes:  # a long deadtime, so that a slow machine does not turn the pause into a loss
         with c.layout.root(node).ha_cf.open("a") as ha_cf:
             ha_cf.write("deadtime 5\n")

@@ -43,7 +43,7 @@ LATE = (
     "crm_failcount -G -r web-page", "crm_standby -G", "crm_rule --help", "iso8601 -n", "crm_error 1", "crm_ticket -L",
     "crm_diff -o {cib} -n {cib}", "crmadmin -N", "cibadmin -Q -A //primitive", "cibadmin --no-such-option",
 )  # fmt: skip
-"""Calls that take other ways through the tools than CALLS."""
+"""Calls that take other code paths through the tools than CALLS."""
 RUN_ALL = """
 import contextlib, importlib, io, re, sys
 from ha.cli import entry
@@ -64,7 +64,7 @@ for call in sys.argv[1:]:
 
 @pytest.fixture(scope="module")
 def node() -> Iterator[dict[str, str]]:
-    """The whole environment of somebody on the one node of a cluster."""
+    """Provide the complete environment of a user on a one-node cluster."""
     with one_node() as environment:
         yield {**os.environ, **environment}
 
@@ -75,28 +75,28 @@ def call(node: dict[str, str], *command: str, **options: object) -> subprocess.C
 
 
 def is_served(node: dict[str, str]) -> bool:
-    """Python would say what it imports."""
+    """Return True if toolsd ran the call. A direct run would make Python print its imports."""
     done = call({**node, "PYTHONPROFILEIMPORTTIME": "1"}, "crm_error", "1")
     assert done.returncode == 0, done
     return "import time" not in done.stderr
 
 
 def toolsd(node: dict[str, str]) -> int:
-    """The process that listens."""
+    """Return the toolsd process that listens for calls."""
     with socket.socket(socket.AF_UNIX) as probe:
         probe.connect(Root(node["HA_ROOT"]).socket_address("toolsd"))
         return int.from_bytes(probe.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 4), sys.byteorder)
 
 
 @pytest.mark.parametrize("command", COMPARED)
-def test_a_served_call_does_what_a_process_of_its_own_does(node: dict[str, str], command: str) -> None:
+def test_a_served_call_behaves_like_a_direct_one(node: dict[str, str], command: str) -> None:
     assert is_served(node)
     served, alone = call(node, *command.split()), call({**node, "HA_TOOLSD": "off"}, *command.split())
     assert (served.returncode, served.stdout, served.stderr) == (alone.returncode, alone.stdout, alone.stderr)
 
 
-def test_it_works_where_and_as_its_caller_does(node: dict[str, str], tmp_path: Path) -> None:
-    """Directory, standard input, umask, environment."""
+def test_a_served_call_inherits_the_callers_context(node: dict[str, str], tmp_path: Path) -> None:
+    """The context is the working directory, standard input, umask and environment."""
     cib = call(node, "cibadmin", "-Q").stdout
     done = call(node, "crm_verify", "-p", "-S", "saved.xml", cwd=tmp_path, input=cib, umask=0o077)
     assert done.returncode == 0, done
@@ -107,7 +107,7 @@ def test_it_works_where_and_as_its_caller_does(node: dict[str, str], tmp_path: P
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to be somebody else")
-def test_it_has_no_more_rights_than_its_caller(node: dict[str, str]) -> None:
+def test_a_served_call_has_no_more_rights_than_its_caller(node: dict[str, str]) -> None:
     with tempfile.TemporaryDirectory(dir="/tmp") as name:
         folder = Path(name)
         folder.chmod(0o777)
@@ -119,8 +119,10 @@ def test_it_has_no_more_rights_than_its_caller(node: dict[str, str]) -> None:
 
 
 def as_nobody(node: dict[str, str], folder: Path, *command: str) -> int:
-    """The exit code of a served call of somebody who is in the cluster's group, which is root's in a playground of
-    root. Not everybody may execute the Python of these tests, nor need they."""
+    """Return the exit code of a served call by an unprivileged member of the cluster's group.
+
+    In a playground started by root, that is root's group. The user need not be able to execute the tests' Python.
+    """
     client = shutil.copy(CLIENT, folder)
     done = subprocess.run(
         [client, "/bin/false", *command],
@@ -131,15 +133,15 @@ def as_nobody(node: dict[str, str], folder: Path, *command: str) -> int:
 
 @pytest.fixture
 def heeds_ctrl_c() -> Iterator[None]:
-    """Tests that a shell runs in the background were started with Ctrl-C ignored, and so would be the commands."""
+    """Restore the handling of SIGINT: tests started in the background ignore it, and commands would inherit that."""
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
     yield
     signal.signal(signal.SIGINT, before)
 
 
 @pytest.mark.usefixtures("heeds_ctrl_c")
-def test_it_ends_with_its_caller(node: dict[str, str]) -> None:
-    """By Ctrl-C, and when the calling process is killed."""
+def test_a_served_call_ends_with_its_caller(node: dict[str, str]) -> None:
+    """The caller is interrupted with Ctrl-C, or killed."""
     for sort in (signal.SIGINT, signal.SIGKILL):
         waiting = subprocess.Popen([BIN / "crm_verify", "-p"], env=node, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         wait_for(lambda: processes("crm_verify -p"), "somebody does the work")  # beside the caller
@@ -159,15 +161,15 @@ def processes(title: str) -> list[int]:
     return found
 
 
-def test_without_toolsd_tools_do_their_work(node: dict[str, str]) -> None:
-    """Frozen, so that it takes calls and does not answer, then killed; rmd replaces it."""
+def test_tools_work_without_toolsd(node: dict[str, str]) -> None:
+    """toolsd is first frozen, so that it accepts calls without answering, then killed. rmd replaces it."""
     for sort in (signal.SIGSTOP, signal.SIGKILL):
         os.kill(toolsd(node), sort)
         assert call(node, "crm_node", "-n").stdout == "n1\n"
         wait_for(lambda: is_served(node), "a new toolsd serves")
 
 
-def test_garbage_does_not_hurt_it(node: dict[str, str]) -> None:
+def test_toolsd_survives_garbage(node: dict[str, str]) -> None:
     before = toolsd(node)
     for garbage in (b"", b"\0", b"\xff" * 70_000, b"\0\0\0\5hello", os.urandom(5_000)):
         with socket.socket(socket.AF_UNIX) as stranger:
@@ -175,22 +177,22 @@ def test_garbage_does_not_hurt_it(node: dict[str, str]) -> None:
             try:
                 stranger.sendall(garbage)
             except (BrokenPipeError, ConnectionResetError):
-                continue  # it has heard enough
+                continue  # toolsd has closed the connection
     assert is_served(node) and toolsd(node) == before
 
 
-def test_those_who_say_nothing_keep_nobody_out(node: dict[str, str]) -> None:
+def test_idle_connections_do_not_block_other_callers(node: dict[str, str]) -> None:
     with contextlib.ExitStack() as stack:
         silent = [stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(2 * listener.MAX_SILENT)]
         for link in silent:
             link.connect(Root(node["HA_ROOT"]).socket_address("toolsd"))
         wait_for(lambda: is_served(node), "a call is served all the same")
         silent[0].settimeout(20)
-        assert silent[0].recv(1) == b"", "the oldest has made room"
+        assert silent[0].recv(1) == b"", "the oldest connection was closed"
 
 
-def test_it_has_everything_loaded(node: dict[str, str], tmp_path: Path) -> None:
-    """Else tools would read from the disk what may be of another version meanwhile."""
+def test_toolsd_preloads_every_module(node: dict[str, str], tmp_path: Path) -> None:
+    """Otherwise a tool could import files that an upgrade has replaced with another version."""
     cib = tmp_path / "cib.xml"
     cib.write_text(call(node, "cibadmin", "-Q").stdout)
     calls = [command for command, _ in CALLS]

@@ -22,7 +22,7 @@ def ha(cluster, line, code=0):
     return done.stdout + done.stderr
 
 
-def test_a_resource_moves_and_the_cluster_stops_without_hopping(cluster):
+def test_a_resource_moves_on_request_but_not_during_a_cluster_stop(cluster):
     cluster.add_recorder("web")
     ha(cluster, "resource move web N2")
     assert cluster.where("web") == ["n2"]
@@ -42,7 +42,7 @@ def test_a_resource_moves_and_the_cluster_stops_without_hopping(cluster):
     assert len(cluster.where("web")) == 1
 
 
-def test_fencing_that_keeps_failing_ends_the_wait_with_its_cause(cluster):
+def test_repeated_fencing_failures_end_the_wait_and_report_the_cause(cluster):
     assert "n2 is a member" in ha(cluster, "fencing confirm n2", 107)
     ha(cluster, "fencing level n3 1 power-switch")
     assert "n3 is fenced (off) by power-switch" in ha(cluster, "fencing fence N3")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What crmsh, Hawk, agents and exporters look for in the answers of a running cluster."""
+"""The tools' output contains what crmsh, Hawk, agents and exporters parse."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ ANSWERS = (
     ("pacemakerd --features", 0, r"^Pacemaker \S+ \(Build: \S+\)\n Supporting v[0-9.]+: "),
     ("crm_verify -LVVV", 0, r""),
 )
-"""Command, exit code, and what has to be found in its standard output."""
+"""Each entry is a command, its exit code, and what its standard output must contain."""
 
 
 @pytest.fixture(scope="module")
@@ -73,7 +73,7 @@ def alone() -> Iterator[TestCluster]:
 
 
 @pytest.mark.parametrize(("command", "code", "pattern"), ANSWERS, ids=lambda value: str(value).replace("/", " "))
-def test_clients_find_what_they_look_for(alone: TestCluster, command: str, code: int, pattern: str) -> None:
+def test_output_contains_what_clients_parse(alone: TestCluster, command: str, code: int, pattern: str) -> None:
     done = alone.run("n1", *command.split(), check=False)
     assert done.returncode == code, done
     assert re.search(pattern, done.stdout, re.MULTILINE), done

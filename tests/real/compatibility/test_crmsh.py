@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.real, pytest.mark.slow, skip_unless("crm")]
 
 
 class Crm:
-    """crm on the first node, with a crm.conf of its own and an editor that makes 5 seconds of 6."""
+    """Runs crm on the first node, with a private crm.conf and a scripted editor that changes a duration."""
 
     def __init__(self, running: TestCluster) -> None:
         self.host = host_of(running)
@@ -38,7 +38,7 @@ class Crm:
     def __call__(
         self, command: str = "", *, script: tuple[str, ...] | None = None, terminal: bool = False, **variables: str
     ) -> str:
-        """Standard output; fails the test when crm does."""
+        """Return crm's standard output. Fail the test if crm fails."""
         text = "\n".join(script) + "\n" if script is not None else None
         variables = {"HA_OCF_PATH": f"{self.agents}/resource.d", **variables}
         done = self.host.run("crm", *command.split(), script=text, terminal=terminal, **variables)
@@ -207,7 +207,7 @@ def configurations_are_edited_saved_loaded_and_tried(crm: Crm) -> None:
     assert "Transition Summary:" in said and "Stop" in said, "the simulation in the shadow copy stops an instance"
     assert "tried" in said.partition("Revised Cluster Status")[2], "the difference to the cluster is shown"
     assert "trial" in crm("cib list")
-    assert host.cib("//nvpair[@name='cluster-name'][@value='life']"), "the cluster itself is as it was"
+    assert host.cib("//nvpair[@name='cluster-name'][@value='life']"), "the live cluster is unchanged"
     crm("cib commit trial")
     assert host.cib("//nvpair[@name='cluster-name'][@value='tried']")
     host.await_places("c", *crm.running.layout.nodes[1:])
@@ -295,10 +295,10 @@ LIFE = (
     a_node_is_fenced,
     everything_is_replaced_and_deleted,
 )
-"""One after the other on one cluster: each finds what those before it made."""
+"""Steps that run in order on one cluster. Each depends on the results of the earlier ones."""
 
 
-def test_a_cluster_lives_in_the_hands_of_crm(crm: Crm) -> None:
+def test_crmsh_configures_and_operates_a_cluster(crm: Crm) -> None:
     for chapter in LIFE:
-        print(chapter.__name__)  # where it failed, if it does
+        print(chapter.__name__)  # identifies the step that failed
         chapter(crm)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Debian's crm_simulate, where it is installed, beside ours: the same XML, element by element."""
+"""Our crm_simulate produces the same XML as Debian's, element by element. Skipped if Debian's is missing."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from tests.unit.cli.simulated_cluster import CLUSTER, PROMOTED
 THEIRS = Path("/usr/sbin/crm_simulate")
 OURS = Path(sys.executable).parent / "crm_simulate"
 RENAMED = {"pcmk__finalize_assignment": "pcmk__assign_resource", "pcmk__clone_allocate": "pcmk__clone_assign"}
-"""Functions that give scores, by their names of 2.1.5 and today's."""
+"""The functions that assign scores: their names in Pacemaker 2.1.5, and their current names."""
 CLUSTERS = {
-    # 2.1.5 looks up the capacity of no resource before it ran somewhere; the rest is the same.
+    # 2.1.5 does not look up the capacity for a resource that has never run. The rest is the same.
     "of every kind": CLUSTER.replace(b'value="utilization"', b'value="default"'),
     "demotion": PROMOTED,
 }
 VERSION = b'<cib admin_epoch="0" epoch="1" num_updates="0" '
-"""What the reference changes must be valid, and no newer than itself."""
+"""Pacemaker changes only a CIB that is valid and not newer than its own version."""
 
 pytestmark = [
     pytest.mark.real,
@@ -44,7 +44,7 @@ def answer(tool: Path, options: list[str], directory: Path) -> list[object]:
 
 
 def shape(element: etree._Element) -> tuple[object, ...]:
-    """What is compared: tag, attributes, text, children in their order; not the moment of this run."""
+    """Return the parts to compare: tag, attributes, text and ordered children, without the time of the run."""
     attributes = {str(name): RENAMED.get(str(value), str(value)) for name, value in element.items()}
     if attributes.get("name", "").startswith(("last-failure", "fail-count")):
         attributes.pop("value", None)
@@ -62,7 +62,7 @@ def shape(element: etree._Element) -> tuple[object, ...]:
         ["-S", "-f", "n2", "-q", "1"], ["-S", "-w", "1", "-b", "T", "-e", "T"],
     ],
 )  # fmt: skip
-def test_side_by_side(name: str, options: list[str], tmp_path: Path) -> None:
+def test_output_matches_pacemakers_crm_simulate(name: str, options: list[str], tmp_path: Path) -> None:
     version = subprocess.run([THEIRS, "--version"], capture_output=True, text=True, check=False).stdout
     if "2.1.5" not in version:
         pytest.skip(f"compared with 2.1.5; here is {version.splitlines()[0] if version else '?'}")

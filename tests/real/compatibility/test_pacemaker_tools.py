@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Pacemaker's own tools, where they are installed, beside ours: the same calls, the same answers."""
+"""Our tools answer the same calls as Pacemaker's do. Skipped if Pacemaker's tools are missing."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def answers(tools: Path, command: str, directory: Path) -> tuple[int, str]:
 
 
 @pytest.mark.parametrize("name", SEQUENCES)
-def test_side_by_side(name: str, tmp_path: Path) -> None:
+def test_output_matches_pacemakers_tools(name: str, tmp_path: Path) -> None:
     skip_unless_recorded_from()
     for tools in ("theirs", "ours"):
         directory = tmp_path / tools
@@ -60,7 +60,7 @@ def test_side_by_side(name: str, tmp_path: Path) -> None:
             assert theirs[1] == ours[1] == call.out, call.command
 
 
-def test_the_recorded_forms_are_pacemakers() -> None:
+def test_the_recorded_output_matches_pacemaker() -> None:
     skip_unless_recorded_from()
     environment = {"PATH": "/usr/sbin:/usr/bin:/bin", "LC_ALL": "C", "TZ": "UTC", "CIB_file": str(recorded_forms.CIB)}
     for command, expected in recorded_forms.recorded():

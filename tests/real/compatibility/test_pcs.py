@@ -26,7 +26,7 @@ class Pcs:
         self.running = running
 
     def __call__(self, command: str, code: int = 0) -> str:
-        """What it says; fails the test when pcs does, or does not where another exit code is expected."""
+        """Return the output of pcs. Fail the test if its exit code is not the expected one."""
         done = self.host.run("pcs", *command.split())
         said = f"pcs {command}: {done.returncode}\n{done.stdout}\n{done.stderr}"
         assert done.returncode == code and "Traceback" not in done.stderr, said
@@ -96,14 +96,14 @@ def resources_are_looked_after(pcs: Pcs) -> None:
     host.await_places("b", first)
     pcs(f"resource move g {second}")
     host.await_places("a", second)
-    assert not host.cib("//rsc_location"), "pcs took its constraint back"
+    assert not host.cib("//rsc_location"), "pcs removed its constraint"
     pcs(f"resource move-with-constraint g {first}")
     host.await_places("a", first)
     assert host.cib("//rsc_location[@id='cli-prefer-g']")
     pcs("resource clear g")
     pcs(f"resource ban g {first}")
     pcs("resource clear g --expired")
-    assert host.cib("//rsc_location"), "what holds for ever is never over"
+    assert host.cib("//rsc_location"), "a constraint without a lifetime never expires"
     wait_for(lambda: pcs.running.where("a") not in ([], [first]), "the group left its node", EFFECT_TIMEOUT_S)
     pcs("resource clear g")
     assert not host.cib("//rsc_location")
@@ -169,7 +169,7 @@ def configurations_are_taken_and_pushed(pcs: Pcs) -> None:
     pcs(f"cluster cib {taken}")
     changed.write_text(taken.read_text())
     pcs(f"-f {changed} resource create d {pcs.agent()}")
-    assert not host.cib("//primitive[@id='d']"), "the cluster itself is as it was"
+    assert not host.cib("//primitive[@id='d']"), "the live cluster is unchanged"
     pcs(f"cluster cib-push {changed} diff-against={taken}")
     assert host.cib("//primitive[@id='d']")
     wait_for(lambda: pcs.running.where("d"), "what was pushed runs", EFFECT_TIMEOUT_S)
@@ -234,7 +234,7 @@ RARER = (
     ("resource delete x", "not(//*[@id='x'])"),
     ("resource delete y", "not(//*[@id='y'])"),
 )
-"""Commands, and what the configuration is like afterwards."""
+"""Less common commands, each with a condition that the configuration must meet afterwards."""
 
 
 def rarer_parts_are_configured(pcs: Pcs) -> None:
@@ -272,10 +272,10 @@ LIFE = (
     rarer_parts_are_configured,
     everything_is_deleted,
 )
-"""One after the other on one cluster: each finds what those before it made."""
+"""Steps that run in order on one cluster. Each depends on the results of the earlier ones."""
 
 
-def test_a_cluster_lives_in_the_hands_of_pcs(pcs: Pcs) -> None:
+def test_pcs_configures_and_operates_a_cluster(pcs: Pcs) -> None:
     for chapter in LIFE:
-        print(chapter.__name__)  # where it failed, if it does
+        print(chapter.__name__)  # identifies the step that failed
         chapter(pcs)

@@ -55,7 +55,7 @@ def starts(c: TestCluster) -> int:
     return sum(event.action == "start" and event.resource == SERVICE for event in c.events())
 
 
-def test_the_service_survives_the_loss_of_its_node_and_the_node_is_fenced_first(c: TestCluster) -> None:
+def test_a_lost_node_is_fenced_before_its_service_fails_over(c: TestCluster) -> None:
     lost = home(c)
     before = len(c.events())
     c.order(f"off {lost}")
@@ -66,7 +66,7 @@ def test_the_service_survives_the_loss_of_its_node_and_the_node_is_fenced_first(
     assert started[0].node != lost
 
 
-def test_a_node_that_is_cut_off_is_fenced_before_its_service_starts_elsewhere(c: TestCluster) -> None:
+def test_a_partitioned_node_is_fenced_before_its_service_fails_over(c: TestCluster) -> None:
     lost = home(c)
     for other in others(c, lost):
         c.order(f"cut {lost} {other}")
@@ -76,7 +76,7 @@ def test_a_node_that_is_cut_off_is_fenced_before_its_service_starts_elsewhere(c:
     assert len(c.where(SERVICE)) == 1
 
 
-def test_a_frozen_node_is_fenced_too(c: TestCluster) -> None:
+def test_a_frozen_node_is_fenced(c: TestCluster) -> None:
     lost = home(c)
     c.order(f"freeze {lost}")
     wait_for(lambda: c.order(f"status {lost}") == "off", "the frozen node is fenced")
@@ -85,7 +85,7 @@ def test_a_frozen_node_is_fenced_too(c: TestCluster) -> None:
     assert len(c.where(SERVICE)) == 1
 
 
-def test_standby_moves_the_service_and_back_into_service_does_not_disturb_it(c: TestCluster) -> None:
+def test_standby_moves_the_service_and_leaving_standby_does_not(c: TestCluster) -> None:
     was = home(c)
     c.run(was, "crm_standby", "--node", was, "-v", "on")
     wait_for(lambda: c.where(SERVICE) and c.where(SERVICE) != [was], "standby moves the service")
@@ -108,7 +108,7 @@ def test_move_ban_and_clear(c: TestCluster) -> None:
     c.settle()
 
 
-def test_restart_stops_and_starts_it_where_it_is(c: TestCluster) -> None:
+def test_restart_keeps_the_service_on_its_node(c: TestCluster) -> None:
     was = home(c)
     before = len(c.events())
     c.run(was, "crm_resource", "--restart", "-r", SERVICE)
@@ -117,7 +117,7 @@ def test_restart_stops_and_starts_it_where_it_is(c: TestCluster) -> None:
     assert home(c) == was
 
 
-def test_a_process_that_dies_is_started_again_and_the_failure_is_told(c: TestCluster) -> None:
+def test_a_dead_process_is_restarted_and_the_failure_is_reported(c: TestCluster) -> None:
     was = home(c)
     before = starts(c)
     os.kill(int((c.folder / f"{was}-{SERVICE}.pid").read_text()), signal.SIGKILL)
@@ -131,7 +131,7 @@ def test_a_process_that_dies_is_started_again_and_the_failure_is_told(c: TestClu
     assert "Failed Resource Actions" not in c.run(was, "crm_mon", "-1").stdout
 
 
-def test_what_the_tools_say_agrees_with_what_is(c: TestCluster) -> None:
+def test_the_tools_report_the_actual_state(c: TestCluster) -> None:
     was = home(c)
     dc = c.run(was, "crmadmin", "-D").stdout.split()[-1]
     assert dc in c.layout.nodes
@@ -152,19 +152,19 @@ def test_supervisorctl_lists_the_workers(c: TestCluster) -> None:
     assert {line.split()[0] for line in listed.splitlines() if " RUNNING " in line} >= {"crmd", "cib", "lrmd"}
 
 
-def test_ccm_has_real_time_priority_below_who_watches_it(c: TestCluster) -> None:
+def test_ccm_has_real_time_priority_below_apphbd(c: TestCluster) -> None:
     ccm, apphbd = (os.sched_getparam(c.pid_of("n1", worker)).sched_priority for worker in ("ccm", "apphbd"))
     if not apphbd:
         pytest.skip("no right to real-time priority")
     assert 0 < ccm < apphbd
 
 
-def test_no_worker_that_dies_or_hangs_is_noticed_by_the_service(c: TestCluster) -> None:
+def test_dead_or_hung_workers_do_not_affect_the_service(c: TestCluster) -> None:
     figures = kill_matrix.run(c, rounds=1, nodes=[home(c)], service=SERVICE)
     assert figures
 
 
-def test_what_is_ordered_is_done_once_though_who_carries_it_out_dies(c: TestCluster) -> None:
+def test_an_action_runs_once_even_if_lrmd_or_crmd_dies(c: TestCluster) -> None:
     c.load(f"<configuration><resources>{kill_matrix.moved(c)}</resources></configuration>")
     c.settle()
     figures = kill_matrix.run(
@@ -173,7 +173,7 @@ def test_what_is_ordered_is_done_once_though_who_carries_it_out_dies(c: TestClus
     assert len(figures) == 2
 
 
-def test_garbage_on_every_entrance_kills_nobody(c: TestCluster) -> None:
+def test_garbage_on_every_socket_kills_no_worker(c: TestCluster) -> None:
     sockets = {path.name for path in garbage.sockets(c, c.layout.nodes[0])}
     assert len(sockets) > 10
     garbage.run(c, 300, 1, lambda text: None, giants_each=3, entrances=[garbage.UDP, *sorted(sockets)])

@@ -44,7 +44,7 @@ class Pair:
                      "authkeys": "auth 1\n1 hmac-sha256 a-secret-of-the-test\n", "nodeinfo": f"{name}\n"}  # fmt: skip
             node = self.nodes[name] = Node({}, files=files)
             (node.root.supervisor_dir / "001-apphbd.conf").unlink()
-            node.root.supervisor_dir.rmdir()  # so that rmd chooses among those that come with the program
+            node.root.supervisor_dir.rmdir()  # so that rmd chooses among the shipped stanzas
             node.root.authkeys.chmod(0o600)
             script = node.root.config_dir / "resource.d" / "Flag"
             script.parent.mkdir()
@@ -52,7 +52,7 @@ class Pair:
             script.chmod(0o755)
 
     def where(self) -> dict[str, str]:
-        """Of each resource that is active, its node; two copies are a failure."""
+        """Return the node of each active resource. Fail the test if a resource is active on both nodes."""
         found: dict[str, str] = {}
         for path in self.place.iterdir():
             node, dash, resource = path.name.partition("-")
@@ -62,7 +62,7 @@ class Pair:
         return found
 
     def runs(self, **expected: str) -> None:
-        """`alpha="beta"`: what is at home on alpha runs on beta. Nothing else runs."""
+        """`alpha="beta"` means that the resources that prefer alpha run on beta. No other resource may run."""
         wanted = {f"{home}{number}": node for home, node in expected.items() for number in (1, 2)}
         wait_for(lambda: self.where() == wanted, f"{expected}, not {self.where()}", 60)
         for name, node in self.nodes.items():
@@ -96,7 +96,7 @@ def pair(tmp_path: Path) -> Iterator[Pair]:
                 print(f"{name}:\n{log.read_text()[-4000:] if log.exists() else made.nodes[name].log()}")
 
 
-def test_the_whole_life_of_two_nodes(pair: Pair) -> None:
+def test_the_life_cycle_of_a_two_node_cluster(pair: Pair) -> None:
     pair.runs(alpha="alpha", beta="beta")
     assert pair.command("alpha", "cl_status", "rscstatus").stdout == "local\n"
     assert sorted(pair.nodes["alpha"].infos()) == ["apphbd", "haresources", "heartbeat", "logd"]
@@ -125,13 +125,13 @@ def test_the_whole_life_of_two_nodes(pair: Pair) -> None:
     pair.runs(alpha="alpha", beta="alpha")
 
 
-def test_what_a_lost_node_may_still_run_waits_for_an_operator(pair: Pair) -> None:
+def test_takeover_from_a_lost_node_waits_for_an_operator(pair: Pair) -> None:
     pair.runs(alpha="alpha", beta="beta")
     refused = pair.command("alpha", "hb_takeover", "--dead", "beta")
     assert (refused.returncode, refused.stderr) == (1, "hb_takeover: node beta is active, not lost\n")
     pair.nodes["beta"].power_off()
     wait_for(lambda: "hb_takeover --dead beta" in said(pair, "alpha"), "alpha says what to do", 30)
-    assert pair.where()["beta1"] == "beta"  # nobody has taken it: the machine might still run it
+    assert pair.where()["beta1"] == "beta"  # no takeover: the lost machine might still run it
     for path in pair.place.glob("beta-*"):
         path.unlink()  # the machine is off now
     assert pair.command("alpha", "hb_takeover", "--dead", "beta").returncode == 0

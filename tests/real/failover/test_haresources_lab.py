@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node without a CRM on a machine of its own: what Heartbeat 3.0.6 did there, and this program does too."""
+"""haresources mode on lab hosts behaves as it does in Heartbeat 3.0.6."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ def test_debians_ipfail_moves_the_page_to_the_node_that_reaches_more_ping_nodes(
         move.at_rest()
 
 
-def test_a_machine_on_which_something_cannot_be_stopped_is_reset() -> None:
-    """A Heartbeat 3.0.6 beside it counts on that, and takes over."""
+def test_a_node_is_reset_when_a_stop_fails() -> None:
+    """A peer that runs Heartbeat 3.0.6 relies on the reset, and takes over."""
     with started_pair("off", ours=(ALPHA,)) as move:
         alpha = move.lab[ALPHA]
         script = alpha.read("/etc/ha.d/resource.d/page")

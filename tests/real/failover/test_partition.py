@@ -25,7 +25,7 @@ CONFIGURATION = """\
 """
 
 
-def test_a_start_on_a_node_that_is_cut_off_is_over_before_the_next_one_begins() -> None:
+def test_a_start_on_a_partitioned_node_ends_before_the_next_one_begins() -> None:
     with cluster.running(3) as c:
         c.load(CONFIGURATION.format(grace=GRACE_S, slow=c.recorder("slow", start_delay=3 * GRACE_S)))
         (first,) = wait_for(c.events, "the service starts")
@@ -39,11 +39,13 @@ def test_a_start_on_a_node_that_is_cut_off_is_over_before_the_next_one_begins() 
         wait_for(lambda: "started" in [event.action for event in c.events()], "it runs", 5 * GRACE_S + 30)
         events = c.events()
     told = [(event.node == home, event.action) for event in events]
-    assert told == [(True, "start"), (False, "start"), (False, "started")], "the first would have been over long ago"
+    assert told == [(True, "start"), (False, "start"), (False, "started")], (
+        "the first start would have completed long ago"
+    )
     assert events[1].at_s - events[0].at_s > GRACE_S
 
 
-def test_a_maintenance_that_only_the_node_that_is_cut_off_hears_of_leaves_nothing_running() -> None:
+def test_maintenance_seen_only_by_a_partitioned_node_leaves_nothing_running() -> None:
     with cluster.running(3) as c:
         c.load(CONFIGURATION.format(grace=3 * GRACE_S, slow=c.recorder("slow")))
         (first,) = wait_for(lambda: [event for event in c.events() if event.action == "started"], "the service runs")

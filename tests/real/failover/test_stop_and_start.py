@@ -12,7 +12,7 @@ pytestmark = pytest.mark.real
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
-def test_what_is_stopped_to_the_last_node_starts_again(nodes: int) -> None:
+def test_services_start_again_after_every_node_was_stopped(nodes: int) -> None:
     with cluster.running(nodes) as c:
         c.add_recorder("service")
         wait_for(lambda: c.where("service"), "it runs")
@@ -23,5 +23,5 @@ def test_what_is_stopped_to_the_last_node_starts_again(nodes: int) -> None:
             c.run(node, "rmd")
         wait_for(lambda: c.where("service"), "it runs again")
         c.settle()
-        for node in c.layout.nodes:  # these were not started by the playground's power, and would not end with it
+        for node in c.layout.nodes:  # the playground did not start these, so it would not stop them
             c.run(node, "rmd", "--stop")

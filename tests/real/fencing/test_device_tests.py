@@ -41,7 +41,7 @@ SOUND = {"password": "right", "pcmk_host_map": "n1:1;n2:2;n3:3"}
 
 @contextmanager
 def alone(base: Path, agent: str = "fence_strip", **parameters: str) -> Iterator[StonithNode]:
-    """n1, whose stonithd drills on its own; n2 and n3 are configured and away."""
+    """Provide n1, whose stonithd tests devices by itself. n2 and n3 are configured but offline."""
     node = StonithNode(base, present=("n1",), agent=agent, parameters=parameters)
     path = node.root.path("/usr/sbin/fence_strip")
     path.parent.mkdir(parents=True)
@@ -70,7 +70,7 @@ def fencing(prefix: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
 
 
-def test_a_sound_device_is_proved(short_path: Path) -> None:
+def test_a_working_device_passes_its_test(short_path: Path) -> None:
     with alone(short_path, **SOUND) as node:
         before = fencing(node.root.prefix, "status")
         assert (before.returncode, "power was not tried yet from n1" in before.stdout) == (1, True)
@@ -80,7 +80,7 @@ def test_a_sound_device_is_proved(short_path: Path) -> None:
         after = fencing(node.root.prefix, "status", "--output-as", "xml")
         root = etree.fromstring(after.stdout)
         checks = [(c.get("action"), c.get("target", ""), c.get("ok")) for c in root.iter("check")]
-        assert ("status", "n3", "true") in checks, "the outlet of a node that is away may be off"
+        assert ("status", "n3", "true") in checks, "the outlet of an offline node may be off"
         assert {verdict for _, _, verdict in checks} == {"true"}
         assert [int(level.get("proved-at", "0")) > 0 for level in root.iter("level")] == [False, True, True]
         node.kill()
@@ -103,7 +103,7 @@ def test_a_sound_device_is_proved(short_path: Path) -> None:
     ],
     ids=["wrong password", "exchanged outlets", "no such outlet", "another node's outlet"],
 )  # fmt: skip
-def test_what_is_wrong_is_flagged_with_its_remedy(
+def test_a_misconfigured_device_is_flagged_with_a_remedy(
     short_path: Path, changes: dict[str, str], what: str, remedy: str
 ) -> None:
     with alone(short_path, **{**SOUND, **changes}) as node:
@@ -129,7 +129,7 @@ def test_debians_dummy_agent(short_path: Path) -> None:
     state = short_path / "state"
     state.write_text("on")
     with alone(short_path, agent="fence_dummy", status_file=str(state), pcmk_host_list="n1") as node:
-        assert fencing(node.root.prefix, "drill").returncode == 1, "nothing reaches n2"
+        assert fencing(node.root.prefix, "drill").returncode == 1, "no device can fence n2"
         assert "is off, but n1 is a member" not in fencing(node.root.prefix, "status").stdout
         state.write_text("off")
         drilled = fencing(node.root.prefix, "drill")
@@ -141,7 +141,7 @@ def admin(node: StonithNode, *arguments: str) -> subprocess.CompletedProcess[str
     return subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
 
 
-def test_stonith_admin_asks_what_a_device_reaches_and_tries_it(short_path: Path) -> None:
+def test_stonith_admin_lists_a_devices_targets_and_tests_it(short_path: Path) -> None:
     with alone(short_path, **SOUND) as node:
         assert admin(node, "--list-targets", "power").stdout == " n1\n n2\n n3\n3 fence targets found\n"
         assert admin(node, "--list-targets", "nothing").returncode == 105
@@ -151,14 +151,14 @@ def test_stonith_admin_asks_what_a_device_reaches_and_tries_it(short_path: Path)
         assert "external/" in admin(node, "-I").stdout or not Path("/usr/lib/stonith/plugins/external").is_dir()
 
 
-def test_stonith_admin_says_what_is_wrong_with_a_device(short_path: Path) -> None:
+def test_stonith_admin_reports_a_devices_problem(short_path: Path) -> None:
     with alone(short_path, password="wrong") as node:
         wrong = admin(node, "--query", "power")
         assert wrong.returncode == 1
         assert "power: monitor failed: login denied (exit code 3)" in wrong.stderr
 
 
-def test_usage_and_absence(short_path: Path) -> None:
+def test_exit_codes_for_bad_usage_and_a_missing_node_or_device(short_path: Path) -> None:
     assert fencing(str(short_path), "status").returncode == 102
     assert fencing(str(short_path), "disarm", "--for", "soon").returncode == 64
     assert fencing(str(short_path), "disarm", "--for", "2d").returncode == 64
@@ -166,7 +166,7 @@ def test_usage_and_absence(short_path: Path) -> None:
         assert fencing(node.root.prefix, "drill", "nothing").returncode == 105
 
 
-def test_while_fencing_is_disarmed_a_lost_nodes_resources_stay_where_they_were() -> None:
+def test_a_lost_nodes_resources_are_not_recovered_while_fencing_is_disarmed() -> None:
     with running(3) as cluster:
         cluster.add_recorder("web")
         cluster.settle()
@@ -188,7 +188,7 @@ def test_while_fencing_is_disarmed_a_lost_nodes_resources_stay_where_they_were()
         cluster.order(f"on {home}")
         cluster.settle()
         shown = cluster.run(home, "crm_mon", "-1", "--fence-history=3").stdout
-        assert f"off of {home} successful" in shown, "also on the node that was away"
+        assert f"off of {home} successful" in shown, "also on the node that was offline"
         assert "Fencing History" not in cluster.run(other, "crm_mon", "-1", "-m", "0").stdout
         events = etree.fromstring(cluster.run(other, "crm_mon", "--output-as=xml").stdout).findall(".//fence_event")
         assert [(e.get("target"), e.get("action"), e.get("status")) for e in events] == [(home, "off", "success")]

@@ -29,13 +29,13 @@ REPOSITORY = Path(__file__).parents[3]
 GUEST = "n3"
 SERVICE = "guarded"
 STUCK_S = 3_600
-"""The service does not stop. A node that has lost its quorum and has stopped everything is not reset."""
+"""Makes the service's stop hang. A node without quorum that has stopped everything would not be reset."""
 DEADTIME_MS = 5_000
-"""Long, because the guest is slow; so is all that follows from it."""
+"""Long, because the guest is slow. The timeouts derived from it are long too."""
 PAIR_DEADLINE_MS = 8_000
 WATCHDOG_MS = 15_000
 WAIT_MS = 25_000
-"""stonith-watchdog-timeout: 5000 + 1500 + 3000 + 15000 + 500 ms is the least."""
+"""stonith-watchdog-timeout. The minimum is 5000 + 1500 + 3000 + 15000 + 500 ms."""
 
 SCRIPT = """\
 cd {repository}
@@ -100,7 +100,7 @@ def await_the_guest(c: TestCluster, guest: Guest) -> None:
 
 
 def await_the_service(c: TestCluster, guest: Guest) -> None:
-    """It runs in the guest, and the guest's watchdog can be counted on."""
+    """Wait until the service runs in the guest and the guest's watchdog is usable for fencing."""
     started = f"//node_state[@uname='{GUEST}']//lrm_rsc_op[@operation='start'][@rc-code='0']"
     guest.await_condition(lambda: has(c, started), "the service runs in the guest")
     guest.await_condition(lambda: fences_itself(c, GUEST), "the peers know that the guest fences itself")
@@ -111,11 +111,11 @@ def has(c: TestCluster, xpath: str) -> bool:
 
 
 def started_here(c: TestCluster) -> list[AgentEvent]:
-    """The agents on this host write to its log; the guest's to the guest's memory."""
+    """Return the starts on this host. The guest's agents are not included: they log to the guest's memory."""
     return [event for event in c.events() if event.action == "start"]
 
 
-def test_a_node_that_is_cut_off_and_cannot_stop_its_service() -> None:
+def test_a_partitioned_node_that_cannot_stop_its_service_is_reset() -> None:
     with cluster_with_a_guest("softdog", STUCK_S) as (c, guest):
         began_s = time.monotonic()
         for peer in ("n1", "n2"):
@@ -123,7 +123,7 @@ def test_a_node_that_is_cut_off_and_cannot_stop_its_service() -> None:
         assert_reset_before_the_peers_start(c, guest, began_s, "softdog, cut off")
 
 
-def test_a_node_that_stops_in_order_is_not_reset_and_a_frozen_one_is() -> None:
+def test_a_frozen_node_is_reset_and_a_cleanly_stopped_one_is_not() -> None:
     with cluster_with_a_guest("i6300esb", stop_delay_s=0) as (c, guest):
         guest.order("rmd --stop && say stopped")
         guest.await_mark("stopped")
@@ -143,7 +143,9 @@ def assert_reset_before_the_peers_start(c: TestCluster, guest: Guest, began_s: f
     offset_s = time.time() - time.monotonic()
     later = lambda: [event for event in started_here(c) if event.at_s - offset_s > began_s]  # noqa: E731
     started_s = wait_for(later, "the service starts elsewhere", 3 * promised_s)[0].at_s - offset_s - began_s
-    assert guest.ended_at, f"two copies of the service run, {started_s:.1f} s after it began\n{guest.last_words()}"
+    assert guest.ended_at, (
+        f"split brain: the service runs twice, {started_s:.1f} s after it began\n{guest.last_words()}"
+    )
     assert not guest.powered_off()
     reset_s = guest.ended_at - began_s
     print(f"\n{what}: reset after {reset_s:.1f} s, its service starts elsewhere after {started_s:.1f} s "

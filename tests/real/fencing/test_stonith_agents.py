@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A real stonithd with real fence agents: confirmation, lies, timeouts, kills, and the command line."""
+"""A real stonithd with real fence agents: confirmation, false success, timeouts, kills, and the command line."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def admin(node: StonithNode, *arguments: str) -> subprocess.CompletedProcess[str
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
-def test_a_node_is_fenced_when_the_switch_shows_it(node: StonithNode) -> None:
+def test_fencing_succeeds_when_the_switch_confirms_it(node: StonithNode) -> None:
     node.crmd.send(fence())
     told = node.crmd.receive(Fenced)
     assert (told.ok, told.device, told.executor) == (True, "power", "n1")
@@ -42,7 +42,7 @@ def test_a_node_is_fenced_when_the_switch_shows_it(node: StonithNode) -> None:
     assert node.switch.orders == ["off n3", "status n3"]
 
 
-def test_a_switch_that_lies_is_not_believed(node: StonithNode) -> None:
+def test_a_false_success_from_the_switch_is_detected(node: StonithNode) -> None:
     node.switch.lies = True
     node.crmd.send(fence(timeout_ms=3_000))
     told = node.crmd.receive(Fenced)
@@ -50,7 +50,7 @@ def test_a_switch_that_lies_is_not_believed(node: StonithNode) -> None:
     assert "n3 is still on" in told.reason
 
 
-def test_a_silent_switch_is_a_timeout(node: StonithNode) -> None:
+def test_an_unresponsive_switch_causes_a_timeout(node: StonithNode) -> None:
     node.switch.released.clear()
     node.crmd.send(fence(timeout_ms=1_500))
     told = node.crmd.receive(Fenced)
@@ -132,7 +132,7 @@ def test_the_command_line_without_a_cluster(short_path: Path) -> None:
 
 
 @pytest.mark.parametrize("garbage", ["exit 0", "echo '<html>'", "head -c 3000000 /dev/urandom", "sleep 0; kill -9 $$"])
-def test_agents_with_garbage_for_metadata_still_fence(short_path: Path, garbage: str) -> None:
+def test_agents_with_malformed_metadata_still_fence(short_path: Path, garbage: str) -> None:
     node = StonithNode(short_path)
     path = node.root.path("/usr/sbin/fence_playground")
     path.parent.mkdir(parents=True)
@@ -152,8 +152,8 @@ def test_agents_with_garbage_for_metadata_still_fence(short_path: Path, garbage:
         node.stop()
 
 
-def test_a_device_gets_its_secrets_and_a_node_without_them_says_so(short_path: Path) -> None:
-    # Alone in its view: where this node fails, there is no other to try, whatever arrives first.
+def test_a_device_gets_its_secrets_and_missing_ones_are_reported(short_path: Path) -> None:
+    # The node is the only member, so a failure cannot be retried on another node, whatever the message order.
     node = StonithNode(short_path, present=("n1",), parameters={"socket": secrets.MAGIC})
     node.start()
     try:

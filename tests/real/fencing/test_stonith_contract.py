@@ -93,7 +93,7 @@ def fence(node, action, target="n3"):
 
 
 @pytest.mark.parametrize(("action", "given"), [("off", "off"), ("status", "reboot"), ("on", "reboot")])
-def test_action_outlet_and_environment_of_a_fence_and_a_drill(short_path, action, given):
+def test_action_outlet_and_environment_of_fencing_and_device_tests(short_path, action, given):
     log = short_path / "log"
     parameters = {"action": action, "pcmk_host_map": r"n3:My\ VM;n2:two"}
     with device(short_path, "fence_record", parameters, RECORDER.format(log=log)) as node:

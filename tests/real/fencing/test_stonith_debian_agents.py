@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Debian's fence agents: all are registered and tried, those that can act on one machine fence a node."""
+"""All of Debian's fence agents are registered and tested. Those that need no hardware also fence a node."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ pytestmark = pytest.mark.real
 
 
 @pytest.mark.slow
-def test_every_agent_is_registered_and_tried(short_path: Path) -> None:
+def test_every_agent_is_registered_and_tested(short_path: Path) -> None:
     names = fence_agents.agents()
     if len(names) < 10:
         pytest.skip("Debian's fence-agents are not installed")
     drills = fence_agents.drill_all(names, short_path)
-    assert sorted([*drills, "fence_watchdog"]) == names, "nobody calls that one"
+    assert sorted([*drills, "fence_watchdog"]) == names, "fence_watchdog is never called"
     for name, drill in drills.items():
         assert drill.checks, name
         assert all(check.ok or check.remedy for check in drill.checks), name
 
 
 @pytest.mark.parametrize("agent", sorted(fence_agents.EXERCISES))
-def test_agents_that_can_act_here(short_path: Path, agent: str) -> None:
+def test_agents_that_need_no_hardware_fence_a_node(short_path: Path, agent: str) -> None:
     if not (fence_agents.AGENTS / agent).exists():
         pytest.skip(f"{agent} is not installed")
     tools = fence_agents.NEEDS.get(agent, ())

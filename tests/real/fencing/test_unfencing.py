@@ -61,4 +61,4 @@ def test_each_node_is_unfenced_by_itself_before_resources_start_there() -> None:
         cluster.load(guarded(cluster, 2))
         wait_for(lambda: len(keys.read_text().splitlines()) == 2 * len(nodes), "a changed definition unfences anew")
         cluster.settle()
-        assert len(keys.read_text().splitlines()) == 2 * len(nodes), "and not again and again"
+        assert len(keys.read_text().splitlines()) == 2 * len(nodes), "unfencing is not repeated"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Three whole nodes without a fence device: a file stands for each node's watchdog, and the test acts in its place."""
+"""Watchdog fencing of three nodes without a fence device. Each watchdog is a file, and the test performs the reset."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.real
 SERVICE = "guarded"
 WATCHDOG_MS = 3_000
 WAIT_S = 10
-"""stonith-watchdog-timeout: 1000 + 1500 + 3000 + 3000 + 500 ms is the least."""
+"""stonith-watchdog-timeout. The minimum is 1000 + 1500 + 3000 + 3000 + 500 ms."""
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def fences_itself(c: TestCluster, node: str) -> bool:
     return "watchdog" in c.run("n1", "stonith_admin", "--list", node, check=False).stdout.split()
 
 
-def test_a_node_that_is_gone_is_fenced_by_its_watchdog_and_one_that_is_there_is_told_to_reset_itself(
+def test_a_lost_node_is_fenced_by_watchdog_and_a_member_resets_itself(
     c: TestCluster,
 ) -> None:
     (lost,) = wait_for(lambda: c.where(SERVICE), "the service runs")
@@ -66,6 +66,6 @@ def test_a_node_that_is_gone_is_fenced_by_its_watchdog_and_one_that_is_there_is_
     with ThreadPoolExecutor(1) as pool:
         shot = pool.submit(c.run, other, "stonith_admin", "--reboot", lost, "--timeout", "60", check=False)
         wait_for(lambda: not c.workers(lost), "its rmd has ended everything")
-        assert not device.read_bytes().endswith(b"V"), "nobody disarms it"
+        assert not device.read_bytes().endswith(b"V"), "the watchdog stays armed"
         c.order(f"off {lost}")
         assert shot.result().returncode == 0, shot.result().stderr

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The init script starts, stops and asks for rmd and nothing else, with LSB's exit statuses."""
+"""The init script starts, stops and queries only rmd, and uses the LSB exit statuses."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def init(node: Node, action: str) -> subprocess.CompletedProcess[str]:
     )  # fmt: skip
 
 
-def test_the_script_does_what_lsb_asks() -> None:
+def test_the_script_conforms_to_lsb() -> None:
     with Node({"one": BEATING}) as node:
         assert init(node, "status").returncode == 3
         assert init(node, "force-reload").returncode == 7
@@ -51,7 +51,7 @@ def test_the_script_does_what_lsb_asks() -> None:
         assert node.rmd_pid is None
 
 
-def test_nobody_else_may_write_what_a_detached_rmd_makes() -> None:
+def test_files_of_a_detached_rmd_are_not_writable_by_others() -> None:
     with Node({"one": BEATING}) as node:
         assert init(node, "start").returncode == 0
         made = [path for path in node.root.path("/").rglob("*") if path.is_dir() or path.is_file()]
@@ -59,7 +59,7 @@ def test_nobody_else_may_write_what_a_detached_rmd_makes() -> None:
         assert [path for path in made if path.stat().st_mode & stat.S_IWOTH] == []
 
 
-def test_a_broken_configuration_is_said_to_init() -> None:
+def test_a_broken_configuration_is_reported_to_init() -> None:
     with Node({"one": BEATING}, rmd_cf="reset hard\n") as node:
         started = init(node, "start")
         assert started.returncode == 6

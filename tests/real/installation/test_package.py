@@ -119,7 +119,7 @@ def test_beside_pacemaker_switched_upgraded_and_removed(host: Any) -> None:
     assert host.path("/etc/ha.d/authkeys").exists()
 
 
-def test_without_pacemaker_the_names_are_there(host: Any) -> None:
+def test_the_tool_names_are_installed_without_pacemaker(host: Any) -> None:
     run(host, "dpkg --purge --force-depends pacemaker pacemaker-cli-utils")
     before = run(host, SYSTEM_FILES.replace("/usr/lib/pacemaker", ""))
     for _ in range(2):  # the second time after a removal that left the configuration files

@@ -39,7 +39,7 @@ def c(installation: Installation, monkeypatch: pytest.MonkeyPatch) -> Iterator[T
 
 
 class Witness:
-    """What the cluster looked like, and that it still does."""
+    """Records the cluster's state, and checks later that it is unchanged."""
 
     def __init__(self, c: TestCluster) -> None:
         self.c = c
@@ -61,7 +61,7 @@ class Witness:
 
 
 def rmd(c: TestCluster, node: str, *arguments: str, path: str) -> tuple[int, str]:
-    """The command as an operator calls it: of the release that is installed, and not of the folder the tests run in."""
+    """Run `rmd` from the installed release, as an operator would, and not from the source tree."""
     done = c.run(node, "env", f"PYTHONPATH={path}", sys.executable, "-P", "-m", "ha.rmd", *arguments, check=False)
     return done.returncode, done.stderr
 
@@ -79,7 +79,7 @@ def silence_of(c: TestCluster, node: str) -> list[str]:
     return re.findall(r"heartbeat was down for (\d+) ms", (c.layout.root(node).log_dir / "rmd.log").read_text())
 
 
-def test_nobody_notices_a_reload_of_the_service_s_node_nor_of_the_leader(c: TestCluster) -> None:
+def test_reloading_the_services_node_or_the_dc_disturbs_nothing(c: TestCluster) -> None:
     path = str(cluster.AGENT.parents[3])
     witness = Witness(c)
     for number, node in enumerate((witness.home, leader(c, witness.home), witness.home)):
@@ -113,7 +113,7 @@ def test_nodes_are_upgraded_in_place_one_by_one(c: TestCluster, installation: In
     wait_for(all_are_new, "a leader of the new version")
 
 
-def test_a_release_that_cannot_be_loaded_costs_nothing(c: TestCluster, installation: Installation) -> None:
+def test_a_release_that_cannot_be_loaded_disturbs_nothing(c: TestCluster, installation: Installation) -> None:
     newer = installation.release("new")
     crmd = newer / "ha" / "crm" / "daemon.py"
     crmd.write_text("raise RuntimeError('half a file')\n")
@@ -135,6 +135,6 @@ def test_a_release_that_cannot_be_loaded_costs_nothing(c: TestCluster, installat
             lambda refusals=refusals: log.read_text().count("cannot reload") == refusals, "rmd finds it out by itself"
         )
         witness.nothing_has_moved(but_rmd_of=node if refusals > 1 else "")
-        os.kill(former["rmd"], signal.SIGKILL)  # the old image, kept in apphbd, goes on
+        os.kill(former["rmd"], signal.SIGKILL)  # apphbd takes over with the old image
         await_new_workers(c, node, former)
         witness.nothing_has_moved(but_rmd_of=node)

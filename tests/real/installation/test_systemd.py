@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node after `make install`, under a real systemd: pid 1 of a machine of its own, with a real bus."""
+"""A node after `make install`, in a guest with systemd as pid 1 and a real bus."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.real, pytest.mark.slow]
 
 REPOSITORY = Path(__file__).parents[3]
 PYTHON = "/usr/bin/python3"
-"""What `make install` finds in the guest."""
+"""The interpreter that `make install` finds in the guest."""
 
 TOY = "[Service]\nExecStart=/bin/sleep 100000\n"
 PATIENCE = f"""\
@@ -99,7 +99,7 @@ MARKS = (
 
 
 def collect_packages(folder: Path) -> None:
-    """What pyproject.toml names, for a guest without a network. Skips the test where it cannot be had."""
+    """Collect the dependencies in pyproject.toml for a guest without a network. Skip the test if that fails."""
     try:
         version = subprocess.check_output(
             [PYTHON, "-c", "import ensurepip, sys; print('%d.%d' % sys.version_info[:2])"], text=True

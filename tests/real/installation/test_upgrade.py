@@ -69,7 +69,7 @@ def c(installation: Installation, monkeypatch: pytest.MonkeyPatch) -> Iterator[T
 
 
 def has_everything_in_memory(c: TestCluster, node: str) -> bool:
-    """rmd takes notice of its last worker only after it has read the code of those that are started later."""
+    """Return True once rmd has registered its last worker, which it does only after preloading all workers' code."""
     configuration = c.layout.root(node).run_dir / CLIENT_CONFIGURATION
     return "RUNNING" in c.run(node, "supervisorctl", "-c", str(configuration), "status", "crmd", check=False).stdout
 
@@ -88,7 +88,7 @@ def members(c: TestCluster, node: str) -> list[str]:
 
 
 def make_unusable(release: Path) -> None:
-    """Whoever imports from here now ends: a stand-in for code of a version that must not be mixed in."""
+    """Make any import from this release exit the process. It stands in for a version that must not be mixed in."""
     for file in release.rglob("*.py"):
         file.write_text(f"raise SystemExit('{file.name} was read after the files had been replaced')\n")
     for cache in list(release.rglob("__pycache__")):
@@ -106,7 +106,7 @@ def test_workers_are_replaced_from_memory_when_the_files_are_of_another_version(
         os.kill(pid, signal.SIGKILL)
         wait_for(lambda worker=worker, pid=pid: c.pid_of(node, worker) not in (0, pid), f"{worker} is back")
     c.settle()
-    assert c.events()[events:] == []  # nobody touched the service
+    assert c.events()[events:] == []  # the service was not touched
 
     os.kill(int((c.folder / f"{node}-{SERVICE}.pid").read_text()), signal.SIGKILL)
     wait_for(lambda: any(event.action == "started" for event in c.events()[events:]), "the service is recovered")
@@ -120,7 +120,7 @@ def test_workers_are_replaced_from_memory_when_the_files_are_of_another_version(
 
 
 def make_newer(release: Path) -> None:
-    """A later release: another version, and a feature set and a schema that the old one does not have."""
+    """Turn a release into a later one, with a new version, feature set and schema."""
     for file, name, value in (
         ("__init__.py", "__version__", '"99.0"'),
         ("crm/model/__init__.py", "FEATURE_SET", '"3.99.0"'),
@@ -132,7 +132,7 @@ def make_newer(release: Path) -> None:
 
 
 def boot_anew(c: TestCluster, node: str) -> None:
-    """With the release that is installed now."""
+    """Reboot the node into the release that is installed now."""
     others = tuple(other for other in c.layout.nodes if other != node)
     c.order(f"off {node}")
     wait_for(lambda: node not in members(c, others[0]), f"the loss of {node} is noticed")
@@ -146,7 +146,7 @@ def log_of(c: TestCluster, node: str) -> str:
     return "".join(path.read_text() for path in own_logs(c.layout.root(node)))
 
 
-def test_nodes_are_upgraded_one_by_one_and_the_service_has_one_copy(c: TestCluster, installation: Installation) -> None:
+def test_a_rolling_upgrade_keeps_a_single_instance_of_the_service(c: TestCluster, installation: Installation) -> None:
     newer = installation.release("new")
     make_newer(newer)
     installation.switch_to(newer)
@@ -154,14 +154,12 @@ def test_nodes_are_upgraded_one_by_one_and_the_service_has_one_copy(c: TestClust
         boot_anew(c, node)
         version = c.run(node, "crm_attribute", "-G", "-q", "-t", "crm_config", "-n", "dc-version").stdout
         old_nodes = c.layout.nodes[c.layout.nodes.index(node) + 1 :]
-        # The oldest feature set leads, so that every member understands what the DC orders.
+        # The node with the oldest feature set is the DC, so that every member understands the DC's requests.
         assert (leader(c, node) in old_nodes) == bool(old_nodes)
         assert ("99.0" in version) == (not old_nodes)
 
 
-def test_an_old_node_takes_the_lead_from_a_new_dc_unless_the_cib_is_too_new_for_it(
-    c: TestCluster, installation: Installation
-) -> None:
+def test_an_old_node_becomes_dc_unless_the_cib_is_too_new_for_it(c: TestCluster, installation: Installation) -> None:
     newer = installation.release("new")
     make_newer(newer)
     installation.switch_to(newer)
@@ -180,7 +178,7 @@ def test_an_old_node_takes_the_lead_from_a_new_dc_unless_the_cib_is_too_new_for_
     boot_anew(c, old)
     assert leader(c, old) != old
     assert re.search(r"cib\[\d+\]: error: the CIB was written by a later release .*pacemaker-9\.0", log_of(c, old))
-    assert c.events()[events:] == []  # nobody touched the service
+    assert c.events()[events:] == []  # the service was not touched
 
     for node in set(c.layout.nodes) - {old}:
         c.run(node, "crm_standby", "--node", node, "-v", "on")

@@ -59,7 +59,7 @@ def primitive(name, parameters, monitor):
 
 
 def changes(log):
-    """The agent's log of all that it did except monitoring."""
+    """Return the agent's log without the monitor operations."""
     return [line for line in log.read_text().splitlines() if " begin" in line and " monitor " not in line]
 
 
@@ -76,7 +76,7 @@ def upgrade(c, node):
 
 
 def set_managed(c, names, value):
-    """In one change, so that none of them is managed when the DC schedules again."""
+    """Update all the resources in one change, so that none of them is managed when the DC schedules again."""
     meta = '<meta_attributes id="{0}-meta"><nvpair id="{0}-managed" name="is-managed" value="{1}"/></meta_attributes>'
     xml = "".join(f'<primitive id="{name}">{meta.format(name, value)}</primitive>' for name in names)
     c.run("n1", "cibadmin", "--modify", "-o", "resources", "-X", f"<resources>{xml}</resources>")

@@ -67,14 +67,14 @@ def test_the_examples_of_a_page_print_what_it_shows(page: Path, folder: Path) ->
 
 
 def true_output(block: Block, command: str, shown: str, folder: Path, root: str) -> str:
-    """Run the command. Return `shown` if that is empty or true, else what the command printed."""
+    """Run the command. Return `shown` if it is empty or matches, else the actual output."""
     done = run(command, folder, root)
     assert done.returncode == 0 and "Traceback" not in done.stdout, f"{block}: {command}\n{done.stdout}"
     printed = done.stdout.replace(f"{folder}/p", "PLAYGROUND")
     return shown if not shown or is_shown_by(shown, printed) else printed
 
 
-def test_a_sample_must_agree_in_all_but_what_varies() -> None:
+def test_sample_output_must_match_except_for_variable_parts() -> None:
     printed = "DC n2, with quorum\n  web   n1\ndone after 0.4 s\n"
     assert is_shown_by("DC n1, with quorum\n...\ndone after 12.0 s\n", printed)
     assert not is_shown_by("...\n  web   n3\n...\n", printed)

@@ -18,7 +18,7 @@ HOSTS = {"alpha": ALPHA, "beta": BETA}
 
 
 def follow(move: Move, section: str) -> None:
-    """Type what stands below that heading, on the nodes that it names."""
+    """Run the commands below the heading, on the nodes that the page names."""
     typed = list(steps(REPOSITORY / "docs" / "howto" / "from-heartbeat.md", section))
     assert typed
     for node, command in typed:
@@ -27,7 +27,7 @@ def follow(move: Move, section: str) -> None:
 
 
 @pytest.mark.parametrize("auto_failback", ["off", "on"])
-def test_one_node_at_a_time_there_and_back(auto_failback: str) -> None:
+def test_nodes_migrate_one_at_a_time_and_back(auto_failback: str) -> None:
     with started_pair(auto_failback) as move:
         follow(move, "The steps")
         assert all(move.runs_ours(name) for name in (ALPHA, BETA))

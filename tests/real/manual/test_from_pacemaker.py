@@ -2,8 +2,8 @@
 """Follows docs/howto/from-pacemaker.md: three nodes of Pacemaker move to Heartbeat, and back. In between
 all nodes are stopped and started in maintenance mode.
 
-What an operator types is run as it stands. Stand-ins have `make install` (links to this tree's commands: hosts of the
-lab reach no package index), `systemctl` (they have no systemd) and ssh.
+The page's commands run verbatim. The test fakes only `make install` (with links to this tree's commands, because lab
+hosts reach no package index), `systemctl` (they have no systemd) and ssh.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ CONFIGURATION = """<configuration>
 
 
 class Move:
-    """Three hosts, and who manages them."""
+    """Three hosts, and the cluster software that manages them."""
 
     def __init__(self, lab: Any) -> None:
         self.lab = lab
@@ -90,7 +90,7 @@ class Move:
         self.pacemaker.wait_idle()
 
     def follow(self, section: str) -> str:
-        """What was said. Type what stands below that heading, where it says."""
+        """Run the commands below the heading on the nodes that the page names, and return their output."""
         said = ""
         for where, command in steps(PAGE, section):
             hosts = [self.lab[ALPHA]] if where == "alpha" else list(self.lab)[where == "the others" :]
@@ -128,7 +128,7 @@ class Move:
             (stack.start if "enable" in words else stack.stop)(host)
 
     def state(self) -> dict[str, list[str]]:
-        """Where things really are."""
+        """Return where the resources actually run."""
 
         def where(command: str) -> list[str]:
             return [host.name for host in self.lab if host.run(command, check=False).returncode == 0]
@@ -141,7 +141,7 @@ class Move:
         }
 
 
-def test_a_running_cluster_is_moved_and_back_and_nothing_stops() -> None:
+def test_a_running_cluster_migrates_and_back_without_stopping_resources() -> None:
     with Lab(3) as lab:
         move = Move(lab)
         before, happened = move.state(), len(lab.events())

@@ -10,7 +10,7 @@ from tests.real.programs.operations import Works, at_work, why_not
 pytestmark = [pytest.mark.real, pytest.mark.lab, pytest.mark.skipif(bool(why_not()), reason=why_not())]
 
 
-def test_what_every_cluster_needs_in_its_life() -> None:
+def test_the_routine_maintenance_procedures_work() -> None:
     with at_work() as works:
         for work in Works.NAMES:
             works.strike(work)

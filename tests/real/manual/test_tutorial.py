@@ -67,7 +67,7 @@ def host_named(lab: Any, name: str) -> Any:
 
 
 def true_output(host: Any, command: str, shown: str) -> str:
-    """Run the command. Return `shown` if that is empty or true, else what the command printed."""
+    """Run the command. Return `shown` if it is empty or matches, else the actual output."""
     began = time.monotonic()
 
     def final_attempt() -> Any:

@@ -13,7 +13,7 @@ from tests.real.programs.virtual_machines import virtual_machines, why_not
 pytestmark = [pytest.mark.real, pytest.mark.lab, pytest.mark.skipif(bool(why_not()), reason=why_not())]
 
 
-def test_machines_live_on_where_they_can() -> None:
+def test_guests_survive_worker_crashes_and_fail_over_after_power_loss() -> None:
     with virtual_machines() as faults:
         for fault in ("kill_workers", "change_mind", "refresh", "standby"):
             assert faults.strike(fault).endswith("started anew: none")

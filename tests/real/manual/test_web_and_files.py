@@ -10,7 +10,7 @@ from tests.real.programs.web_and_files import web_and_files, why_not
 pytestmark = [pytest.mark.real, pytest.mark.lab, pytest.mark.skipif(bool(why_not()), reason=why_not())]
 
 
-def test_two_nodes_serve_on_and_tell_the_way_out() -> None:
+def test_two_nodes_recover_from_each_fault() -> None:
     with web_and_files() as faults:
         for fault in ("misspell", "cut", "lose_one_for_good"):
             faults.strike(fault)

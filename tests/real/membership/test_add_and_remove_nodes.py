@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node is added to a running cluster of real processes, another is deleted while a third is away, and none restarts.
+"""Nodes are added to and deleted from a running cluster without a restart, even while another node is offline.
 
-The nodes speak by unicast: nobody but the new one has an address of it.
+The nodes use unicast, and only the new node is configured with its own address.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def join(machines: Machines, name: str, *more: str) -> None:
 
 
 def nodes_by(machines: Machines, *witnesses: str) -> str:
-    """What all of these say of the nodes, each with + when it is a member; "" while they do not agree."""
+    """Return the node list that all these nodes report, with + marking members. Return "" while they disagree."""
     said = set()
     for witness in witnesses:
         lines = machines.type(witness, "ha", "node", "list").stdout.splitlines()[:-1]
@@ -82,7 +82,7 @@ def test_nodes_are_added_and_deleted_while_the_cluster_runs(machines: Machines) 
 
     machines.stop(LATER)
     machines.start("gamma")  # deleted: it stays outside
-    machines.start(LATER)  # restarted: it is a node, though no other's ha.cf names it
+    machines.start(LATER)  # restarted: it is still a node, though no peer's ha.cf names it
     wait_for(lambda: nodes_by(machines, "alpha", "beta", LATER) == "alpha+ beta+ delta+", "delta is back", 60)
     wait_for(lambda: "gamma is deleted" in (machines.root("gamma").log_dir / "ha-log").read_text(),
              "gamma has been told", 60)  # fmt: skip

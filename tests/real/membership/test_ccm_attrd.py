@@ -37,7 +37,7 @@ class ClusterNode:
             self.start_worker(worker)
 
     def start_worker(self, worker: str, main: str = "") -> None:
-        """`main`: another one than its own, as MODULE:FUNCTION."""
+        """Start a worker. `main`, as MODULE:FUNCTION, replaces its entry point."""
         with self.heartbeat.log.open("ab") as log:
             self.workers[worker] = subprocess.Popen(
                 [sys.executable, "-m", "ha.shell", main or f"ha.{worker}.daemon:main", "--root", self.root.prefix],
@@ -55,7 +55,7 @@ class ClusterNode:
             self.kill_worker(worker)
 
     def view(self) -> View | None:
-        """As ccm tells programs; None while it does not answer or has none."""
+        """Return the view that ccm reports to programs, or None if ccm does not answer or has no view."""
         with contextlib.suppress(NotConnected), Connection.open(self.root, "ccm", program="test") as ccm:
             answer = ccm.ask(GetMembership(), 5_000)
             assert isinstance(answer, MembershipEvent)
@@ -65,7 +65,7 @@ class ClusterNode:
 
 @pytest.fixture
 def nodes(short_path: Path, request: pytest.FixtureRequest) -> Iterator[list[ClusterNode]]:
-    """Its parameter is more lines of ha.cf."""
+    """Provide the nodes. The fixture's parameter holds extra lines for ha.cf."""
     ports = free_ports(len(NAMES))
     lines = [f"ucast lo 127.0.0.1:{port}" for port in ports] + getattr(request, "param", [])
     found = [
@@ -88,7 +88,7 @@ def wait_for_view(nodes: list[ClusterNode], names: set[str]) -> View:
 
 
 def agreed(nodes: list[ClusterNode], names: set[str]) -> View | None:
-    """The quorate view of exactly `names` that all of `nodes` hold."""
+    """Return the quorate view of exactly `names` that all `nodes` share."""
     views = [node.view() for node in nodes]
     first = views[0]
     same = all(view is not None and first is not None and view.id == first.id for view in views)
@@ -96,14 +96,16 @@ def agreed(nodes: list[ClusterNode], names: set[str]) -> View | None:
 
 
 @pytest.mark.parametrize("nodes", [["node_weight n3 3"]], indirect=True, ids=["n3 weighs 3"])
-def test_a_heavy_node_has_quorum_alone(nodes: list[ClusterNode]) -> None:
+def test_a_node_with_most_of_the_votes_has_quorum_alone(nodes: list[ClusterNode]) -> None:
     wait_for_view(nodes, set(NAMES))
     for node in nodes[:2]:
         node.kill()
     assert wait_for_view(nodes[2:], {"n3"}).votes == {"n1": 1, "n2": 1, "n3": 3}
 
 
-def test_views_follow_nodes_and_outlive_workers(nodes: list[ClusterNode], capsys: pytest.CaptureFixture[str]) -> None:
+def test_views_track_membership_and_survive_worker_restarts(
+    nodes: list[ClusterNode], capsys: pytest.CaptureFixture[str]
+) -> None:
     first = wait_for_view(nodes, set(NAMES))
     for node in nodes:
         node.kill_worker("ccm")

@@ -41,7 +41,7 @@ def two_nodes(folder: Path, line: str) -> list[ClusterNode]:
 
 
 def start(nodes: list[ClusterNode]) -> None:
-    """The tie-breaker decides for nobody who lacks the CIB, so there has to be one."""
+    """Start the node with a CIB: the tie-breaker grants no quorum to a node without one."""
     for node in nodes:
         node.start()
         node.start_worker("cib", "tests.real.support.toy_machines:cib")
@@ -51,7 +51,7 @@ def start(nodes: list[ClusterNode]) -> None:
         wait_for(lambda kept=kept: load(durable.load(kept)).synchronized is not None, "the CIB is there")
 
 
-def test_the_survivor_is_granted_by_http_after_the_server_is_back(short_path: Path, store: Store) -> None:
+def test_the_survivor_gets_quorum_by_http_once_the_server_is_back(short_path: Path, store: Store) -> None:
     nodes = two_nodes(short_path, f"tie_breaker http {store.url} 1")
     try:
         start(nodes)
@@ -72,13 +72,13 @@ def test_the_survivor_is_granted_by_http_after_the_server_is_back(short_path: Pa
 
 
 def _alone(node: ClusterNode) -> list[bool]:
-    """Its view's quorum, once that is of itself alone."""
+    """Return the quorum of the node's view, once the node is its only member."""
     view = node.view()
     return [] if view is None or view.names() != (node.root.node_name(),) else [view.quorate]
 
 
-def test_of_two_halves_one_is_granted_by_a_shared_folder(short_path: Path, tmp_path: Path) -> None:
-    """Both live, and nothing passes between them: each reads a key of its own."""
+def test_a_shared_folder_grants_quorum_to_one_of_two_partitions(short_path: Path, tmp_path: Path) -> None:
+    """Both nodes run, but they have different keys and so reject each other's packets."""
     (tmp_path / "tie-breaker").touch()
     nodes = two_nodes(short_path, f"tie_breaker lease {tmp_path} 1")
     try:

@@ -41,7 +41,7 @@ def running(nodes: list[HeartbeatNode], start: bool = True) -> Iterator[list[Hea
 
 
 def ucast(folder: Path, count: int = 2, config: str = CONFIG) -> list[HeartbeatNode]:
-    """The same ucast lines for all: each ignores the one that names itself."""
+    """Return the same ucast lines for all nodes. Each node ignores the line with its own address."""
     ports = free_ports(count)
     names = [f"n{number}" for number in range(1, count + 1)]
     lines = [f"ucast lo 127.0.0.1:{port}" for port in ports]
@@ -82,7 +82,7 @@ def test_messages_wait_for_a_module_that_restarts(pair: list[HeartbeatNode]) -> 
     again.close()
 
 
-def test_a_killed_node_is_dead_and_comes_back(pair: list[HeartbeatNode]) -> None:
+def test_a_killed_node_is_declared_dead_and_rejoins(pair: list[HeartbeatNode]) -> None:
     pair[1].kill()
     wait_for(lambda: pair[0].state_of("n2") == "dead", "n2 is dead for n1")
     assert "active => dead: silent for" in pair[0].said()
@@ -96,8 +96,8 @@ def test_a_killed_node_is_dead_and_comes_back(pair: list[HeartbeatNode]) -> None
     all_active(pair)
 
 
-def test_a_restarted_heartbeat_keeps_its_place(pair: list[HeartbeatNode]) -> None:
-    """Back well within deadtime (which is long here, because the test's machine may be slow)."""
+def test_a_restarted_heartbeat_stays_a_member(pair: list[HeartbeatNode]) -> None:
+    """The worker is back well within deadtime, which is long here because the machine may be slow."""
     for node in pair:
         node.kill()
         node.root.ha_cf.write_text(node.root.ha_cf.read_text().replace("600ms", "20").replace("initdead 10", ""))
@@ -110,8 +110,8 @@ def test_a_restarted_heartbeat_keeps_its_place(pair: list[HeartbeatNode]) -> Non
     assert "active => dead" not in pair[0].said()
 
 
-def test_the_kernel_tells_of_a_killed_heartbeat(short_path: Path) -> None:
-    """Nodes that have just met would wait for deadtime, which is longer than this test waits."""
+def test_a_killed_heartbeat_is_detected_before_deadtime(short_path: Path) -> None:
+    """The kernel reports the death. Nodes that have just met would wait for deadtime, longer than this test waits."""
     nodes = ucast(short_path, config="keepalive 100ms\ndeadtime 300\ninitdead 600\ndetector adaptive 1")
     with running(nodes):
         all_active(nodes)
@@ -121,7 +121,7 @@ def test_the_kernel_tells_of_a_killed_heartbeat(short_path: Path) -> None:
         assert "port unreachable since" in told.output
 
 
-def test_a_frozen_node_accuses_nobody_when_it_wakes(pair: list[HeartbeatNode]) -> None:
+def test_a_frozen_node_reports_no_peer_as_dead_when_it_resumes(pair: list[HeartbeatNode]) -> None:
     pair[1].signal(signal.SIGSTOP)
     wait_for(lambda: pair[0].state_of("n2") == "dead", "n2 is dead for n1")
     pair[1].signal(signal.SIGCONT)
@@ -130,7 +130,7 @@ def test_a_frozen_node_accuses_nobody_when_it_wakes(pair: list[HeartbeatNode]) -
     assert "dead: silent" not in pair[1].said()
 
 
-def test_a_node_that_leaves_says_goodbye(pair: list[HeartbeatNode]) -> None:
+def test_a_clean_shutdown_sends_a_leave_message(pair: list[HeartbeatNode]) -> None:
     assert pair[1].stop() == 0
     wait_for(lambda: "active => left: it shut down cleanly" in pair[0].said(), "n1 hears the goodbye")
 
@@ -196,7 +196,7 @@ def test_the_key_is_changed_without_an_interruption(pair: list[HeartbeatNode], n
 
 
 @pytest.mark.parametrize("medium", ["bcast", "mcast"])
-def test_media_that_speak_to_all(short_path: Path, medium: str) -> None:
+def test_broadcast_and_multicast_media(short_path: Path, medium: str) -> None:
     (port,) = free_ports(1)
     lines = {"bcast": [f"udpport {port}", "bcast lo"], "mcast": [f"mcast lo 239.255.77.1 {port} 1 1"]}[medium]
     names = ["n1", "n2"]
@@ -274,7 +274,7 @@ def test_ping_nodes_over_ipv6(short_path: Path) -> None:
 
 
 class Cable:
-    """A null-modem cable between two pseudo-terminals, whose ends have names that stay when the cable is changed."""
+    """A null-modem cable between two pseudo-terminals. The names of its ends persist when it is replaced."""
 
     def __init__(self, folder: Path) -> None:
         self.names = [folder / "ttyA", folder / "ttyB"]
@@ -301,13 +301,13 @@ class Cable:
 
     def pull(self) -> None:
         self.pulled.set()
-        self.carrier.join()  # before its files are closed: their numbers are given to others
+        self.carrier.join()  # before its descriptors are closed, because their numbers get reused
         for fd in self.fds:
             os.close(fd)
 
 
-def test_a_serial_cable_that_is_pulled_and_returns(short_path: Path) -> None:
-    """Beside loopback: the link dies and comes back, the nodes live on by the other medium; then the cable alone."""
+def test_a_serial_link_recovers_after_its_cable_is_pulled(short_path: Path) -> None:
+    """The nodes stay members over loopback while the serial link is down. Then the cable is the only medium."""
     cable = Cable(short_path)
     cable.plug()
     nodes = ucast(short_path)
@@ -331,7 +331,7 @@ def test_a_serial_cable_that_is_pulled_and_returns(short_path: Path) -> None:
     cable.pull()
 
 
-def test_sighup_applies_what_can_change_and_names_what_cannot(pair: list[HeartbeatNode]) -> None:
+def test_sighup_applies_reloadable_settings_and_names_the_others(pair: list[HeartbeatNode]) -> None:
     node, path = pair[0], pair[0].root.ha_cf
     text = path.read_text()
     changed = text.replace("keepalive 100ms", "keepalive 50ms")
@@ -370,7 +370,9 @@ def test_a_medium_that_cannot_be_opened_is_tried_again(short_path: Path) -> None
         ("authkeys", "auth 1\n", "auth names key 1"),
     ],
 )
-def test_a_bad_configuration_ends_it_with_a_clear_sentence(short_path: Path, name: str, text: str, says: str) -> None:
+def test_a_bad_configuration_ends_heartbeat_with_a_clear_message(
+    short_path: Path, name: str, text: str, says: str
+) -> None:
     node = ucast(short_path)[0]
     (node.root.config_dir / name).write_text(text)
     node.start()
@@ -392,7 +394,7 @@ def test_garbage_from_the_network_changes_nothing(pair: list[HeartbeatNode]) -> 
     assert "=> dead" not in pair[0].said()
 
 
-def test_garbage_at_the_register_socket_is_hung_up_on(pair: list[HeartbeatNode]) -> None:
+def test_garbage_at_the_register_socket_closes_the_connection(pair: list[HeartbeatNode]) -> None:
     path = str(pair[0].root.path("/run/heartbeat/register"))
     dice = random.Random(1)
     garbage = [

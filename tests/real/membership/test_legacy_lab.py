@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Our heartbeat and a real Heartbeat 3.0.6, each on a host of the lab: what each sees of the other.
+"""Our heartbeat interoperates with a real Heartbeat 3.0.6, each on its own lab host.
 
 Both sides are asked with Debian's own cl_status.
 """
@@ -54,7 +54,7 @@ def pair(lab: Any, request: pytest.FixtureRequest) -> Iterator[MixedPair]:
 
 @pytest.fixture
 def python_2() -> str:
-    """The interpreter itself, since a shim may not work on a host of the lab. One that does not run is none."""
+    """Find a working Python 2. Use the real interpreter, because a shim may not work on a lab host."""
     if named := os.environ.get("HA_PYTHON2"):
         return named
     ask = "import sys; assert sys.version_info[0] == 2; print(sys.executable)"
@@ -71,8 +71,11 @@ def authkeys(method: str) -> str:
 
 
 def combinations(event: str, **more: Any) -> list[Any]:
-    """Settings of three pairs, among which is every method, framing and medium. They are shifted from event to event,
-    so that any two of these meet in some event: all 18 for each would take eight minutes."""
+    """Return settings for three pairs that together cover every method, framing and medium.
+
+    The settings rotate between events, so any two of them are combined in some event. Running all 18 combinations for
+    each event would take eight minutes.
+    """
     shift, chosen = EVENTS.index(event), []
     for number, method in enumerate(METHODS):
         framing, medium = FRAMINGS[(number + shift) % len(FRAMINGS)], MEDIA[(number + shift) % len(MEDIA)]
@@ -109,14 +112,14 @@ def test_over_ipv6(lab: Any, medium: str) -> None:
     test_both_see_each_other_with(lab, "sha1", "netstring", medium)
 
 
-def test_ours_starts_first_and_is_joined(pair: MixedPair) -> None:
+def test_heartbeat_3_joins_a_node_that_started_first(pair: MixedPair) -> None:
     pair.start_ours()
     wait_for(lambda: pair.state_at_ours(OURS) in ("up", "active"), "ours is up", legacy_lab.PATIENCE_S)
     pair.start_old()
     pair.both_active()
 
 
-def test_the_old_one_starts_first_and_is_joined(pair: MixedPair) -> None:
+def test_a_node_joins_a_heartbeat_3_that_started_first(pair: MixedPair) -> None:
     pair.start_old()
     wait_for(lambda: "Local status now set to: 'up'" in pair.old_says(), "3.0.6 is up", legacy_lab.PATIENCE_S)
     pair.start_ours()
@@ -124,7 +127,7 @@ def test_the_old_one_starts_first_and_is_joined(pair: MixedPair) -> None:
 
 
 @pytest.mark.parametrize("pair", combinations("restart"), indirect=True)
-def test_each_restarts_under_the_eyes_of_the_other(pair: MixedPair) -> None:
+def test_each_node_restarts_while_its_peer_runs(pair: MixedPair) -> None:
     pair.start_old()
     pair.start_ours()
     pair.both_active()
@@ -144,7 +147,7 @@ def test_each_restarts_under_the_eyes_of_the_other(pair: MixedPair) -> None:
 
 @pytest.mark.parametrize("pair", combinations("stop"), indirect=True)
 def test_a_graceful_stop_on_each_side(pair: MixedPair) -> None:
-    """Ours says goodbye. 3.0.6 does so in haresources mode only: with a CRM it falls silent."""
+    """Our heartbeat sends a leave message. 3.0.6 does so only in haresources mode; with a CRM it just stops sending."""
     pair.start_old()
     pair.start_ours()
     pair.both_active()
@@ -177,7 +180,7 @@ def test_a_lost_link_returns(pair: MixedPair) -> None:
     pair.both_active()
 
     def is_link_dead() -> bool:
-        """Ours says so of the node at its deadline, and of the link with the next keepalive."""
+        """Our heartbeat reports the node as dead at its deadline, and the link with the next keepalive."""
         return all(
             host.run(["/usr/bin/cl_status", "hblinkstatus", other, "eth0"], check=False).stdout == "dead\n"
             for host, other in ((pair.old, OURS), (pair.ours, OLD))
@@ -195,8 +198,10 @@ def test_a_lost_link_returns(pair: MixedPair) -> None:
 
 
 @pytest.mark.parametrize("pair", combinations("retransmission", times=BUSY), indirect=True)
-def test_clients_on_both_sides_speak_through_500_lost_packets(pair: MixedPair) -> None:
-    """Messages of clients arrive once, at ours in order, and nobody is taken for dead. 3.0.6 does not wait for gaps."""
+def test_client_messages_survive_500_lost_packets(pair: MixedPair) -> None:
+    """Each message arrives once, and no node is declared dead. Only our side keeps the order: 3.0.6 does not wait for
+    gaps.
+    """
     pair.start_old()
     pair.start_ours()
     pair.both_active()
@@ -217,7 +222,7 @@ def test_clients_on_both_sides_speak_through_500_lost_packets(pair: MixedPair) -
 
 @pytest.mark.parametrize("algorithm", ["zlib", "bz2"])
 def test_large_messages_travel_compressed(lab: Any, algorithm: str) -> None:
-    """20 KB each, of which a packet of 1500 bytes is left: nothing larger passes the switch."""
+    """Each message has 20 KB and must compress to 1500 bytes, because the switch drops larger packets."""
     how = f"compression {algorithm}\ncompression_threshold 1\ntraditional_compression on\n"
     pair = MixedPair(lab, extra=API_AUTH + how)
     for _ in running(pair):
@@ -231,7 +236,7 @@ def test_large_messages_travel_compressed(lab: Any, algorithm: str) -> None:
         pair.end_chat()
 
 
-def test_debians_cl_status_and_ours_tell_the_same(pair: MixedPair) -> None:
+def test_our_cl_status_matches_debians(pair: MixedPair) -> None:
     pair.start_old()
     pair.start_ours()
     pair.both_active()
@@ -254,8 +259,8 @@ def test_debians_cl_status_and_ours_tell_the_same(pair: MixedPair) -> None:
         assert len(set(map(str, answers.values()))) == 1, (words, answers)
 
 
-def test_api_test_of_debian_runs_against_us(pair: MixedPair) -> None:
-    """It asks for parameters, nodes, links and clients, then both copies send each other ten answers to a ping."""
+def test_debians_api_test_works_with_our_heartbeat(pair: MixedPair) -> None:
+    """api_test queries parameters, nodes, links and clients. Then both instances send each other ten ping replies."""
     pair.start_old()
     pair.start_ours()
     pair.both_active()
@@ -280,8 +285,8 @@ def test_api_test_of_debian_runs_against_us(pair: MixedPair) -> None:
         assert all(any(says in line for line in lines) for lines in told), says
 
 
-def test_hb_api_of_debian_runs_against_us(python_2: str, pair: MixedPair) -> None:
-    """Beside 3.0.6 and beside us it tells of both nodes, and then of the other one's loss."""
+def test_debians_hb_api_works_with_our_heartbeat(python_2: str, pair: MixedPair) -> None:
+    """With either implementation, hb_api reports both nodes, and then the loss of the peer."""
     pair.start_old()
     pair.start_ours()
     pair.both_active()

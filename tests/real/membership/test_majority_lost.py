@@ -32,7 +32,7 @@ def log_of(c: TestCluster, node: str) -> str:
     return (c.layout.root(node).log_dir / "ha-log").read_text()
 
 
-def test_the_services_run_again_on_the_node_that_is_left() -> None:
+def test_the_services_restart_on_the_surviving_node() -> None:
     with cluster.running(3) as c:
         c.add_recorder("web")
         c.settle()
@@ -60,8 +60,8 @@ def test_the_services_run_again_on_the_node_that_is_left() -> None:
         assert len(c.where("web")) == 1
 
 
-def test_the_first_of_two_goes_on_and_the_other_one_joins_it() -> None:
-    """Without fencing: a fence device would switch the lost one on."""
+def test_one_of_two_nodes_continues_and_the_other_rejoins() -> None:
+    """Fencing is disabled, because a fence device would power the lost node on."""
     with cluster.running(2) as c:
         c.load(WITHOUT_FENCING.format(c.recorder("web")))
         c.settle()

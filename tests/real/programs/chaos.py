@@ -85,7 +85,7 @@ class Chaos:
         return f"move {service} to {node}"
 
     def one_round(self) -> tuple[str, float]:
-        """What was done, and how long the cluster took to settle after everything was mended."""
+        """Run one round. Return its description, and how long the cluster took to converge after the repair."""
         weights = [weight for weight, _ in self.troubles]
         trouble = self.chance.choices([call for _, call in self.troubles], weights)[0]
         done = trouble()
@@ -102,7 +102,7 @@ class Chaos:
             self.c.order(f"on {node}")
 
     def look(self, seconds: float) -> None:
-        """Watch for two copies for so long."""
+        """Watch for multiple active instances for the given time."""
         end = time.monotonic() + seconds
         wait_for(lambda: not self.judge() and time.monotonic() > end, "time passes", seconds + 5)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Writers of the CIB are killed at any instruction: python -m tests.real.programs.cib_kills --kills 20000
+"""Kills writers of the CIB at arbitrary instructions: python -m tests.real.programs.cib_kills --kills 20000
 
 Three writers share one CIB in shared memory, its lock and its segments; each has files of its own, and acknowledges
 what it has appended or folded into a checkpoint. One after the other is killed, wherever it is just then, its start
@@ -43,7 +43,7 @@ _STARTED, _ACKNOWLEDGED = 1 << 62, 1 << 61
 
 @dataclass
 class Writer:
-    """A forked process. `told` is the last number that it, or the one before it, has acknowledged."""
+    """A forked writer. `told` is the last number that it or its predecessor acknowledged."""
 
     folder: Path
     pid: int = 0
@@ -74,9 +74,9 @@ class Tally:
 
 
 def write(root: Root, folder: Path, pipe: int) -> None:
-    """The life of a writer: number after number into its files, one generation after the other into shared memory.
+    """Run a writer: store consecutive numbers in its files, and publish generations in shared memory.
 
-    Where the lock's holder gets no processor for seconds, the writer is told, and tries again, as the cib does.
+    If the lock's holder gets no CPU for seconds, the writer gets an error and retries, as the cib does.
     """
     files = CibFiles(folder)
     number = newest(files)
@@ -98,7 +98,7 @@ def write(root: Root, folder: Path, pipe: int) -> None:
 
 
 def newest(files: CibFiles) -> int:
-    """The last number that the files hold."""
+    """Return the last number in the files."""
     xml, records, _ = files.load()
     epoch = re.search(rb' epoch="(\d+)"', xml)
     return max([int(epoch[1]) if epoch else 0, *(_WORD.unpack(record)[0] for record in records)])
@@ -121,7 +121,7 @@ def start(root: Root, writer: Writer) -> None:
 
 
 def hear(writer: Writer, tally: Tally) -> None:
-    """Take what the writer has told; of a dead one, to the end."""
+    """Read the writer's acknowledgements. If the writer is dead, read all that remain."""
     with contextlib.suppress(BlockingIOError):
         while data := os.read(writer.pipe, 1 << 16):
             data = writer.half + data

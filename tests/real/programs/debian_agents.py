@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Debian's OCF agents, as they are, in a cluster: started, monitored, broken, moved and stopped.
+"""Starts, monitors, breaks, moves and stops Debian's unmodified OCF agents in a cluster.
 
     python -m tests.real.programs.debian_agents [--only NAME ...] [--table FILE]
 
 As root. Two nodes of a playground, in namespaces of their own (network, mounts, processes), with one CIB that holds
-every agent for which `agent_recipes` says how; each step is done to all of them at once, and what came of it is read
-from the cluster's own status. Agents without a recipe are called once, and tell what they lack. Prints a table, and
+every agent with a recipe in `agent_recipes`; each step is applied to all at once, and its result is read
+from the cluster's own status. Agents without a recipe are called once, to report what they lack. Prints a table, and
 writes it where --table says. Exit code 1 when fewer than --at-least agents went through the whole cycle.
 """
 
@@ -31,7 +31,7 @@ OCF_ROOT = Path("/usr/lib/ocf")
 STEPS = ("start", "monitor", "failure", "move", "stop")
 PATIENCE_S = 60
 LOOK_S = 0.5
-"""Between two looks at the cluster's status."""
+"""The interval at which the cluster's status is polled."""
 INSIDE = "HA_TEST_INSIDE_NAMESPACES"
 NETWORK = (
     "ip link set lo up; ip link add br0 type bridge; ip addr add 10.99.0.1/24 dev br0; "
@@ -60,13 +60,13 @@ class Proof:
         self.step("stop", lambda r: self.places(r) == [])
 
     def whole(self) -> int:
-        """How many went through the whole cycle."""
+        """Return how many agents completed the cycle."""
         return sum(len(steps) == len(STEPS) for steps in self.passed.values())
 
     # Steps -----------------------------------------------------------------------------------------------------------
 
     def step(self, name: str, done: Callable[[Recipe], bool]) -> None:
-        """Wait until all have done it; who has not after a time is out, with the reason."""
+        """Wait until all agents have completed the step. Drop those that time out, and record the reason."""
         waiting = list(self.left)
         deadline = time.monotonic() + PATIENCE_S
         while waiting and time.monotonic() < deadline:
@@ -107,10 +107,10 @@ class Proof:
             done = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=False)
             if done.returncode:
                 print(f"damage of {recipe.name}: {done.stderr.strip()}", flush=True)
-        else:  # an agent without anything to break: the cluster is told that it failed
+        else:  # nothing to break, so report a failure to the cluster
             self.cluster.run("n1", "crm_resource", "--fail", "-r", recipe.name, "-N", "n1", check=False)
 
-    # Looks -----------------------------------------------------------------------------------------------------------
+    # Observation -----------------------------------------------------------------------------------------------------
 
     def look(self) -> None:
         self.cib = etree.fromstring(self.cluster.run("n1", "cibadmin", "-Q").stdout.encode())
@@ -120,7 +120,7 @@ class Proof:
         return sorted(self.cib.iterfind(path), key=lambda op: int(op.get("call-id", "0")))
 
     def places(self, recipe: Recipe) -> list[str]:
-        """Where it runs, by the last operation that tells."""
+        """Return where the resource runs, according to the last conclusive operation."""
         found = []
         for node in ("n1", "n2"):
             telling = [op for op in self.history(recipe, node) if op.get("operation") in ("start", "stop", "monitor")]
@@ -171,7 +171,7 @@ LOG_TIME = re.compile(r"^\w{3} +\d+ [\d:]{8} ")
 
 
 def tell(agent: Path) -> str:
-    """What an agent without a recipe says when it is asked: that it lacks something, or that it must be configured."""
+    """Call an agent that has no recipe, and return its complaint: a missing program, or missing configuration."""
     environment = {
         "PATH": os.environ["PATH"], "OCF_ROOT": str(OCF_ROOT), "OCF_RESOURCE_INSTANCE": "probe", "LC_ALL": "C",
         "OCF_RESOURCE_TYPE": agent.name, "OCF_RESOURCE_PROVIDER": agent.parent.name, "OCF_RA_VERSION_MAJOR": "1",
@@ -197,13 +197,13 @@ def tell(agent: Path) -> str:
 
 
 def table(proof: Proof, absent: dict[str, str]) -> tuple[str, int]:
-    """The table's text, and how many agents went through the whole cycle."""
+    """Return the table's text, and how many agents completed the cycle."""
     rows = []
     tried = {recipe.name: recipe for recipe in RECIPES}
     for provider in ("heartbeat", "pacemaker"):
         for agent in sorted((OCF_ROOT / "resource.d" / provider).iterdir(), key=lambda path: path.name.lower()):
             if agent.name.startswith("."):
-                continue  # hidden: what agents share
+                continue  # hidden files are the agents' shared libraries
             name = f"{provider}-{agent.name}"
             steps = proof.passed.get(name)
             if steps is not None and len(steps) == len(STEPS):

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Every fence agent of this machine under a real stonithd.
+"""Tests every installed fence agent under a real stonithd.
 
 `python -m tests.real.programs.fence_agents` prints a table of the results.
-All are configured as devices at once, and tried by one drill: its meta-data must be read, and the drill must end with
+All are configured as devices at once, and tested in one run: the meta-data must parse, and the test must give
 a reason for each that cannot work here. Those that can act on one machine without hardware then fence a node.
 """
 
@@ -92,7 +92,7 @@ def _ping(base: Path) -> Iterator[dict[str, str]]:
 
 @contextlib.contextmanager
 def _sbd(base: Path) -> Iterator[dict[str, str]]:
-    """A message slot on a loop device; nobody has to read it, the agent waits the device's own msgwait."""
+    """Create a message slot on a loop device. It needs no reader: the agent just waits for the device's msgwait."""
     image = base / "sbd"
     image.write_bytes(bytes(4 << 20))
     loop = subprocess.run(["losetup", "-f", "--show", image], capture_output=True, text=True, check=True).stdout.strip()
@@ -119,7 +119,7 @@ NEEDS = {"fence_sbd": ("sbd", "losetup"), "fence_legacy": ("stonith",), "fence_h
 
 
 def exercise(agent: str, base: Path) -> Fenced:
-    """Have n3 turned off by the agent, through a real stonithd."""
+    """Power n3 off with the agent, through a real stonithd."""
     with EXERCISES[agent][0](base) as parameters:
         node = StonithNode(base, NODES, agent=agent, parameters=parameters)
         node.start()
@@ -145,7 +145,7 @@ def primitives(names: list[str]) -> str:
 
 
 def drill_all(names: list[str], base: Path) -> dict[str, DeviceDrill]:
-    """Every agent as a device without parameters, each tried once by n1; some at a time, they are slow to start."""
+    """Test every agent once from n1, as a device without parameters. Agents start slowly, so they run in batches."""
     found: dict[str, DeviceDrill] = {}
     for first in range(0, len(names), AT_ONCE):
         folder = base / str(first)
@@ -177,7 +177,7 @@ def _drill(names: list[str], base: Path) -> dict[str, DeviceDrill]:
 
 
 def description(agent: str) -> AgentDescription | str:
-    """Read as stonithd does, or why it cannot be."""
+    """Read the agent's metadata as stonithd does, or return why that fails."""
     done = subprocess.run([AGENTS / agent], input=b"action=metadata\n", capture_output=True, timeout=60, check=False)
     try:
         return parse_metadata(done.stdout)
@@ -186,7 +186,7 @@ def description(agent: str) -> AgentDescription | str:
 
 
 def why_not(agent: str, found: AgentDescription | str) -> str:
-    """Why it cannot be exercised on one machine without hardware."""
+    """Return why the agent cannot be exercised on one machine without hardware."""
     if agent in WHY_NOT:
         return WHY_NOT[agent]
     if isinstance(found, str):
@@ -199,7 +199,7 @@ def why_not(agent: str, found: AgentDescription | str) -> str:
 
 
 def row(agent: str, drill: DeviceDrill | None) -> str:
-    """`drill` None: nobody calls the agent."""
+    """Build a row of the table. `drill` is None for an agent that is never called."""
     found = description(agent)
     if isinstance(found, str):
         return f"| {agent} | none: {found} | | {why_not(agent, found)} |"
@@ -215,7 +215,7 @@ def row(agent: str, drill: DeviceDrill | None) -> str:
 
 
 def main(only: list[str]) -> int:
-    """The whole table, or the rows of some agents."""
+    """Print the whole table, or the rows of the named agents."""
     names = sorted(only) or agents()
     if not names:
         print("fence_agents: there are no fence agents in /usr/sbin", file=sys.stderr)

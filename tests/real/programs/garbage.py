@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Garbage on every entrance of a running cluster: no worker dies, memory and logs stay bounded, the cluster stays up.
+"""Sends garbage to every socket of a cluster. No worker may die, and memory and logs must stay bounded.
 
     python -m tests.real.programs.garbage [--count 100000] [--seed 1] [--entrance udp] [--entrance cib.sock] ...
 
@@ -42,14 +42,14 @@ from tests.real.support.waiting import wait_for
 GIANTS = 100
 GIANT_BYTES = 10 * 1024 * 1024
 MAX_GROWTH_KB = 48 * 1024
-"""A worker may keep buffers it grew; what it must not do is grow with what it is sent."""
+"""A worker may keep buffers that it has grown, but must not grow in proportion to its input."""
 MAX_LOG_GROWTH_BYTES = 1024 * 1024
-"""By one entrance, of all the logs of a node: a flood of refusals is counted, not told one by one."""
+"""The allowed growth of all of a node's logs per socket. Rejections must be counted, not logged one by one."""
 SEND_TIMEOUT_S = 5
 POOL = 256
-"""Real packets that are made once: signing each would be most of the sender's time."""
+"""The number of real packets prepared in advance. Signing each one would take most of the sender's time."""
 UDP_BURST = 64
-"""Packets between two looks at what the kernel had to drop."""
+"""The number of packets sent between two checks of the kernel's drop counter."""
 
 UDP = "udp"
 
@@ -57,7 +57,7 @@ Source = Callable[[random.Random], bytes]
 
 
 def real_packet(chance: random.Random, keys: str, senders: Sequence[str]) -> bytes:
-    """A status packet as a node sends it, from one of `senders`."""
+    """Return a valid status packet from one of `senders`."""
     fields = [
         ("t", "status"), ("st", "active"), ("dt", "3e8"), ("protocol", "1"), ("src", chance.choice(senders)),
         ("seq", f"{chance.randrange(1, 5000):x}"), ("hg", f"{int(time.time()):x}"), ("ts", f"{int(time.time()):x}"),
@@ -68,8 +68,8 @@ def real_packet(chance: random.Random, keys: str, senders: Sequence[str]) -> byt
 
 def packets(keys: str, chance: random.Random) -> dict[str, Source]:
     wrong = f"auth 1\n1 chacha20-poly1305 {chance.randbytes(32).hex()}\n"
-    # Signed with the cluster's key, but of no node: a change that the signature does not cover must not make it the
-    # word of a node that never said it. That is what only a holder of the key could do.
+    # Signed with the cluster's key, but from no real node: a mutation outside the signature must not turn it into a
+    # message from a node that never sent it. Only a holder of the key could forge that.
     real = [real_packet(chance, keys, ["nx"]) for _ in range(POOL)]
     forged = [real_packet(chance, wrong, ["n1", "n2", "nx"]) for _ in range(POOL)]
     return {
@@ -116,7 +116,7 @@ def mutated(chance: random.Random, data: bytes) -> bytes:
 
 
 def flood_udp(port: int, source: Source, count: int, chance: random.Random) -> None:
-    """`count` packets that the worker really reads."""
+    """Send packets until the worker has actually read `count` of them."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as out:
         _, dropped = inbox(port)
         left = count
@@ -136,7 +136,7 @@ def await_reader(port: int, waiting: int) -> None:
 
 
 def inbox(port: int) -> tuple[int, int]:
-    """Bytes that wait on the port's socket, and packets the kernel had no room for (proc(5), /proc/net/udp)."""
+    """Return the bytes queued on the port's socket, and the packets the kernel dropped (proc(5), /proc/net/udp)."""
     wanted = f":{port:04X}"
     for line in Path("/proc/net/udp").read_text().splitlines()[1:]:
         words = line.split()
@@ -146,7 +146,7 @@ def inbox(port: int) -> tuple[int, int]:
 
 
 def flood_unix(path: Path, source: Source, count: int, chance: random.Random) -> None:
-    """`count` messages: datagrams, or each on a connection of its own, one in two of them after a proper greeting."""
+    """Send `count` messages, as datagrams or on one connection each. Half of them follow a valid greeting."""
     kind = kind_of(path)
     if kind == socket.SOCK_DGRAM:
         with connected(path, kind) as out:
@@ -154,13 +154,13 @@ def flood_unix(path: Path, source: Source, count: int, chance: random.Random) ->
                 out.send(source(chance) or b"\0")
         return
     for number in range(count):
-        # The worker may hang up before it was sent all.
+        # The worker may close the connection before everything is sent.
         with contextlib.suppress(BrokenPipeError, ConnectionResetError), connected(path, kind) as out:
             out.sendall((HELLO if number % 2 else b"") + source(chance))
 
 
 def flood_toolsd(path: Path, source: Source, count: int, chance: random.Random) -> None:
-    """toolsd forks for no caller that has gone: so the sender of a whole message stays for the answer."""
+    """Flood toolsd. It does not fork for a caller that has left, so a complete message waits for its reply."""
     for _ in range(count):
         data = source(chance)
         with contextlib.suppress(BrokenPipeError, ConnectionResetError), connected(path, socket.SOCK_STREAM) as out:
@@ -182,14 +182,14 @@ def kind_of(path: Path) -> int:
 @contextlib.contextmanager
 def connected(path: Path, kind: int) -> Iterator[socket.socket]:
     with socket.socket(socket.AF_UNIX, kind) as out:
-        # The kernel's own limit of time: with Python's, a full backlog would be an error instead of a wait.
+        # Use the kernel's timeout: with Python's, a full backlog would be an error instead of a wait.
         out.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("ll", SEND_TIMEOUT_S, 0))
         out.connect(str(path))
         yield out
 
 
 def giants(path: Path, count: int) -> None:
-    """A datagram of that size is refused by the kernel, a stream's by the worker's limit."""
+    """Send oversized messages. The kernel rejects such a datagram, and the worker's limit rejects it on a stream."""
     body = GIANT_BYTES.to_bytes(4, "big") + b"\0" * GIANT_BYTES
     kind = kind_of(path)
     for _ in range(count):
@@ -217,7 +217,7 @@ def resident_kb(pid: int) -> int:
 
 
 class Judge:
-    """AssertionError as soon as a worker died, grew, or the log did."""
+    """Raises AssertionError as soon as a worker has died, or its memory or the log has grown too much."""
 
     def __init__(self, c: cluster.TestCluster) -> None:
         self.c = c
@@ -261,9 +261,9 @@ def run(
     giants_each: int = GIANTS,
     entrances: Sequence[str] = (),
 ) -> None:
-    """`count` of each kind on each entrance: "udp" and the names of the first node's sockets; all when none is named.
+    """Send `count` of each kind to each entrance: "udp" or the name of a socket of the first node. Default: all.
 
-    AssertionError as soon as a promise breaks.
+    Raises AssertionError as soon as a guarantee is violated.
     """
     chance = random.Random(seed)
     c.settle()
@@ -292,10 +292,10 @@ def run(
         judge.judge()
         judge.judge_logs()
         tell(f"{path.name}: {count} of each of {len(kinds)} kinds, {speed}; {giants_each} of {GIANT_BYTES} bytes")
-        assert c.events() == events, f"{path.name}: the service noticed"
+        assert c.events() == events, f"{path.name}: the service was affected"
     c.settle()
     judge.judge()
-    assert c.events() == events, "the service noticed"
+    assert c.events() == events, "the service was affected"
     tell(f"every worker lives; the most that one grew: {judge.most_grown()}")
 
 
@@ -312,7 +312,7 @@ def main() -> int:
     print(f"seed {options.seed}, pid {os.getpid()}", flush=True)
     with cluster.running(3) as c:
         c.add_recorder("service")
-        # Who sends garbage has a machine of his own: his work is not to be what keeps the nodes from theirs.
+        # A real sender has its own machine, so the sender's CPU use must not starve the nodes.
         os.nice(19)
         run(c, options.count, options.seed, lambda text: print(text, flush=True), entrances=options.entrance)
     return 0

@@ -21,13 +21,13 @@ from tests.real.support.waiting import wait_for
 
 MESSAGES_PER_LINK = 10
 OPEN_LINKS = 8
-"""Answers find some of their askers still there, and others gone."""
+"""Replies then find some of their clients still connected, and others gone."""
 TRACE = "Traceback (most recent call last)"
 SHOWN_CHARACTERS = 6_000
 
 
 def flood(c: cluster.TestCluster, worker: str, count: int, chance: Random) -> None:
-    """The greeting of each new link sets the pace."""
+    """Send the requests. Waiting for the greeting on each new link limits the rate."""
     links: deque[Connection] = deque()
 
     def send_some() -> bool:
@@ -39,7 +39,7 @@ def flood(c: cluster.TestCluster, worker: str, count: int, chance: Random) -> No
         except NotConnected:
             if c.order(f"status {node}") == "off":
                 c.order(f"on {node}")
-            return bool(traces(c))  # one that was given up never comes back
+            return bool(traces(c))  # a worker past its restart limit never comes back
         return True
 
     try:
@@ -53,7 +53,7 @@ def flood(c: cluster.TestCluster, worker: str, count: int, chance: Random) -> No
 
 
 def traces(c: cluster.TestCluster) -> list[str]:
-    """The first of each worker that has left any."""
+    """Return the first traceback of each worker that has one."""
     logs = [(node, path) for node in c.layout.nodes for path in sorted(c.layout.root(node).log_dir.glob("*.log"))]
     parts = [(node, path.stem, *path.read_text(errors="replace").partition(TRACE)[1:]) for node, path in logs]
     return [f"{worker} on {node}: {found}{rest[:SHOWN_CHARACTERS]}" for node, worker, found, rest in parts if found]

@@ -4,8 +4,12 @@
     python -m tests.real.programs.kill_matrix [--mode idle] [--rounds 3] [--nodes 3] [--profile default]
                                               [--worker W] [--seed 1] [--clusters 1]
 
-idle nothing else happens load every processor is kept busy transition the fault is injected during the stop or start of
-a slow service that an operator moves dc-change the DC's crmd is killed at the same time
+The modes are:
+
+    idle         nothing else happens
+    load         every processor is kept busy
+    transition   the fault is injected during the stop or start of a slow service that an operator moves
+    dc-change    the DC's crmd is killed at the same time
 
 The agents' own log is the evidence: nothing may start twice, or stop or move unless requested. Prints each worker's
 recovery time. Several clusters can share the rounds, which is faster but makes the times noisier.
@@ -46,22 +50,24 @@ Figures: TypeAlias = dict[tuple[str, str], list[float]]
 SERVICE = "service"
 MOVED = "moved"
 AGENT_DELAY_S = 0.7
-"""How long start and stop of the moved service take."""
+"""How long the moved service takes to start or stop."""
 BACK_TIMEOUT_S = 20
 DONE_TIMEOUT_S = 60
 MAX_DELAY_S = 0.4
-"""Between what else is going on and the blow."""
+"""The longest delay between the concurrent activity and the injected fault."""
 
 BUDGET_MS = 20
-"""From a worker's death until the next one is ready, by the median."""
+"""The allowed median time from a worker's death until its replacement is ready."""
 
 CRMD_REST_S = 4.5
-"""Between two deaths of the DC's crmd by this mode, which may be followed by its own turn: more than 30 in 60 s are too
-many, by its stanza, and the node would rightly leave."""
+"""The pause between two kills of the DC's crmd in this mode, each of which may be followed by its regular turn.
+
+Its stanza allows 30 restarts in 60 s. Beyond that, the node would correctly leave the cluster.
+"""
 
 
 class Matrix:
-    """`service` is a recorder that nobody has a reason to touch."""
+    """Injects the faults. `service` is a recorder resource that must stay untouched."""
 
     def __init__(self, c: cluster.TestCluster, service: str, mode: Mode, chance: random.Random) -> None:
         self.c = c
@@ -70,7 +76,7 @@ class Matrix:
         self.chance = chance
         self.next_kill_at_s = 0.0
         self.well_at_s: dict[tuple[str, str], float] = {}
-        """By node and worker: one that dies again before then is made to wait, as it may have died of its start."""
+        """By node and worker: if the worker dies again before this time, rmd suspects a failed start and backs off."""
         c.settle()
         self.home = c.where(service)
         assert len(self.home) == 1, self.home
@@ -80,9 +86,9 @@ class Matrix:
         return [(event.node, event.action) for event in self.c.events() if event.resource == resource]
 
     def one(self, node: str, worker: str, number: signal.Signals) -> float | None:
-        """Seconds until the worker was back; None when it did not live there (pengine, tengine: on the DC alone)."""
+        """Return the worker's recovery time in seconds, or None if it did not run there (pengine, tengine: DC only)."""
         pause(max(0.0, self.well_at_s.get((node, worker), 0) - time.monotonic()))
-        if self.mode in ("idle", "load"):  # in the others the node may still be busy with the blow before
+        if self.mode in ("idle", "load"):  # in other modes the node may still be recovering
             wait_for(lambda: self.c.pid_of(node, "spare"), f"{node} is at rest, with a spare", BACK_TIMEOUT_S)
         judge = self.order_a_move() if self.mode == "transition" else lambda: None
         if self.mode == "dc-change":
@@ -93,13 +99,16 @@ class Matrix:
         self.c.settle(timeout_s=DONE_TIMEOUT_S)
         judge()
         events = self.events(self.service)
-        assert events == self.untouched, f"the service nobody touched: {events[len(self.untouched) :]}"
+        assert events == self.untouched, f"the service was affected: {events[len(self.untouched) :]}"
         assert self.c.where(self.service) == self.home, f"the service runs on {self.c.where(self.service)}"
         return took
 
     def ready_pid(self, node: str, worker: str) -> int:
-        """0 when it does not live there. One that is frozen before its first beat has its start deadline, which is
-        longer than deadtime: its peers would fence the node, and rightly."""
+        """Return the worker's pid once it is ready, or 0 if it does not run there.
+
+        A worker frozen before its first heartbeat gets the start deadline. That is longer than deadtime, so the peers
+        would correctly fence the node.
+        """
         log = self.c.layout.root(node).log_dir / "rmd.log"
         pid = 0
 
@@ -112,7 +121,9 @@ class Matrix:
         return pid
 
     def order_a_move(self) -> Callable[[], None]:
-        """Returns when the blow is to fall. What is returned judges whether the move was done, once."""
+        """Request a move, and return when the fault is due. The returned function checks that the move ran exactly
+        once.
+        """
         (was,) = self.c.where(MOVED)
         nodes = self.c.layout.nodes
         target = nodes[(nodes.index(was) + 1) % len(nodes)]
@@ -146,10 +157,10 @@ def pause(seconds: float) -> None:
 
 
 def strike(c: cluster.TestCluster, node: str, worker: str, pid: int, hit: signal.Signals) -> float | None:
-    """Seconds until rmd has the first beat of the worker's next process; of rmd itself, that of the next heartbeat.
+    """Inject the fault. Return the seconds until the new process first beats (for rmd: the new heartbeat worker).
 
-    By the time in rmd's log: who asks for processes meanwhile takes longer than the restart, and holds it up. None
-    when pengine or tengine is needed there no more."""
+    The time comes from rmd's log, because polling is slower than the restart and would delay it. Return None
+    if pengine or tengine is no longer needed on the node."""
     ready = re.compile(rf"^(\S+ \S+) INFO {'heartbeat' if worker == 'rmd' else worker} \(pid \d+\) ready after", re.M)
     said = ""
 
@@ -164,7 +175,7 @@ def strike(c: cluster.TestCluster, node: str, worker: str, pid: int, hit: signal
         try:
             os.kill(pid, hit)
         except ProcessLookupError:
-            return None  # it was being stopped: the DC is another
+            return None  # it was being stopped, because the DC changed
         wait_for(is_over, f"{worker} on {node} is back after {hit.name}", BACK_TIMEOUT_S)
     found = ready.search(said)
     return datetime.fromisoformat(found[1]).timestamp() + 0.0005 - began if found else None  # the log rounds down
@@ -182,7 +193,10 @@ def run(
     mode: Mode = "idle",
     seed: int = 1,
 ) -> Figures:
-    """AssertionError as soon as a promise breaks. `service` is a recorder that is there already, else one is made."""
+    """Run the matrix. Raises AssertionError as soon as a guarantee is violated.
+
+    `service` names an existing recorder resource. By default one is created.
+    """
     if not service:
         service = SERVICE
         c.load(f"<configuration><resources>{c.recorder(service)}{moved(c)}</resources></configuration>")

@@ -46,11 +46,11 @@ BELIEFS = {
     "nodes": ["cl_status", "listnodes"],
     "status": ["ha", "status"],
 }
-"""What each host is asked when something went wrong."""
+"""The commands that are run on each host to collect evidence after a failure."""
 
 
 class Rack(lab_stack.Power):
-    """Lab hosts, their power, and our stack on them."""
+    """The lab hosts, their power switches, and the cluster software on them."""
 
     def __init__(self, lab: Any, stack: Any) -> None:
         super().__init__(lab)
@@ -64,7 +64,7 @@ class Rack(lab_stack.Power):
             self.frozen.clear()
             for host in self.lab.on():
                 self.lab.link(host.name, True)
-                host.run(f"while mountpoint -q {DATA}; do umount -l {DATA}; done")  # struck twice: two of them
+                host.run(f"while mountpoint -q {DATA}; do umount -l {DATA}; done")  # a repeated fault mounts twice
                 for process in host.processes("ha-cib " + host.name):
                     limit_files(process.pid, "unlimited")
 
@@ -77,7 +77,7 @@ class Rack(lab_stack.Power):
                 host.power_on()
             try:
                 self.stack.start(host)
-            except (OSError, RuntimeError, subprocess.CalledProcessError):  # RuntimeError: the lab's own
+            except (OSError, RuntimeError, subprocess.CalledProcessError):  # the lab raises RuntimeError
                 with self.lock:  # it is being switched off, or was
                     if host.is_on:
                         raise
@@ -87,7 +87,7 @@ class Rack(lab_stack.Power):
 
 
 def limit_files(pid: int, size_bytes: int | str) -> None:
-    """As the process's own user, who may always do so. One that was just replaced is gone, and the new one free."""
+    """Set the file size limit as the process's own user, who always may. A process that has just exited is skipped."""
     owner = os.stat(f"/proc/{pid}")
     order = ["prlimit", f"--pid={pid}", f"--fsize={size_bytes}:"]
     done = subprocess.run(order, user=owner.st_uid, group=owner.st_gid, extra_groups=[], check=False)
@@ -101,7 +101,7 @@ class Judge:
         self.resources = resources
 
     def places(self) -> dict[str, list[str]]:
-        """Where each resource's process is. Two places at two looks in a row are two copies."""
+        """Return where each resource's process runs. Two hosts in two consecutive polls fail the run."""
         found = {name: self.running(name) for name in self.resources}
         for name, hosts in found.items():
             if len(hosts) > 1:
@@ -114,7 +114,7 @@ class Judge:
         return hosts
 
     def judge_writes(self) -> int:
-        """How many options the program was told are written: all of them are, on every host."""
+        """Check that every acknowledged option is on every host, and return their number."""
         acknowledged = set((self.rack.lab.shared / ACKNOWLEDGED).read_text().split())
         for host in self.rack.lab.on():
             there = host.run(["cibadmin", "-Q", "--local", "--scope", "crm_config"]).stdout
@@ -123,7 +123,7 @@ class Judge:
         return len(acknowledged)
 
     def judge_history(self) -> int:
-        """By the agents' log: how many starts there were, none of them while another host's copy lived."""
+        """Check in the agents' log that no two instances overlapped. Return the number of starts."""
         what = [(event.at, event.action, event.host, event.resource) for event in self.rack.lab.events()]
         with self.rack.lock:
             what += [(at, "death", host, "") for at, host in self.rack.deaths]
@@ -171,7 +171,7 @@ class Chaos:
 
     @contextlib.contextmanager
     def processes(self, host: Any, worker: str) -> Iterator[list[Any]]:
-        """Nobody fences the host meanwhile; none if somebody just has."""
+        """List the host's processes while fencing is held off. The result is empty if the host was just fenced."""
         with self.rack.lock:
             yield host.processes(f"ha-{worker} {host.name}") if host.is_on else []
 
@@ -230,7 +230,7 @@ class Chaos:
         return f"pull the cable of {host}"
 
     def full_disk(self) -> str:
-        """The cib can write no file longer than the smallest."""
+        """Simulate a full disk with a minimal file size limit for the cib."""
         host = self.host()
         with self.processes(host, "cib") as found:
             for process in found:
@@ -241,23 +241,25 @@ class Chaos:
         host = self.host()
         with self.rack.lock:
             if host.is_on and host.name not in self.rack.frozen:
-                # A worker that starts between the two and writes keeps the disk writable: then there is no trouble.
+                # A worker that starts between the two steps and writes keeps the disk writable: no fault occurs.
                 host.run(f"mount --bind {DATA} {DATA} && mount -o remount,bind,ro {DATA} || umount -l {DATA}")
         return f"read-only disk on {host}"
 
     def write(self) -> None:
-        """On some host an option is written, in the background: it may have to wait for a quorum, or die."""
+        """Write an option on some host, in the background: the write may have to wait for quorum, or be killed."""
         hosts = [host for host in self.rack.lab.on() if host.name not in self.rack.frozen]
         if not hosts:
             return
         self.written += 1
         name = f"chaos-{self.written}"
         order = f"crm_attribute --type crm_config --name {name} --update 1 && echo {name} >> /lab/{ACKNOWLEDGED}"
-        with contextlib.suppress(OSError, subprocess.CalledProcessError):  # it lost its power in this moment
+        with contextlib.suppress(OSError, subprocess.CalledProcessError):  # the host has just lost power
             self.chance.choice(hosts).spawn(["sh", "-c", order])
 
     def one_round(self) -> tuple[str, float, float]:
-        """What was done; seconds from the mending until every resource ran once; until every host was a member."""
+        """Run one round. Return its description, and the seconds from the repair until all resources ran and all hosts
+        joined.
+        """
         weights = [weight for weight, _ in self.troubles]
         done = []
         for _ in range(self.chance.choice([1, 1, 2, 3])):
@@ -286,12 +288,12 @@ class Chaos:
             threading.Event().wait(LOOK_EVERY_S)
 
     def all_run(self) -> bool:
-        """Hosts that fencing took meanwhile are switched on again at once, as their operator would."""
+        """Check that every resource runs. Hosts fenced meanwhile are powered on at once, as an operator would do."""
         self.rack.switch_on()
         return all(len(hosts) == 1 for hosts in self.judge.places().values())
 
     def all_in(self) -> bool:
-        """By what each host says: the status that they share may be a moment behind a fence."""
+        """Check membership on each host, because the shared status may briefly lag behind a fencing."""
         self.rack.switch_on()
         hosts = set(self.rack.lab.hosts)
         return all(self.rack.stack.members(host) == hosts for host in self.rack.lab) and self.all_run()
@@ -311,7 +313,7 @@ def rack(hosts: int, resources: list[str], profile: str) -> Iterator[Rack]:
 
 
 def keep_evidence(lab: Any, folder: Path) -> None:
-    """What each host logs and believes."""
+    """Save each host's logs and its view of the cluster."""
     for host in lab.on():
         kept = folder / host.name
         shutil.copytree(host.path("/var/log/heartbeat"), kept, dirs_exist_ok=True)
@@ -346,7 +348,7 @@ def main() -> int:
         while time.monotonic() < end:
             try:
                 done, running_s, back_s = chaos.one_round()
-            except (AssertionError, RuntimeError):  # the latter is the lab's own
+            except (AssertionError, RuntimeError):  # the lab raises RuntimeError
                 keep_evidence(built.lab, Path(tempfile.mkdtemp(prefix="lab-chaos-")))
                 raise
             running.append(running_s)

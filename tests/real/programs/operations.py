@@ -28,7 +28,7 @@ PAGE = REPOSITORY / "docs" / "operations.md"
 PROGRAMS = ("haproxy", "crm", "curl")
 KEYS = "/etc/ha.d/authkeys"
 REMARK = re.compile(r"(.+?)\s+# on ([\w, ]+?)( at once)?")
-"""Where a command of the page is given."""
+"""Matches the comment that says on which nodes a command of the page runs."""
 
 HAPROXY = f"""defaults
     mode http
@@ -45,7 +45,7 @@ group web web-address haproxy
 location not-on-n3 web -inf: n3
 rsc_defaults resource-stickiness=100
 """
-"""The works take n3 away."""
+"""The service's configuration. The procedures remove n3."""
 INIT = f"RMD={COMMANDS}/rmd {HOUSE}/init/heartbeat"
 IN_THE_LAB = {
     r"systemctl enable --now heartbeat": f"{INIT} start",
@@ -56,13 +56,13 @@ IN_THE_LAB = {
 
 
 def why_not() -> str:
-    """Why it cannot run here; "" when it can."""
+    """Return why the program cannot run here, or "" if it can."""
     missing = [program for program in PROGRAMS if shutil.which(program, path="/usr/sbin:/usr/bin:/sbin") is None]
     return f"not installed here: {', '.join(missing)}" if missing else why_no_lab()
 
 
 def told(section: str) -> Iterator[tuple[str, list[str], bool]]:
-    """(command, on which nodes, whether at the same time) of what the page shows below that heading."""
+    """Return (command, nodes, whether concurrently) for each command below the heading."""
     lines = PAGE.read_text().splitlines()
     begin = lines.index(f"## {section}")
     end = next((n for n, line in enumerate(lines) if n > begin and line.startswith("## ")), len(lines))
@@ -98,7 +98,7 @@ class Works:
         self.client = Client(self.lab, lambda _: ["curl", "--silent", "--max-time", "0.9", "http://10.77.0.120/"])
 
     def strike(self, work: str) -> str:
-        """For how long no page was had."""
+        """Run the procedure, and return the web page's downtime."""
         began, serving = time.monotonic(), self.serving()
         getattr(self, work)()
         self.await_all()
@@ -109,7 +109,7 @@ class Works:
         return {(host.name, process.pid) for host in self.lab.on() for process in host.processes("haproxy")}
 
     def await_all(self, count: int = 3) -> None:
-        """Until so many nodes are there, and the cluster has nothing to do or to tell."""
+        """Wait until that many nodes are online, and the cluster is idle and reports no problem."""
 
         def is_well() -> bool:
             host = next(host for host in self.lab.on())
@@ -127,7 +127,7 @@ class Works:
     # What the page shows ---------------------------------------------------------------------------------------------
 
     def follow(self, section: str, after_each: Callable[[str, str], None] = lambda command, node: None) -> None:
-        """`after_each` waits, as its operator does, before the next node has its turn."""
+        """Run the commands below the heading. `after_each` waits between nodes, as an operator would."""
         for command, nodes, at_once in told(section):
             if at_once:
                 with ThreadPoolExecutor() as hands:
@@ -153,7 +153,7 @@ class Works:
         host.run(f"cd /root && {command}", timeout=PATIENCE_S)
 
     def new_machine(self, node: str) -> None:
-        """Of the same name and address, with the programs installed."""
+        """Replace the host with a new one that has the same name and address, and the software installed."""
         host = self.lab[node]
         host.power_off()
         for folder in (host.disk, host.dir / "work"):
@@ -168,7 +168,7 @@ class Works:
         host.write("/etc/hosts", "127.0.0.1 localhost\n" + "".join(f"{h.address} {h.name}\n" for h in self.lab))
         host.write("/etc/haproxy/haproxy.cfg", HAPROXY)
 
-    # The works -------------------------------------------------------------------------------------------------------
+    # The procedures --------------------------------------------------------------------------------------------------
 
     def replace_a_machine(self) -> None:
         self.lab["n3"].power_off()
@@ -191,7 +191,7 @@ class Works:
         self.follow("Moving to another network", self.look_at_links)
 
     def look_at_links(self, command: str, node: str) -> None:
-        """Before the old network goes, and after."""
+        """Check the links before and after the old network is removed."""
         if "reload" in command and node == "n3":
             pairs = [(host, other.name) for host in self.lab for other in self.lab if other is not host]
             wait_for(
@@ -203,7 +203,7 @@ class Works:
             )  # fmt: skip
 
     def change_the_keys(self) -> None:
-        """One node is off all the while, and gets them when it is back."""
+        """Change the keys while one node is off. That node gets them when it returns."""
         former = self.lab["n3"].read(KEYS)
         self.keys = {host.name: (host.read(KEYS), _notes_of_keys(host)) for host in self.lab}
         self.follow("Changing the keys", self.await_keys)
@@ -214,7 +214,7 @@ class Works:
         self.type("scp -p /etc/ha.d/authkeys n3:/etc/ha.d/", "n1")
 
     def await_keys(self, command: str, node: str) -> None:
-        """Until each node has taken notice of its changed file."""
+        """Wait until each node has loaded its changed key file."""
         for host in self.lab:
             text, notes = self.keys.get(host.name, ("", -1))
             if host.read(KEYS) != text:

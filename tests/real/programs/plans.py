@@ -25,7 +25,7 @@ RESOURCES = tuple(f"r{number}" for number in range(1, 7))
 GROUP = "g"
 MEMBERS = ("g1", "g2")
 INTERRUPTED = 0.2
-"""The share of plans that the CIB has moved on from before they are applied."""
+"""The share of plans that another CIB change outdates before they are applied."""
 
 Command = list[str]
 
@@ -39,9 +39,9 @@ class Figures:
 
 
 class Changes:
-    """Draws commands that an operator might use; every one of them can be carried out at any moment.
+    """Draws random operator commands, each of which is valid at any moment.
 
-    What was set is remembered, so that most of them change something.
+    It remembers the current settings, so that most commands change something.
     """
 
     def __init__(self, c: cluster.TestCluster, chance: random.Random) -> None:
@@ -61,7 +61,7 @@ class Changes:
         return self.chance.choice(self.c.layout.nodes)
 
     def _standby(self) -> Command:
-        """One node is left to run things, so that there is something to plan."""
+        """Toggle standby, but leave one node active so that there is something to plan."""
         node = self._node()
         if node not in self.in_standby and len(self.in_standby) + 1 < len(self.c.layout.nodes):
             return ["crm_standby", "--node", node, "--update", "on"]
@@ -98,14 +98,14 @@ class Changes:
         return ["cibadmin", "--delete", "--force", "--xpath", f"//constraints/{kind}[1]"]
 
     def applied(self, command: Command) -> None:
-        """The cluster has it now; a refused one has changed nothing."""
+        """Record that the cluster has applied the change. A refused change is not recorded."""
         if command[0] == "crm_standby":
             (self.in_standby.add if command[-1] == "on" else self.in_standby.discard)(command[2])
         elif "target-role" in command:
             (self.stopped.add if command[-1] == "Stopped" else self.stopped.discard)(command[2])
 
     def interruption(self) -> Command:
-        """What somebody else does meanwhile: a new revision, and no other effect."""
+        """Return a concurrent change that only creates a new revision."""
         self.options += 1
         return ["crm_attribute", "--name", "batch-limit", "--update", str(100 + self.options)]
 
@@ -118,7 +118,7 @@ def build(c: cluster.TestCluster) -> None:
 
 
 def planned(plan: Plan) -> Counter[tuple[str, str, str]]:
-    """What the agents will have recorded once it is done: (resource, what, node)."""
+    """Return what the agents should record when the plan is executed: (resource, action, node)."""
     return Counter(
         (step.resource, step.operation, step.node)
         for step in plan.steps
@@ -135,7 +135,7 @@ class Trial:
         self.figures = Figures()
 
     def turn(self) -> None:
-        """One change: planned, perhaps interrupted, applied, and compared. Raises AssertionError."""
+        """Plan one change, perhaps interrupt it, apply it, and compare. Raises AssertionError on a mismatch."""
         node = self.chance.choice(self.c.layout.nodes)
         command = self.changes.draw()
         made = self.c.run(node, "ha", "plan", "--save", str(self.file), "--", *command, check=False)
@@ -166,7 +166,7 @@ class Trial:
 
 
 def run(c: cluster.TestCluster, count: int, seed: int, tell: Callable[[str], None]) -> Figures:
-    """`count` changes that change something. Raises AssertionError, naming change, plan and what was done."""
+    """Apply `count` effective changes. An AssertionError names the change, the plan and the actual actions."""
     build(c)
     trial = Trial(c, seed)
     figures = trial.figures

@@ -23,11 +23,11 @@ from tests.real.support.lab_cluster import LabCluster, lab_running
 from tests.real.support.waiting import wait_for
 
 MOST_LOST = 10
-"""Writes within the time that an asynchronous copy takes, through all faults of a run."""
+"""The number of writes that asynchronous replication may lose, over all faults of a run."""
 
 
 class Replicated:
-    """The hosts, and which of their servers takes writes."""
+    """The hosts, and which of their servers accepts writes."""
 
     def __init__(self, cluster: LabCluster, server: Server) -> None:
         self.cluster = cluster
@@ -35,21 +35,21 @@ class Replicated:
         self.server = server
         self.power = Power(self.lab)
         for host in self.lab:
-            host.write("/etc/resolv.conf", "")  # nobody would answer
+            host.write("/etc/resolv.conf", "")  # there is no DNS server
         server.set_up(self.lab)
         cluster.load(server.configured())
         self.client = Client(self.lab, server.write)
 
     def takers(self) -> list[str]:
-        """Who takes writes. No two looks in a row may find two: one may just be dying."""
+        """Return the servers that accept writes. Two are tolerated for one poll only, because one may be dying."""
         found = self._takers()
-        assert len(found) < 2 or len(self._takers()) < 2, f"two take writes: {found}"
+        assert len(found) < 2 or len(self._takers()) < 2, f"split brain: two servers accept writes: {found}"
         return found
 
     def _takers(self) -> list[str]:
         found = []
         for host in self.lab.on():
-            with contextlib.suppress(RuntimeError):  # the lab's own: it was just switched off
+            with contextlib.suppress(RuntimeError):  # from the lab: the host was just powered off
                 if host.name not in self.power.frozen and self.server.takes_writes(host):
                     found.append(host.name)
         return found
@@ -62,13 +62,13 @@ class Replicated:
         self.client.await_rows()
 
     def at_rest(self) -> None:
-        """One server takes writes, all others that are on have them, and the cluster has nothing left to do."""
+        """Check that one server accepts writes, all running replicas have them, and the cluster is idle."""
         self.client.await_rows()
         self._await_copies(self.client.last())
         self.settle()
 
     def _await_copies(self, written: int) -> None:
-        """Not every server waits for all of its copies."""
+        """Wait for the replicas to catch up, because not every server waits for all of them."""
         wait_for(
             lambda: all(written in self.server.numbers(host) for host in self.lab.on()), "every copy is complete",
             PATIENCE_S,
@@ -78,8 +78,10 @@ class Replicated:
         self.cluster.run(self.lab.on()[0].name, "crm_resource", "--wait", "--timeout", "60s")
 
     def judge_writes(self) -> int:
-        """How many were acknowledged: every copy has each of them, but for the last before a fault where the server
-        does not wait for copies."""
+        """Check that every replica has every acknowledged write, and return the number of writes.
+
+        With asynchronous replication, the last writes before a fault may be lost.
+        """
         acknowledged = set(self.client.acknowledged)
         self._await_copies(max(acknowledged))
         for host in self.lab.on():
@@ -89,7 +91,7 @@ class Replicated:
         return len(acknowledged)
 
     def power_on(self, *names: str, was_promoted: str = "") -> None:
-        """And start the cluster there."""
+        """Power the host on, and start the cluster there."""
         with ThreadPoolExecutor() as hands:
             list(hands.map(lambda name: self._power_on(name, name == was_promoted), names))
         self.cluster.stack.wait_ready([self.lab[name] for name in names], PATIENCE_S)
@@ -105,14 +107,14 @@ class Replicated:
         self.cluster.order(f"on {name}")
 
     def take_back(self, name: str, *, died: bool) -> None:
-        """It took writes until `died` or it was relieved in good order."""
+        """Reintegrate a former primary. `died` is False if it was demoted cleanly."""
         self.settle()
         if self.server.take_back(self.lab[name], died=died):
             self.cluster.run(name, "crm_resource", "--cleanup", "--resource", self.server.resource, "--node", name)
 
 
 class Faults:
-    """Each strikes, and has what was struck return."""
+    """Each method injects a fault and repairs it."""
 
     NAMES = (
         "kill_workers", "kill_server", "power_off_replica", "power_off", "power_off_all", "freeze", "cut_off",
@@ -127,7 +129,7 @@ class Faults:
         return [name for name in self.NAMES if name not in self.database.server.left_out]
 
     def strike(self, fault: str) -> float:
-        """For how long nothing was acknowledged, in seconds."""
+        """Inject the fault, and return for how many seconds no write was acknowledged."""
         began = time.monotonic()
         getattr(self, fault)(self.database.promoted())
         self.database.at_rest()
@@ -135,7 +137,7 @@ class Faults:
         return self.database.client.longest_gap(began)
 
     def kill_workers(self, promoted: str) -> None:
-        """Each of the cluster's on that host: the database does not notice."""
+        """Kill each cluster worker on the host. The database must not be affected."""
         for worker in WORKERS:
             kill(self.lab[promoted], f"ha-{worker} {promoted}")
             self.database.client.await_rows()
@@ -159,7 +161,7 @@ class Faults:
         self.database.power_on(promoted, was_promoted=promoted)
 
     def power_off_all(self, promoted: str) -> None:
-        """And all return at once."""
+        """Power all hosts off, then all on at once."""
         for host in self.lab:
             host.power_off()
         self.database.power_on(*self.lab.hosts)
@@ -176,7 +178,7 @@ class Faults:
         self.database.power_on(promoted, was_promoted=promoted)
 
     def cut_off(self, promoted: str) -> None:
-        """Its cable is pulled, until it is fenced."""
+        """Disconnect the host until it is fenced."""
         self.lab.link(promoted, up=False)
         self.database.await_another(promoted)
         self.database.power_on(promoted, was_promoted=promoted)
@@ -188,7 +190,7 @@ class Faults:
         self.database.cluster.run(promoted, "crm_standby", "-D")
 
     def prefer(self, promoted: str) -> None:
-        """Another node, by its promotion score."""
+        """Prefer another node through its promotion score."""
         target = next(host.name for host in self.lab if host.name != promoted)
         order = ("crm_attribute", "--promotion", self.database.server.resource, "--node", target, "--update", "2000")
         self.database.cluster.run(promoted, *order)
@@ -205,7 +207,7 @@ class Faults:
         self.database.take_back(promoted, died=False)
 
     def restart_heartbeat(self, promoted: str) -> None:
-        """On one host after the other, the promoted server's last."""
+        """Restart Heartbeat on each host in turn, the primary's host last."""
         for name in sorted(self.lab.hosts, key=lambda name: name == promoted):
             self.database.cluster.stack.stop(self.lab[name])
             self.database.client.await_rows()

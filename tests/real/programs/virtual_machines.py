@@ -41,20 +41,20 @@ namespaces = []
 cgroup_controllers = []
 stdio_handler = "file"
 """
-"""qemu.conf: the hosts have no systemd, and no users of libvirt's."""
+"""Settings for qemu.conf: the hosts have no systemd and no libvirt users."""
 SLOWLY = "--unsafe --bandwidth 1"
-"""Long enough for a fault in the middle; libvirt does not know that the hosts share their disks."""
+"""Slows the migration enough to inject a fault during it. libvirt does not know that the disks are shared."""
 CONSOLE = "<serial type='file'><source path='/run/{name}.console' append='on'/></serial>"
 
 
 def why_not() -> str:
-    """Why it cannot run here; "" when it can."""
+    """Return why the program cannot run here, or "" if it can."""
     missing = [program for program in PROGRAMS if shutil.which(program) is None]
     return f"not installed here: {', '.join(missing)}" if missing else why_no_lab()
 
 
 class Consoles(threading.Thread):
-    """Reads what the machines write: each says 18 times a second which life it is in (tiny_machine.s)."""
+    """Reads the guests' consoles. Each guest prints its incarnation 18 times a second (tiny_machine.s)."""
 
     EVERY_S = 0.03
 
@@ -64,7 +64,7 @@ class Consoles(threading.Thread):
         self._ended = threading.Event()
         self._read: dict[tuple[int, str], int] = {}
         self.heard: dict[str, list[tuple[float, str, str]]] = {name: [] for name in MACHINES}
-        """Of each machine: monotonic seconds, host, life. Lists only grow."""
+        """For each guest: monotonic seconds, host, incarnation. The lists only grow."""
 
     def run(self) -> None:
         while not self._ended.wait(self.EVERY_S):
@@ -86,7 +86,7 @@ class Consoles(threading.Thread):
         return bool(lives)
 
     def since(self, moment: float, name: str) -> list[tuple[float, str, str]]:
-        """And the last before."""
+        """Return the entries since that time, and the last one before it."""
         heard = list(self.heard[name])
         first = next((index for index, entry in enumerate(heard) if entry[0] >= moment), len(heard))
         return heard[max(0, first - 1) :]
@@ -131,7 +131,7 @@ class Machines:
             text = shown("machine.xml", PAGE).replace("web", name).replace("'kvm'", "'qemu'").replace(">2048<", ">32<")
             text = re.sub("<interface.*</interface>", CONSOLE.format(name=name), text, flags=re.DOTALL)
             text = text.replace("/srv/machines", "/lab").replace("1a01</uuid>", f"1a0{number}</uuid>")
-            text = text.replace("dev='vda' bus='virtio'", "dev='hda' bus='ide'")  # a disk of one sector boots so alone
+            text = text.replace("dev='vda' bus='virtio'", "dev='hda' bus='ide'")  # a one-sector disk boots only on IDE
             host.write(f"/etc/libvirt/machines/{name}.xml", text)
 
     def start_libvirtd(self, host: Any) -> None:
@@ -139,7 +139,7 @@ class Machines:
         wait_for(lambda: host.run("virsh -c qemu:///system list", check=False).returncode == 0, "libvirtd answers", 60)
 
     def say(self, *command: str) -> str:
-        """At a host that is there."""
+        """Run a command on a host that is up."""
         host = next(host for host in self.lab.on() if host.name not in self.power.frozen)
         return str(host.run(list(command), timeout=PATIENCE_S + 5).stdout)
 
@@ -147,7 +147,7 @@ class Machines:
         return self.consoles.heard[name][-1][1]
 
     def at_rest(self) -> None:
-        """Every machine runs, and the cluster has nothing left to do."""
+        """Check that every guest runs and the cluster is idle."""
         self.say("crm_resource", "--wait", "--timeout", f"{PATIENCE_S}s")
         now = time.monotonic()
         for name in MACHINES:
@@ -159,7 +159,7 @@ class Machines:
         self.cluster.stack.wait_ready([self.lab[name]], PATIENCE_S)
 
     def judge_copies(self, since: float) -> None:
-        """No machine was on two hosts at once: at a change of hosts one look may hear both, two in a row may not."""
+        """Check that no guest ran on two hosts. During a migration one poll may see both, but not two in a row."""
         for name in MACHINES:
             looks: dict[float, set[str]] = {}
             for moment, host, _ in self.consoles.since(since, name):
@@ -169,10 +169,10 @@ class Machines:
 
 
 class Faults:
-    """Each strikes the machine web or its host, and has what was struck return."""
+    """Each method injects a fault into the guest `web` or its host, and repairs it."""
 
     LIVE_ON = ("move", "change_mind", "refresh", "standby", "restart_heartbeat", "kill_workers", "restart_libvirtd")
-    """After these no machine has been started anew."""
+    """The faults that must not restart any guest."""
     NAMES = (*LIVE_ON, "kill_machine", "kill_target_libvirtd", "power_off_target", "power_off_source", "freeze")
 
     def __init__(self, machines: Machines) -> None:
@@ -180,7 +180,7 @@ class Faults:
         self.lab = machines.lab
 
     def strike(self, fault: str) -> str:
-        """What became of the machines."""
+        """Inject the fault, and return its effect on the guests."""
         began = time.monotonic()
         lives = {name: self.machines.consoles.heard[name][-1][2] for name in MACHINES}
         getattr(self, fault)(self.machines.where("web"))
@@ -188,14 +188,14 @@ class Faults:
         self.machines.judge_copies(began)
         heard = {name: self.machines.consoles.since(began, name) for name in MACHINES}
         anew = [name for name in MACHINES if any(life != lives[name] for _, _, life in heard[name])]
-        assert not anew or fault not in self.LIVE_ON, f"{fault}: {anew} started anew"
+        assert not anew or fault not in self.LIVE_ON, f"{fault}: {anew} restarted"
         self.machines.say("crm_resource", "--cleanup")
         gap = max(after[0] - before[0] for entries in heard.values() for before, after in pairwise(entries))
         return f"stood still for {gap:.1f} s, started anew: {', '.join(anew) or 'none'}"
 
     @contextlib.contextmanager
     def _moving(self, source: str) -> Iterator[str]:
-        """Web is on its way to the host that is named."""
+        """Start a migration of `web`, and name the target host."""
         target = next(host.name for host in self.lab if host.name != source)
         self.machines.say("crm_resource", "--resource", "web", "--move", "--node", target)
         wait_for(lambda: _migrates(self.lab[source]), "web migrates")
@@ -231,7 +231,7 @@ class Faults:
         self.machines.cluster.stack.wait_ready([self.lab[source]], PATIENCE_S)
 
     def kill_workers(self, source: str) -> None:
-        """Each of the cluster's on all hosts at once, the DC's too, while web migrates."""
+        """Kill each cluster worker on all hosts at once, including the DC's, while `web` migrates."""
         for worker in WORKERS:
             with self._moving(self.machines.where("web")):
                 for host in self.lab:

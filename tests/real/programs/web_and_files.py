@@ -37,7 +37,7 @@ IN_THE_LAB = {
 
 
 def why_not() -> str:
-    """Why it cannot run here; "" when it can."""
+    """Return why the program cannot run here, or "" if it can."""
     missing = [program for program in PROGRAMS if shutil.which(program, path="/usr/sbin:/usr/bin:/sbin") is None]
     return f"not installed here: {', '.join(missing)}" if missing else why_no_lab()
 
@@ -70,19 +70,19 @@ class Services:
         host.write("/etc/vsftpd.conf", host.read("/etc/vsftpd.conf") + shown("vsftpd.conf", PAGE))
         host.run("mkdir -p /srv/files; id ftp || useradd --system ftp")
         if shutil.which("modprobe") is None:
-            host.write("/usr/sbin/modprobe", "#!/bin/sh\n", 0o755)  # the agent of file systems wants it
+            host.write("/usr/sbin/modprobe", "#!/bin/sh\n", 0o755)  # the Filesystem agent requires it
 
     def say(self, *command: str) -> str:
-        """At a host that is there."""
+        """Run a command on a host that is up."""
         host = next(host for host in self.lab.on() if host.name not in self.power.frozen)
         return str(host.run(list(command), timeout=PATIENCE_S + 5).stdout)
 
     def home(self) -> str:
-        """Where the page is served."""
+        """Return the host that serves the page."""
         return next(str(host.name) for host in self.lab.on() if host.processes("apache2"))
 
     def serve(self) -> None:
-        """Until both are had, and the cluster has nothing left to do."""
+        """Wait until the page and the file are served, and the cluster is idle."""
         for _ in range(2):
             for client in self.clients.values():
                 client.await_rows()
@@ -99,7 +99,7 @@ def _fetching(url: str) -> Any:
 
 
 class Faults:
-    """Each strikes the web server or its host, and has what was struck return."""
+    """Each method injects a fault into the web server or its host, and repairs it."""
 
     NAMES = (
         "kill_workers", "kill_apache", "misspell", "standby", "move", "update", "power_off", "freeze", "cut",
@@ -111,7 +111,7 @@ class Faults:
         self.lab = services.lab
 
     def strike(self, fault: str) -> str:
-        """For how long no page was had, and no file."""
+        """Inject the fault, and return the downtime of the page and of the file."""
         began = time.monotonic()
         struck = self.services.home()
         getattr(self, fault)(struck, next(host.name for host in self.lab if host.name != struck))
@@ -120,7 +120,7 @@ class Faults:
         return ", ".join(f"{name} {gap_s:.1f} s" for name, gap_s in gaps)
 
     def kill_workers(self, struck: str, other: str) -> None:
-        """Each of the cluster's: the services do not notice."""
+        """Kill each cluster worker. The services must not be affected."""
         for worker in WORKERS:
             kill(self.lab[struck], f"ha-{worker} {struck}")
             self.services.serve()
@@ -132,8 +132,10 @@ class Faults:
         self.services.say("crm_resource", "--cleanup", "--resource", "web")
 
     def misspell(self, struck: str, other: str) -> None:
-        """In Apache's configuration on one node; it shows at the next start there. Its agent calls that an error that
-        no node can help, so the service waits for a person."""
+        """Put a typo into Apache's configuration on one node, which makes the next start there fail.
+
+        The agent reports an error that is fatal on every node, so the service waits for an operator.
+        """
         file = "/etc/apache2/apache2.conf"
         right = self.lab[struck].read(file)
         self.lab[struck].write(file, right + "ServrName x\n")
@@ -157,7 +159,7 @@ class Faults:
         self.services.say("crm_resource", "--resource", "web", "--clear")
 
     def update(self, struck: str, other: str) -> None:
-        """Heartbeat is stopped and started on one node after the other."""
+        """Stop and start Heartbeat on each node in turn."""
         for name in (other, struck):
             self.services.cluster.stack.stop(self.lab[name])
             self.services.cluster.stack.start(self.lab[name])
@@ -175,7 +177,7 @@ class Faults:
         self.services.power_on(struck)
 
     def cut(self, struck: str, other: str) -> None:
-        """The network between the two. Only one is shot, and comes back while it is still cut off: it shoots nobody."""
+        """Partition the two nodes. Only one is fenced. It reboots still partitioned, and must not fence its peer."""
         self.lab.partition([struck], [other])
         wait_for(lambda: len(self.lab.on()) == 1, "one is fenced", PATIENCE_S)
         shot = next(host.name for host in self.lab if not host.is_on)
@@ -192,7 +194,7 @@ class Faults:
         self.services.power_on(struck, other)
 
     def lose_one_for_good(self, struck: str, other: str) -> None:
-        """Both lose their power, and one is not to be had again until somebody has repaired it."""
+        """Power both nodes off. One stays off until it is repaired."""
         for host in self.lab:
             host.power_off()
         self.services.power_on(other)

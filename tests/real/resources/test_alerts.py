@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Alert agents called by real nodes: who calls them, for what, and what they find in their environment."""
+"""Alert agents on real nodes: which node calls them, for which events, and with what environment."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Alerts:
         self.folder = folder
 
     def all(self) -> list[dict[str, str]]:
-        """What each call found in its environment, `by` the node that called."""
+        """Return the environment of each call. The key `by` holds the calling node."""
         found = []
         for path in sorted(self.folder.glob("*.alert")):
             lines = [line.partition("=") for line in path.read_text().splitlines()]
@@ -38,7 +38,7 @@ class Alerts:
         return found
 
     def like(self, **wanted: str) -> list[dict[str, str]]:
-        """Names without CRM_alert_."""
+        """Return the matching calls. Variable names omit the prefix CRM_alert_."""
         pairs = {name if name == "by" else f"CRM_alert_{name}": value for name, value in wanted.items()}
         return [alert for alert in self.all() if pairs.items() <= alert.items()]
 
@@ -67,7 +67,7 @@ def alerts() -> Iterator[Alerts]:
         yield Alerts(c, folder)
 
 
-def test_operations_are_told_by_the_node_that_ran_them(alerts: Alerts) -> None:
+def test_operation_alerts_come_from_the_node_that_ran_the_operation(alerts: Alerts) -> None:
     (home,) = wait_for(lambda: alerts.c.where(SERVICE), "the service runs")
     start = alerts.await_one(kind="resource", rsc=SERVICE, task="start")
     assert (start["by"], start["CRM_alert_node"]) == (home, home)
@@ -90,14 +90,14 @@ def test_operations_are_told_by_the_node_that_ran_them(alerts: Alerts) -> None:
     assert probes == [], "probes that found nothing, as expected"
 
 
-def test_the_environment_holds_nothing_of_the_worker(alerts: Alerts) -> None:
+def test_an_alert_agent_inherits_no_environment_from_the_worker(alerts: Alerts) -> None:
     start = alerts.await_one(kind="resource", rsc=SERVICE, task="start")
     own = ("HA_", "CRM_alert_", "LC_", "PATH", "HOME", "PWD", "SHLVL", "OLDPWD", "_", "loud", "by", "descriptors")
     assert [name for name in start if not name.startswith(own)] == []
     assert set(start["descriptors"].split()) <= {"0", "1", "2", "3"}, "3 is the listing's own"
 
 
-def test_an_attribute_is_told_once_and_an_agent_that_fails_is_in_the_log(alerts: Alerts) -> None:
+def test_an_attribute_change_alerts_once_and_a_failing_agent_is_logged(alerts: Alerts) -> None:
     alerts.c.run("n2", "attrd_updater", "--name", "colour", "--update", "red", "--node", "n2")
     told = alerts.await_one(kind="attribute", attribute_name="colour", attribute_value="red")
     assert told["CRM_alert_node"] == "n2"
@@ -108,7 +108,7 @@ def test_an_attribute_is_told_once_and_an_agent_that_fails_is_in_the_log(alerts:
     wait_for(lambda: "failed (done, rc 9): no way to tell it" in log.read_text(), "the log names the failure")
 
 
-def test_the_dc_tells_of_a_lost_node_and_of_its_fencing(alerts: Alerts) -> None:
+def test_the_dc_alerts_on_a_lost_node_and_its_fencing(alerts: Alerts) -> None:
     (lost,) = alerts.c.where(SERVICE)
     alerts.c.order(f"off {lost}")
     told = alerts.await_one(kind="node", node=lost, desc="lost")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Debian's OCF agents through start, monitor, failure, move and stop: those that need no program beside them."""
+"""Those of Debian's OCF agents that need no extra software go through start, monitor, failure, move and stop."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ pytestmark = [pytest.mark.real, pytest.mark.lab]
 AGENTS = ("heartbeat-Dummy", "heartbeat-Stateful", "heartbeat-anything", "heartbeat-symlink", "heartbeat-Filesystem",
           "heartbeat-IPaddr2", "heartbeat-Route", "pacemaker-Dummy")  # fmt: skip
 NEEDED = {"heartbeat-Filesystem": "modprobe"}
-"""What an agent calls though it is no part of every system: without it the agent is left out (Debian: kmod)."""
+"""Optional programs that agents call (Debian: kmod). An agent is skipped if its program is missing."""
 
 
-def test_agents_as_they_are() -> None:
+def test_unmodified_agents_complete_the_cycle() -> None:
     if os.geteuid() != 0 or shutil.which("unshare") is None:
         pytest.skip("namespaces need root and unshare")
     there = [name for name in AGENTS if (OCF_ROOT / "resource.d" / name.replace("-", "/", 1)).exists()]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The kernel enforces the limits of resources: a real lrmd in a machine of its own (QEMU; skipped without)."""
+"""The kernel enforces resource limits. A real lrmd runs in a QEMU guest; skipped without QEMU."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ cd {repository}
 """
 
 
-def test_a_service_beyond_its_limit_is_held_back_and_the_others_live_on(tmp_path: Path) -> None:
+def test_a_service_is_held_to_its_limits_and_others_are_unaffected(tmp_path: Path) -> None:
     guest = machine.run(
         tmp_path, SCRIPT.format(repository=REPOSITORY, python=sys.executable), machine.Plan(writable=True)
     )

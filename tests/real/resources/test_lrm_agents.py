@@ -34,7 +34,7 @@ def node(short_path: Path) -> Iterator[LrmNode]:
         yield node
 
 
-def test_ocf_agents_get_their_environment_and_say_their_reason(node: LrmNode) -> None:
+def test_ocf_agents_get_their_environment_and_report_an_exit_reason(node: LrmNode) -> None:
     node.agent("Test", 'env >>"$OCF_RESKEY_to"; echo "ocf-exit-reason:no such port" >&2; exit 7')
     dump = node.log.parent / "environment"
     result = node.run("monitor", parameters={"to": str(dump)}, meta={"on-node": "n1"}, id="web:1")
@@ -48,7 +48,7 @@ def test_ocf_agents_get_their_environment_and_say_their_reason(node: LrmNode) ->
         "HA_ROOT": node.root.prefix,
     }
     assert expected.items() <= environment.items()
-    assert "HA_LOG_STDERR" not in environment  # nothing of the worker's own
+    assert "HA_LOG_STDERR" not in environment  # the worker's own variables are not inherited
 
 
 def test_lsb_and_heartbeat_scripts(node: LrmNode) -> None:
@@ -71,7 +71,7 @@ def test_lsb_and_heartbeat_scripts(node: LrmNode) -> None:
         ("any", "nagios", 5, "not installed"),
     ],
 )
-def test_agents_that_are_not_there(node: LrmNode, agent: str, kind: str, rc: int, status: str) -> None:
+def test_missing_agents(node: LrmNode, agent: str, kind: str, rc: int, status: str) -> None:
     result = node.run("start", agent, kind)
     assert (result.rc, result.status) == (rc, status)
     assert result.exit_reason
@@ -110,7 +110,7 @@ def test_huge_output_is_bounded_and_does_not_block(node: LrmNode) -> None:
     assert len(result.output) <= 4_096
 
 
-def test_a_background_child_holds_nothing_up_and_lives_on(node: LrmNode) -> None:
+def test_a_background_child_does_not_block_the_result_and_survives(node: LrmNode) -> None:
     node.agent("Test", "sleep 1000 & say $!; exit 0")
     result = node.run("start")
     assert result.rc == 0
@@ -132,7 +132,7 @@ def test_signals_are_as_after_a_clean_exec(node: LrmNode) -> None:
     assert node.run("start").rc == 0
     _, blocked, _, ignored = node.logged()[0].split()
     assert int(blocked, 16) == 0
-    # Signals 32 and 33 are the C library's own; its posix_spawn leaves them so, for every program on the machine.
+    # glibc reserves signals 32 and 33, and its posix_spawn leaves them this way for every program.
     assert int(ignored, 16) & ~(0b11 << 31) == 0
 
 
@@ -153,7 +153,7 @@ def test_recurring_monitor_and_cancel(node: LrmNode) -> None:
     wait_for(lambda: node.files() == [], "nothing is left in the spool")
 
 
-def test_secrets_take_their_places_and_missing_ones_are_named(node: LrmNode) -> None:
+def test_secrets_are_substituted_and_missing_ones_are_named(node: LrmNode) -> None:
     node.agent("Test", 'say "$1 $OCF_RESKEY_passwd"; exit 0')
     lacking = node.run("start", parameters={"passwd": secrets.MAGIC})
     assert (lacking.rc, lacking.status) == (2, "no secrets")
@@ -172,10 +172,10 @@ def test_metadata_is_read_again_when_the_agent_has_changed(node: LrmNode) -> Non
         node.agent("Test", f"say $1; echo \"<resource-agent name='Test' version='{version}'/>\"")
         node.crmd.send(GetMetadata(request_id=version, agent_class="ocf", agent_type="Test", provider="test"))
         assert f"version='{version}'" in node.crmd.receive(Metadata).xml
-    assert node.logged() == ["meta-data", "meta-data"]  # the third file was written anew, and says the same
+    assert node.logged() == ["meta-data", "meta-data"]  # the third file was rewritten with the same content
 
 
-def test_the_crmd_hears_that_an_agent_has_changed(node: LrmNode) -> None:
+def test_the_crmd_is_notified_when_an_agent_changes(node: LrmNode) -> None:
     assert node.crmd is not None
     for code in (0, 7):
         node.agent("Test", f"exit {code}")
@@ -201,7 +201,7 @@ def test_the_crmd_hears_that_an_agent_has_changed(node: LrmNode) -> None:
           "OCF_RESKEY_CRM_meta_notify_promote_uname": "n1 n2", "OCF_RESKEY_CRM_meta_notify_inactive_resource": " "}),
     ],
 )  # fmt: skip
-def test_what_each_action_is_told(
+def test_the_environment_of_each_action(
     node: LrmNode, operation: str, meta: dict[str, str], expected: dict[str, str]
 ) -> None:
     dump = node.log.parent / "environment"
@@ -244,7 +244,7 @@ def test_twenty_resources_at_once(node: LrmNode) -> None:
     assert sorted(node.logged()) == sorted(f"r{n}" for n in range(20))
 
 
-def test_a_program_is_no_crmd(node: LrmNode) -> None:
+def test_a_program_cannot_run_operations(node: LrmNode) -> None:
     script = (
         "import sys; from ha.ipc.client import Connection; from ha.root import Root; from ha.lrm.msg import *\n"
         "link = Connection.open(Root.choose(sys.argv[1]), 'lrmd', program='test')\n"
@@ -258,8 +258,8 @@ def test_a_program_is_no_crmd(node: LrmNode) -> None:
     assert node.logged() == ["monitor"]
 
 
-def test_a_service_shares_the_risk_when_memory_runs_out(short_path: Path) -> None:
-    """The cluster's own processes are spared by the kernel, and what they start would be, too."""
+def test_a_service_does_not_inherit_oom_protection(short_path: Path) -> None:
+    """The OOM killer spares the cluster's own processes, and their children would inherit that."""
     own = Path("/proc/self/oom_score_adj")
     before = own.read_text()
     own.write_text("50")

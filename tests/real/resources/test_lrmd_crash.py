@@ -47,7 +47,7 @@ def spool(node: LrmNode) -> Spool:
     return Spool(node.root.run_dir / "lrm")
 
 
-def test_an_agent_goes_on_while_lrmd_is_dead_and_its_result_is_adopted(node: LrmNode) -> None:
+def test_an_agent_continues_while_lrmd_is_dead_and_its_result_is_adopted(node: LrmNode) -> None:
     order = node.order("start")
     assert node.crmd is not None
     node.crmd.send(order)
@@ -81,8 +81,8 @@ def test_a_running_agent_is_adopted(node: LrmNode) -> None:
     assert node.logged() == ["start begins", "start ends", "stop begins", "stop ends"]
 
 
-def test_killed_at_every_moment_of_an_order(node: LrmNode) -> None:
-    """The kill comes 0, 1, 2 ... ms after the order: before, while and after it is taken up."""
+def test_an_operation_runs_once_whenever_lrmd_is_killed(node: LrmNode) -> None:
+    """The kill comes 0, 1, 2 ... ms after the request: before, while and after lrmd accepts it."""
     open_gate(node)
     for round_number in range(12):
         order = node.order("start", id=f"r{round_number}")
@@ -98,7 +98,7 @@ def test_killed_at_every_moment_of_an_order(node: LrmNode) -> None:
         assert len(node.logged()) == 2 * (round_number + 1), node.logged()
 
 
-def test_monitors_go_on_after_a_kill(node: LrmNode) -> None:
+def test_monitors_continue_after_a_kill(node: LrmNode) -> None:
     open_gate(node)
     assert node.run("monitor", interval_ms=50).rc == 0
     node.kill()
@@ -107,7 +107,7 @@ def test_monitors_go_on_after_a_kill(node: LrmNode) -> None:
     wait_for(lambda: len(node.logged()) > before + 6, "the monitor goes on")
 
 
-def test_an_alert_under_way_is_told_to_its_end_and_never_again(node: LrmNode) -> None:
+def test_a_running_alert_completes_and_is_not_repeated(node: LrmNode) -> None:
     agent = node.log.parent / "alert"
     body = GATED.format(gate=node.log.parent / "gate")
     agent.write_text(f'#!/bin/sh\nsay() {{ echo "$*" >>{node.log}; }}\n{body}\n')
@@ -125,7 +125,7 @@ def test_an_alert_under_way_is_told_to_its_end_and_never_again(node: LrmNode) ->
     assert [line.strip() for line in node.logged()] == ["begins", "ends"]
 
 
-def test_an_alert_agent_that_hangs_is_killed_at_its_timeout_and_holds_up_nothing(node: LrmNode) -> None:
+def test_a_hung_alert_agent_is_killed_at_its_timeout_and_blocks_nothing(node: LrmNode) -> None:
     agent = node.log.parent / "alert"
     agent.write_text(f"#!/bin/sh\necho hangs >>{node.log}\nexec sleep 600\n")
     agent.chmod(0o755)
@@ -141,7 +141,7 @@ def test_an_alert_agent_that_hangs_is_killed_at_its_timeout_and_holds_up_nothing
     assert node.logged().count("hangs") == 8
 
 
-def test_a_dead_runner_takes_its_agent_along(node: LrmNode) -> None:
+def test_an_agent_is_killed_when_its_runner_dies(node: LrmNode) -> None:
     order = node.order("start")
     assert node.crmd is not None
     node.crmd.send(order)
@@ -172,7 +172,7 @@ def test_a_runner_that_died_while_lrmd_was_dead(node: LrmNode) -> None:
     wait_for(lambda: start_ticks(agent.pid) != agent.start_ticks, "the agent is gone")
 
 
-def test_a_frozen_runner_is_overruled(node: LrmNode) -> None:
+def test_an_operation_with_a_frozen_runner_times_out(node: LrmNode) -> None:
     assert node.crmd is not None
     node.agent("Test", "say $1; sleep 1000")
     order = node.order("start", timeout_ms=600)
@@ -202,7 +202,7 @@ def test_lrmd_ends_when_its_fork_server_dies_and_nothing_is_lost(node: LrmNode) 
     assert node.logged() == ["start begins", "start ends"]
 
 
-def test_a_frozen_fork_server_ends_lrmd_and_the_order_is_carried_out_by_the_next(node: LrmNode) -> None:
+def test_a_frozen_fork_server_ends_lrmd_and_the_next_lrmd_runs_the_operation(node: LrmNode) -> None:
     assert node.process is not None and node.crmd is not None
     open_gate(node)
     for pid in Path(f"/proc/{node.process.pid}/task/{node.process.pid}/children").read_text().split():
@@ -216,7 +216,7 @@ def test_a_frozen_fork_server_ends_lrmd_and_the_order_is_carried_out_by_the_next
     assert node.logged() == ["start begins", "start ends"]
 
 
-def test_after_a_boot_nothing_of_the_former_life_counts(node: LrmNode) -> None:
+def test_state_from_before_a_reboot_is_ignored(node: LrmNode) -> None:
     open_gate(node)
     node.run("start")
     node.run("monitor", interval_ms=50)

@@ -21,7 +21,7 @@ from tests.real.support.waiting import wait_for
 pytestmark = pytest.mark.real
 
 INTERVAL_MS = 600_000
-"""No test lives to see the second of two such monitors, unless something brings it forward."""
+"""Longer than any test, so a second monitor runs only if something triggers it early."""
 
 AGENT = """case $1 in
 start) sleep 100000 </dev/null >/dev/null 2>&1 & echo $! >{pidfile} ;;
@@ -38,7 +38,7 @@ def node(short_path: Path) -> Iterator[LrmNode]:
 
 
 def life(node: LrmNode, written_to: str, **parameters: str) -> int:
-    """Start and monitor a resource; its pid once lrmd watches it."""
+    """Start and monitor a resource. Return its pid once lrmd watches it."""
     node.agent("Test", AGENT.format(pidfile=written_to))
     assert node.run("start", parameters=parameters).rc == 0
     assert node.run("monitor", parameters=parameters, interval_ms=INTERVAL_MS).rc == 0
@@ -49,7 +49,7 @@ def life(node: LrmNode, written_to: str, **parameters: str) -> int:
 
 
 def is_watched(node: LrmNode, pid: int) -> bool:
-    """Whether lrmd has a pidfd of that process (proc(5), fdinfo)."""
+    """Return True if lrmd has a pidfd for the process (proc(5), fdinfo)."""
     assert node.process is not None
     infos = Path(f"/proc/{node.process.pid}/fdinfo")
     for descriptor in os.listdir(infos):
@@ -67,7 +67,7 @@ def failed(node: LrmNode) -> OperationResult:
     return node.crmd.receive(OperationResult)
 
 
-def test_by_a_parameter(node: LrmNode) -> None:
+def test_a_pid_file_from_a_parameter_is_watched(node: LrmNode) -> None:
     pidfile = str(node.log.parent / "pidfile")
     os.kill(life(node, pidfile, pidfile=pidfile), signal.SIGKILL)
     result = failed(node)
@@ -75,12 +75,12 @@ def test_by_a_parameter(node: LrmNode) -> None:
     assert node.logged() == ["monitor", "monitor"]
 
 
-def test_by_the_agent_itself(node: LrmNode) -> None:
+def test_a_pid_file_reported_by_the_agent_is_watched(node: LrmNode) -> None:
     os.kill(life(node, '"$HA_PIDFILE"'), signal.SIGKILL)
     assert failed(node).rc == 7
 
 
-def test_after_lrmd_died(node: LrmNode) -> None:
+def test_the_watch_survives_the_death_of_lrmd(node: LrmNode) -> None:
     pidfile = str(node.log.parent / "pidfile")
     pid = life(node, pidfile, pidfile=pidfile)
     node.kill()
@@ -98,7 +98,7 @@ def test_a_stop_ends_the_watch(node: LrmNode) -> None:
     assert node.logged() == ["monitor"]
 
 
-def test_the_main_process_of_a_unit(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_main_process_of_a_unit_is_watched(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with bus(short_path) as (address, _), subprocess.Popen(["sleep", "1000"]) as process:
         monkeypatch.setenv("DBUS_SYSTEM_BUS_ADDRESS", address)
         manager = Manager(address, {"web.service": Unit("active", main_pid=process.pid)})
@@ -126,7 +126,7 @@ def test_files_that_name_no_process(tmp_path: Path, content: bytes) -> None:
     assert not found.dead
 
 
-def test_files(tmp_path: Path) -> None:
+def test_reading_missing_special_valid_and_stale_pid_files(tmp_path: Path) -> None:
     path = tmp_path / "pid"
     assert isinstance(read_pid_file(path), ProcessUnknown)
     os.mkfifo(path)

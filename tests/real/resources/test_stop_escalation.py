@@ -55,7 +55,7 @@ def evidence(node: LrmNode) -> str:
     return path.read_text()
 
 
-def test_without_permission_it_fails_and_evidence_tells_of_the_process(node: LrmNode) -> None:
+def test_a_failed_stop_without_escalation_reports_the_process(node: LrmNode) -> None:
     stubborn(node)
     node.run("start")
     assert node.run("stop", parameters={"password": "geheim"}).rc == 1
@@ -66,7 +66,7 @@ def test_without_permission_it_fails_and_evidence_tells_of_the_process(node: Lrm
     assert "geheim" not in text
 
 
-def test_with_permission_its_processes_are_killed_and_no_others(node: LrmNode) -> None:
+def test_escalation_kills_only_the_resources_processes(node: LrmNode) -> None:
     stubborn(node)
     node.run("start")
     (ours,) = pids(node)
@@ -83,7 +83,7 @@ def test_with_permission_its_processes_are_killed_and_no_others(node: LrmNode) -
 
 
 def test_a_stop_that_hangs(node: LrmNode) -> None:
-    """Hangs while a process lives that its own group does not hold."""
+    """The stop hangs as long as a process outside its own process group is alive."""
     path = node.log.parent / "pids"
     node.agent("Test", STUBBORN.format(pids=path, more=":").replace("&& exit 1", "&& sleep 1000"))
     node.run("start")
@@ -100,7 +100,7 @@ def groups_can_be_made() -> None:
 
 
 @pytest.mark.usefixtures("groups_can_be_made")
-def test_a_stop_is_not_held_by_the_limits_of_what_it_stops(node: LrmNode) -> None:
+def test_a_stop_is_not_subject_to_the_resources_limits(node: LrmNode) -> None:
     node.agent("Test", "say $1 $(grep ^0:: /proc/self/cgroup)")
     assert node.run("start").rc == node.run("stop").rc == 0
     start, stop = node.logged()
@@ -116,7 +116,7 @@ def test_a_process_that_cleaned_its_environment_is_found_by_its_control_group(no
     assert not any(is_alive(pid) for pid in pids(node))
 
 
-def test_without_control_groups_the_marks_of_the_environment_do(
+def test_without_control_groups_processes_are_found_by_environment_markers(
     short_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HA_CGROUPS", "no")
@@ -127,7 +127,7 @@ def test_without_control_groups_the_marks_of_the_environment_do(
         assert not is_alive(pids(node)[0])
 
 
-def test_somebody_elses_process_with_a_like_mark_lives(node: LrmNode) -> None:
+def test_an_unrelated_process_with_a_similar_marker_is_spared(node: LrmNode) -> None:
     with subprocess.Popen(["sleep", "1000"], env={"HA_RESOURCE": "r1", "HA_CURHOST": "n1"}) as stranger:
         stubborn(node)
         node.run("start")

@@ -48,7 +48,7 @@ def drop_in(node: LrmNode, unit: str = "web.service") -> Path:
     return node.root.path("/run/systemd/system") / f"{unit}.d" / "zz-heartbeat.conf"
 
 
-def test_the_life_of_a_unit(node: LrmNode, manager: Manager) -> None:
+def test_the_life_cycle_of_a_unit(node: LrmNode, manager: Manager) -> None:
     seen_at_reload: list[bool] = []
     manager.on_reload = lambda: seen_at_reload.append(drop_in(node).exists())
     assert node.run("monitor", "web", "systemd").rc == 7
@@ -68,7 +68,7 @@ def test_the_life_of_a_unit(node: LrmNode, manager: Manager) -> None:
     assert node.run("promote", "web", "systemd").rc == 3
 
 
-def test_units_that_are_not_there(node: LrmNode, manager: Manager) -> None:
+def test_missing_units(node: LrmNode, manager: Manager) -> None:
     for operation, rc in (("start", 5), ("monitor", 5), ("stop", 0)):
         assert node.run(operation, "absent", "systemd").rc == rc
     result = node.run("start", "../../etc/passwd", "systemd")
@@ -89,10 +89,10 @@ def test_states_and_jobs(node: LrmNode, manager: Manager) -> None:
     result = node.run("start", "web", "systemd")
     assert (result.rc, "dependency" in result.exit_reason) == (1, True)
     unit.job_result, manager.tells_jobs = "done", False
-    assert node.run("start", "web", "systemd").rc == 0  # found by the state, since nobody told
+    assert node.run("start", "web", "systemd").rc == 0  # detected from the unit's state, since no signal was sent
 
 
-def test_service_is_a_unit_where_there_is_one_else_a_script(node: LrmNode, manager: Manager) -> None:
+def test_class_service_prefers_a_unit_to_a_script(node: LrmNode, manager: Manager) -> None:
     node.agent("web", 'say script "$1"', kind="lsb")
     node.agent("old", 'say script "$1"', kind="lsb")
     assert node.run("start", "web", "service").rc == 0
@@ -115,7 +115,7 @@ def test_lists_and_metadata(node: LrmNode, manager: Manager) -> None:
 
 
 @pytest.mark.parametrize("method", ["LoadUnit", "StartUnit", "Reload", "Get"])
-def test_a_manager_that_never_answers_costs_the_timeout_and_nobody_else(
+def test_an_unresponsive_systemd_times_out_without_blocking_other_operations(
     node: LrmNode, manager: Manager, method: str
 ) -> None:
     manager.silent.add(method)
@@ -164,7 +164,7 @@ def test_more_stops_at_once_than_the_bus_allows_pending_replies(short_path: Path
     assert outcomes == [UnitOutcome(0)] * 150
 
 
-def test_answers_of_the_wrong_form(node: LrmNode, manager: Manager) -> None:
+def test_malformed_replies(node: LrmNode, manager: Manager) -> None:
     manager.instead["LoadUnit"] = lambda message: new_method_return(message, "s", ("no path",))
     result = node.run("start", "web", "systemd")
     assert (result.rc, result.status) == (1, "error")
@@ -175,7 +175,7 @@ def test_answers_of_the_wrong_form(node: LrmNode, manager: Manager) -> None:
     assert node.run("start", "web", "systemd", user_data="again").rc == 0
 
 
-def test_a_bus_that_dies_meanwhile(
+def test_the_bus_dies_during_an_operation(
     node: LrmNode, manager: Manager, daemon: tuple[str, subprocess.Popen[bytes]]
 ) -> None:
     manager.instead["StartUnit"] = lambda message: (daemon[1].kill(), new_method_return(message))[1]
@@ -211,7 +211,7 @@ def test_garbage_on_the_bus(short_path: Path, monkeypatch: pytest.MonkeyPatch, s
         if said == [b""]:
             stream.close()
         else:
-            with contextlib.suppress(ConnectionResetError):  # it hangs up with our words unread
+            with contextlib.suppress(ConnectionResetError):  # lrmd closes the connection with data unread
                 while stream.recv(4_096):
                     pass
             stream.close()

@@ -66,7 +66,7 @@ def write(process: subprocess.Popen[bytes], data: bytes) -> None:
 
 def line_of(process: subprocess.Popen[bytes]) -> str:
     assert process.stdout is not None
-    assert select.select([process.stdout], [], [], 20)[0], "it prints nothing"
+    assert select.select([process.stdout], [], [], 20)[0], "no output"
     return process.stdout.readline().decode()
 
 
@@ -74,7 +74,7 @@ ECHOING = ("--", "sh", "-c", "echo $$; while read line; do echo >&3; done")
 
 
 @pytest.mark.parametrize(("command", "script"), [("beat", ()), ("run", ECHOING)])
-def test_a_line_is_a_beat_and_silence_a_failure(node: Node, command: str, script: tuple[str, ...]) -> None:
+def test_a_line_is_a_heartbeat_and_silence_is_a_failure(node: Node, command: str, script: tuple[str, ...]) -> None:
     times = ("--warn-ms", "100", "--interval-ms", "1500")
     with events_of(node) as events, apphb(node, command, "backup", *times, *script) as process:
         assert [next(events), next(events)] == ["HBWARN", "NOHB"]
@@ -93,7 +93,7 @@ def test_a_line_is_a_beat_and_silence_a_failure(node: Node, command: str, script
     ],
     ids=["end", "end without a line feed", "crash", "crash at once", "lines that only look so"],
 )
-def test_the_end_of_input_is_a_good_end_only_after_the_last_line(
+def test_end_of_input_is_a_clean_exit_only_after_the_last_line(
     node: Node, lines: bytes, event: str, status: int
 ) -> None:
     with events_of(node) as events, apphb(node, "beat", "backup", *LONG) as process:
@@ -116,7 +116,7 @@ def test_a_command_is_judged_by_its_exit_status(node: Node, command: list[str], 
 
 
 @pytest.mark.parametrize(("command", "script", "status"), [("beat", (), 0), ("run", ECHOING, 143)])
-def test_who_is_stopped_has_not_failed(node: Node, command: str, script: tuple[str, ...], status: int) -> None:
+def test_a_requested_stop_is_not_a_failure(node: Node, command: str, script: tuple[str, ...], status: int) -> None:
     with events_of(node) as events, apphb(node, command, "backup", *LONG, *script) as process:
         wait_for(lambda: NAME in watched(node), "it is watched")
         process.terminate()
@@ -130,17 +130,17 @@ def test_the_command_ends_with_the_process_that_a_recovery_kills(node: Node) -> 
         wait_for(lambda: not alive(script), "the script has ended")
 
 
-def test_a_script_that_hangs_is_found_by_the_next_apphbd(node: Node) -> None:
+def test_a_hung_script_is_detected_by_the_next_apphbd(node: Node) -> None:
     with apphb(node, "beat", "backup", "--interval-ms", "1000") as process:
         wait_for((node.root.run_dir / "applications").exists, "the registration is kept")
-        process.send_signal(signal.SIGSTOP)  # so that nothing is told before the test listens
+        process.send_signal(signal.SIGSTOP)  # so that no event is sent before the test subscribes
         kill_and_await(node, "apphbd")
         with events_of(node) as events:
             process.send_signal(signal.SIGCONT)
             assert next(events) == "NOHB"
 
 
-def test_the_boot_flag_resets_the_node_and_is_for_root_alone(node: Node) -> None:
+def test_the_boot_flag_resets_the_node_and_requires_root(node: Node) -> None:
     with apphb(node, "run", "backup", *LONG, "--boot", "false") as process:
         _, said = process.communicate(timeout=20)
     if os.geteuid() == 0:
@@ -149,7 +149,7 @@ def test_the_boot_flag_resets_the_node_and_is_for_root_alone(node: Node) -> None
         assert (process.returncode, said) == (4, b"ha apphb: only root may ask for --boot\n")
 
 
-def test_nothing_is_run_that_is_not_watched(node: Node) -> None:
+def test_a_command_is_not_run_if_it_cannot_be_watched(node: Node) -> None:
     def status_of(*arguments: str) -> int:
         with apphb(node, "run", *arguments, "echo", "it runs") as process:
             printed, said = process.communicate(timeout=20)
@@ -166,7 +166,7 @@ def test_nothing_is_run_that_is_not_watched(node: Node) -> None:
 def test_watch_prints_each_event_at_once_and_ends_with_apphbd(node: Node, form: str) -> None:
     with apphb(node, "watch", "--output-as", form) as watch:
 
-        def has_printed() -> bool:  # nothing tells when it has subscribed
+        def has_printed() -> bool:  # there is no signal that it has subscribed
             Application.register(node.root, "backup", "nightly", interval_ms=600_000).unregister()
             return bool(select.select([watch.stdout], [], [], 0)[0])
 

@@ -43,7 +43,7 @@ def registration(name: bytes) -> bytes:
 
 
 def ask(link: socket.socket, data: bytes) -> int:
-    """The errno in the answer."""
+    """Send a request, and return the errno in the reply."""
     link.sendall(data)
     answer = link.recv(HEADER.size + 4, socket.MSG_WAITALL)
     return int(struct.unpack_from("=i", answer, HEADER.size)[0])
@@ -56,7 +56,7 @@ def dial(node: Node) -> socket.socket:
     return link
 
 
-def test_an_application_is_watched_and_everybody_is_told() -> None:
+def test_an_application_is_watched_and_its_events_are_reported() -> None:
     with Node({"one": BEATING}).start() as node, Connection.open(node.root, "apphbd", program="test") as watcher:
         watcher.ask(Subscribe(), 5000)
         with dial(node) as link:
@@ -77,7 +77,7 @@ def test_an_application_is_watched_and_everybody_is_told() -> None:
         wait_for(lambda: "demo/one" in node.log() and "HUP" in node.log(), "rmd wrote it down")
 
 
-def test_nonsense_ends_the_connection_and_nothing_else() -> None:
+def test_malformed_input_only_closes_the_connection() -> None:
     with Node({"one": BEATING}).start() as node:
         pid = node.pid("apphbd")
         with dial(node) as link:
@@ -91,8 +91,8 @@ def test_nonsense_ends_the_connection_and_nothing_else() -> None:
 @pytest.mark.skipif(not APPHBTEST.exists(), reason="Heartbeat 3's apphbtest is not installed")
 @pytest.mark.skipif(os.geteuid() != 0, reason="a file system of one's own for the compiled-in path needs root")
 @pytest.mark.skipif(shutil.which("unshare") is None, reason="unshare (util-linux) is not installed")
-def test_heartbeats_own_test_program_is_served() -> None:
-    """Its socket's path is compiled in: it runs where our node's run directory is bound to that place."""
+def test_heartbeats_own_test_program_works() -> None:
+    """Its socket path is compiled in, so the node's run directory is bind-mounted there."""
     if not CLASSIC_SOCKET.parent.is_dir() or not may_unshare():
         pytest.skip(f"{CLASSIC_SOCKET.parent} cannot be bound to another place here")
     with Node({"one": BEATING}).start() as node, Connection.open(node.root, "apphbd", program="test") as watcher:
@@ -114,7 +114,7 @@ def may_unshare() -> bool:
     return done.returncode == 0
 
 
-def test_ha_apphb_shows_everyone_and_says_by_its_status_whether_all_are_well() -> None:
+def test_ha_apphb_lists_all_clients_and_its_exit_status_shows_their_health() -> None:
     with Node({"one": BEATING}).start() as node:
         well = ha(node, "apphb", "status")
         assert well.returncode == 0, well.stderr
@@ -140,7 +140,7 @@ def ha(node: Node, *arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
 
 
-def test_a_python_program_is_watched_until_it_leaves_in_good_order() -> None:
+def test_a_python_program_is_watched_until_it_exits_cleanly() -> None:
     with Node({"one": BEATING}).start() as node, Connection.open(node.root, "apphbd", program="test") as watcher:
         watcher.ask(Subscribe(), 5000)
         with Application.register(node.root, "backup", "nightly", interval_ms=60_000, warntime_ms=30_000) as backup:
@@ -159,7 +159,7 @@ def test_a_python_program_is_watched_until_it_leaves_in_good_order() -> None:
 
 
 @pytest.mark.parametrize("victim", ["apphbd", "rmd"])
-def test_a_python_program_registers_again_when_the_pair_was_replaced(victim: str) -> None:
+def test_a_python_program_registers_again_after_rmd_and_apphbd_are_replaced(victim: str) -> None:
     with Node({"one": BEATING}).start() as node:
         application = Application.register(node.root, "backup", "nightly", interval_ms=600_000)
         wait_for((node.root.run_dir / "applications").exists, "the registration is kept")
@@ -175,7 +175,7 @@ def test_a_python_program_registers_again_when_the_pair_was_replaced(victim: str
         assert "backup/nightly" not in watched(node)
 
 
-def test_a_python_program_that_ends_while_apphbd_is_replaced_tells_the_successor() -> None:
+def test_a_python_program_that_exits_during_a_takeover_notifies_the_new_apphbd() -> None:
     with Node({"one": BEATING}).start() as node:
         application = Application.register(node.root, "backup", "nightly", interval_ms=600_000)
         wait_for((node.root.run_dir / "applications").exists, "the registration is kept")
@@ -192,7 +192,7 @@ def kill_and_await(node: Node, victim: str) -> None:
 
 
 def watched(node: Node) -> dict[str, str]:
-    """By name, what is said of it."""
+    """Return the reported state of each watched application, by name."""
     with Connection.open(node.root, "apphbd", program="test") as link:
         shown = link.ask(GetClients(), 5000)
     assert isinstance(shown, Clients)
@@ -214,7 +214,7 @@ signal.pause()
 
 
 def test_a_classic_client_is_recovered_although_apphbd_was_replaced(tmp_path: Path) -> None:
-    """It does not know how to register again: its end is seen by its process."""
+    """A classic client cannot register again, so apphbd detects its exit by watching its process."""
     script = tmp_path / "demo"
     script.write_text(f"#!/bin/sh\necho $* >>{tmp_path}/recovered\n")
     script.chmod(0o755)
@@ -234,7 +234,7 @@ def test_a_classic_client_is_recovered_although_apphbd_was_replaced(tmp_path: Pa
 
 
 def start_classic(node: Node, *user: int) -> subprocess.Popen[bytes]:
-    """A client that registers as demo/one, and then does nothing."""
+    """Start a client that registers as demo/one and then does nothing."""
     command = [sys.executable, "-I", "-c", CLASSIC, str(node.root.path(SOCKET)), *map(str, user)]
     client = subprocess.Popen(command, stdout=subprocess.PIPE)
     assert client.stdout is not None
@@ -256,7 +256,7 @@ for path in sys.argv[1:]:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="another user's program needs root")
-def test_any_users_application_is_watched_and_comes_no_further() -> None:
+def test_any_user_can_register_but_cannot_open_the_other_sockets() -> None:
     with Node({"one": BEATING}).start() as node:
         Path(node.root.prefix).chmod(0o711)
         client = start_classic(node, NOBODY)
@@ -271,7 +271,7 @@ def test_any_users_application_is_watched_and_comes_no_further() -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may ask for a reset")
-def test_a_failure_that_has_ended_the_node_does_not_end_it_at_each_start() -> None:
+def test_a_failure_that_reset_the_node_does_not_reset_it_at_each_start() -> None:
     with Node({"one": BEATING}).start() as node:
         code = (
             "import sys, types; from ha.root import Root; from tests.real.supervision.test_apphbd_clients import *;"
@@ -288,7 +288,7 @@ def test_a_failure_that_has_ended_the_node_does_not_end_it_at_each_start() -> No
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may ask for a reset")
 @pytest.mark.parametrize("end", ["rmd stays frozen", "rmd dies", "apphbd dies"])
-def test_a_failure_that_must_reset_the_node_outlives_either_of_the_pair_and_not_the_node(end: str) -> None:
+def test_a_pending_reset_survives_rmd_or_apphbd_but_not_a_node_restart(end: str) -> None:
     deadline_ms = 6_000 if end == "rmd stays frozen" else 90_000
     with Node({"one": BEATING}, rmd_cf=f"pair_deadline_ms {deadline_ms}\n").start() as node:
         rmd, apphbd = node.rmd_pid, node.pid("apphbd")
@@ -296,7 +296,7 @@ def test_a_failure_that_must_reset_the_node_outlives_either_of_the_pair_and_not_
         with Connection.open(node.root, "apphbd", program="test") as watcher, dial(node) as link:
             assert ask(link, registration(b"vital")) == ask(link, request(b"setboot", struct.pack("@L", 1))) == 0
             os.kill(rmd, signal.SIGSTOP)
-            for _ in range(1000 if end == "apphbd dies" else 0):  # rmd's channel is full: the word waits in apphbd
+            for _ in range(1000 if end == "apphbd dies" else 0):  # rmd's channel is full, so apphbd queues the report
                 with dial(node) as other:
                     assert ask(other, registration(b"restless")) == ask(other, request(b"unreg")) == 0
             watcher.ask(Subscribe(), 5000)
@@ -316,7 +316,7 @@ def test_a_failure_that_must_reset_the_node_outlives_either_of_the_pair_and_not_
         assert node.log().count("resetting this node") == 1
 
 
-def test_a_hang_is_told_to_rmd_also_when_applications_have_filled_its_channel() -> None:
+def test_a_hang_reaches_rmd_even_if_applications_have_filled_its_channel() -> None:
     with Node({"one": BEATING}, rmd_cf="pair_deadline_ms 90000\n").start() as node, dial(node) as link:
         rmd, one = node.rmd_pid, node.pid("one")
         assert rmd is not None
@@ -350,7 +350,7 @@ while True:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="another user's program needs root")
-def test_a_user_who_floods_the_classic_socket_neither_hides_a_hang_nor_has_apphbd_killed() -> None:
+def test_flooding_the_classic_socket_neither_hides_a_hang_nor_kills_apphbd() -> None:
     with Node({"one": BEATING}, files={"apphbd.cf": "realtime no\n"}).start() as node:
         Path(node.root.prefix).chmod(0o711)
         one, apphbd = node.pid("one"), node.pid("apphbd")

@@ -66,13 +66,13 @@ def test_lines_of_a_worker_arrive_in_order(node: Node) -> None:
     assert [line.rsplit(" ", 1)[1] for line in lines] == [str(number) for number in range(300)]
 
 
-def test_the_root_pair_writes_its_own_lines_there_too(node: Node) -> None:
+def test_rmd_and_apphbd_log_to_the_same_files(node: Node) -> None:
     log = node.root.log_dir / "ha-log"
     wait_for(lambda: "info: logd (pid" in read(log), "rmd's line is there")
     assert " n1 rmd[" in read(log)
 
 
-def test_files_are_opened_again_when_they_were_moved_away(node: Node) -> None:
+def test_files_are_reopened_after_they_are_moved(node: Node) -> None:
     writer, log = Writer(node), node.root.log_dir / "ha-log"
     writer.line("the former")
     wait_for(lambda: "the former" in read(log), "the first line is written")
@@ -84,7 +84,7 @@ def test_files_are_opened_again_when_they_were_moved_away(node: Node) -> None:
 
 
 @pytest.mark.parametrize("how", ["SIGHUP", "Reopen"])
-def test_logrotate_may_ask_for_new_files(node: Node, how: str) -> None:
+def test_logrotate_can_request_new_files(node: Node, how: str) -> None:
     writer, log = Writer(node), node.root.log_dir / "ha-log"
     writer.line("the former")
     wait_for(lambda: "the former" in read(log), "the first line is written")
@@ -97,7 +97,7 @@ def test_logrotate_may_ask_for_new_files(node: Node, how: str) -> None:
     wait_for(log.exists, "the file is there again")
 
 
-def test_levels_change_while_it_runs(node: Node) -> None:
+def test_log_levels_change_at_run_time(node: Node) -> None:
     writer, debug = Writer(node), node.root.log_dir / "ha-debug"
     writer.line("unwanted", "debug")
     with Connection.open(node.root, "logd", program="test") as logd:
@@ -114,7 +114,7 @@ def test_levels_change_while_it_runs(node: Node) -> None:
         assert answer.dropped == {"cib": 5}
 
 
-def test_a_killed_logd_is_back_and_takes_lines_again(node: Node) -> None:
+def test_a_killed_logd_is_restarted_and_accepts_lines(node: Node) -> None:
     former = node.pid("logd")
     os.kill(former, signal.SIGKILL)
     node.await_replacement("logd", former)
@@ -122,7 +122,7 @@ def test_a_killed_logd_is_back_and_takes_lines_again(node: Node) -> None:
     wait_for(lambda: "still here" in read(node.root.log_dir / "ha-log"), "the line is written")
 
 
-def test_nonsense_ends_nothing_and_is_not_logged(node: Node) -> None:
+def test_malformed_input_is_harmless_and_is_not_logged(node: Node) -> None:
     writer, pid = Writer(node), node.pid("logd")
     for data in (b"", b"\xff" * 100, b"x" * 60_000, codec.encode(GetLevels())):
         writer.send(data)
@@ -139,7 +139,7 @@ def open_files(pid: int) -> list[str]:
     return found
 
 
-def test_a_full_disk_is_survived_and_confessed() -> None:
+def test_a_full_disk_is_survived_and_reported() -> None:
     with Node(LOGD) as node:
         node.root.log_dir.mkdir(parents=True)
         log = node.root.log_dir / "ha-log"

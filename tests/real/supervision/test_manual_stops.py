@@ -21,7 +21,7 @@ BEATING = {"command": "tests.real.support.workers:beating"}
 VITAL = {**BEATING, "environment": 'HA_VITAL="yes"'}
 
 
-def test_a_vital_worker_is_started_again_and_only_a_stop_without_a_start_is_warned_of() -> None:
+def test_a_vital_worker_is_restarted_and_only_a_plain_stop_causes_a_warning() -> None:
     with Node({"one": VITAL, "two": VITAL, "other": BEATING}).start() as node:
         for name in ("one", "one:*"):
             former = node.pid("one")
@@ -62,7 +62,7 @@ def test_update_leaves_the_stanza_of_a_vital_worker_to_a_reload(changed: bool) -
         assert node.pid("one") == former
 
 
-def test_no_resource_notices_that_the_workers_of_its_node_are_stopped() -> None:
+def test_stopping_a_nodes_workers_does_not_affect_its_resources() -> None:
     with cluster.running(3) as c:
         c.add_recorder("service")
         (home,) = wait_for(lambda: c.where("service"), "it runs")
@@ -79,8 +79,8 @@ def test_no_resource_notices_that_the_workers_of_its_node_are_stopped() -> None:
         assert (c.where("service"), c.pid_of(home, "rmd")) == ([home], rmd)
 
 
-def test_a_node_in_maintenance_is_stopped_and_started_under_its_running_resource() -> None:
-    """As docs/operations.md has it."""
+def test_a_node_in_maintenance_restarts_without_stopping_its_resource() -> None:
+    """Follows docs/operations.md."""
     with cluster.running(3) as c:
         c.add_recorder("service")
         (home,) = wait_for(lambda: c.where("service"), "it runs")
@@ -104,4 +104,4 @@ def test_a_node_in_maintenance_is_stopped_and_started_under_its_running_resource
             os.kill(int((c.folder / f"{home}-service.pid").read_text()), signal.SIGKILL)
             wait_for(lambda: "started" in [event.action for event in c.events()[before:]], "it is watched again")
         finally:
-            c.run(home, "rmd", "--stop")  # it was not started by the playground's power, and would not end with it
+            c.run(home, "rmd", "--stop")  # the playground did not start it, so it would not stop it

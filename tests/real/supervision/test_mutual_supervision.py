@@ -36,12 +36,12 @@ def await_new_rmd(node: Node, former: int) -> int:
 
 
 def await_one_rmd(node: Node, pid: int) -> None:
-    """A process has its title a moment after it has its work."""
+    """Wait until exactly one rmd runs. A process changes its title shortly after it takes on its role."""
     wait_for(lambda: rmds(node) == [pid], f"{pid} is the one rmd")
 
 
 def rmds(node: Node) -> list[int]:
-    """Every process that holds this node's title of rmd or apphbd and its log open."""
+    """Return every process that is titled as this node's rmd or apphbd and has the node's log open."""
     log = str(node.root.log_dir / "rmd.log")
     found = []
     for entry in Path("/proc").iterdir():
@@ -54,7 +54,7 @@ def rmds(node: Node) -> list[int]:
     return found
 
 
-def test_a_killed_apphbd_is_back_and_the_workers_run_on() -> None:
+def test_a_killed_apphbd_is_restarted_and_the_workers_keep_running() -> None:
     with Node({"one": BEATING}, rmd_cf=FAST_PAIR).start() as node:
         one, apphbd = node.pid("one"), node.pid("apphbd")
         os.kill(apphbd, signal.SIGKILL)
@@ -106,7 +106,7 @@ def test_when_rmd_is_frozen_it_is_killed_and_replaced() -> None:
         await_one_rmd(node, new)
 
 
-def test_a_frozen_rmd_is_not_waited_for_until_its_deadline() -> None:
+def test_a_frozen_rmd_is_replaced_before_its_deadline() -> None:
     with Node({"one": BEATING}, rmd_cf="pair_deadline_ms 6000\n").start() as node:
         rmd = node.rmd_pid
         assert rmd is not None
@@ -116,7 +116,7 @@ def test_a_frozen_rmd_is_not_waited_for_until_its_deadline() -> None:
         assert 2_000 <= int(found[1]) < 6_000
 
 
-def test_the_pair_survives_it_again_and_again() -> None:
+def test_rmd_and_apphbd_survive_repeated_failures() -> None:
     with Node({"one": BEATING}, rmd_cf=FAST_PAIR).start() as node:
         for number in (signal.SIGKILL, signal.SIGSTOP, signal.SIGKILL, signal.SIGSTOP):
             rmd = node.rmd_pid
@@ -139,7 +139,7 @@ def test_a_new_rmd_supervises_as_the_first_one_did() -> None:
         node.await_replacement("one", two)
 
 
-def test_an_orderly_stop_leaves_nothing_and_nobody_is_raised_again() -> None:
+def test_a_clean_stop_leaves_no_process_and_restarts_none() -> None:
     with Node({"one": BEATING, "two": BEATING}).start() as node:
         assert node.process is not None
         rmd = node.rmd_pid
@@ -155,7 +155,7 @@ def test_an_orderly_stop_leaves_nothing_and_nobody_is_raised_again() -> None:
         assert stopped == ["two", "one", "apphbd"]
 
 
-def test_the_fake_watchdog_is_petted_and_disarmed_by_an_orderly_stop_only() -> None:
+def test_the_fake_watchdog_is_petted_and_only_a_clean_stop_disarms_it() -> None:
     with Node({"one": BEATING}, environment={"HA_WATCHDOG": "/nonexistent"}) as node:
         device = node.root.path("/watchdog")
         device.touch()
@@ -181,7 +181,7 @@ def test_the_device_is_given_the_configured_times_and_its_boot_status_is_reporte
         wait_for(lambda: "driver: timeout 15 s\ndriver: pre-timeout 5 s\n" in node.log("apphbd"), "both times are set")
 
 
-def test_a_watchdog_that_cannot_be_had_is_named() -> None:
+def test_an_unavailable_watchdog_is_reported() -> None:
     with Node({"one": BEATING}, environment={"HA_WATCHDOG": "/nonexistent"}) as node:
         done = node.run()
         assert done.returncode == 1
@@ -199,7 +199,7 @@ def test_apphbd_answers_programs() -> None:
         }
 
 
-def test_systemd_is_told_who_is_ready_and_fed_by_the_new_rmd_too(tmp_path: Path) -> None:
+def test_the_new_rmd_also_sends_systemd_ready_and_watchdog_notifications(tmp_path: Path) -> None:
     address = tmp_path / "notify"
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.bind(str(address))
@@ -226,7 +226,7 @@ def test_systemd_is_told_who_is_ready_and_fed_by_the_new_rmd_too(tmp_path: Path)
 
 
 def read_at_once(systemd: socket.socket, told: queue.SimpleQueue[str]) -> None:
-    """As systemd does: a full queue of datagrams would lose what matters among the pats for the watchdog."""
+    """Read promptly, as systemd does. A queue full of watchdog notifications would drop the important datagrams."""
     while text := systemd.recv(4096):  # nothing, once it is shut down
         told.put(text.decode())
 
@@ -237,7 +237,7 @@ def await_words(told: queue.SimpleQueue[str], words: str) -> str:
     return text
 
 
-def test_a_reset_by_watchdog_ends_all_without_disarming_it() -> None:
+def test_a_watchdog_reset_ends_all_processes_without_disarming_it() -> None:
     with Node({"one": BEATING}, rmd_cf="reset watchdog\n") as node:
         device = node.root.path("/watchdog")
         device.touch()
@@ -254,7 +254,7 @@ def test_a_reset_by_watchdog_ends_all_without_disarming_it() -> None:
         assert set(device.read_bytes()) == {ord("1")}
 
 
-def test_an_rmd_that_dies_again_and_again_is_not_replaced_for_ever() -> None:
+def test_an_rmd_in_a_crash_loop_is_not_replaced_forever() -> None:
     with Node({"one": BEATING}).start() as node:
         lives = 0
         while True:
@@ -291,7 +291,7 @@ def test_a_program_that_has_changed_its_user_does_not_keep_rmd_from_being_replac
 
 @pytest.mark.parametrize("notify", ["main", "none"])
 @pytest.mark.parametrize("end", ["killed", "frozen", "reset"])
-def test_what_a_program_has_started_ends_with_rmd_and_what_a_worker_has_started_does_not(end: str, notify: str) -> None:
+def test_children_of_programs_end_with_rmd_and_children_of_workers_do_not(end: str, notify: str) -> None:
     wrapper = {"command": "/bin/sh -c 'sleep 1000 & echo $!; wait'", "environment": f'HA_NOTIFY="{notify}"'}
     stanzas = {"wrapper": wrapper, "one": {"command": "tests.real.support.workers:with_a_child"}}
     with Node(stanzas, rmd_cf=FAST_PAIR).start() as node:
@@ -310,7 +310,7 @@ def test_what_a_program_has_started_ends_with_rmd_and_what_a_worker_has_started_
         assert alive(runner)
 
 
-def test_no_reload_leaves_a_running_watchdog_without_pets(tmp_path: Path) -> None:
+def test_a_reload_keeps_petting_a_running_watchdog(tmp_path: Path) -> None:
     device = tmp_path / "watchdog"
     device.touch()
     with Node({"one": BEATING}, files={"apphbd.cf": f"watchdog_device {device}\n"}) as node:

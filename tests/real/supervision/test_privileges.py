@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The machine's own root, as root: workers that need no root run as hacluster, and still die with rmd.
+"""On the system's real root directory, unprivileged workers run as hacluster and still die with rmd.
 
 Runs in a mount namespace of its own, in which /etc, /var and /run are overlaid: the machine stays as it is.
 """
@@ -63,7 +63,7 @@ def may_overlay(folder: Path) -> bool:
 
 @pytest.fixture
 def node(tmp_path: Path) -> Iterator[str]:
-    """The name of a node whose rmd runs on the machine's own root."""
+    """Provide the name of a node whose rmd uses the system's real root directory."""
     if os.geteuid() != 0 or not exists(CLUSTER_USER) or shutil.which("unshare") is None or not may_overlay(tmp_path):
         pytest.skip(f"needs root, the user {CLUSTER_USER}, unshare(1) and overlay mounts")
     name = f"own-{os.getpid()}"
@@ -85,7 +85,7 @@ def node(tmp_path: Path) -> Iterator[str]:
 
 
 def processes(node: str) -> dict[int, str]:
-    """Title by number of every living process of the node."""
+    """Return the title of every live process of the node, by pid."""
     found = {}
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
@@ -108,7 +108,7 @@ def uid_of(pid: int) -> int:
 
 def test_workers_that_need_no_root_drop_it_and_die_with_rmd(node: str) -> None:
     hacluster = pwd.getpwnam(CLUSTER_USER).pw_uid
-    titles = ("rmd", "one", "two", "apphbd")  # each process has its title a moment after it has its work
+    titles = ("rmd", "one", "two", "apphbd")  # each process sets its title shortly after it starts
     wait_for(lambda: all(pid_of(node, title) for title in titles), "all have their titles")
     rmd, one, two, apphbd = (pid_of(node, title) for title in titles)
     assert (uid_of(one), uid_of(two), uid_of(apphbd)) == (hacluster, 0, 0)

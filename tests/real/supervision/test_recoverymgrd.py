@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""recoverymgrd.conf on a running node: the hung application is ended, and its script brings another one."""
+"""recoverymgrd.conf on a running node: a hung application is killed, and its recovery script starts a new one."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ OF_THE_SHELL = {"PWD", "OLDPWD", "SHLVL", "_"}
 
 
 def start_application(node: Node) -> subprocess.Popen[str]:
-    """Registered; it never beats."""
+    """Start an application that registers and never sends a heartbeat."""
     process = subprocess.Popen(
         [sys.executable, "-c", APPLICATION, node.root.prefix, str(REPOSITORY)], stdout=subprocess.PIPE, text=True
     )
@@ -60,7 +60,7 @@ def start_application(node: Node) -> subprocess.Popen[str]:
 
 
 def prepare(node: Node, user: pwd.struct_passwd, *, status: int = 0, settings: str = "") -> Path:
-    """Returns where the script writes."""
+    """Prepare the recovery script, and return the path that it writes to."""
     top = Path(node.root.prefix)
     top.chmod(0o711)
     out = top / "out"
@@ -76,14 +76,14 @@ def prepare(node: Node, user: pwd.struct_passwd, *, status: int = 0, settings: s
 
 
 def whom() -> pwd.struct_passwd:
-    """An ordinary user where that can be had."""
+    """Choose an unprivileged user, if one is available."""
     try:
         return pwd.getpwnam("nobody") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
     except KeyError:
         pytest.skip("there is no user nobody")
 
 
-def test_the_hung_is_killed_and_its_script_runs_as_its_user_with_nothing_of_rmds() -> None:
+def test_a_hung_client_is_killed_and_its_script_runs_as_its_user_in_isolation() -> None:
     user = whom()
     with Node({}) as node:
         out = prepare(node, user)
@@ -106,7 +106,7 @@ def test_the_hung_is_killed_and_its_script_runs_as_its_user_with_nothing_of_rmds
         assert len(list(out.iterdir())) == 2
 
 
-def test_a_script_that_fails_is_told_and_the_next_run_waits() -> None:
+def test_a_failing_script_is_reported_and_the_next_run_is_delayed() -> None:
     with Node({}) as node:
         out = prepare(node, whom(), status=3, settings="kill = no interval_ms = 700")
         node.start()
@@ -119,8 +119,8 @@ def test_a_script_that_fails_is_told_and_the_next_run_waits() -> None:
         wait_for(lambda: node.log().count("/player failed: exit status 3") == 2, "and run then")
 
 
-def test_a_script_that_is_under_way_goes_with_the_nodes_power() -> None:
-    """Or it writes into a folder that is being removed. Nothing in its environment tells whose it is."""
+def test_a_running_script_is_killed_when_the_node_is_powered_off() -> None:
+    """Otherwise it would write into a folder that is being removed. Its environment does not identify its node."""
     with Node({}) as node:
         told = prepare(node, whom()) / "child"
         node.root.path("/player").write_text(f"#!/bin/sh\nsleep 600 &\necho $! >{told}\nwait\n")
@@ -130,7 +130,7 @@ def test_a_script_that_is_under_way_goes_with_the_nodes_power() -> None:
     assert not alive(child)
 
 
-def test_a_mistake_in_the_file_is_told_with_its_line_before_anything_is_started() -> None:
+def test_a_configuration_error_is_reported_with_its_line_before_any_start() -> None:
     with Node({}) as node:
         (node.root.config_dir / "recoverymgrd.conf").write_text("# one\nnobody /x/player { APPHB_HUP }\n")
         done = node.run("--foreground")
@@ -138,7 +138,7 @@ def test_a_mistake_in_the_file_is_told_with_its_line_before_anything_is_started(
         assert "recoverymgrd.conf:2: expected USER:GROUP, found 'nobody'" in done.stderr
 
 
-def test_a_mistake_made_under_a_running_node_ends_neither_a_reload_nor_a_takeover() -> None:
+def test_a_configuration_error_on_a_running_node_breaks_no_reload_or_takeover() -> None:
     with Node({}) as node:
         prepare(node, whom())
         node.start()

@@ -37,7 +37,7 @@ def build(header: Header) -> Machine:
     return CORES[header.worker](**settings)
 
 
-def test_a_recorded_failover_is_decided_again_the_same_way(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_recorded_failover_replays_to_the_same_decisions(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder = short_path / "recordings"
     monkeypatch.setenv("HA_RECORD", str(folder))
     with cluster.running(3) as c:

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A worker that dies more often than its stanza allows, on a healthy host, without fencing: the node stops its
-resources itself, before its peers may start them. Judged by the agents' own log."""
+"""A node whose worker exceeds its restart limit stops its resources before its peers may start them.
+
+The host is healthy and fencing is disabled. The agents' own log is the evidence.
+"""
 
 from __future__ import annotations
 
@@ -80,8 +82,8 @@ def has_ended(c: TestCluster, node: str, worker: str, pid: int) -> bool:
 
 
 @pytest.mark.parametrize("worker", ["heartbeat", "ccm", "cib"])
-def test_what_is_not_ordered_stops_at_the_same_time(c: TestCluster, worker: str) -> None:
-    """The grace is as long as the longest chain of stops, not as all of them."""
+def test_unordered_resources_stop_in_parallel(c: TestCluster, worker: str) -> None:
+    """The takeover grace covers the longest chain of stops, not their sum."""
     (node,) = wait_for(lambda: c.where("second"), "the group runs")
     c.load(
         f"<configuration><resources>{c.recorder('third', stop_delay=4 * STOP_DELAY_S)}</resources><constraints>"
@@ -99,9 +101,7 @@ def test_what_is_not_ordered_stops_at_the_same_time(c: TestCluster, worker: str)
 
 
 @pytest.mark.parametrize("worker", ["crmd", "heartbeat"])
-def test_a_node_that_gives_a_worker_up_stops_its_resources_before_its_peers_start_them(
-    c: TestCluster, worker: str
-) -> None:
+def test_a_node_at_the_restart_limit_stops_its_resources_before_failover(c: TestCluster, worker: str) -> None:
     (node,) = wait_for(lambda: c.where("second"), "the group runs")
     c.settle()
     before = len(c.events())
@@ -122,7 +122,7 @@ def test_a_node_that_gives_a_worker_up_stops_its_resources_before_its_peers_star
 
 
 def test_a_stanza_can_have_the_resources_stopped_without_the_crmd(c: TestCluster) -> None:
-    """Without stonithd the crmd could leave in good order, and by default would."""
+    """Without stonithd the crmd could still shut down cleanly, and by default it would."""
     (node,) = wait_for(lambda: c.where("second"), "the group runs")
     (stanza,) = c.layout.root(node).supervisor_dir.glob("*-stonithd.conf")
     stanza.write_text(stanza.read_text().replace("environment=", 'environment=HA_ESCALATION="stop",'))

@@ -29,7 +29,7 @@ BEATING = {"command": "tests.real.support.workers:beating"}
 LATER = {**BEATING, "autostart": "false"}
 
 
-def test_stock_supervisorctl_does_all_it_does() -> None:
+def test_the_commands_of_stock_supervisorctl_work() -> None:
     with Node({"one": BEATING, "two": LATER}).start() as node:
         ctl = node.supervisorctl
         assert "RUNNING" in ctl("status", "one")
@@ -60,7 +60,7 @@ def test_update_adds_removes_and_changes_programs() -> None:
         assert node.pid("one") == one
 
 
-def test_update_starts_a_program_whose_stanza_has_changed_anew() -> None:
+def test_update_restarts_a_program_whose_stanza_has_changed() -> None:
     with Node({"one": BEATING, "two": {"command": "/bin/sleep 1000"}}).start() as node:
         one, two = node.pid("one"), node.pid("two")
         node.remove_stanza("two")
@@ -71,7 +71,7 @@ def test_update_starts_a_program_whose_stanza_has_changed_anew() -> None:
         assert (alive(two), node.pid("one")) == (False, one)
 
 
-def test_tail_follows_what_a_worker_says(tmp_path: Path) -> None:
+def test_tail_follows_a_workers_output(tmp_path: Path) -> None:
     seen = tmp_path / "seen"
     with Node({"one": BEATING}).start() as node, seen.open("wb") as output:
         command, unbuffered = node.supervisorctl_command("tail", "-f", "one"), {**os.environ, "PYTHONUNBUFFERED": "1"}
@@ -95,7 +95,7 @@ def test_a_broken_stanza_is_refused_by_update_and_changes_nothing() -> None:
         assert node.pid("one") == one
 
 
-def test_reload_runs_fresh_code_under_the_same_number() -> None:
+def test_reload_runs_new_code_under_the_same_pid() -> None:
     with Node({"one": BEATING}).start() as node:
         rmd, one = node.rmd_pid, node.pid("one")
         node.add_stanza("two", BEATING)
@@ -105,7 +105,7 @@ def test_reload_runs_fresh_code_under_the_same_number() -> None:
         wait_for(lambda: node.state("two") == "RUNNING", "the new stanza is obeyed")
 
 
-def test_supervisorctl_shutdown_is_an_orderly_stop() -> None:
+def test_supervisorctl_shutdown_is_a_clean_stop() -> None:
     with Node({"one": BEATING}).start() as node:
         assert node.process is not None
         assert node.supervisorctl("shutdown") == "Shut down\n"
@@ -113,7 +113,7 @@ def test_supervisorctl_shutdown_is_an_orderly_stop() -> None:
         assert "one stops" in node.log("one")
 
 
-def test_it_detaches_when_the_workers_are_ready_and_is_stopped_by_command() -> None:
+def test_rmd_detaches_when_the_workers_are_ready_and_stops_on_command() -> None:
     with Node({"one": BEATING}) as node:
         assert node.run("--status").returncode == 3
         started = node.run()
@@ -151,8 +151,8 @@ def test_a_mistake_in_a_file_is_named_and_nothing_is_started(name: str, text: st
         assert node.rmd_pid is None
 
 
-def test_a_typing_error_in_haresources_is_told_before_a_worker_meets_it() -> None:
-    """That worker stands for the resources: given up, it has the machine reset."""
+def test_a_typo_in_haresources_is_reported_before_the_worker_starts() -> None:
+    """That worker is responsible for the resources. If it exceeded its restart limit, the machine would be reset."""
     worker = {"command": "ha.haresources.daemon:main"}
     files = {"ha.cf": "node n1 n2\nucast lo 127.0.0.1\n", "haresources": "n1 192.0.2.1\n"}
     with Node({"haresources": worker}, files=files) as node:
@@ -165,8 +165,10 @@ def test_a_typing_error_in_haresources_is_told_before_a_worker_meets_it() -> Non
     ("ha_cf", "mistake"),
     [("node n1 n2\nkeepalive soon\n", "keepalive"), ("node n1 n2\nucast lo 127.0.0.1\n", "authkeys")],
 )
-def test_a_mistake_is_told_before_the_watchdog_is_opened(tmp_path: Path, ha_cf: str, mistake: str) -> None:
-    """A driver with nowayout resets the machine whose rmd has ended, and after the boot the mistake is still there."""
+def test_a_configuration_error_is_reported_before_the_watchdog_is_opened(
+    tmp_path: Path, ha_cf: str, mistake: str
+) -> None:
+    """A driver with nowayout would reset the machine after rmd exits, and the error would persist after the reboot."""
     device = tmp_path / "watchdog"
     device.touch()
     with Node({"heartbeat": {"command": "ha.heartbeat.daemon:main"}}, files={"ha.cf": ha_cf}) as node:
@@ -177,7 +179,7 @@ def test_a_mistake_is_told_before_the_watchdog_is_opened(tmp_path: Path, ha_cf: 
 
 
 def test_a_node_keeps_its_name_until_it_is_stopped() -> None:
-    """Its host may get another one, by DHCP say, and a worker that is started again must be of the same node."""
+    """The host name may change, for example by DHCP, and a restarted worker must still belong to the same node."""
     with Node({}).start() as node:
         (node.root.config_dir / "nodeinfo").write_text("n2\n")
         assert node.root.node_name() == "n1"
@@ -185,7 +187,7 @@ def test_a_node_keeps_its_name_until_it_is_stopped() -> None:
         assert node.root.node_name() == "n2"
 
 
-def test_a_program_that_has_done_its_work_holds_up_no_start() -> None:
+def test_a_program_that_has_finished_does_not_delay_the_start() -> None:
     once = {"command": "/bin/true", "autorestart": "false"}
     with Node({"one": BEATING, "two": once}) as node:
         assert node.run().returncode == 0
@@ -195,8 +197,8 @@ MISTAKES = {"rmd.cf": "reset hard\n", "supervisor.d/002-one.conf": "no section\n
 
 
 @pytest.mark.parametrize("name", MISTAKES)
-def test_a_mistake_made_under_a_running_node_costs_it_nothing(name: str) -> None:
-    """Neither a reload, whoever asks for it, nor rmd's death: nobody would stop the resources then."""
+def test_a_configuration_error_does_not_harm_a_running_node(name: str) -> None:
+    """The node survives any reload and the death of rmd. Otherwise nothing would be left to stop its resources."""
     with Node({"one": BEATING}).start() as node:
         former, one = node.rmd_pid, node.pid("one")
         assert former is not None
@@ -211,8 +213,8 @@ def test_a_mistake_made_under_a_running_node_costs_it_nothing(name: str) -> None
         assert node.state("one") == "RUNNING"
 
 
-def test_an_rmd_that_dies_where_nothing_can_be_logged_is_replaced() -> None:
-    """A disk that has become read-only: who would stop the resources otherwise?"""
+def test_a_dead_rmd_is_replaced_even_if_logging_fails() -> None:
+    """The disk has become read-only. Without a new rmd, nothing would stop the resources."""
     with Node({"one": BEATING}).start() as node:
         former = node.rmd_pid
         assert former is not None
@@ -225,8 +227,8 @@ def test_an_rmd_that_dies_where_nothing_can_be_logged_is_replaced() -> None:
         assert node.state("one") == "RUNNING"
 
 
-def test_a_stop_goes_on_although_rmd_dies_meanwhile() -> None:
-    """Its crmd, which hears nothing, keeps the node from leaving."""
+def test_a_stop_continues_if_rmd_dies_meanwhile() -> None:
+    """The crmd does not respond, which keeps the node from leaving."""
     with Node({"one": BEATING, "crmd": BEATING}).start() as node:
         former = node.rmd_pid
         assert former is not None
@@ -236,7 +238,7 @@ def test_a_stop_goes_on_although_rmd_dies_meanwhile() -> None:
         os.kill(former, signal.SIGKILL)
         wait_for(lambda: node.rmd_pid not in {None, former}, "apphbd has become the new rmd")
         wait_for(lambda: node.log().count(asked) == 2, "it goes on with the stop")
-        assert "spawned: 'apphbd'" in node.log().split(asked)[1], "its workers come first: the node is silent"
+        assert "spawned: 'apphbd'" in node.log().split(asked)[1], "the workers start first, because the node is silent"
         assert stopping.poll() is None
         stopping.kill()
         stopping.wait()
@@ -254,7 +256,7 @@ def test_a_root_that_cannot_be_used_is_named() -> None:
 # rmd.sock ------------------------------------------------------------------------------------------------------------
 
 
-def test_workers_are_started_and_stopped_by_message_as_often_as_one_likes() -> None:
+def test_workers_can_be_started_and_stopped_repeatedly_by_message() -> None:
     with Node({"one": BEATING, "pengine": LATER}).start() as node:
         with Connection.open(node.root, "rmd", program="test") as rmd:
             for message in (StartWorker(worker="pengine"), StartWorker(worker="pengine")):
@@ -278,15 +280,15 @@ def test_workers_are_started_and_stopped_by_message_as_often_as_one_likes() -> N
         assert "for unknown, which no stanza defines" in node.log()
 
 
-def test_the_crmd_leaves_the_cluster_before_anyone_is_stopped() -> None:
+def test_the_crmd_leaves_the_cluster_before_any_worker_is_stopped() -> None:
     with Node({"one": BEATING, "crmd": {"command": "tests.real.support.workers:obedient_crmd"}}).start() as node:
         assert node.process is not None
         node.process.send_signal(signal.SIGTERM)
         wait_for(lambda: "asked to leave" in node.log("crmd"), "the crmd is asked")
         one, crmd = node.pid("one"), node.pid("crmd")
-        os.kill(one, signal.SIGKILL)  # what the crmd needs to leave is still kept alive
+        os.kill(one, signal.SIGKILL)  # workers that the crmd needs in order to leave are still restarted
         node.await_replacement("one", one)
-        os.kill(crmd, signal.SIGKILL)  # and the crmd itself is asked anew
+        os.kill(crmd, signal.SIGKILL)  # and a restarted crmd is asked again
         node.await_replacement("crmd", crmd)
         wait_for(lambda: node.log("crmd").count("asked to leave") == 2, "the new crmd is asked too")
         node.root.path("/may-leave").touch()
@@ -294,7 +296,7 @@ def test_the_crmd_leaves_the_cluster_before_anyone_is_stopped() -> None:
         assert "crmd has left the cluster" in node.log()
 
 
-def test_a_crmd_that_does_not_leave_is_waited_for_only_so_long() -> None:
+def test_the_wait_for_the_crmd_to_leave_times_out() -> None:
     stanzas = {"crmd": {"command": "tests.real.support.workers:obedient_crmd"}}
     with Node(stanzas, rmd_cf="leave_timeout_ms 200\n").start() as node:
         assert node.process is not None
@@ -304,7 +306,7 @@ def test_a_crmd_that_does_not_leave_is_waited_for_only_so_long() -> None:
         assert "crmd did not leave the cluster within 200 ms" in node.log()
 
 
-def test_reset_without_leave_to_reset_ends_everything() -> None:
+def test_a_reset_request_ends_all_processes_if_resets_are_disabled() -> None:
     with Node({"one": BEATING}).start() as node:
         assert node.process is not None
         rmd = node.rmd_pid
@@ -366,7 +368,7 @@ def dialogue(node: Node, data: bytes) -> str:
         return link.recv(4096).decode("latin-1")
 
 
-def test_nonsense_on_the_sockets_ends_the_link_and_nothing_else() -> None:
+def test_malformed_input_on_the_sockets_only_closes_the_link() -> None:
     with Node({"one": BEATING}).start() as node:
         pids = {name: node.pid(name) for name in ("apphbd", "one")}
         for name in ("rmd", "apphbd"):
@@ -379,7 +381,7 @@ def test_nonsense_on_the_sockets_ends_the_link_and_nothing_else() -> None:
         assert {name: node.pid(name) for name in ("apphbd", "one")} == pids
 
 
-def test_those_who_say_nothing_do_not_keep_others_out() -> None:
+def test_idle_connections_do_not_block_other_clients() -> None:
     with Node({"one": BEATING}).start() as node:
         silent = []
         for _ in range(80):
@@ -392,8 +394,8 @@ def test_those_who_say_nothing_do_not_keep_others_out() -> None:
             link.close()
 
 
-def test_a_link_that_is_closed_in_the_turn_in_which_it_speaks_ends_nobody() -> None:
-    """The one who comes last takes the place of the one who has waited longest, and that one has just said a word."""
+def test_evicting_a_link_with_pending_input_crashes_nothing() -> None:
+    """The newest connection evicts the oldest, which has sent data in the same turn of the event loop."""
     with Node({"one": BEATING}, rmd_cf="pair_deadline_ms 60000\n").start() as node, contextlib.ExitStack() as stack:
         pid = node.rmd_pid
         assert pid is not None
@@ -404,7 +406,7 @@ def test_a_link_that_is_closed_in_the_turn_in_which_it_speaks_ends_nobody() -> N
             return link
 
         silent = [stranger() for _ in range(MAX_UNIDENTIFIED)]
-        node.infos()  # a turn later rmd has taken them in
+        node.infos()  # rmd has accepted them one loop turn later
         os.kill(pid, signal.SIGSTOP)
         wait_for(lambda: stat_of(pid)[0] == "T", "rmd sleeps")
         for link in silent:
@@ -412,13 +414,13 @@ def test_a_link_that_is_closed_in_the_turn_in_which_it_speaks_ends_nobody() -> N
         stranger()
         os.kill(pid, signal.SIGCONT)
         silent[0].settimeout(20)
-        with pytest.raises(ConnectionResetError):  # what it had said was not read any more
+        with pytest.raises(ConnectionResetError):  # its data was never read
             silent[0].recv(1)
         assert node.infos()["one"]["statename"] == "RUNNING"
         assert node.rmd_pid == pid
 
 
-def test_an_unknown_request_is_answered_by_nothing_but_a_line(caplog: pytest.LogCaptureFixture) -> None:
+def test_an_unexpected_request_is_only_logged(caplog: pytest.LogCaptureFixture) -> None:
     with Node({"one": BEATING}).start() as node, Connection.open(node.root, "rmd", program="test") as rmd:
         message: Message = LeaveCluster()
         rmd.send(message)
@@ -426,18 +428,18 @@ def test_an_unknown_request_is_answered_by_nothing_but_a_line(caplog: pytest.Log
         assert isinstance(rmd.ask(GetWorkers(), 5000), Workers)
 
 
-def test_without_rmd_a_program_is_told_so() -> None:
+def test_a_program_gets_an_error_without_rmd() -> None:
     with Node({}) as node, pytest.raises(NotConnected, match="the cluster is not running on this node"):
         Connection.open(node.root, "rmd", program="test")
 
 
 @pytest.mark.parametrize("name", ["rmd", "apphbd"])
-def test_a_hundred_messages_of_ten_megabytes_fill_no_memory(name: str) -> None:
+def test_a_hundred_messages_of_ten_megabytes_do_not_fill_memory(name: str) -> None:
     with Node({"one": BEATING}).start() as node:
         pid = node.rmd_pid if name == "rmd" else node.pid(name)
         assert pid is not None
         before = resident_kib(pid)
-        data = b"\x00\x98\x96\x80" + b"x" * 10_000_000  # its length, truly
+        data = b"\x00\x98\x96\x80" + b"x" * 10_000_000  # a correct length prefix
         for _ in range(100):
             with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as link:
                 link.settimeout(20)
@@ -465,8 +467,8 @@ def test_a_node_whose_root_is_removed_ends() -> None:
         node.root.path("/").mkdir()
 
 
-def test_a_worker_whose_log_cannot_be_opened_runs_without() -> None:
-    """On a disk that has become read-only the policy engine of a new DC has to start."""
+def test_a_worker_runs_even_if_its_log_cannot_be_opened() -> None:
+    """The policy engine of a new DC must start even if the disk has become read-only."""
     with Node({"two": BEATING}) as node:
         node.add_stanza("one", {**BEATING, "stdout_logfile": str(node.root.config_dir)})
         node.start()
@@ -481,7 +483,7 @@ def test_a_worker_whose_log_cannot_be_opened_runs_without() -> None:
 
 
 @pytest.mark.parametrize("opening", [b"\0", b"POST /RPC2 HTTP/1.1\r\nContent-Length: 10000000\r\n\r\n"])
-def test_an_endless_request_to_supervisorctls_socket_is_hung_up_on(opening: bytes) -> None:
+def test_an_endless_request_to_supervisorctls_socket_is_disconnected(opening: bytes) -> None:
     with Node({"one": BEATING}).start() as node, socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as link:
         link.settimeout(20)
         link.connect(str(node.root.socket("supervisor")))

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.real
 BEATING = {"command": "tests.real.support.workers:beating"}
 
 
-def test_a_killed_worker_is_back_and_nobody_else_is_touched() -> None:
+def test_a_killed_worker_is_restarted_and_the_others_are_untouched() -> None:
     with Node({"one": BEATING, "two": BEATING}).start() as node:
         before = {name: node.pid(name) for name in ("apphbd", "one", "two")}
         os.kill(before["one"], signal.SIGKILL)
@@ -31,7 +31,7 @@ def test_a_killed_worker_is_back_and_nobody_else_is_touched() -> None:
         assert {name: node.pid(name) for name in ("apphbd", "two")} == {n: before[n] for n in ("apphbd", "two")}
 
 
-def test_a_worker_that_is_missed_goes_first_until_it_is_ready() -> None:
+def test_a_restarted_worker_has_real_time_priority_until_it_is_ready() -> None:
     with Node({"one": {"command": "tests.real.support.workers:telling_its_policy"}}).start() as node:
         if not os.sched_getparam(node.pid("apphbd")).sched_priority:
             pytest.skip("no right to real-time priority")
@@ -42,7 +42,7 @@ def test_a_worker_that_is_missed_goes_first_until_it_is_ready() -> None:
         assert os.sched_getparam(second).sched_priority == 0
 
 
-def test_so_does_the_heartbeat_worker_after_the_death_of_rmd() -> None:
+def test_heartbeat_starts_with_real_time_priority_after_rmd_dies() -> None:
     with Node({"heartbeat": {"command": "tests.real.support.workers:telling_its_policy"}}).start() as node:
         if not os.sched_getparam(node.pid("apphbd")).sched_priority:
             pytest.skip("no right to real-time priority")
@@ -62,7 +62,7 @@ def test_a_frozen_worker_is_killed_and_replaced_with_evidence() -> None:
         assert "state T (stopped)" in node.log()
 
 
-def test_a_wedged_worker_leaves_its_stacks() -> None:
+def test_a_wedged_worker_dumps_its_stacks() -> None:
     with Node({"one": {"command": "tests.real.support.workers:wedging"}}).start() as node:
         former = node.pid("one")
         os.kill(former, signal.SIGHUP)
@@ -71,7 +71,7 @@ def test_a_wedged_worker_leaves_its_stacks() -> None:
 
 
 def report_of_a_hang(toy: str) -> str:
-    """rmd's line about the kill of a real loop."""
+    """Return the line that rmd logs when it kills a hung event loop."""
     with Node({"pengine": {"command": f"tests.real.support.toy_machines:{toy}"}}).start() as node:
         return wait_for(lambda: "".join(re.findall(r"pengine .* is hung: .*\n", node.log())[:1]), "it is killed")
 
@@ -83,11 +83,11 @@ def report_of_a_hang(toy: str) -> str:
         ("wedging_in_an_effect", "; in the effects of step 3 (Fired: fatal), 2 events and 2 effects waiting; "),
     ],
 )
-def test_the_kill_of_a_hung_worker_tells_its_last_step_and_what_waited(toy: str, where: str) -> None:
+def test_the_kill_of_a_hung_worker_logs_its_last_step_and_pending_work(toy: str, where: str) -> None:
     assert where in report_of_a_hang(toy)
 
 
-def test_the_kill_of_a_hung_worker_tells_its_kernel_stack() -> None:
+def test_the_kill_of_a_hung_worker_logs_its_kernel_stack() -> None:
     try:
         Path("/proc/self/stack").read_text()
     except OSError as error:
@@ -106,7 +106,7 @@ def test_a_worker_that_never_beats_is_replaced_at_its_start_deadline() -> None:
         assert node.state("two") == "RUNNING"
 
 
-def test_a_worker_that_was_ready_once_is_missed_soon_when_it_hangs_in_its_next_start() -> None:
+def test_a_hang_during_a_restart_is_detected_early() -> None:
     with Node({"one": {"command": "tests.real.support.workers:silent_when_told"}, "two": BEATING}).start() as node:
         silence = node.root.path("/silent")
         silence.touch()
@@ -122,7 +122,7 @@ def test_a_worker_that_was_ready_once_is_missed_soon_when_it_hangs_in_its_next_s
         assert 1_200 <= silences[1] < 10_000
 
 
-def test_dependants_are_started_anew_after_the_worker_that_died() -> None:
+def test_dependants_are_restarted_after_the_worker_that_died() -> None:
     dependant = {**BEATING, "environment": 'HA_RESTART_WITH="one"'}
     with Node({"one": BEATING, "two": dependant, "three": BEATING}).start() as node:
         before = {name: node.pid(name) for name in ("one", "two", "three")}
@@ -136,7 +136,7 @@ def test_dependants_are_started_anew_after_the_worker_that_died() -> None:
         assert node.pid("one") == one
 
 
-def test_a_dependant_of_nobody_is_refused() -> None:
+def test_a_dependency_on_an_undefined_worker_is_refused() -> None:
     with Node({"one": {**BEATING, "environment": 'HA_RESTART_WITH="absent"'}}) as node:
         done = node.run("--foreground")
         assert done.returncode == 78
@@ -165,7 +165,7 @@ def test_too_many_restarts_make_the_node_leave() -> None:
         assert "stopped: two (exit status 0)" in node.log()
 
 
-def test_a_worker_that_may_be_kept_is_restarted_for_ever() -> None:
+def test_a_worker_with_escalation_keep_is_restarted_forever() -> None:
     crashing = {
         "command": "tests.real.support.workers:crashing",
         "environment": 'HA_RESTARTS="2/60",HA_ESCALATION="keep"',
@@ -177,7 +177,7 @@ def test_a_worker_that_may_be_kept_is_restarted_for_ever() -> None:
         assert "continuing to restart it (HA_ESCALATION keep)" in node.log()
 
 
-def test_a_worker_that_cannot_be_loaded_is_named_and_nothing_else_suffers() -> None:
+def test_a_worker_that_cannot_be_loaded_is_named_and_others_are_unaffected() -> None:
     with Node({"one": {"command": "tests.real.nonexistent:main"}, "two": BEATING}).start() as node:
         assert node.state("one") == "FATAL"
         assert node.state("two") == "RUNNING"
@@ -188,7 +188,7 @@ def test_a_worker_that_cannot_be_loaded_is_named_and_nothing_else_suffers() -> N
         assert node.log().count(f"one: {message}") > 1  # each attempt says why
 
 
-def test_status_100_means_do_not_start_me_again() -> None:
+def test_exit_status_100_prevents_a_restart() -> None:
     with Node({"one": {"command": "tests.real.support.workers:leaving_for_good"}, "two": BEATING}).start() as node:
         wait_for(lambda: node.state("one") == "EXITED", "it has left")
         os.kill(node.pid("two"), signal.SIGKILL)
@@ -224,10 +224,10 @@ def test_a_worker_has_only_its_own_descriptors_and_signals() -> None:
         pid = node.pid("two")
         links = [os.readlink(f"/proc/{pid}/fd/{name}") for name in os.listdir(f"/proc/{pid}/fd")]
         assert not any(node.root.prefix in link and "stacks" not in link for link in links), links
-        assert len([link for link in links if link.startswith("socket:")]) == 1, links  # the line it beats on
+        assert len([link for link in links if link.startswith("socket:")]) == 1, links  # the socket for its heartbeats
 
 
-def test_a_worker_that_cannot_be_configured_ends_the_start_with_its_own_words() -> None:
+def test_a_misconfigured_worker_aborts_the_start_with_its_own_message() -> None:
     with Node({"one": {"command": "tests.real.support.workers:misconfigured"}, "two": BEATING}) as node:
         done = node.run()
         assert done.returncode == 1
@@ -236,7 +236,7 @@ def test_a_worker_that_cannot_be_configured_ends_the_start_with_its_own_words() 
         assert node.log("one").count("mistake") == 1
 
 
-def test_the_node_goes_on_without_a_misconfigured_worker_that_may_be_kept() -> None:
+def test_the_node_runs_without_a_misconfigured_worker_with_escalation_keep() -> None:
     kept = {"command": "tests.real.support.workers:misconfigured", "environment": 'HA_ESCALATION="keep"'}
     with Node({"one": kept, "two": BEATING}).start() as node:
         wait_for(lambda: node.state("one") == "FATAL", "it is given up")
@@ -244,7 +244,7 @@ def test_the_node_goes_on_without_a_misconfigured_worker_that_may_be_kept() -> N
         assert node.state("two") == "RUNNING"
 
 
-def test_a_worker_that_dies_too_often_has_the_node_reset_where_its_stanza_says_so() -> None:
+def test_the_restart_limit_resets_the_node_if_the_stanza_says_so() -> None:
     stanza = {
         "command": "tests.real.support.workers:crashing",
         "environment": 'HA_RESTARTS="2/60",HA_ESCALATION="reset"',
@@ -258,7 +258,7 @@ def test_a_worker_that_dies_too_often_has_the_node_reset_where_its_stanza_says_s
         assert "two stops" not in node.log("two")
 
 
-def test_the_rmd_of_slow_guests_is_patient() -> None:
+def test_the_rmd_for_slow_guests_has_longer_deadlines() -> None:
     """The tests that need it take minutes, and are seldom run."""
 
     class PatientNode(Node):

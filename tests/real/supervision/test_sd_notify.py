@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Services that speak the notify protocol, unmodified, under rmd and apphbd."""
+"""Unmodified services that use the sd_notify protocol, under rmd and apphbd."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.real
 SERVICE = Path(__file__).parents[1] / "support" / "notifying_service.py"
 STRANGER_UID = 65_533
 PATIENCE_MS = 60_000
-"""Longer than any machine that runs these tests is held up."""
+"""Longer than any stall of a machine that runs these tests."""
 
 
 def stanza(*words: str, environment: str = "") -> dict[str, str]:
@@ -42,7 +42,7 @@ def client(node: Node, name: str) -> dict[str, object]:
     return next((line for line in lines if line["module"] == name), {})
 
 
-def test_a_service_is_ready_when_it_says_so_shown_with_its_status_and_replaced_when_it_is_frozen() -> None:
+def test_a_service_reports_readiness_and_status_and_is_replaced_when_frozen() -> None:
     watched = stanza("ready", "barrier", "beat", environment="HA_WATCHDOG_MS=1000,HA_START_DEADLINE_MS=60000")
     with Node({"player": watched}, rmd_cf=FAST_PAIR).start() as node:
         pid = node.pid("player")
@@ -61,7 +61,7 @@ def test_a_service_is_ready_when_it_says_so_shown_with_its_status_and_replaced_w
         assert f"player (pid {pid}) is hung: no heartbeat for" in node.log()
 
 
-def test_one_that_is_not_ready_in_time_or_says_that_it_hangs_is_replaced() -> None:
+def test_a_service_that_is_late_or_reports_a_hang_is_replaced() -> None:
     stanzas = {
         "mute": stanza("deaf", environment="HA_START_DEADLINE_MS=300"),
         "frank": stanza("ready", "trigger", environment=f"HA_WATCHDOG_MS={PATIENCE_MS}"),
@@ -73,7 +73,7 @@ def test_one_that_is_not_ready_in_time_or_says_that_it_hangs_is_replaced() -> No
             wait_for(lambda hung=hung: len(set(hung.findall(node.log()))) >= 2, f"{name} is replaced, and that one too")
 
 
-def test_who_says_that_it_stops_is_watched_no_more() -> None:
+def test_a_service_that_reports_stopping_is_no_longer_watched() -> None:
     watched = "HA_WATCHDOG_MS=100"
     stanzas = {"done": stanza("ready", "stop", environment=watched), "mute": stanza("ready", environment=watched)}
     with Node(stanzas).start() as node:
@@ -84,7 +84,7 @@ def test_who_says_that_it_stops_is_watched_no_more() -> None:
         assert f"done (pid {pid}) reports that it is stopping; no longer monitoring it" in node.log()
 
 
-def test_one_that_is_told_to_stop_has_its_own_time_for_it() -> None:
+def test_a_service_that_is_asked_to_stop_gets_its_stop_timeout() -> None:
     watched = {**stanza("slow", "ready", "beat", environment="HA_WATCHDOG_MS=300"), "stopwaitsecs": "60"}
     with Node({"slow": watched}).start() as node:
         pid = node.pid("slow")
@@ -93,7 +93,7 @@ def test_one_that_is_told_to_stop_has_its_own_time_for_it() -> None:
         assert f"slow (pid {pid}) is hung" not in node.log()
 
 
-def test_a_main_process_that_was_named_speaks_also_after_apphbd_and_ends_with_the_program() -> None:
+def test_mainpid_survives_an_apphbd_restart_and_ends_with_the_program() -> None:
     watched = stanza("ready", "main", "beat", environment="HA_WATCHDOG_MS=1000")
     with Node({"wrapper": watched}, rmd_cf=FAST_PAIR).start() as node:
         pid = node.pid("wrapper")
@@ -107,7 +107,7 @@ def test_a_main_process_that_was_named_speaks_also_after_apphbd_and_ends_with_th
         wait_for(lambda: not alive(main), "the former main process ended too")
 
 
-def test_a_child_speaks_only_where_the_stanza_lets_it() -> None:
+def test_a_child_may_notify_only_if_the_stanza_allows_it() -> None:
     stanzas = {
         "closed": stanza("child", "ready", environment=f"HA_START_DEADLINE_MS={PATIENCE_MS}"),
         "open": stanza("child", "deaf", environment=f"HA_NOTIFY=all,HA_START_DEADLINE_MS={PATIENCE_MS}"),
@@ -144,7 +144,7 @@ def test_a_flood_by_another_user_does_not_reach_the_socket() -> None:
 
 
 def said_by(uid: int, address: Path) -> str:
-    """What becomes of a notice that a process of this user sends."""
+    """Send a notification as this user, and return the outcome."""
     read, write = os.pipe()
     pid = os.fork()
     if pid == 0:

@@ -80,7 +80,7 @@ def test_timers_fire(root: Root) -> None:
         wait_for(lambda: ask(root).transition_id >= 3, "the timer has fired three times")
 
 
-def test_sigterm_ends_a_worker_in_good_order(root: Root) -> None:
+def test_sigterm_ends_a_worker_cleanly(root: Root) -> None:
     with running(root, "crmd") as process, running(root, "pengine"):
         ask(root)
         process.send_signal(signal.SIGTERM)
@@ -98,7 +98,7 @@ def test_a_broken_invariant_ends_the_worker(root: Root) -> None:
 
 def raw(root: Root) -> socket.socket:
     stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    stream.connect(str(root.socket("crmd")))  # blocking: waits for its turn when many have come before
+    stream.connect(str(root.socket("crmd")))  # blocks while the backlog is full
     stream.settimeout(10)
     return stream
 
@@ -116,7 +116,7 @@ def raw(root: Root) -> socket.socket:
     ],
     ids=["http", "ff", "noise", "not in the table of links", "protocol", "no hello", "a giant"],
 )
-def test_a_stranger_is_shown_the_door_and_the_worker_lives_on(root: Root, said: bytes) -> None:
+def test_an_unknown_peer_is_disconnected_and_the_worker_survives(root: Root, said: bytes) -> None:
     with running(root, "crmd") as process, running(root, "pengine"):
         ask(root)
         with raw(root) as stream:
@@ -129,7 +129,7 @@ def test_a_stranger_is_shown_the_door_and_the_worker_lives_on(root: Root, said: 
         assert process.poll() is None
 
 
-def test_programs_that_hang_up_right_after_their_hello_do_no_harm(root: Root) -> None:
+def test_programs_that_disconnect_right_after_their_hello_do_no_harm(root: Root) -> None:
     hello = frame(codec.encode(Hello(protocol=PROTOCOL, kind="program", name="hasty")), 4096)
     with running(root, "crmd") as process, running(root, "pengine"):
         ask(root)
@@ -140,6 +140,6 @@ def test_programs_that_hang_up_right_after_their_hello_do_no_harm(root: Root) ->
         assert process.poll() is None
 
 
-def test_a_program_that_asks_nobody_running_is_told_so(root: Root) -> None:
+def test_connecting_to_a_stopped_worker_raises_not_connected(root: Root) -> None:
     with pytest.raises(NotConnected, match="not running"):
         Connection.open(root, "crmd", program="test")

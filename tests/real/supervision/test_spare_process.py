@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The fork of rmd that waits to become the next worker: it saves time, and nothing depends on it."""
+"""The spare is a fork of rmd that waits to become the next worker. It saves time, and nothing depends on it."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def descriptors_of(pid: int) -> int:
     return len(list(Path(f"/proc/{pid}/fd").iterdir()))
 
 
-def test_it_becomes_whichever_worker_is_missed_and_another_one_waits() -> None:
+def test_the_spare_replaces_any_dead_worker_and_a_new_spare_is_forked() -> None:
     with Node({"one": BEATING}).start() as node:
         descriptors = descriptors_of(node.pid("one"))
         for worker in ("one", "apphbd"):
@@ -56,7 +56,7 @@ def test_an_apphbd_that_was_the_spare_takes_the_place_of_rmd() -> None:
         wait_for(lambda: not alive(spare), "the spare of the former one has ended")
 
 
-def test_one_that_was_stopped_serves_all_the_same() -> None:
+def test_a_spare_stopped_by_sigstop_is_still_used() -> None:
     with Node({"one": BEATING}).start() as node:
         spare = spare_of(node)
         os.kill(spare, signal.SIGSTOP)
@@ -64,7 +64,7 @@ def test_one_that_was_stopped_serves_all_the_same() -> None:
         assert replace(node, "one") == spare
 
 
-def test_one_that_dies_is_done_without_and_replaced() -> None:
+def test_a_dead_spare_is_skipped_and_replaced() -> None:
     with Node({"one": BEATING}).start() as node:
         spare = spare_of(node)
         os.kill(spare, signal.SIGKILL)
@@ -72,7 +72,7 @@ def test_one_that_dies_is_done_without_and_replaced() -> None:
         assert spare not in (replace(node, "one"), spare_of(node))
 
 
-def test_it_does_not_become_a_worker_whose_stanza_is_newer() -> None:
+def test_the_spare_is_not_used_for_a_worker_whose_stanza_is_newer() -> None:
     with Node({"one": BEATING}).start() as node:
         spare, former = spare_of(node), node.pid("one")
         node.remove_stanza("one")

@@ -17,11 +17,14 @@ pytestmark = [pytest.mark.real, pytest.mark.slow]
 
 REPOSITORY = Path(__file__).parents[3]
 TIMEOUT_S = 30
-"""Long, because the guest is slow: a new rmd reads its code in ten seconds, and must have the device again by then."""
+"""Long, because the guest is slow: a new rmd takes ten seconds to load, and must reopen the device in time."""
 REST_S = 40
 NOTICED_S = 2
-"""From the timeout to the end of QEMU's output. The guest's clocks are the host's, however slowly it computes; but
-softdog resets by the guest's own code, and a killed apphbd pets once more as its device is closed. Measured: 0.1 s."""
+"""The allowed delay from the watchdog timeout to the end of QEMU's output. Measured: 0.1 s.
+
+The guest's clocks follow the host's, however slowly it runs. But softdog resets through the guest's own code, and a
+killed apphbd pets once more when its device is closed.
+"""
 
 APPLIANCE = """\
 export PYTHONPATH={repository}
@@ -60,9 +63,7 @@ KILL = "kill -KILL $(titled 'ha-rmd guest') $(titled 'ha-apphbd guest'); say 'th
 
 
 @pytest.mark.parametrize(("driver", "end"), [("i6300esb", FREEZE), ("softdog", KILL)])
-def test_a_dead_or_frozen_pair_means_a_reset_and_an_orderly_stop_does_not(
-    tmp_path: Path, driver: str, end: str
-) -> None:
+def test_a_dead_or_frozen_pair_causes_a_reset_and_a_clean_stop_does_not(tmp_path: Path, driver: str, end: str) -> None:
     head = APPLIANCE.format(repository=REPOSITORY, python=sys.executable, timeout_ms=TIMEOUT_S * 1000)
     outcome = machine.run(tmp_path, head + WHOLE_LIFE.format(rest=REST_S, end=end), machine.Plan((driver,)))
     for mark in ("up after an orderly stop", "up after rmd was replaced"):

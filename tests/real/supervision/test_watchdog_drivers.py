@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A real rmd and apphbd with watchdogs that are not what they seem. Real drivers run in QEMU guests only."""
+"""A real rmd and apphbd with unsuitable or unusual watchdog devices. Real drivers run only in QEMU guests."""
 
 from __future__ import annotations
 

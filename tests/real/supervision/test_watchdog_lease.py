@@ -59,12 +59,12 @@ def everything_logged(node: Node) -> str:
 
 
 def await_end_of(node: Node, device: Path, until: Instant) -> int:
-    """Until the lease has expired, and apphbd has said so. Returns the pets until then."""
+    """Wait until apphbd reports that the lease has expired. Return the number of pets until then."""
     wait_for(lambda: now() > until and "lease has expired" in everything_logged(node), "the lease runs out")
     return pets(device)
 
 
-def test_a_lease_that_is_not_renewed_ends_the_petting_also_by_those_who_come_after() -> None:
+def test_an_expired_lease_stops_the_petting_even_after_a_takeover() -> None:
     with node_with_a_watchdog() as (node, device):
         crmd = crmd_of(node)
         await_pets(device)
@@ -79,7 +79,7 @@ def test_a_lease_that_is_not_renewed_ends_the_petting_also_by_those_who_come_aft
         assert rmd is not None
         os.kill(rmd, signal.SIGKILL)
         await_new_rmd(node, rmd)
-        assert pets(device) == before, "nobody has forgotten that this node is to die"
+        assert pets(device) == before, "the expired lease is still in effect"
         crmd.close()
         crmd = crmd_of(node)
         crmd.send(RenewLease(until=now() + 2_000))
@@ -91,7 +91,7 @@ def test_a_lease_that_is_not_renewed_ends_the_petting_also_by_those_who_come_aft
         assert device.read_bytes().endswith(b"V")
 
 
-def test_a_node_that_stops_with_its_lease_in_force_leaves_the_watchdog_running() -> None:
+def test_a_node_that_stops_with_an_active_lease_leaves_the_watchdog_running() -> None:
     with node_with_a_watchdog() as (node, device):
         crmd = crmd_of(node)
         until = now() + 2_000
@@ -102,7 +102,7 @@ def test_a_node_that_stops_with_its_lease_in_force_leaves_the_watchdog_running()
         assert b"V" not in device.read_bytes()
 
 
-def test_a_watchdog_that_does_not_act_has_rmd_for_its_second_line() -> None:
+def test_rmd_resets_the_node_if_the_watchdog_does_not_fire() -> None:
     with node_with_a_watchdog(timeout_ms=2_501) as (node, _):
         crmd = crmd_of(node, 2_501)
         crmd.send(RenewLease(until=now() + 100))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How real agents of Debian are run on a test's machine: parameters, what has to be there before, how to break them.
+"""Recipes for running Debian's agents in tests: their parameters, their prerequisites, and how to break them.
 
 `{d}` is a directory of the run. Everything happens in namespaces of the run's own (network, mounts, processes): see
 `tests.real.programs.debian_agents`. Programs that Debian's packages bring are looked for. An agent whose
@@ -21,7 +21,7 @@ class Recipe:
     prepare: str = ":"
     damage: str = ""
     needs: tuple[str, ...] = ()
-    """Programs without which the recipe is not tried."""
+    """The programs that the recipe requires. It is skipped without them."""
 
     @property
     def name(self) -> str:
@@ -29,7 +29,7 @@ class Recipe:
 
 
 def _killed(pid_file: str) -> str:
-    """The process of a pid file, and all of its session: workers would hold the port."""
+    """Kill the process in a pid file and its whole session, because its workers would hold the port."""
     return f"pkill -9 -s $(ps -o sid= -p $(head -n 1 {pid_file} | cut -d ' ' -f 1))"
 
 
@@ -45,7 +45,7 @@ EVERYWHERE_RSCTMP = "for t in {d}/p/n*/run/heartbeat/rsctmp; do "
 
 # fmt: off
 RECIPES: tuple[Recipe, ...] = (
-    # Without anything but the agents themselves
+    # Agents that need no other software
     heartbeat("Dummy", "rm -f {d}/dummy", state="{d}/dummy"),
     heartbeat("Stateful", "rm -f {d}/stateful", state="{d}/stateful"),
     heartbeat("Delay", EVERYWHERE_RSCTMP + "rm -f $t/Delay-heartbeat-Delay*; done",

@@ -78,7 +78,7 @@ def chromium() -> Iterator[Browser]:
 
 @contextlib.contextmanager
 def watched_page(browser: Browser, origin: str, **options) -> Iterator[Page]:
-    """A page that must not log an error, open a message box, or request anything outside `origin`."""
+    """Provide a page that must not log an error, open a message box, or request anything outside `origin`."""
     faults = []
 
     def on_message(message) -> None:

@@ -15,7 +15,7 @@ SIZES = (100, 5_000, 60_000)
 
 
 def content(generation: int) -> bytes:
-    """Bytes that tell which generation they are of, all the way through."""
+    """Return bytes in which every part identifies the generation."""
     word = b"%012d " % generation
     return word * (SIZES[generation % len(SIZES)] // len(word) + 1)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""This machine as the operator of a playground's first node has it, so that stock shells drive the playground.
+"""Makes this machine look like a playground's first node, so that unmodified crmsh and pcs can manage it.
 
 Each command runs in a mount namespace of its own. There our tools lie over Pacemaker's in /usr/sbin and
 /usr/lib/pacemaker (pcs calls them by these paths, and with an empty environment), the playground's nodes have names in
@@ -29,11 +29,11 @@ DAEMONS = Path("/usr/lib/pacemaker")
 EMPTIED = ("/etc/corosync", "/etc/pacemaker", "/var/lib/pacemaker", "/var/lib/pcsd", "/var/log/pcsd")
 COMMAND_TIMEOUT_S = 120
 EFFECT_TIMEOUT_S = 60
-"""Far above what anything here takes; a slow machine is no failure."""
+"""Far longer than any step takes, so that a slow machine causes no failure."""
 
 
 def why_not(shell: str) -> str:
-    """What this machine lacks to run `shell` so, "" when nothing."""
+    """Return what this machine lacks to run `shell`, or "" if nothing."""
     if shutil.which(shell, path="/usr/sbin:/usr/bin") is None:
         return f"{shell} is not installed here"
     if not (SYSTEM / "crm_resource").exists():
@@ -56,7 +56,7 @@ class ClientHost:
         self._entry = self._lay_out()
 
     def _lay_out(self) -> Path:
-        """Write what is mounted, and the script that mounts it. Returns the script."""
+        """Write the files to mount and the script that mounts them. Return the script."""
         self.folder.mkdir()
         mounts = []
         for path in EMPTIED:
@@ -87,7 +87,7 @@ class ClientHost:
     def run(
         self, *command: str, script: str | None = None, terminal: bool = False, **variables: str
     ) -> subprocess.CompletedProcess[str]:
-        """A command on this host, `script` on its standard input, or there a terminal that nobody types on."""
+        """Run a command on this host. Its standard input is `script`, or else an idle terminal."""
         environment = {
             "PATH": f"{TOOLS}:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C", "TERM": "dumb", "HOME": str(self.folder),
             "HA_ROOT": self.running.layout.root(self.node).prefix, **variables,
@@ -107,19 +107,19 @@ class ClientHost:
     # What the cluster says, by our own tools outside of the namespace ----------------------------------------------
 
     def cib(self, xpath: str) -> list[etree._Element]:
-        """What of the cluster's CIB matches."""
+        """Return the matching elements of the cluster's CIB."""
         text = self.running.run(self.node, "cibadmin", "-Q").stdout
         found = etree.fromstring(text.encode()).xpath(xpath)
         assert isinstance(found, list), xpath
         return found
 
     def holds(self, expression: str) -> bool:
-        """Whether this XPath expression is true of the cluster's CIB."""
+        """Return True if the XPath expression is true of the cluster's CIB."""
         text = self.running.run(self.node, "cibadmin", "-Q").stdout
         return bool(etree.fromstring(text.encode()).xpath(f"boolean({expression})"))
 
     def monitored(self, xpath: str) -> list[etree._Element]:
-        """What of crm_mon's XML matches."""
+        """Return the matching elements of crm_mon's XML."""
         text = self.running.run(self.node, "crm_mon", "-1r", "--output-as=xml").stdout
         found = etree.fromstring(text.encode()).xpath(xpath)
         assert isinstance(found, list), xpath
@@ -129,14 +129,14 @@ class ClientHost:
         wait_for(lambda: self.monitored(xpath), f"crm_mon shows {xpath}", EFFECT_TIMEOUT_S)
 
     def await_places(self, resource: str, *nodes: str) -> None:
-        """Until the resource's processes live on these nodes alone."""
+        """Wait until the resource's processes run on exactly these nodes."""
         wait_for(
             lambda: sorted(self.running.where(resource)) == sorted(nodes), f"{resource} runs on {nodes}",
             EFFECT_TIMEOUT_S,
         )  # fmt: skip
 
     def count(self, action: str, resource: str) -> int:
-        """How often the agent has been asked to, on all nodes."""
+        """Return how often the agent was called for the action, on all nodes."""
         return sum(each.action == action and each.resource == resource for each in self.running.events())
 
 

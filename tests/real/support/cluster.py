@@ -23,7 +23,7 @@ AGENT = Path(__file__).parent / "agents" / "recorder"
 
 @dataclass(frozen=True, slots=True)
 class AgentEvent:
-    """A line of the agent's own log: Unix seconds, node, resource, what it did."""
+    """A line of the agent's own log: Unix seconds, node, resource, action."""
 
     at_s: float
     node: str
@@ -32,7 +32,7 @@ class AgentEvent:
 
 
 class TestCluster:
-    """See `running`."""
+    """A running playground. Create one with `running`."""
 
     __test__ = False
 
@@ -48,7 +48,7 @@ class TestCluster:
 
     @property
     def spare_device(self) -> str:
-        """Type and parameters of a fence device that can be had once more."""
+        """Return the type and parameters for an additional fence device."""
         return f"fence_playground socket={self.layout.hub_socket}"
 
     # Configuration ---------------------------------------------------------------------------------------------------
@@ -59,7 +59,7 @@ class TestCluster:
     def recorder(
         self, name: str, *, start_delay: float = 0, stop_delay: float = 0, monitor: str = "1s", named: bool = False
     ) -> str:
-        """The XML of a primitive that records into the agent log."""
+        """Return the XML of a primitive that records its actions in the agent log."""
         pairs = {
             "log": self.agent_log,
             "state": self.folder,
@@ -78,13 +78,13 @@ class TestCluster:
     def add_recorder(self, name: str, **options: float) -> None:
         self.load(f"<configuration><resources>{self.recorder(name, **options)}</resources></configuration>")  # type: ignore[arg-type]
 
-    # Orders and looks ------------------------------------------------------------------------------------------------
+    # Commands and queries --------------------------------------------------------------------------------------------
 
     def order(self, line: str) -> str:
         return control.order(self.layout, line)
 
     def run(self, node: str, *command: str, check: bool = True) -> subprocess.CompletedProcess[str]:
-        """A command as if on the node."""
+        """Run a command as if on the node."""
         return subprocess.run(
             command,
             env=control.environment(self.layout, node),
@@ -105,7 +105,7 @@ class TestCluster:
         return found
 
     def where(self, resource: str) -> list[str]:
-        """The nodes on which the resource's process really lives."""
+        """Return the nodes on which the resource's process actually runs."""
         found = []
         for node in self.layout.nodes:
             with contextlib.suppress(OSError, ValueError):
@@ -115,7 +115,7 @@ class TestCluster:
         return found
 
     def pid_of(self, node: str, worker: str) -> int:
-        """The living worker's pid, 0 when there is none. Titles are what `ps` shows: "ha-crmd n1"."""
+        """Return the worker's pid, or 0 if it does not run. It is found by its title in `ps`, such as "ha-crmd n1"."""
         wanted = f"ha-{worker} {node}"
         for text in self.order(f"pids {node}").split():
             with contextlib.suppress(OSError):
@@ -126,20 +126,20 @@ class TestCluster:
         return 0
 
     def workers(self, node: str) -> dict[str, int]:
-        """Every worker that lives on the node, with its pid."""
+        """Return every running worker of the node, with its pid."""
         return {worker: pid for worker in WORKERS if (pid := self.pid_of(node, worker))}
 
 
 @contextlib.contextmanager
 def running(nodes: int = 3, profile: Profile = "default") -> Iterator[TestCluster]:
-    """A cluster that has formed, with fencing by the playground's power switch."""
+    """Yield a formed cluster that fences through the playground's power switch."""
     with folder_for_nodes() as folder:
         yield TestCluster(cluster.up(folder / "p", nodes, profile, lambda text: None), folder)
 
 
 @contextlib.contextmanager
 def folder_for_nodes() -> Iterator[Path]:
-    """With room for a playground `p`, whose nodes end with the test. Kept when that fails."""
+    """Yield a folder for a playground `p`, whose nodes end with the test. The folder is kept if the test fails."""
     folder = Path(tempfile.mkdtemp(prefix="ha-", dir="/tmp"))
     signal.signal(signal.SIGTERM, _told_to_end)
     try:
@@ -153,11 +153,11 @@ def folder_for_nodes() -> Iterator[Path]:
 
 
 def _told_to_end(number: int, frame: object) -> None:
-    """As an exception, so that the nodes end, too."""
+    """Turn the signal into an exception, so that the nodes are stopped too."""
     sys.exit(128 + number)
 
 
 def _end(playground: Path) -> None:
-    """The nodes' processes end before their files go: nobody else would find them. Also of nodes that never met."""
+    """Kill the nodes' processes, even if no cluster formed, before removing the files by which they are found."""
     with contextlib.suppress(PlaygroundError):
         control.order(load(playground), "quit")

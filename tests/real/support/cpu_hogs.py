@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 @contextlib.contextmanager
 def hogs(per_core: int) -> Iterator[None]:
-    """Each in a session of its own, as a host's daemons are: the kernel may share the processors out by sessions."""
+    """Start each hog in its own session, like a daemon, because the kernel may share CPU time by session."""
     with contextlib.ExitStack() as running:
         for _ in range(per_core * (os.cpu_count() or 1)):
             hog = running.enter_context(subprocess.Popen(["sh", "-c", "while :; do :; done"], start_new_session=True))

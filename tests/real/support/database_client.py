@@ -21,7 +21,7 @@ WRITTEN = "written"
 
 
 class Client(threading.Thread):
-    """Writes the rows 1, 2, 3 ... through the address, and keeps when each was acknowledged.
+    """Writes the rows 1, 2, 3 ... through the service address, and records when each was acknowledged.
 
     `command` writes a row, and prints the word `written` when the server has acknowledged it. It stands on the network
     that joins the hosts, and is none of them."""
@@ -54,12 +54,12 @@ class Client(threading.Thread):
         return max(list(self.acknowledged), default=0)
 
     def await_rows(self) -> None:
-        """Until more is acknowledged than now."""
+        """Wait until more writes are acknowledged."""
         before = self.last()
         wait_for(lambda: self.last() > before + 2, "the client's rows are acknowledged", PATIENCE_S)
 
     def longest_gap(self, since: float) -> float:
-        """Seconds between two acknowledgements, of which the second came after that moment."""
+        """Return the longest gap between two acknowledgements that ended after the given time, in seconds."""
         moments = sorted(self.acknowledged.values())
         return max(after - before for before, after in itertools.pairwise(moments) if after > since)
 
@@ -69,7 +69,7 @@ class Client(threading.Thread):
 
 
 def kill(host: Any, *names: str) -> None:
-    """All processes of these names at once. Some end when the first is gone."""
+    """Kill all processes with these names at once. Some exit by themselves when the first is gone."""
     for process in host.processes(*names):
         with contextlib.suppress(ProcessLookupError):
             process.signal(signal.SIGKILL)

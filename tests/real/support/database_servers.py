@@ -19,68 +19,68 @@ PATIENCE_S = 180
 
 
 def shown(kind: str, page: str = "databases.md") -> str:
-    """What a page of docs has an operator write."""
+    """Return the text that a page of the docs tells the operator to write."""
     there = blocks(REPOSITORY / "docs" / "howto" / page)
     return textwrap.dedent(next(block.text for block in there if block.kind == kind)) + "\n"
 
 
 class Server(Protocol):
-    """A database server as the tests need it. `resource` is also the name of the address's, with "-address"."""
+    """The tests' interface to a database server. Its address resource is named `resource` plus "-address"."""
 
     resource: str
     configuration: str
-    """In docs/examples."""
+    """The name of its file in docs/examples."""
     programs: tuple[str, ...]
     process: str
     address: str
     waits_for_copies = True
-    """Whether it acknowledges a write only when another server has it."""
+    """True if it acknowledges a write only after another server has it."""
     rejoins = True
-    """Whether its copies find together by themselves after a loss of all."""
+    """True if the servers form a cluster again by themselves after all of them were lost."""
     left_out: frozenset[str] = frozenset()
-    """Faults that make no sense for it."""
+    """The faults that do not apply to this server."""
 
     def why_not(self) -> str:
-        """Why it cannot run here; "" when it can."""
+        """Return why the server cannot run here, or "" if it can."""
         missing = [program for program in self.programs if shutil.which(program) is None]
         return f"not installed here: {', '.join(missing)}" if missing else why_no_lab()
 
     def set_up(self, hosts: Iterable[Any]) -> None:
-        """What its operator does before the cluster starts it."""
+        """Do the operator's setup before the cluster starts the server."""
         with ThreadPoolExecutor() as hands:
             list(hands.map(self.prepare, hosts))
 
     def prepare(self, host: Any) -> None:
-        """On each host."""
+        """Prepare one host."""
 
     def configured(self) -> str:
         return configuration_of(self.configuration)
 
     def boot(self, host: Any) -> None:
-        """What else happens when a real node boots."""
+        """Do the extra work that a real node does at boot."""
 
     def write(self, number: int) -> list[str]:
-        """The client's command, for tests.real.support.database_client."""
+        """Return the client's command, for tests.real.support.database_client."""
 
     def takes_writes(self, host: Any) -> bool: ...
 
     def numbers(self, host: Any) -> set[int]:
-        """What this copy holds."""
+        """Return the numbers that this host's database holds."""
 
     @property
     def moved(self) -> tuple[str, ...]:
-        """What crm_resource moves so that another server takes the client's writes."""
+        """Return the resource to move so that another server receives the client's writes."""
         return ("--resource", f"{self.resource}-clone", "--promoted")
 
     def successor(self, hosts: Iterable[Any], promoted: Any) -> str:
-        """To whom it can be moved."""
+        """Return a host that the resource can move to."""
         return next(str(host.name) for host in hosts if host is not promoted)
 
     def before_return(self, host: Any) -> None:
-        """Its host died while it took writes, and is on again; the cluster does not run there yet."""
+        """Prepare a crashed primary's host, which is powered on again but does not run the cluster yet."""
 
     def take_back(self, host: Any, *, died: bool) -> bool:
-        """Another server took over from it. Whether the cluster has to be told afterwards to forget its failures."""
+        """Reintegrate a former primary. Return True if its failures must be cleaned up afterwards."""
         return False
 
 
@@ -116,7 +116,7 @@ CREATE TABLE test.numbers (number INT PRIMARY KEY, server INT);
 
 
 class Galera(MariaDB):
-    """All of its servers take writes; the client's go to the one with the address."""
+    """All Galera servers accept writes. The client's writes go to the one with the address."""
 
     resource = "galera"
     configuration = "galera"
@@ -161,7 +161,7 @@ class Redis(Server):
 
 
 class PostgreSQL(Server):
-    """By the agent pgsql."""
+    """PostgreSQL under the pgsql agent."""
 
     resource = "postgresql"
     configuration = "postgresql"
@@ -169,7 +169,7 @@ class PostgreSQL(Server):
     process = "postgres"
     address = "10.77.0.200"
     left_out = frozenset(("prefer",))
-    """The agent sets the scores anew at each monitor."""
+    """The agent resets the scores at each monitor."""
     rejoins = False
 
     data = "/var/lib/postgresql/15/main"
@@ -195,7 +195,7 @@ GRANT ALL ON numbers TO client;
         return ""
 
     def set_up(self, hosts: Iterable[Any]) -> None:
-        """The first host's database, and copies of it."""
+        """Create the first host's database, and copy it to the others."""
         first, *others = hosts
         for host in (first, *others):
             self.boot(host)
@@ -213,7 +213,7 @@ GRANT ALL ON numbers TO client;
         return shown("postgresql.conf")
 
     def boot(self, host: Any) -> None:
-        """What systemd-tmpfiles does."""
+        """Do what systemd-tmpfiles does."""
         host.run("install -d -o postgres -g postgres -m 2775 /run/postgresql")
 
     def copy_from(self, address: str, host: Any) -> None:
@@ -227,7 +227,7 @@ GRANT ALL ON numbers TO client;
         return [f"{self.binaries}/psql", "-qAt", place, "-c", order]
 
     def takes_writes(self, host: Any) -> bool:
-        """A primary alone has a walwriter. A process may just have ended, and so may the host."""
+        """Only a primary has a walwriter. Tolerate a process or a host that has just gone away."""
         with contextlib.suppress(OSError):
             return any(": walwriter" in " ".join(process.command) for process in host.processes(self.process))
         return False
@@ -240,12 +240,12 @@ GRANT ALL ON numbers TO client;
         return str(host.run(line, check=False).stdout)
 
     def successor(self, hosts: Iterable[Any], promoted: Any) -> str:
-        """The standby that has every acknowledged row."""
+        """Return the standby that has every acknowledged row."""
         order = "SELECT application_name FROM pg_stat_replication ORDER BY sync_state <> 'sync' LIMIT 1"
         return self._ask(promoted, order).strip()
 
     def take_back(self, host: Any, *, died: bool) -> bool:
-        """What a primary that died had written may be nowhere else."""
+        """Copy the database again after a crash, because the old primary may hold writes that no other server has."""
         if died:
             self.copy_from(self.address, host)
         host.run(f"rm -f {self.lock}")

@@ -37,12 +37,12 @@ class Unit:
     main_pid: int = 0
     job_result: str = "done"
     passing_answers: int = 0
-    """So many times its state is told as activating or deactivating first."""
+    """How many queries report the state as activating or deactivating first."""
 
 
 @dataclass
 class Manager:
-    """`silent`: methods that are never answered. `instead`: what is answered in place of the right thing."""
+    """The fake systemd. Methods in `silent` are never answered; `instead` overrides the replies of others."""
 
     address: str
     units: dict[str, Unit] = field(default_factory=dict)
@@ -171,7 +171,7 @@ def unit_path(name: str) -> str:
 
 @contextlib.contextmanager
 def bus(directory: Path) -> Iterator[tuple[str, subprocess.Popen[bytes]]]:
-    """A dbus-daemon of our own: its address and its process."""
+    """Run a private dbus-daemon, and yield its address and its process."""
     program = shutil.which("dbus-daemon")
     if program is None:
         pytest.skip("dbus-daemon is not installed")
@@ -188,6 +188,6 @@ def bus(directory: Path) -> Iterator[tuple[str, subprocess.Popen[bytes]]]:
 
 
 def _listens(path: Path) -> bool:
-    """The file is there a moment before."""
+    """Return True if the socket accepts connections. Its file appears slightly earlier."""
     with Socket(AF_UNIX) as probe:
         return probe.connect_ex(str(path)) == 0

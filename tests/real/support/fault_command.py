@@ -11,12 +11,14 @@ from typing import Protocol
 
 class Faults(Protocol):
     def strike(self, fault: str) -> str:
-        """What came of it, in words."""
+        """Inject the fault, and describe the outcome."""
 
 
 def strike_named(text: str | None, names: Sequence[str], why_not: str, struck: AbstractContextManager[Faults]) -> None:
-    """Those of the `names` that the command line has, or all. `text` is the caller's own; `why_not` says why it cannot
-    run here, "" when it can."""
+    """Inject those of `names` that the command line lists, or all of them.
+
+    `text` is the caller's help text. `why_not` gives the reason why the program cannot run here, or "" if it can.
+    """
     words = argparse.ArgumentParser(description=text, formatter_class=argparse.RawDescriptionHelpFormatter)
     words.add_argument("faults", nargs="*", metavar="FAULT", help=", ".join(names))
     options = words.parse_args()

@@ -26,7 +26,7 @@ AUTHKEYS = "auth 1\n1 hmac-sha256 a-secret-of-the-tests\n"
 
 
 def free_ports(count: int) -> list[int]:
-    """UDP ports that nobody has now."""
+    """Return UDP ports that are currently unused."""
     sockets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(count)]
     for udp in sockets:
         udp.bind(("127.0.0.1", 0))
@@ -37,7 +37,7 @@ def free_ports(count: int) -> list[int]:
 
 
 class HeartbeatNode:
-    """One heartbeat, started and stopped at will. `media` are the lines of ha.cf that name them."""
+    """One heartbeat process that the test starts and stops. `media` holds the media lines of its ha.cf."""
 
     def __init__(self, folder: Path, name: str, nodes: list[str], media: list[str], config: str = "") -> None:
         self.name = name
@@ -76,7 +76,7 @@ class HeartbeatNode:
         return status
 
     def state_of(self, node: str) -> str:
-        """As the register socket tells it; "" when heartbeat does not answer."""
+        """Return the node's state according to the register socket, or "" if heartbeat does not answer."""
         with contextlib.suppress(ApiError), ApiClient(self.root) as heartbeat:
             return heartbeat.ask("nodestatus", node=node)[0].text("st")
         return ""
@@ -106,10 +106,10 @@ class Module:
         deadline = time.monotonic() + timeout_s
         while not self._arrived:
             left_s = deadline - time.monotonic()
-            assert left_s > 0, "nothing came"
+            assert left_s > 0, "no message arrived"
             if select.select([self._socket], [], [], left_s)[0]:
                 data = self._socket.recv(1 << 20)
-                assert data, "heartbeat hung up"
+                assert data, "heartbeat closed the connection"
                 self._arrived += [codec.decode(body) for body in self._reader.feed(data)]
         return self._arrived.pop(0)
 
@@ -119,7 +119,7 @@ class Module:
         return message
 
     def wait_for_namesake(self, node: str) -> None:
-        """Until the module of the same name on that node has signed on."""
+        """Wait until the peer daemon on that node has signed on."""
         while True:
             message = self.receive()
             if isinstance(message, ModuleStatus) and message.node == node and message.up:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Three lab hosts with our cluster on them, to be used as a TestCluster, and their first one as its operator has it.
+"""A cluster of three lab hosts with the interface of TestCluster, and an operator's shell on the first host.
 
 Needs root and the lab of network namespaces. A host's disk is its own: there our
 tools take the places of Pacemaker's, and nothing has to be mounted over them.
@@ -31,7 +31,7 @@ CONFIGURATION = """<configuration><crm_config><cluster_property_set id="options"
 
 
 class LabCluster(TestCluster):
-    """The folder has the same path on every host and outside, so that agents and tests meet there."""
+    """The folder has the same path on every host and outside, so agents and tests can share files there."""
 
     def __init__(self, lab: Any, stack: Any) -> None:
         self.lab = lab
@@ -62,11 +62,11 @@ class LabCluster(TestCluster):
         self.run(self.layout.nodes[0], "cibadmin", "--modify", "--allow-create", "--xml-text", xml)
 
     def order(self, line: str) -> str:
-        """Of those that a playground knows: on HOST."""
+        """Execute a playground command. Only `on HOST` is supported."""
         word, name = line.split()
         assert word == "on", line
         for stale in self.folder.glob(f"{name}-*.pid"):
-            stale.unlink()  # its numbers are given anew
+            stale.unlink()  # its pids will be reused
         host = self.lab[name]
         host.power_on()
         self.equip(host)
@@ -119,14 +119,14 @@ class LabHost(ClientHost):
 
 @contextlib.contextmanager
 def lab_running(hosts: int = 3) -> Iterator[LabCluster]:
-    """A cluster that has formed, with fencing."""
+    """Yield a formed cluster with fencing."""
     with Lab(hosts) as lab:
         stack = lab_stack.Ours(lab, fencing="yes")
         yield LabCluster(lab, stack)
 
 
 PLACES = ("playground", pytest.param("lab", marks=pytest.mark.skipif(bool(why_no_lab()), reason=why_no_lab())))
-"""Where a whole life is led: by nodes of this machine, and by hosts of their own."""
+"""Where the life cycle tests run: on a playground, and on lab hosts."""
 
 
 def running_in(place: str) -> contextlib.AbstractContextManager[TestCluster]:
@@ -134,5 +134,5 @@ def running_in(place: str) -> contextlib.AbstractContextManager[TestCluster]:
 
 
 def host_of(cluster: TestCluster) -> ClientHost:
-    """The cluster's first node, with a shell that thinks it is Pacemaker's."""
+    """Yield the cluster's first node, set up so that crmsh or pcs finds our tools in place of Pacemaker's."""
     return LabHost(cluster) if isinstance(cluster, LabCluster) else ClientHost(cluster)

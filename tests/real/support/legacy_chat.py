@@ -52,7 +52,7 @@ class Chat:
 def main() -> None:
     with ApiClient(Root.choose("/"), "chat") as heartbeat:
         chat = Chat(heartbeat, int(sys.argv[1]))
-        while not chat.met:  # what is said before the other one has signed on is said to nobody
+        while not chat.met:  # messages sent before the peer has signed on are lost
             chat.say("chat-hello")
             chat.listen()
         chat.say("chat-hello")

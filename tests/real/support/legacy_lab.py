@@ -29,14 +29,14 @@ FAST = {"keepalive": "100ms", "warntime": "1", "deadtime": "2", "initdead": "10"
 
 
 def why_not() -> str:
-    """Why these tests cannot run here; "" when they can."""
+    """Return why these tests cannot run here, or "" if they can."""
     if not Path(OLD_DAEMON).exists():
         return f"Debian's package heartbeat is not installed ({OLD_DAEMON})"
     return why_no_lab()
 
 
 def why_no_lab() -> str:
-    """Why there can be no hosts here; "" when there can."""
+    """Return why lab hosts cannot be created here, or "" if they can."""
     if os.geteuid() != 0:
         return "needs root for hosts in network namespaces"
     missing = [tool for tool in TOOLS if shutil.which(tool) is None]
@@ -131,7 +131,7 @@ class MixedPair:
         return path.read_text(errors="replace") if path.exists() else ""
 
     def state_at_ours(self, node: str) -> str:
-        """Asked with Debian's own cl_status, at our register socket."""
+        """Query our register socket with Debian's own cl_status."""
         return str(self.ours.run(["/usr/bin/cl_status", "nodestatus", node], check=False).stdout.strip())
 
     # Both ------------------------------------------------------------------------------------------------------------
@@ -142,7 +142,7 @@ class MixedPair:
             wait_for(lambda: self.state_at_old(node) == "active", f"{node} is active for 3.0.6", PATIENCE_S)  # noqa: B023
 
     def end(self) -> None:
-        """All processes of both hosts are gone, and what they wrote; the network is whole."""
+        """Kill all processes of both hosts, remove their files, and repair the network."""
         self.lab.heal()
         for host in (self.old, self.ours):
             for process in host.processes():
@@ -154,14 +154,14 @@ class MixedPair:
     # Clients ---------------------------------------------------------------------------------------------------------
 
     def start_chat(self, pad_bytes: int = 0) -> None:
-        """A client on each host sends numbered messages to its namesake until /run/chat.end is there."""
+        """Start a client on each host that sends numbered messages to its peer until /run/chat.end exists."""
         for host in (self.old, self.ours):
             host.run("rm -f /run/chat.end /var/log/chat")
             words = [sys.executable, "-m", "tests.real.support.legacy_chat", str(pad_bytes)]
             host.spawn(words, log="/var/log/chat", env=self.environment)
 
     def end_chat(self) -> dict[str, dict[str, list[str]]]:
-        """What each host's client has received: numbers by sender."""
+        """End the chat, and return the numbers that each host's client received, by sender."""
         said: dict[str, dict[str, list[str]]] = {}
         for host in (self.old, self.ours):
             host.write("/run/chat.end", "")
@@ -175,17 +175,17 @@ class MixedPair:
         return said
 
     def heard_in_chat(self) -> int:
-        """How many messages the client has heard that heard fewer."""
+        """Return the smaller of the two clients' counts of received messages."""
         return min(host.read("/var/log/chat").count("from ") for host in (self.old, self.ours))
 
     def count_drops(self, percent: int) -> None:
-        """Lose packets between the two, counted."""
+        """Drop packets between the two hosts, and count them."""
         self.lab.heal()
         rule = f"numgen random mod 100 < {percent} counter drop"
         self.lab._nft(f"add rule bridge lab forward ip protocol udp {rule}\n")
 
     def dropped(self) -> int:
-        """Packets that the switch has dropped so far (with `count_drops`)."""
+        """Return how many packets the switch has dropped since `count_drops`."""
         text = self.lab._in_switch(["nft", "list", "chain", "bridge", "lab", "forward"])
         return sum(int(number) for number in re.findall(r"counter packets (\d+) bytes \d+ drop", text))
 

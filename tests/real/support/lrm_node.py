@@ -46,7 +46,7 @@ class WorkerLink:
             self.stream.sendall(frame(codec.encode(message), MAX_FRAME_BYTES))
 
     def receive(self, kind: type[T], timeout_s: float = PATIENCE_S) -> T:
-        """The next message of that kind; others stay for later."""
+        """Return the next message of that kind. Other messages stay queued."""
         deadline = time.monotonic() + timeout_s
         while True:
             for message in self.arrived:
@@ -56,7 +56,7 @@ class WorkerLink:
             left = deadline - time.monotonic()
             assert left > 0 and select.select([self.stream], [], [], left)[0], f"no {kind.__name__} came"
             data = self.stream.recv(1 << 20)
-            assert data, "the worker hung up"
+            assert data, "the worker closed the connection"
             self.arrived.extend(codec.decode(body) for body in self.reader.feed(data))
 
     def close(self) -> None:
@@ -86,7 +86,9 @@ class LrmNode:
         self.crmd: WorkerLink | None = None
 
     def agent(self, name: str, body: str, kind: str = "ocf") -> None:
-        """A script below the node's root: `$0` its name, the action in $1 (OCF) or last; `say X` logs."""
+        """Write an agent script below the node's root. `$0` is its name, the action is $1 (OCF) or last, and `say X`
+        logs.
+        """
         places = {
             "ocf": "/usr/lib/ocf/resource.d/test",
             "lsb": "/etc/init.d",
@@ -148,7 +150,7 @@ class LrmNode:
         return self.log.read_text().splitlines()
 
     def files(self) -> list[str]:
-        """What is left of jobs in the spool."""
+        """Return the job files that remain in the spool."""
         return sorted(path.name for path in (self.root.run_dir / "lrm").glob("*.*"))
 
 

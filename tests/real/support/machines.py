@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Machines without a cluster yet, each a root directory of its own, and what an operator types on them."""
+"""Machines without a cluster yet, each with its own root directory, on which tests run operator commands."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.real.support.cluster import AGENT
 
 NAMES = ("alpha", "beta", "gamma")
 LATER = "delta"
-"""One that is none of the first nodes."""
+"""A node that is not among the initial nodes."""
 
 
 class Machines:
@@ -60,7 +60,7 @@ class Machines:
             )  # fmt: skip
 
     def stop(self, name: str) -> None:
-        """`systemctl stop heartbeat`: resources first, then a goodbye."""
+        """Stop the node like `systemctl stop heartbeat`: resources first, then a leave message."""
         init = self._inits.pop(name)
         os.kill(family(init.pid)[1], signal.SIGTERM)  # rmd, as the unit does
         init.wait(60)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Two nodes with haresources, of which each runs Heartbeat 3.0.6 or this program, and a client of their web page.
 
-What an operator types is run as it stands; `make install` and `make uninstall` alone have stand-ins, for hosts of the
-lab reach no package index: links to this tree's commands, and the init script.
+The operator's commands run verbatim. Only `make install` and `make uninstall` are faked, because the hosts of the
+lab reach no package index. The fake installs links to this tree's commands, and the init script.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ class Move:
             host.write("/etc/ha.d/resource.d/page", PAGE, 0o755)
 
     def type(self, name: str, command: str) -> None:
-        """As root on that node; then both come to rest."""
+        """Run the command as root on the node, then wait until both nodes converge."""
         host = self.lab[name]
         print(f"{name}# {command}")
         if command == "make install":
@@ -105,24 +105,26 @@ class Move:
     # What is where ---------------------------------------------------------------------------------------------------
 
     def hold(self, host: Any) -> str:
-        """What its program says that it holds; transition also while it cannot be asked yet, "" when none runs."""
+        """Return what the node reports that it holds: "transition" also while it cannot answer yet, "" if it is
+        stopped.
+        """
         said = str(host.run(["cl_status", "rscstatus"], check=False).stdout.strip())
         runs = any(process.name.startswith(("heartbeat", "ha-")) for process in host.processes())
         return said or ("transition" if runs else "")
 
     def holders(self, resource: str) -> list[str]:
-        """By the probe's own log: the nodes on which it runs."""
+        """Return the nodes on which the resource runs, according to the probe's own log."""
         there: list[str] = []
         for event in self.lab.events():
             if event.resource == resource and event.action == "start":
                 there.append(event.host)
-                assert len(there) == 1, f"two copies of {resource}: on {there} at {event.at:.3f}"
+                assert len(there) == 1, f"split brain: {resource} runs on {there} at {event.at:.3f}"
             elif event.resource == resource and event.action == "stop":
                 there.remove(event.host)
         return there
 
     def at_rest(self) -> None:
-        """Both programs say what they hold, and each resource runs once, there."""
+        """Check that both nodes report what they hold, and that each resource runs only on its holder."""
         wait_for(self._at_rest, f"both nodes are at rest: {[self.hold(host) for host in self.nodes]}", PATIENCE_S)
 
     def _at_rest(self) -> bool:
@@ -144,7 +146,7 @@ class Move:
         wait_for(lambda: self.answers()[-1:] == [ALPHA], "the page is there", PATIENCE_S)
 
     def answers(self) -> list[str]:
-        """Whose page the client saw, one after the other; "nobody" while there was none."""
+        """Return the sequence of nodes that served the page to the client, with "nobody" for an outage."""
         path = self.client.path("/var/log/client")
         return list(path.read_text().split()) if path.exists() else []
 
@@ -152,7 +154,7 @@ class Move:
         wait_for(lambda: self.answers()[-1:] == self.holders("web"), "the client sees the page's node", PATIENCE_S)
 
     def page_moves(self) -> list[str]:
-        """The nodes that served the page. It was away only between two of them."""
+        """Return the nodes that served the page. Outages are allowed only during a move."""
         self.await_page()
         answers = self.answers()
         for before, after in zip(answers, answers[2:], strict=False):
@@ -173,7 +175,7 @@ class Move:
 
 @contextmanager
 def started_pair(auto_failback: str, ours: tuple[str, ...] = (), extra: str = "") -> Iterator[Move]:
-    """Nodes of `ours` run this program, the others Heartbeat 3.0.6, and each holds its own."""
+    """Start a pair in which each node holds its own resources. Nodes not in `ours` run Heartbeat 3.0.6."""
     with Lab(3) as lab:
         move = Move(lab, auto_failback, extra)
         try:

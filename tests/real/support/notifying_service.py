@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A service that knows nothing of this project: it speaks the notify protocol as systemd's services do.
+"""A service that is independent of this project and uses the sd_notify protocol, as systemd's services do.
 
 notifying_service.py [--user UID] WORD...   each word is one step; the last one continues until a signal arrives
 
 ready    say READY=1 with a status                       beat     say WATCHDOG=1 twice within WATCHDOG_USEC, for ever
 child    a child says READY=1, and lives on              deaf     say nothing any more
 stop     say STOPPING=1                                  main     fork; the child names itself by MAINPID and goes on
-slow     from now on SIGTERM ends it in order, without a word, after three times WATCHDOG_USEC
+slow     from now on SIGTERM ends it cleanly, without a notification, after three times WATCHDOG_USEC
 trigger  say WATCHDOG=trigger                            barrier  say BARRIER=1 and wait until the descriptor is closed
 """
 

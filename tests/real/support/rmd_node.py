@@ -29,7 +29,7 @@ FAST_PAIR = "pair_interval_ms 50\npair_deadline_ms 400\n"
 
 
 class Node:
-    """A context manager: on leaving, everything of the node is ended, whatever state it is in."""
+    """One node's rmd. As a context manager, it kills all of the node's processes on exit, whatever their state."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class Node:
         environment: dict[str, str] | None = None,
         files: dict[str, str] | None = None,
     ) -> None:
-        """Stanzas by name in start order; apphbd comes first of itself. `files`: below /etc/ha.d."""
+        """Stanzas are given by name in start order, and apphbd is always first. `files` are written below /etc/ha.d."""
         self.root = Root(tempfile.mkdtemp(prefix="ha-"))
         self.environment = {
             **os.environ,
@@ -86,7 +86,7 @@ class Node:
             )  # fmt: skip
 
     def is_ready(self) -> bool:
-        """Every worker that is started by itself runs, or has been given up."""
+        """Return True if every autostarted worker is running or has failed permanently."""
         assert self.process is None or self.process.poll() is None or self.rmd_pid, self.output.read_text()
         try:
             return all(info["statename"] in {"RUNNING", "STOPPED", "FATAL", "EXITED"} for info in self.infos().values())
@@ -110,8 +110,10 @@ class Node:
             shutil.rmtree(self.root.prefix)
 
     def power_off(self) -> None:
-        """End everything of the node; all of it frozen first, so that nothing is started again meanwhile. An apphbd
-        that is about to take rmd's place holds no lock yet: it is known by its environment."""
+        """Kill all processes of the node, freezing them first so that none is restarted meanwhile.
+
+        An apphbd that is about to take over from rmd holds no lock yet, so it is identified by its environment.
+        """
         while known := self._processes():
             pids = [pid for ancestor in sorted(known) for pid in stop_process_tree(ancestor)]
             signal_all(pids, signal.SIGKILL)
@@ -124,7 +126,7 @@ class Node:
         found = set() if rmd is None else {rmd}
         mark = f"HA_ROOT={self.root.prefix}\0".encode()
         for path in Path("/proc").glob("[0-9]*/environ"):
-            with contextlib.suppress(OSError):  # it has ended, or is none of ours
+            with contextlib.suppress(OSError):  # it has ended, or is an unrelated process
                 if mark in path.read_bytes():
                     found.add(int(path.parent.name))
         return {pid for pid in found if alive(pid)}
@@ -150,14 +152,14 @@ class Node:
             return "no rmd"
 
     def pid(self, name: str) -> int:
-        """0 while it does not run."""
+        """Return the worker's pid, or 0 while it does not run."""
         try:
             return int(self.infos()[name]["pid"])
         except OSError:
             return 0
 
     def await_replacement(self, name: str, former: int) -> int:
-        """The number of the process that runs instead of `former`, once it is ready."""
+        """Wait until the process that replaces `former` is ready, and return its pid."""
 
         def replaced() -> int:
             try:
@@ -179,19 +181,19 @@ class Node:
         return [str(program), "-c", str(self.root.run_dir / "supervisorctl.conf"), *arguments]
 
     def supervisorctl(self, *arguments: str) -> str:
-        """What stock supervisorctl prints."""
+        """Run stock supervisorctl, and return its output."""
         command = self.supervisorctl_command(*arguments)
         done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
         return done.stdout + done.stderr
 
 
 def alive(pid: int) -> bool:
-    """A zombie that nobody reaps is dead."""
+    """Return True if the process is alive. An unreaped zombie counts as dead."""
     return stat_of(pid)[0] not in {"", "Z", "X"}
 
 
 def stat_of(pid: int) -> tuple[str, int]:
-    """(state, parent); ("", 0) for a process that is not there."""
+    """Return (state, parent), or ("", 0) if the process does not exist."""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     except (FileNotFoundError, ProcessLookupError):
@@ -209,7 +211,7 @@ def title_of(pid: int) -> str:
 
 
 def titles_below(rmd: int) -> dict[int, str]:
-    """Of its children, by pid. One that is ending has none."""
+    """Return the titles of the process's children, by pid. An exiting child has none."""
     titles = {}
     for pid in children_of(rmd):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):

@@ -24,11 +24,11 @@ from tests.real.support.waiting import wait_for
 
 SSHD = Path("/usr/sbin/sshd")
 PRIVILEGE_SEPARATION = Path("/run/sshd")
-"""sshd insists on it when it is root; Debian's init script makes it."""
+"""sshd requires this directory when it runs as root. Debian's init script creates it."""
 
 
 def why_not() -> str:
-    """What this machine lacks, "" when nothing."""
+    """Return what this machine lacks, or "" if nothing."""
     if not SSHD.exists() or shutil.which("ssh") is None or shutil.which("ssh-keygen") is None:
         return "there is no sshd here (Debian: apt-get install openssh-server)"
     if os.getuid() != 0:
@@ -41,7 +41,7 @@ needs_sshd = pytest.mark.skipif(bool(why_not()), reason=why_not())
 
 @contextlib.contextmanager
 def ssh_to(folder: Path, name: str, root: Root) -> Iterator[str]:
-    """Gives the PATH on which `ssh NAME COMMAND` runs the command as if on the machine with `root`."""
+    """Yield a PATH with which `ssh NAME COMMAND` runs the command as if on the machine with `root`."""
     folder.mkdir(mode=0o700)
     for key in ("host", "user"):
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / key], check=True)

@@ -27,7 +27,7 @@ VIEW = ViewId(1, "test")
 
 
 class Stand:
-    """Stands in for a worker that stonithd dials: says Welcome, then `greeting` to every connection."""
+    """A fake worker that stonithd connects to. It sends Welcome and then `greeting` on every connection."""
 
     def __init__(self, root: Root, worker: str, greeting: Message | None = None, after: type | None = None) -> None:
         self.worker = worker
@@ -133,7 +133,7 @@ def configuration(resources: str, members: tuple[str, ...]) -> str:
 
 
 class StonithNode:
-    """`present` are in the view; `parameters` are the device's, beside its socket and hosts."""
+    """A node with a real stonithd. `present` lists the members; `parameters` are extra parameters of the device."""
 
     def __init__(
         self,

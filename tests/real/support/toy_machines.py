@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Toy machines for tests of the shell: they bear the names of real workers, so that the table of links holds."""
+"""Toy state machines for tests of the shell. They use the names of real workers, so the table of links applies."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from ha.sim.stack import Listener
 
 @dataclass
 class Asker:
-    """As crmd: asks pengine to schedule as soon as it is linked, tells a program what came back, keeps a count."""
+    """Acts as crmd: sends Schedule to pengine once linked, reports the reply to a program, and keeps a count."""
 
     starts: int = 0
     answer: str = ""
@@ -67,7 +67,7 @@ class Asker:
 
 @dataclass
 class Answerer:
-    """As pengine: answers every Schedule."""
+    """Acts as pengine: answers every Schedule."""
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
         match event:
@@ -79,7 +79,7 @@ class Answerer:
 
 
 class Wedging:
-    """Three timers run out together. It hangs in the step for the first, or in the first of that step's effects."""
+    """Lets three timers expire together, and hangs in the step for the first one or in that step's first effect."""
 
     requests = (str,)
 
@@ -97,14 +97,14 @@ class Wedging:
         return []
 
     def open(self, loop: Loop) -> None:
-        """It is its own adapter."""
+        """The machine is its own I/O adapter."""
 
     def execute(self, operation: str, request: object) -> None:
         while True:
             signal.pause()
 
     def close(self) -> None:
-        """It never comes to that."""
+        """Never called."""
 
 
 def wedging_in_a_step(root: Root) -> int:
@@ -125,7 +125,7 @@ def pengine(root: Root) -> int:
 
 
 def cib(root: Root) -> int:
-    """Says that it has all that was acknowledged, in every view."""
+    """A fake cib that reports, in every view, that it has all acknowledged writes."""
     return run_worker("cib", Listener(), root=root)
 
 

@@ -13,11 +13,11 @@ T = TypeVar("T")
 
 POLL_MS = 5
 SLOWNESS = float(os.environ.get("HA_TEST_SLOWNESS", "1"))
-"""How much longer than on a plain machine everything may take: an emulated one sets it."""
+"""The factor by which all timeouts are stretched. An emulated machine sets it."""
 
 
 def wait_for(condition: Callable[[], T], what: str, timeout_s: float = 20) -> T:
-    """The first true value of `condition`; AssertionError naming `what` when it takes longer than `timeout_s`."""
+    """Return the first true value of `condition`. After `timeout_s`, raise an AssertionError that names `what`."""
     timeout_s *= SLOWNESS
     deadline = time.monotonic() + timeout_s
     while True:

@@ -28,18 +28,18 @@ DEADLINE_MS = 600
 
 
 def beating(root: Root) -> int:
-    """Beats until SIGTERM; says so on its standard output, and says "hup" for SIGHUP."""
+    """Beat until SIGTERM, and print a line then. Print "hup" on SIGHUP."""
     return _beat(root, os.environ["SUPERVISOR_PROCESS_NAME"])
 
 
 def telling_its_policy(root: Root) -> int:
-    """Says how it is scheduled before it beats."""
+    """Print the scheduling policy, then beat."""
     print(f"policy {os.sched_getscheduler(0)}", flush=True)
     return beating(root)
 
 
 def with_a_child(root: Root) -> int:
-    """Starts a process in its own process group, and says its number before it beats."""
+    """Start a child in the worker's process group and print its pid, then beat."""
     print(os.posix_spawn("/bin/sleep", ["sleep", "1000"], os.environ), flush=True)
     return beating(root)
 
@@ -58,7 +58,7 @@ def silent(root: Root) -> int:
 
 
 def silent_when_told(root: Root) -> int:
-    """Beats until SIGTERM, or never while there is a file /silent, where it says who is silent."""
+    """Beat until SIGTERM. If the file /silent exists, record this worker there and never beat."""
     silence = root.path("/silent")
     if not silence.exists():
         return beating(root)
@@ -67,7 +67,7 @@ def silent_when_told(root: Root) -> int:
 
 
 def wedging(root: Root) -> int:
-    """Beats until SIGHUP, then waits for ever in `wedged_here` without a beat."""
+    """Beat until SIGHUP, then block forever in `wedged_here`."""
     name = os.environ["SUPERVISOR_PROCESS_NAME"]
     received: list[int] = []
     signal.signal(signal.SIGHUP, lambda number, frame: received.append(number))
@@ -83,7 +83,7 @@ def wedged_here() -> int:
 
 
 def obedient_crmd(root: Root) -> int:
-    """As the crmd towards rmd: asked to leave the cluster, it does so once the file `may-leave` exists."""
+    """Act as the crmd: when rmd asks it to leave the cluster, leave once the file `may-leave` exists."""
     asked = False
     while True:
         with _link_to_rmd(root) as rmd:
@@ -112,7 +112,7 @@ def _link_to_rmd(root: Root) -> socket.socket:
 
 
 def leaving_for_good(root: Root) -> int:
-    """Ends with the status that means: do not start me again."""
+    """Exit with the status that prevents a restart."""
     return 100
 
 
@@ -150,7 +150,7 @@ def _send(message: Beat | Goodbye) -> None:
 
 
 def misconfigured(root: Root) -> int:
-    """Cannot obey its configuration."""
+    """Fail with a configuration error."""
     print("test.cf:1: this is a mistake", file=sys.stderr)
     return 78
 
@@ -166,7 +166,7 @@ def apphbd_without_magic_close(root: Root) -> int:
 
 
 def apphbd_after_a_reset(root: Root) -> int:
-    """The real one, with a driver behind its device that has reset the machine, and prints the times it is given."""
+    """The real apphbd, on a fake driver that reports a past reset and prints the timeouts it is given."""
 
     def driver(descriptor: int, request: int, argument: bytes) -> bytes:
         if name := {WDIOC_SETTIMEOUT: "timeout", WDIOC_SETPRETIMEOUT: "pre-timeout"}.get(request):

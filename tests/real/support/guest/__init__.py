@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A small machine of its own: QEMU with Debian's kernel and this host's files, for what only a kernel can show.
+"""A QEMU guest with Debian's kernel and this host's files, for tests that need a kernel of their own.
 
-    machine      finds what is needed (HA_TEST_KERNEL: an unpacked linux-image package), runs it, hears it
+    machine      finds what is needed (HA_TEST_KERNEL: an unpacked linux-image package), runs it, records its output
     initramfs    what its kernel starts from: a script over the host's files, read-only or under a layer of memory, with
                  a network or with systemd as pid 1
     limits       tests that run inside        patient_rmd    rmd for a guest that has to be slow

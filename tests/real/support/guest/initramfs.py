@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""An archive for the kernel to start from: busybox, modules, and a script that goes over to the host's files.
+"""Builds the guest's initramfs: busybox, modules, and a script that switches to the host's files.
 
 Format: Linux Documentation/driver-api/early-userspace/buffer-format.rst ("newc").
 """
@@ -25,7 +25,7 @@ titled() {
     done 2>/dev/null
 }
 """
-"""For every script: `say MARK` to the test, `await CONDITION`, `titled NAME` (pids by what `ps` shows)."""
+"""Shell functions for every script: `say MARK` reports to the test, `await CONDITION`, `titled NAME` lists pids."""
 
 INIT = """\
 #!/bin/busybox sh
@@ -75,7 +75,7 @@ MASKED = (
     "systemd-udev-trigger", "systemd-udev-settle", "systemd-hwdb-update", "systemd-timesyncd",
     "systemd-journal-catalog-update", "systemd-journal-flush", "systemd-random-seed", "systemd-pstore", "ldconfig",
 )  # fmt: skip
-"""What takes long in a guest, or is none of its business."""
+"""Units that are slow or irrelevant in a guest."""
 
 NETWORK = """\
 ip addr add {address}/24 dev eth0
@@ -85,8 +85,11 @@ ip link set eth0 up
 
 @dataclass(frozen=True, slots=True)
 class Start:
-    """What the kernel starts. Everything is read-only but /run and /dev/shm, unless `writable`: then what is written
-    stays in the guest's memory. `network`: commands. `systemd`: it is pid 1, and runs the script as a unit."""
+    """Describes what the kernel starts.
+
+    Only /run and /dev/shm are writable, unless `writable` adds an overlay in the guest's memory. `network` holds setup
+    commands. With `systemd`, systemd is pid 1 and runs the script as a unit.
+    """
 
     writable: bool = False
     systemd: bool = False
@@ -96,7 +99,7 @@ class Start:
 
 
 def write(path: Path, busybox: Path, modules: Sequence[Path], script: str, start: Start) -> None:
-    """`script` is run by the host's /bin/sh, with FUNCTIONS."""
+    """Write the initramfs. The host's /bin/sh runs `script`, with FUNCTIONS defined."""
     files: dict[str, bytes | None] = dict.fromkeys(("bin", "dev", "proc", "host", "layer", "root", "modules"))
     files["bin/busybox"] = busybox.read_bytes()
     files["script"] = (FUNCTIONS + script).encode()
@@ -117,7 +120,7 @@ def _load_command(module: Path, options: Sequence[str]) -> str:
 
 
 def _archive(files: Mapping[str, bytes | None]) -> bytes:
-    """None marks a directory."""
+    """Build the archive. A content of None marks a directory."""
     entries = [_entry(i, name, data) for i, (name, data) in enumerate(files.items(), 1)]
     return b"".join([*entries, _entry(0, "TRAILER!!!", b"")])
 

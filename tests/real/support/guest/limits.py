@@ -17,7 +17,7 @@ from tests.real.support.waiting import wait_for
 
 UNIT = Path("/sys/fs/cgroup/heartbeat.service")
 INTERVAL_MS = 600_000
-"""No test lives to see the second of two such monitors, unless the end of a process brings it forward."""
+"""Longer than any test, so a second monitor runs only if a process exit triggers it early."""
 
 AGENT = """\
 file=$OCF_RESKEY_pidfile
@@ -46,7 +46,7 @@ BURNING = "while True: pass"
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LrmNode]:
     (UNIT.parent / "cgroup.subtree_control").write_text("+memory +cpu +pids")
     UNIT.mkdir()
-    os.setxattr(UNIT, "trusted.delegate", b"1")  # as systemd says it of a unit with Delegate=yes
+    os.setxattr(UNIT, "trusted.delegate", b"1")  # as systemd marks a unit with Delegate=yes
     (UNIT / "cgroup.procs").write_text("0")
     with lrm_node(tmp_path_factory.mktemp("n")) as node:
         node.agent("Test", AGENT.format(python=sys.executable))
@@ -55,7 +55,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LrmNode]:
 
 
 def start(node: LrmNode, name: str, program: str, **limits: str) -> Path:
-    """The resource's control group."""
+    """Start the resource, and return its control group."""
     parameters = {"program": program, "pidfile": str(node.log.parent / name)}
     assert node.run("start", id=name, parameters=parameters, meta=limits).rc == 0
     assert node.run("monitor", id=name, parameters=parameters, interval_ms=INTERVAL_MS).rc == 0

@@ -30,17 +30,20 @@ WATCHDOG_DEVICES = {"i6300esb": "i6300esb", "ib700wdt": "ib700"}
 """QEMU's device for each watchdog driver that needs one."""
 MARK = "MARK "
 ADDRESS, HOST_ADDRESS = "10.0.2.15", "10.0.2.2"
-"""Of the guest, and of this host's loopback as the guest sees it, in QEMU's own network."""
+"""The addresses of the guest and of this host's loopback, in QEMU's own network."""
 QEMU = "qemu-system-x86_64"
 TIMEOUT_S = 300
 CONSOLE_LINES = 150
-"""Shown of a guest that disappoints."""
+"""How many console lines are shown when a guest fails."""
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """`drivers`: modules beside those for the host's files; a watchdog's brings its device. `writable`, `systemd`: see
-    `initramfs.Start`. `ports`: UDP ports of the host's loopback that lead to the guest; None: no network."""
+    """Describes a guest.
+
+    `drivers` are extra kernel modules; a watchdog driver also adds its device. For `writable` and `systemd`, see
+    `initramfs.Start`. `ports` are UDP ports forwarded from the host's loopback; None means no network.
+    """
 
     drivers: tuple[str, ...] = ()
     writable: bool = False
@@ -63,7 +66,7 @@ def shared_disk(image: Path) -> tuple[str, ...]:
 
 
 class Missing(Exception):
-    """What a machine like this needs and this host lacks, in a sentence."""
+    """This host lacks something that a guest needs. The message names it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +78,7 @@ class Parts:
 
 
 def parts() -> Parts:
-    """Raises Missing."""
+    """Find what a guest needs on this host. Raises Missing."""
     qemu = shutil.which(QEMU)
     if qemu is None:
         raise Missing(f"{QEMU} is not installed")
@@ -125,7 +128,7 @@ def _qemu_command(found: Parts, accel: str, memory_mb: int) -> list[str]:
 
 
 class Guest:
-    """A guest that runs, and what it has said. Times are seconds of the host's monotonic clock."""
+    """A running guest and its output. Times are seconds of the host's monotonic clock."""
 
     def __init__(self, qemu: subprocess.Popen[bytes]) -> None:
         self._qemu = qemu
@@ -145,7 +148,7 @@ class Guest:
         self.ended_at = time.monotonic()
 
     def order(self, line: str) -> None:
-        """A line for a script that reads /dev/ttyS0."""
+        """Send a line to a script that reads /dev/ttyS0."""
         assert self._qemu.stdin is not None
         self._qemu.stdin.write(line.encode() + b"\n")
         self._qemu.stdin.flush()
@@ -154,7 +157,7 @@ class Guest:
         return any(text == mark for _, text in self.marks)
 
     def at(self, mark: str) -> float:
-        """When it was said. AssertionError with the console when it never was."""
+        """Return when the guest printed the mark. Raises AssertionError, with the console output, if it never did."""
         for moment, text in self.marks:
             if text == mark:
                 return moment
@@ -165,7 +168,7 @@ class Guest:
         return self.at(mark)
 
     def await_condition(self, condition: Callable[[], object], what: str) -> None:
-        """AssertionError with the console when the guest ends before, or takes too long."""
+        """Wait for the condition. Raises AssertionError, with the console output, on a timeout or if the guest ends."""
         try:
             wait_for(lambda: self.ended_at or condition(), what, TIMEOUT_S)
             assert condition(), f"the guest ended before {what}"
@@ -176,18 +179,18 @@ class Guest:
         return "\n".join(self.console[-CONSOLE_LINES:])
 
     def powered_off(self) -> bool:
-        """By its own script or order. A watchdog resets without a word."""
+        """Return True if the guest powered itself off. A watchdog reset prints no message."""
         return any("reboot: Power down" in line for line in self.console)
 
     def await_end(self) -> float:
-        """Power-off, or reset by its watchdog."""
+        """Wait until the guest powers off or its watchdog resets it."""
         self._reader.join()
         return self.ended_at
 
 
 @contextlib.contextmanager
 def running(folder: Path, script: str, plan: Plan) -> Iterator[Guest]:
-    """Boot and run `script` (see `initramfs`). Skips the test where a guest cannot be had."""
+    """Boot a guest and run `script` (see `initramfs`). Skip the test if no guest can run here."""
     try:
         found = parts()
     except Missing as missing:
@@ -220,12 +223,12 @@ def running(folder: Path, script: str, plan: Plan) -> Iterator[Guest]:
         try:
             yield guest
         finally:
-            qemu.terminate()  # `timeout` hands it on
+            qemu.terminate()  # `timeout` forwards the signal
             guest.await_end()
 
 
 def run(folder: Path, script: str, plan: Plan) -> Guest:
-    """The same until the guest's end."""
+    """Like `running`, but wait until the guest ends."""
     with running(folder, script, plan) as guest:
         guest.await_end()
     return guest
@@ -237,7 +240,7 @@ def _network(ports: tuple[int, ...]) -> list[str]:
 
 
 def _with_dependencies(modules: Path, wanted: tuple[str, ...]) -> Iterator[Path]:
-    """Files of the modules, each after those it needs. What is built into the kernel has none."""
+    """Return the modules' files, each after its dependencies. Built-in modules have no file."""
     files = {path.name.partition(".ko")[0]: path for path in modules.rglob("*.ko")}
     seen: set[str] = set()
 
@@ -254,7 +257,7 @@ def _with_dependencies(modules: Path, wanted: tuple[str, ...]) -> Iterator[Path]
 
 
 def _needs(module: Path) -> list[str]:
-    """From the module's own section .modinfo: `depends=a,b`."""
+    """Return the module's dependencies, from `depends=a,b` in its .modinfo section."""
     data = module.read_bytes()
     begin = data.find(b"\0depends=")
     if begin < 0:

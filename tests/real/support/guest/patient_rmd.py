@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""rmd whose workers may take ten times as long before they count as hung: they do in a guest on a busy host.
+"""An rmd with ten times longer hang deadlines, which workers need in a guest on a busy host.
 
-Workers are forked from rmd's image, and so find what is changed here.
+Workers are forked from rmd's image, so they inherit these changes.
 """
 
 from __future__ import annotations
