@@ -21,7 +21,8 @@ from ha.cib.language.values import boolean, integer, milliseconds
 from ha.cib.model.resource_tree import inline_references
 from ha.cib.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
 from ha.crm.model.priorities import priorities
-from ha.crm.model.unmanaged import blocking_operations, left_running, stops_that_may_fail, ties
+from ha.crm.model.ties import ties
+from ha.pe.model.blocking import Blocking, read_blocking
 from ha.pe.model.commitments import POLICIES, StopCommitment, strictest_policy
 from ha.pe.model.relevant_attributes import attributes_named
 from ha.stonith.model.configuration import parse_configuration
@@ -74,6 +75,7 @@ class Configuration(Struct, frozen=True):
     blocking: frozenset[tuple[str, str]] = frozenset()
     """The primitive id and name of each operation with on-fail=block. The name "" stands for all operations."""
     stops_that_may_fail: frozenset[str] = frozenset()
+    """The primitives whose stop has on-fail=ignore."""
     bundles: tuple[str, ...] = ()
     may_manage_nothing: bool = False
     """maintenance-mode is true, or a rule could make it true."""
@@ -91,12 +93,8 @@ class Configuration(Struct, frozen=True):
         """Return the primitives that these failures keep from being stopped. A failure is a primitive id and an
         operation.
         """
-        blocked = (
-            name
-            for name, task in failures
-            if not self.blocking.isdisjoint([(name, task), (name, "")])
-            or (task == "stop" and not self.stonith_enabled and name not in self.stops_that_may_fail)
-        )
+        settings = Blocking(operations=self.blocking, ignored_stops=self.stops_that_may_fail)
+        blocked = (name for name, task in failures if settings.may_block(name, task, self.stonith_enabled))
         return frozenset[str]().union(*{self.tied.get(name, frozenset([name])) for name in blocked})
 
     def has(self, primitive_id: str) -> bool:
@@ -156,8 +154,7 @@ class _Structure(NamedTuple):
     referenced_attributes: frozenset[str]
     left_running: frozenset[str]
     tied: Mapping[str, frozenset[str]]
-    blocking: frozenset[tuple[str, str]]
-    stops_that_may_fail: frozenset[str]
+    blocking: Blocking
     priorities: Mapping[str, int]
     sbd_devices: frozenset[str]
 
@@ -173,16 +170,16 @@ def _structure_of(configuration: etree._Element) -> _Structure:
 def _structure(sections: bytes, cut_off: int) -> _Structure:
     text = b"<configuration>%s</configuration>" % sections
     configuration = parse_own(text)
+    blocking = read_blocking(configuration)  # before inlining, to resolve references as the scheduler does
     inline_references(configuration)
     tied = ties(configuration)
     return _Structure(
         longest_stop_chain_ms(configuration, cut_off),
         longest_probe_ms(configuration),
         frozenset(attributes_named(configuration)),
-        left_running(configuration, tied),
+        frozenset[str]().union(*{tied[name] for name in blocking.unmanaged}),
         tied,
-        blocking_operations(configuration),
-        stops_that_may_fail(configuration),
+        blocking,
         priorities(configuration),
         frozenset(device.id for device in sbd_devices(parse_configuration(text))) if b"sbd" in text else frozenset(),
     )
@@ -226,8 +223,8 @@ def read_configuration(configuration: etree._Element) -> Configuration:
         ),
         left_running=structure.left_running,
         tied=structure.tied,
-        blocking=structure.blocking,
-        stops_that_may_fail=structure.stops_that_may_fail,
+        blocking=structure.blocking.operations,
+        stops_that_may_fail=structure.blocking.ignored_stops,
         bundles=tuple(bundle.get("id", "") for bundle in configuration.iterfind("resources/bundle")),
         priority_fencing_delay_ms=flag.time_ms("priority-fencing-delay", 0),
         priorities=structure.priorities,

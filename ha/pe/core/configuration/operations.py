@@ -4,18 +4,23 @@
 from __future__ import annotations
 
 from ha.cib.language.dates import parse_moment
-from ha.cib.language.element import Element, attribute_values
-from ha.cib.language.values import INT_MAX, boolean, interval_ms, milliseconds, ms_to_s
+from ha.cib.language.element import Element
+from ha.cib.language.values import INT_MAX, interval_ms, milliseconds, ms_to_s
 from ha.pe.model.action import OnFail
 from ha.pe.model.cluster import Place, Resource
 from ha.pe.model.enums import Requires
+from ha.pe.model.operation_rules import (
+    default_reaction,
+    is_enabled,
+    match_operation,
+    named_reaction,
+    own_meta,
+    settle_on_fail,
+)
 from ha.pe.model.roles import Role
 
 DEFAULT_TIMEOUT_MS = 20_000
 """The timeout of an operation that has none configured."""
-
-_STOP_ON_FAIL_REFUSED = ("standby", "demote", "stop")
-_PROMOTED_NAMES = ("promoted", "master")
 
 
 def is_probe(task: str | None, interval: int) -> bool:
@@ -26,39 +31,20 @@ def is_fencing_class(resource: Resource) -> bool:
     return (resource.xml.get("class") or "").lower() == "stonith"
 
 
-def _enabled(operation: Element) -> bool:
-    return boolean(operation.get("enabled")) is not False
-
-
-def _exact(resource: Resource, task: str, interval: int, include_disabled: bool) -> Element | None:
-    for operation in resource.operations:
-        if operation.get("name") != task or (not include_disabled and not _enabled(operation)):
-            continue
-        if interval_ms(operation.get("interval")) == interval:
-            return operation
-    return None
-
-
 def find_operation(resource: Resource, task: str, interval: int, include_disabled: bool = True) -> Element | None:
-    """Return the resource's <op> element with this name and interval, or None.
-
-    An operation named "migrate" is the fallback for both migrate_to and migrate_from.
-    """
-    found = _exact(resource, task, interval, include_disabled)
-    if found is None and task in ("migrate_to", "migrate_from"):
-        found = _exact(resource, "migrate", 0, include_disabled)
-    return found
+    """Return the resource's <op> element that applies to this task and interval, or None."""
+    return match_operation(resource.operations, task, interval, include_disabled)
 
 
 def find_notify_operation(resource: Resource) -> Element | None:
-    return _exact(resource, "notify", 0, True)
+    return find_operation(resource, "notify", 0)
 
 
 def _most_frequent_monitor(resource: Resource) -> Element | None:
     best: Element | None = None
     best_ms = 0
     for operation in resource.operations:
-        if operation.get("name") != "monitor" or not _enabled(operation):
+        if operation.get("name") != "monitor" or not is_enabled(operation):
             continue
         interval = interval_ms(operation.get("interval"))
         if interval > 0 and (best is None or interval < best_ms):
@@ -89,10 +75,7 @@ def _read_meta(
     given.agent = resource.xml.get("type")
     given.op_name = task
     given.op_interval_ms = interval
-    meta: dict[str, str] = {}
-    if config is not None:
-        cluster.read_attributes(config, "meta_attributes", meta, given)
-        meta.update(attribute_values(config))
+    meta = own_meta(config, lambda holder, values: cluster.read_attributes(holder, "meta_attributes", values, given))
     if is_probe(task, interval) and "timeout" not in meta:
         monitor = _most_frequent_monitor(resource)
         timeout = None if monitor is None else monitor.get("timeout")
@@ -112,7 +95,7 @@ def _read_meta(
     if timeout_ms is None or timeout_ms <= 0:
         timeout_ms = DEFAULT_TIMEOUT_MS
     meta["timeout"] = str(min(timeout_ms, INT_MAX))
-    _validate_on_fail(resource, task, config, meta)
+    settle_on_fail(resource.operations, task, config, meta)
     _set_start_delay(resource, interval, meta)
     return meta
 
@@ -135,40 +118,6 @@ def _set_start_delay(resource: Resource, interval: int, meta: dict[str, str]) ->
     meta["start-delay"] = str(delay_s * 1000)
 
 
-def _validate_on_fail(resource: Resource, task: str, config: Element | None, meta: dict[str, str]) -> None:
-    value = meta.get("on-fail")
-    word = None if value is None else value.lower()
-    if task == "stop" and word in _STOP_ON_FAIL_REFUSED:
-        del meta["on-fail"]
-        return
-    if task == "demote" and value is None:
-        _inherit_promoted_monitor(resource, meta)
-        return
-    if task == "lrm_delete" and word != "ignore":
-        meta["on-fail"] = "ignore"
-        return
-    if word == "demote":
-        name = None if config is None else config.get("name")
-        if name == "promote":
-            return
-        if config is None or name != "monitor" or not _recurs_when_promoted(config):
-            del meta["on-fail"]
-
-
-def _recurs_when_promoted(operation: Element) -> bool:
-    return interval_ms(operation.get("interval")) > 0 and (operation.get("role") or "").lower() in _PROMOTED_NAMES
-
-
-def _inherit_promoted_monitor(resource: Resource, meta: dict[str, str]) -> None:
-    # A demote without on-fail inherits it from the monitor for the promoted role.
-    for operation in resource.operations:
-        on_fail = operation.get("on-fail")
-        if on_fail is None or operation.get("name") != "monitor" or not _recurs_when_promoted(operation):
-            continue
-        if _enabled(operation) and on_fail.lower() != "demote":
-            meta["on-fail"] = on_fail
-
-
 def requirement(resource: Resource, task: str) -> Requires:
     """Return what the task requires of the cluster: quorum, fencing or nothing. Only start and promote require
     anything.
@@ -180,23 +129,11 @@ def requirement(resource: Resource, task: str) -> Requires:
     return Requires.QUORUM if resource.needs_quorum else Requires.NOTHING
 
 
-_ON_FAIL_WORDS = {
-    "block": OnFail.BLOCK,
-    "standby": OnFail.STANDBY_NODE,
-    "ignore": OnFail.IGNORE,
-    "nothing": OnFail.IGNORE,
-    "migrate": OnFail.BAN,
-    "stop": OnFail.STOP,
-    "restart": OnFail.RESTART,
-    "demote": OnFail.DEMOTE,
-}
-
-
 def reaction(resource: Resource, task: str, interval: int, value: str | None) -> OnFail:
     """Return the reaction to a failure of this operation: the on-fail `value` if valid here, else the default."""
     cluster = resource.cluster
     word = None if value is None else value.lower()
-    chosen = _ON_FAIL_WORDS.get(word) if word is not None else None
+    chosen = named_reaction(value)
     if word == "fence":
         chosen = OnFail.FENCE_NODE if cluster.fencing_enabled else OnFail.STOP
     elif word == "restart-container" and resource.launcher is not None:
@@ -213,9 +150,7 @@ def reaction(resource: Resource, task: str, interval: int, value: str | None) ->
         return OnFail.RESTART_CONTAINER
     if remote_reset:
         return OnFail.RESET_REMOTE if resource.managed else OnFail.STOP
-    if task == "stop":
-        return OnFail.FENCE_NODE if cluster.fencing_enabled else OnFail.BLOCK
-    return OnFail.RESTART
+    return default_reaction(task, cluster.fencing_enabled)
 
 
 def role_after_failure(resource: Resource, task: str, on_fail: OnFail) -> Role:

@@ -3,20 +3,23 @@
 
 from __future__ import annotations
 
-from copy import deepcopy
-
 from ha.cib.language import scores
-from ha.cib.language.element import Element, attribute_values, children
+from ha.cib.language.element import Element, children
 from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import boolean, integer, interval_ms, is_true
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.placement.node_scores import SYMMETRIC_DEFAULT, add_score_everywhere
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.enums import MultiplyActive
+from ha.pe.model.resource_rules import (
+    INSTANCE_NUMBER,
+    inherit_meta,
+    is_in_maintenance,
+    is_managed,
+    merge_template,
+    operations_of,
+)
 from ha.pe.model.roles import Role, parse_role
-
-INSTANCE_NUMBER = "clone"
-"""The XML attribute that a clone sets on each copy of its child to give it an instance number."""
 
 _MULTIPLY_ACTIVE = {
     "stop_only": MultiplyActive.STOP,
@@ -45,11 +48,7 @@ def unpack_resource(cluster: Cluster, element: Element, parent: Resource | None)
         return None
     number = xml.get(INSTANCE_NUMBER)
     resource = kind(cluster, id if number is None else f"{id}:{number}", xml, element, parent)
-    operations = xml.find("operations")
-    if operations is not None:
-        resolved = cluster.document.resolve(operations)
-        if resolved is not None:
-            resource.operations = children(resolved, "op")
+    resource.operations = operations_of(xml, cluster.document.resolve)
     if number is not None:
         resource.meta[INSTANCE_NUMBER] = number
     _read_meta(resource)
@@ -81,13 +80,6 @@ def unpack_resource(cluster: Cluster, element: Element, parent: Resource | None)
 # Templates ---------------------------------------------------------------------------------------------------------
 
 
-def _operation_identity(operation: Element) -> tuple[str | None, str]:
-    role = operation.get("role")
-    if role is None or role.lower() in ("started", "unpromoted", "slave"):
-        role = "Unknown"
-    return operation.get("name"), role
-
-
 def _with_template(cluster: Cluster, element: Element) -> Element | None:
     reference = element.get("template")
     if reference is None:
@@ -98,65 +90,36 @@ def _with_template(cluster: Cluster, element: Element) -> Element | None:
     template = None
     if section is not None:
         template = next((t for t in children(section, "template") if t.get("id") == reference), None)
-    if template is None:
-        return None
-    merged = deepcopy(template)
-    merged.tag = element.tag
-    merged.set("id", element.get("id") or "")
-    number = element.get(INSTANCE_NUMBER)
-    if number is not None:
-        merged.set(INSTANCE_NUMBER, number)
-    from_template = merged.find("operations")
-    own: Element | None = None
-    for child in element:
-        added = deepcopy(child)
-        merged.append(added)
-        if own is None and added.tag == "operations":
-            own = added
-    if from_template is not None and own is not None:
-        known = {_operation_identity(operation) for operation in own}
-        for operation in from_template:
-            if _operation_identity(operation) not in known:
-                own.append(deepcopy(operation))
-        merged.remove(from_template)
-    return merged
+    return None if template is None else merge_template(element, template)
 
 
 # Meta-attributes ---------------------------------------------------------------------------------------------------
 
 
-def _fill(meta: dict[str, str], more: dict[str, str]) -> None:
-    for name, value in more.items():
-        if value.lower() != "#default" and name not in meta:
-            meta[name] = value
-
-
 def _read_meta(resource: Resource) -> None:
-    cluster = resource.cluster
-    meta = resource.meta
-    xml = resource.xml
-    _fill(meta, attribute_values(xml))
+    cluster, xml = resource.cluster, resource.xml
     given = cluster.rule_input()
     given.standard = xml.get("class")
     given.provider = xml.get("provider")
     given.agent = xml.get("type")
-    cluster.read_attributes(xml, "meta_attributes", meta, given)
-    if resource.parent is not None:
-        inherited: dict[str, str] = {}
-        level: Resource | None = resource.parent
-        while level is not None:
-            cluster.read_attributes(level.xml, "meta_attributes", inherited, given)
-            level = level.parent
-        _fill(meta, inherited)
-    cluster.read_attributes(cluster.rsc_defaults, "meta_attributes", meta, given)
-    if resource.parent is not None:
-        _fill(meta, resource.parent.meta)
+    ancestors = []
+    level = resource.parent
+    while level is not None:
+        ancestors.append(level.xml)
+        level = level.parent
+    inherit_meta(
+        resource.meta,
+        xml,
+        ancestors,
+        cluster.rsc_defaults,
+        {} if resource.parent is None else resource.parent.meta,
+        lambda holder, values: cluster.read_attributes(holder, "meta_attributes", values, given),
+    )
 
 
 def _read_flags(resource: Resource) -> bool:
     """Set the resource's flags from its meta-attributes. Return True if it is the connection to a guest node."""
     cluster, meta, xml = resource.cluster, resource.meta, resource.xml
-    resource.managed = not cluster.in_maintenance
     critical = meta.get("critical")
     resource.critical = critical is None or is_true(critical)
     resource.notify = is_true(meta.get("notify"))
@@ -167,12 +130,8 @@ def _read_flags(resource: Resource) -> bool:
         remote = not guest
     migrate = meta.get("allow-migrate")
     resource.migratable = remote if migrate is None else is_true(migrate)
-    managed = meta.get("is-managed")
-    if managed is not None and managed.lower() != "default":
-        resource.managed = is_true(managed)
-    if is_true(meta.get("maintenance")) or cluster.in_maintenance:
-        resource.managed = False
-        resource.maintenance = True
+    resource.managed = is_managed(meta) and not cluster.in_maintenance
+    resource.maintenance = is_in_maintenance(meta) or cluster.in_maintenance
     if resource.top.is_clone:
         resource.unique = _is_unique(resource)
         resource.promotable = is_true(meta.get("promotable"))

@@ -13,7 +13,7 @@ from ha.cib.language.values import integer_at_least, is_true
 from ha.pe.core.actions import probes
 from ha.pe.core.actions.orders import order_starts, order_stops, order_tasks
 from ha.pe.core.configuration.digests import meta_name
-from ha.pe.core.configuration.resources import INSTANCE_NUMBER, flag_value, unpack_resource
+from ha.pe.core.configuration.resources import flag_value, unpack_resource
 from ha.pe.core.constraints import colocation as colocations
 from ha.pe.core.constraints import location as locations
 from ha.pe.core.instances import collective_actions, distribution, notifications, order, promotion
@@ -23,6 +23,7 @@ from ha.pe.model.cluster import Action, CandidateTable, Colocation, Location, No
 from ha.pe.model.collection import CloneBase
 from ha.pe.model.enums import Discovery
 from ha.pe.model.resource import MAX_INSTANCES
+from ha.pe.model.resource_rules import INSTANCE_NUMBER
 from ha.pe.model.roles import Role
 
 

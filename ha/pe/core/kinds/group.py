@@ -12,7 +12,7 @@ from ha.cib.language.values import is_true
 from ha.pe.core.actions import probes, relations
 from ha.pe.core.actions.operations import resource_pseudo_action, set_next_role
 from ha.pe.core.actions.orders import order_starts, order_stops, order_tasks
-from ha.pe.core.configuration.resources import INSTANCE_NUMBER, flag_value, unpack_resource
+from ha.pe.core.configuration.resources import flag_value, unpack_resource
 from ha.pe.core.constraints import colocation as colocations
 from ha.pe.core.constraints import location as locations
 from ha.pe.core.placement import colocation_scores
@@ -34,6 +34,7 @@ from ha.pe.model.action import (
 )
 from ha.pe.model.cluster import Action, Candidate, CandidateTable, Colocation, Location, Node, Place, Resource
 from ha.pe.model.collection import Collection
+from ha.pe.model.resource_rules import INSTANCE_NUMBER
 from ha.pe.model.roles import Role
 
 _PSEUDO_TASKS = ("start", "running", "stop", "stopped")
