@@ -93,9 +93,9 @@ class Troubled:
         for name in world.dcs():
             crmd = world.nodes[name].crmd
             assert crmd is not None
-            view = crmd.context.view_id
+            view = crmd.member.membership.view_id
             assert view is not None
-            first = self.leaders.setdefault((view, crmd.election.term), name)
+            first = self.leaders.setdefault((view, crmd.member.role.term), name)
             assert first == name, f"{first} and {name} are DC of {view} in one term"
 
     def heal(self) -> None:
