@@ -11,8 +11,6 @@ import os
 import sys
 from pathlib import Path
 
-from msgspec import Struct
-
 from ha.saved_text import ConfigError, decoded
 
 MAX_NODE_NAME_LENGTH = 100  # heartbeat's own limit
@@ -29,11 +27,26 @@ class RootError(ValueError):
     """The root directory or the node's name is unusable. The message gives the cause and the remedy."""
 
 
-class Root(Struct, frozen=True):
-    """The paths of one node."""
+class Root:
+    """The paths of one node. Roots with the same prefix are equal.
 
-    prefix: str
-    """The root directory, or "" for the machine's own paths."""
+    It is not a Struct, because release 0.1.0 offered an ordinary class, which programs may subclass.
+    """
+
+    __slots__ = ("prefix",)
+
+    def __init__(self, prefix: str) -> None:
+        self.prefix = prefix
+        """The root directory, or "" for the machine's own paths."""
+
+    def __repr__(self) -> str:
+        return f"Root({self.prefix!r})"
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Root) and other.prefix == self.prefix
+
+    def __hash__(self) -> int:
+        return hash(self.prefix)
 
     @classmethod
     def choose(cls, option: str | os.PathLike[str] | None = None) -> Root:

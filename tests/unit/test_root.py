@@ -26,3 +26,11 @@ def test_without_access_to_the_run_directory_the_host_name_is_used(tmp_path: Pat
     root = Root(str(tmp_path))
     root.run_dir.mkdir(parents=True, mode=0)
     assert root.node_name() == os.uname().nodename.lower()
+
+
+def test_a_program_can_subclass_root_as_in_the_first_release() -> None:
+    class Named(Root):
+        def __init__(self, name: str) -> None:
+            super().__init__(f"/srv/{name}")
+
+    assert Named("a") == Root("/srv/a") and repr(Named("a")) == "Root('/srv/a')"

@@ -8,6 +8,7 @@ from typing import Annotated
 
 from litestar import Router, get, post
 from litestar.handlers import HTTPRouteHandler
+from litestar.params import FromPath
 from msgspec import Meta, Struct
 
 from ha.cib.language.node_names import node_key
@@ -57,7 +58,7 @@ def playground_routes(place: Layout, chooser: Chooser) -> Router:
 
     def node_route(verb: str, order: str) -> HTTPRouteHandler:
         @post(f"/nodes/{{name:str}}/{verb}", status_code=200, summary=f"{verb.replace('-', ' ').capitalize()} a node")
-        async def change_power(name: str) -> PlaygroundState:
+        async def change_power(name: FromPath[str]) -> PlaygroundState:
             node = known(name)
             return await state_after(lambda: control.order(place, f"{order} {node}"))
 
