@@ -33,10 +33,9 @@ from datetime import datetime
 from functools import partial
 from typing import Literal, TypeAlias
 
-from ha.rmd.core.dc.restarts import WELL_MS
-
 from ha.crm.core.member.engines import ENGINES
 from ha.ipc.links import WORKERS
+from ha.rmd.core.restarts import WELL_MS
 from tests.real.support import cluster
 from tests.real.support.cpu_hogs import hogs
 from tests.real.support.waiting import wait_for
