@@ -85,7 +85,8 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="ha-bench-", dir="/tmp") as folder:
         place = cluster.up(Path(folder) / "d", 3, options.profile, lambda text: None)
         try:
-            demo.load_example(place, port)
+            (Path(place.folder) / demo.EXAMPLE).write_text(demo.example(port))
+            demo.command(place, place.nodes[0], f"ha apply {demo.EXAMPLE}")
             demo.await_served(url)
             cluster.await_cluster(place, place.nodes)
             recoveries = [recover(place, url) for _ in range(options.reps)]
