@@ -21,7 +21,7 @@ def outermost(configuration: etree._Element) -> Iterator[etree._Element]:
             yield element
 
 
-def homes(configuration: etree._Element) -> dict[str, list[str]]:
+def outermost_ids(configuration: etree._Element) -> dict[str, list[str]]:
     """Map each resource, template and tag id that a constraint may use to the ids of the outermost resources
     it covers.
     """

@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from ha.cib.language.parse import parse
 from ha.cib.language.values import boolean, integer, interval_ms
-from ha.cib.model.resource_tree import CONTAINERS, homes, inline_references, outermost, templates
+from ha.cib.model.resource_tree import CONTAINERS, inline_references, outermost, outermost_ids, templates
 
 DEFAULT_STOP_TIMEOUT_MS = 20_000  # Pacemaker's default-action-timeout
 
@@ -42,7 +42,7 @@ def longest_stop_chain_ms(configuration: etree._Element, cut_off: int = 1) -> in
         top.get("id", ""): _weight_ms(top, timeouts) * _sequential_instances(top, cut_off)
         for top in outermost(configuration)
     }
-    return max(_longest_paths(weights, _orders(configuration, homes(configuration))).values(), default=0)
+    return max(_longest_paths(weights, _orders(configuration, outermost_ids(configuration))).values(), default=0)
 
 
 def stop_order(cib: bytes) -> StopOrder:
@@ -51,7 +51,7 @@ def stop_order(cib: bytes) -> StopOrder:
     assert configuration is not None, "the schema asks for it"
     inline_references(configuration)
     timeouts = _Timeouts(configuration)
-    edges = _orders(configuration, homes(configuration))
+    edges = _orders(configuration, outermost_ids(configuration))
     timeouts_ms: dict[str, dict[str, int]] = {}
     for top in outermost(configuration):
         parts = {part.get("id", ""): part for part in top.iter("primitive")}

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from lxml import etree
 
-from ha.cib.model.resource_tree import homes, outermost
+from ha.cib.model.resource_tree import outermost, outermost_ids
 
 LINKS = ("rsc_order", "rsc_colocation")
 ENDS = ("first", "then", "rsc", "with-rsc")
@@ -21,7 +21,7 @@ def ties(configuration: etree._Element) -> dict[str, frozenset[str]]:
     """Return for each primitive its connected component: itself, and all primitives linked to it by groups or
     constraints.
     """
-    tops, home = {top.get("id", ""): top for top in outermost(configuration)}, homes(configuration)
+    tops, home = {top.get("id", ""): top for top in outermost(configuration)}, outermost_ids(configuration)
     together = {name: [name] for name in tops}
     for ends in _links(configuration):
         named = [name for end in ends for name in home.get(end, ())]
