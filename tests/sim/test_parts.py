@@ -75,7 +75,7 @@ def test_the_configuration_syntax_compiles_to_cib_xml() -> None:
         ("group g nobody", "nobody is not defined"),
         ("primitive web", "values to unpack"),
         ("location l web inf n1", "invalid score"),
-        ("primitive web lsb:web params x", "no NAME=VALUE"),
+        ("primitive web lsb:web params x", "expected NAME=VALUE"),
     ],
 )
 def test_invalid_syntax_is_reported(line: str, reason: str) -> None:

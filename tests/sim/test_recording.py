@@ -84,13 +84,13 @@ class Stranger(msgspec.Struct):
 
 
 def test_foreign_types_are_refused_in_writing_and_reading() -> None:
-    with pytest.raises(RecordingError, match="no type of ours"):
+    with pytest.raises(RecordingError, match="not a type of the package ha"):
         frame(Step(1, Finished("x", Stranger(1)), []))
     body = msgspec.msgpack.encode(["object", "subprocess:Popen", "true"])
-    with pytest.raises(RecordingError, match="no type of ours"):
+    with pytest.raises(RecordingError, match="not a type of the package ha"):
         list(read(len(body).to_bytes(4) + body))
     body = msgspec.msgpack.encode(["object", "ha.recording:frame", 1])
-    with pytest.raises(RecordingError, match="no type"):
+    with pytest.raises(RecordingError, match="not a type"):
         list(read(len(body).to_bytes(4) + body))
 
 

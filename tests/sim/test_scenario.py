@@ -66,7 +66,7 @@ def test_a_different_trace_is_reported_at_its_first_difference(old: str, new: st
     [
         ("start n1", "first command must be"),
         ("cluster 0", "1 to 128"),
-        ("cluster 2\ndance", "no command"),
+        ("cluster 2\ndance", "unknown command"),
         ("  continued", "begins with a continuation"),
         ("cluster 1\nstart n1\nexpect web on n1", "web is on no node"),
     ],

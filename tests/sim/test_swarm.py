@@ -112,7 +112,7 @@ def test_replay_of_a_good_seed() -> None:
     [
         ((), 64, "COMMAND"),
         (("swarm", "--seeds", "9..1"), 64, "is empty"),
-        (("swarm", "--seeds", "many"), 64, "no range of seeds"),
+        (("swarm", "--seeds", "many"), 64, "invalid seeds"),
         (("scenario", "nowhere.txt"), 66, "nowhere.txt: No such file"),
         (("scenario", "README.md"), 65, "README.md"),
         (("recording", "nowhere.recording"), 66, "No such file"),
