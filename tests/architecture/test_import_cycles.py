@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The contract against import cycles finds one."""
 
-from grimp import ImportGraph
-
-from tests.architecture.import_cycles import find_cycle
+import pytest
 
 
 def test_a_cycle_is_found_only_once_it_is_closed():
-    graph = ImportGraph()
+    reason = "`make minimum` does not install import-linter"
+    graph = pytest.importorskip("grimp", reason=reason).ImportGraph()
+    find_cycle = pytest.importorskip("tests.architecture.import_cycles", reason=reason).find_cycle
     graph.add_import(importer="a", imported="b")
     graph.add_import(importer="b", imported="c")
     assert find_cycle(graph) == []
