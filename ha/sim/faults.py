@@ -256,7 +256,7 @@ def isolate_node(context: FaultContext) -> None:
 
 
 def heal_link(context: FaultContext, one: str, other: str) -> None:
-    context.cluster.world.log("network", "operator", f"mend {one} <-> {other}")
+    context.cluster.world.log("network", "operator", f"heal {one} <-> {other}")
     context.cluster.world.network.heal(one, other)
     context.cluster.world.network.heal(other, one)
 

@@ -206,7 +206,7 @@ def _kill(context: FaultContext, node: Node, worker: str) -> None:
 
 def regroup(context: FaultContext) -> None:
     """Replace the current partition by another, without a moment in which all nodes are connected."""
-    context.cluster.world.log("network", "operator", "mend all")
+    context.cluster.world.log("network", "operator", "heal all")
     context.cluster.world.network.heal_all()
     split(context)
 

@@ -86,7 +86,6 @@ class NodeRecord(Struct):
     """No entry in the history has a higher call id."""
     failed: set[str] = set()
     """The resources that may have a last_failure entry."""
-    transient: bool = False
     shutting_down: bool = False
     """The attribute `shutdown` may be set, which makes the scheduler assume that the node is shutting down cleanly."""
     maintenance: set[str] = set()
@@ -218,7 +217,6 @@ class Status:
                 id=state.get("id", uname),
                 name=uname,
                 unread=b"" if history is None else etree.tostring(history),
-                transient=state.find("transient_attributes") is not None,
                 shutting_down=state.find(f"transient_attributes//nvpair[@name='{SHUTDOWN}']") is not None,
             )
             record.attributes = {str(n): str(v) for n, v in state.attrib.items() if n not in ("id", "uname")}
@@ -342,7 +340,7 @@ class Status:
         record = self.nodes.get(uname)
         if record is None:
             return False
-        record.transient = record.shutting_down = False
+        record.shutting_down = False
         record.maintenance.clear()
         self._delete(f"{_state_path(uname)}/transient_attributes")
         return True

@@ -14,7 +14,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.losses import Losses
 from ha.crm.core.member.membership import Membership
 from ha.crm.model.status import NodeRecord
-from ha.machine import Instant, Keep
+from ha.machine import Keep
 
 RECORD = "cold-start-over"
 """The name of the file that holds the node incarnation in which `initdead` has passed."""
@@ -67,7 +67,7 @@ class ColdStart:
         """Return True if all knowledge of the node may come from the CIB that this node read from disk at boot."""
         return node not in self._seen and self._ended_before_start_in != self._node_incarnation
 
-    def remaining_ms(self, status: Mapping[str, NodeRecord]) -> Instant:
+    def remaining_ms(self, status: Mapping[str, NodeRecord]) -> int:
         """Return how much longer scheduling must wait for unseen nodes, or 0."""
         if (self._ended_in and self._node_incarnation == self._ended_in) or not self.unseen_nodes(status):
             return 0
