@@ -17,6 +17,7 @@ from ha.crm.msg import AddNode, Cleanup, Done, GetState, RemoveNode, State
 from ha.machine import Message
 from ha.sim.agents import Misbehaviour
 from ha.sim.configuration import node_ids
+from ha.sim.host import Slowness
 from ha.sim.node import Node
 from ha.sim.power import SwitchFault
 from ha.sim.process import Process
@@ -117,6 +118,13 @@ class Cluster:
         if process.frozen:
             self.node(node).supervisor.thawed(process)
             process.thaw()
+
+    def slow_down(self, node: str, worker: str, slowness: Slowness) -> None:
+        """Make every step of this worker cost virtual time from now on."""
+        kinds = self.world.installation.kinds
+        if worker not in kinds:
+            raise OperatorError(f"there is no worker {worker}; there are {', '.join(kinds)}")
+        self.node(node).host.slow_workers[worker] = slowness
 
     def cut(self, one: str, other: str, *, both_ways: bool = True, medium: str = "") -> None:
         self.node(one), self.node(other)

@@ -10,8 +10,16 @@ from ha.sim.clock import NodeClock
 from ha.sim.disk import Disk
 
 
+class Slowness(Struct, frozen=True):
+    """The virtual time that a slow worker needs, during which its events queue up."""
+
+    step_us: int
+    effect_us: int = 0
+    """Added to a step for each of its effects."""
+
+
 class Host(Struct, eq=False):
-    """Only the disk and the error of the wall clock survive a power cut."""
+    """Only the disk, the error of the wall clock and the slowness survive a power cut."""
 
     name: str
     disk: Disk
@@ -19,6 +27,8 @@ class Host(Struct, eq=False):
     clock: NodeClock = field(default_factory=NodeClock)
     memory: dict[str, object] = {}
     """Shared memory and the run directory: they outlive every worker, and are lost with the power."""
+    slow_workers: dict[str, Slowness] = {}
+    """By the worker's name. It applies to restarted processes too."""
     powered: bool = False
     paused: bool = False
     """The whole machine is frozen, like a suspended guest: time passes, but no process runs."""

@@ -7,6 +7,8 @@ Rules:
   effects, including those of later steps, until the disk has the data. Steps continue meanwhile.
 * The process can die between any two effects (`crash_after`).
 * A frozen process takes no step and carries out no effect. Its events wait.
+* A slow process (`Host.slow_workers`) is busy after each step. Its timers overtake its waiting messages, as they
+  overtake the unread contents of real sockets.
 """
 
 from __future__ import annotations
@@ -66,8 +68,9 @@ class ProcessHooks(Protocol):
 
 
 class Parent(Protocol):
-    """The supervisor of a process. Both methods must remove the process from the process table."""
+    """The supervisor of a process. `died` and `exited` must remove the process from the process table."""
 
+    def on_busy(self, process: Process, duration_us: int) -> None: ...
     def died(self, process: Process) -> None: ...
     def exited(self, process: Process) -> None: ...
 
@@ -111,6 +114,7 @@ class Process:
         self._turn: Ticket | None = None
         self._writing = False
         self._last_now = 0
+        self._busy_until_us = 0
 
     def __repr__(self) -> str:
         return self.label
@@ -166,7 +170,8 @@ class Process:
 
     def _want_turn(self) -> None:
         if self._turn is None and self._inbox and self.alive and not self.frozen and not self.host.paused:
-            self._turn = self.env.agenda.after(STEP_US, self._take_turn)
+            agenda = self.env.agenda
+            self._turn = agenda.after(max(STEP_US, self._busy_until_us - agenda.now_us), self._take_turn)
 
     def _take_turn(self) -> None:
         self._turn = None
@@ -196,6 +201,10 @@ class Process:
         effects = self.machine.step(event, now)
         assert isinstance(effects, list), f"{self!r} returned {type(effects).__name__}, not a list of effects"
         self._hooks.stepped(self, event, effects)
+        if slowness := self.host.slow_workers.get(self.name):
+            duration_us = slowness.step_us + slowness.effect_us * len(effects)
+            self._busy_until_us = self.env.agenda.now_us + duration_us
+            self._parent.on_busy(self, duration_us)
         self._outbox.extend(effects)
         self.ending = self.ending or isinstance(event, Stopping)
         self.carry_out()
@@ -267,7 +276,12 @@ class Process:
 
     def _expire(self, timer: str) -> None:
         self._timers[timer] = None  # expired, but the core has not received Fired yet
-        self.post(Fired(timer))
+        if self.name in self.host.slow_workers:
+            first_message = next((at for at, e in enumerate(self._inbox) if not isinstance(e, Fired)), len(self._inbox))
+            self._inbox.insert(first_message, Fired(timer))
+            self._want_turn()
+        else:
+            self.post(Fired(timer))
 
     def _disarm(self, effect: Disarm) -> None:
         self._cancel(effect.timer)

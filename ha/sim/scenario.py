@@ -34,6 +34,7 @@ from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster, NotIdle, OperatorError
 from ha.sim.configuration import ConfigurationError, to_xml
 from ha.sim.guarantees import EqualCibs, OneQuorum, SingleInstance
+from ha.sim.host import Slowness
 from ha.sim.power import SwitchFault
 from ha.sim.programs import Program
 from ha.sim.register import Register
@@ -375,6 +376,11 @@ def _loss(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 @verb(r"(?P<what>kill|restart|freeze|thaw) (?P<node>\w+) (?P<worker>\w+)")
 def _signal(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     getattr(scenario.cluster, match["what"])(match["node"], match["worker"])
+
+
+@verb(r"slow (?P<node>\w+) (?P<worker>\w+) to (?P<step>\d+) us a step(?: and (?P<effect>\d+) us an effect)?")
+def _slow_worker(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    scenario.cluster.slow_down(match["node"], match["worker"], Slowness(int(match["step"]), int(match["effect"] or 0)))
 
 
 @verb(r"rmd of (?P<node>\w+) gives (?P<worker>\w+) up")

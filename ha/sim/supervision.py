@@ -275,6 +275,12 @@ class Supervisor:
         ticket = self.env.agenda.after(max(deadline_us - early_us, MS), lambda: self._hung(process))
         self._hang[process] = ticket
 
+    def on_busy(self, process: Process, duration_us: int) -> None:
+        """Kill and restart a worker if the step that it has just begun outlasts its heartbeat deadline."""
+        deadline_us = self._installation.deadline_ms(process.name) * MS
+        if duration_us > deadline_us:
+            self.env.agenda.after(deadline_us, lambda: self._kill_as_hung(process))
+
     def thawed(self, process: Process) -> None:
         ticket = self._hang.pop(process, None)
         if ticket is not None:
@@ -282,7 +288,11 @@ class Supervisor:
 
     def _hung(self, process: Process) -> None:
         self._hang.pop(process, None)
-        if process.alive and process.frozen:
+        if process.frozen:
+            self._kill_as_hung(process)
+
+    def _kill_as_hung(self, process: Process) -> None:
+        if process.alive:
             self.env.log(f"{process!r}", "supervision", "hung beyond its deadline: killed")
             self.died(process)
 
