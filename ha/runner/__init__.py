@@ -1,20 +1,22 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runners: one small process for each agent call, which outlives the worker that requested it.
+"""Runners: small processes that run one agent at a time, and outlive the worker that requested the call.
 
 Problem. A worker (lrmd, stonithd, haresources) may be killed at any moment. That must not interrupt an agent, run it
 twice or lose its result.
 
 Rule. The worker is never the agent's parent, and every step of a job is a file in the spool.
 
-    worker ──job id──► fork server ──fork──► runner ──spawn──► agent (own process group)
-       ▲                                       │
-       └── the runner's pidfd becomes          └── writes its claim and the result
-           readable; the result is read            to the spool
+    worker ──► fork server ──fork──► runner ──spawn──► agent (own process group)
+     ▲ └───────────job id───────────► │ │
+     └── "done", or the runner's exit ┘ └── writes its claim and the result to the spool
+
+A fork of Python costs more than most monitors, so a runner takes further jobs while its agents leave no process behind.
+It never has two at once: its death must not cost more than one call.
 
 * `spool` is the directory of jobs, claims, results and the worker's own records.
 * `server` is the fork server. It is forked before the worker has threads, so later forks are safe and need no exec.
 * `process` is the runner, which starts the agent, limits its time and output, and writes the result.
-* `runners` is the worker's side, which starts, awaits and kills jobs.
+* `runners` is the worker's side, which starts, awaits and kills jobs, and `pool` gives each new job a runner.
 * `places` has the agents' search paths and environment, and `secrets` the parameter values kept out of the CIB.
 
 A job belongs to the process that creates its claim file, which link(2) makes atomic. That is a runner, or a restarted

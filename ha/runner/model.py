@@ -37,6 +37,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     """The (uid, gid) that the agent runs as, without supplementary groups. None keeps the runner's."""
     cgroup: str = ""
     """The directory of the control group that the runner and all its descendants join, or "" for none."""
+    reuse_runner: bool = False
+    """The agent is not meant to leave a process behind. If it leaves none, its runner takes another job."""
 
 
 Fate = Literal["exited", "signalled", "timeout", "not started", "lost", "revoked"]

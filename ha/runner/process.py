@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The runner process: starts one agent, limits its time and output, and writes the result to the spool.
+"""The runner process: starts an agent, limits its time and output, and writes the result to the spool.
 
 A runner leads its own session, which includes the agent. It ignores SIGTERM and similar signals. If it is killed, the
-worker finds a claim without a result and kills the whole session.
+worker finds a claim without a result and kills the whole session. So a runner takes another job only if nothing of the
+last one remains. To know that, it is the subreaper of the agent's descendants (prctl(2)).
 
 Background processes that an agent leaves belong to the resource, and are killed only if the agent timed out. They may
 keep the agent's pipes open, so the job ends when the agent exits, not when the pipes close.
@@ -13,13 +14,13 @@ Sources for the agent's environment: OCF Resource Agent API 1.1; Pacemaker's exe
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import errno
 import os
 import select
 import signal
 import subprocess
 import time
-from typing import NoReturn
 
 import setproctitle
 from msgspec import Struct
@@ -35,11 +36,21 @@ MAX_LAST_READS = 16
 """The number of reads from a pipe after the agent has exited. A background child could keep writing for ever."""
 MAX_POLL_MS = 2**31 - 1
 """The longest timeout that poll(2) accepts, about 25 days. An operation's timeout may be longer."""
+QUICK_AGENT_MS = 50
+"""An agent that exits within this time saves the runner the cost of handling SIGCHLD."""
 KILL_WAIT_MS = 1_000
 """The wait for a killed agent to exit. After it the result is written anyway, as the agent may be in state D."""
 IGNORED_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT, signal.SIGPIPE)
 DEFAULT_SIGNALS = (*IGNORED_SIGNALS, signal.SIGXFSZ)
 """The signals that are reset for the agent. They would stay ignored across exec, and a shell would miss SIGPIPE."""
+PR_SET_CHILD_SUBREAPER = 36
+SPARE_TITLE = "ha-spare-runner"
+"""The process title of a runner without a job."""
+MAX_JOB_ID_BYTES = 512
+DONE = b"done"
+"""A runner's message to the worker: the result is in the spool, and the runner can take another job."""
+
+_prctl = ctypes.CDLL(None).prctl
 
 
 class Capture(Struct):
@@ -154,20 +165,44 @@ def detach() -> Holder:
     return Holder(os.getpid(), own_ticks)
 
 
-def run(spool: Spool, job_id: str, holder: Holder) -> NoReturn:
-    """Claim the job, run its agent, write the result and exit. Call `detach` first.
+def serve(spool: Spool, channel: int) -> None:
+    """Run the jobs whose ids arrive on the socket `channel`, until the worker closes it or a job must be the last.
 
-    The worker ignores the exit code.
+    A restarted worker has no such socket, and waits for the runner's exit.
     """
-    if not spool.claim(job_id, holder):
-        os._exit(1)
-    job = spool.read_job(job_id)
+    holder = detach()
+    os.set_inheritable(channel, False)
     os.umask(0o022)
     os.chdir("/")
+    setproctitle.setproctitle(SPARE_TITLE)
+    with contextlib.suppress(ConnectionError):  # the worker has ended
+        while (job_id := os.read(channel, MAX_JOB_ID_BYTES)) and _run(spool, job_id.decode("ascii"), holder):
+            setproctitle.setproctitle(SPARE_TITLE)
+            os.write(channel, DONE)
+
+
+def _run(spool: Spool, job_id: str, holder: Holder) -> bool:
+    """Claim the job, run its agent and write the result. Return True if the runner can take another job."""
+    if not spool.claim(job_id, holder):
+        return False
+    job = spool.read_job(job_id)
+    wants_reuse = job.reuse_runner and not job.cgroup
+    is_subreaper = _prctl(PR_SET_CHILD_SUBREAPER, int(wants_reuse), 0, 0, 0) == 0 and wants_reuse
     if job.cgroup:
         _join(job.cgroup)
     spool.write_result(job_id, call(job))
-    os._exit(0)
+    return is_subreaper and not _reap_orphans()
+
+
+def _reap_orphans(agent: int = 0) -> bool:
+    """Reap the children that have exited, except `agent`, and return True if a child remains."""
+    try:
+        while (ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)) and ended.si_pid != agent:
+            with contextlib.suppress(ChildProcessError):  # the SIGCHLD handler came first
+                os.waitpid(ended.si_pid, 0)
+    except ChildProcessError:
+        return False
+    return True
 
 
 def _join(cgroup: str) -> None:
@@ -187,9 +222,18 @@ def _join(cgroup: str) -> None:
 
 def call(job: Job) -> End:
     """Run the job's agent until it exits or times out, and return the result."""
+    opened: list[int] = []
+    try:
+        return _call(job, opened)
+    finally:
+        for descriptor in opened:
+            os.close(descriptor)
+
+
+def _call(job: Job, opened: list[int]) -> End:
     started_ms = boottime_ms()
     try:
-        child = _start(job)
+        child = _start(job, opened)
     except OSError as error:
         return End(fate="not started", code=error.errno or errno.EIO, started_ms=started_ms)
     except ValueError:  # a NUL in an argument or in the environment
@@ -210,14 +254,16 @@ def call(job: Job) -> End:
     )
 
 
-def _start(job: Job) -> Child:
+def _start(job: Job, opened: list[int]) -> Child:
     """Start the agent in its own process group, with its input and output pipes. Raises OSError if exec fails.
 
-    posix_spawn does not copy the interpreter's memory, and takes a quarter of the time of fork.
+    posix_spawn does not copy the interpreter's memory, and takes a quarter of the time of fork. Every descriptor is
+    added to `opened`. The write ends stay open too, so that the agent's exit wakes the runner once, not for each pipe.
     """
-    stdin = _input(job.stdin)
-    stdout, stdout_end = os.pipe()
-    stderr, stderr_end = os.pipe()
+    opened.append(stdin := _input(job.stdin))
+    opened += os.pipe()
+    opened += os.pipe()
+    stdout, stdout_end, stderr, stderr_end = opened[-4:]
     os.set_blocking(stdout, False)
     os.set_blocking(stderr, False)
     if job.owner is not None:
@@ -225,8 +271,8 @@ def _start(job: Job) -> Child:
     else:
         pid = os.posix_spawn(
             job.argv[0],
-            list(job.argv),
-            dict(job.environment),
+            job.argv,
+            job.environment,
             file_actions=[
                 (os.POSIX_SPAWN_DUP2, end, target) for target, end in enumerate((stdin, stdout_end, stderr_end))
             ],
@@ -234,9 +280,8 @@ def _start(job: Job) -> Child:
             setsigmask=(),
             setsigdef=DEFAULT_SIGNALS,
         )
-    for used in (stdin, stdout_end, stderr_end):
-        os.close(used)
-    return Child(pid, system_calls.pidfd_open(pid), stdout, stderr)
+    opened.append(pidfd := system_calls.pidfd_open(pid))
+    return Child(pid, pidfd, stdout, stderr)
 
 
 def _start_as(job: Job, owner: tuple[int, int], stdin: int, stdout: int, stderr: int) -> int:
@@ -273,8 +318,16 @@ def _input(data: bytes) -> int:
 
 def _supervise(child: Child, job: Job, stdout: Capture, stderr: Capture) -> bool:
     """Collect the agent's output until it exits. At the timeout, kill its process group and return False."""
-    if _watch(child, job.timeout_ms, stdout, stderr):
+    if _watch(child, min(job.timeout_ms, QUICK_AGENT_MS), stdout, stderr):
         return True
+    # An agent may wait for a process to disappear that is now the runner's child, so none may stay a zombie.
+    signal.signal(signal.SIGCHLD, lambda _number, _frame: _reap_orphans(child.pid))
+    try:
+        _reap_orphans(child.pid)
+        if _watch(child, job.timeout_ms - QUICK_AGENT_MS, stdout, stderr):
+            return True
+    finally:
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     if job.term_grace_ms > 0:
         kill_group(child.pid, signal.SIGTERM)
         _watch(child, job.term_grace_ms, stdout, stderr)
@@ -296,33 +349,19 @@ def _watch(child: Child, limit_ms: int, stdout: Capture, stderr: Capture) -> boo
         if left_ms <= 0:
             return False
         ready = dict(poll.poll(min(left_ms, MAX_POLL_MS)))
-        for descriptor in sorted(captures.keys() & ready.keys()):
-            if not _read_once(descriptor, captures[descriptor]):
-                poll.unregister(descriptor)
-                del captures[descriptor]
-        if child.pidfd in ready:
-            for descriptor, capture in sorted(captures.items()):
-                _read_rest(descriptor, capture)
+        has_exited = child.pidfd in ready
+        for descriptor, capture in captures.items():
+            if has_exited or descriptor in ready:
+                _read(descriptor, capture, MAX_LAST_READS if has_exited else 1)
+        if has_exited:
             return True
 
 
-def _read_once(descriptor: int, capture: Capture) -> bool:
-    """Read once from a pipe into `capture`, and return False at the end of the file."""
-    try:
-        data = os.read(descriptor, READ_BYTES)
-    except BlockingIOError:
-        return True
-    capture.add(data)
-    return bool(data)
-
-
-def _read_rest(descriptor: int, capture: Capture) -> None:
-    for _ in range(MAX_LAST_READS):
+def _read(descriptor: int, capture: Capture, max_reads: int) -> None:
+    for _ in range(max_reads):
         try:
             data = os.read(descriptor, READ_BYTES)
         except BlockingIOError:
-            return
-        if not data:
             return
         capture.add(data)
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The worker's side of the runners: starts jobs, detects their ends, adopts those of an earlier worker, and kills them.
 
-Nothing here blocks. It reacts when the fork server's socket or a runner's pidfd becomes readable.
+Nothing here blocks. It reacts when a socket or a runner's pidfd becomes readable.
 """
 
 from __future__ import annotations
@@ -9,10 +9,10 @@ from __future__ import annotations
 import os
 import signal
 from collections.abc import Callable
-from typing import Protocol
 
 from ha import system_calls
 from ha.runner.model import Adopted, AdoptedJob, End, Holder, Job
+from ha.runner.pool import Pool, Watcher
 from ha.runner.process import has_ended, kill_session, start_ticks
 from ha.runner.server import ForkServer
 from ha.runner.spool import REVOKED, Spool, SpoolError
@@ -20,26 +20,7 @@ from ha.runner.spool import REVOKED, Spool, SpoolError
 UNNAMED = Holder(-1, -1)
 """Stands for a runner whose claim file is unreadable. It counts as dead, and no process is killed for it."""
 
-FORK_CHECK_INTERVAL_MS = 1_000
-FORK_CHECKS = 2
-"""The fork server counts as stuck after this many checks, FORK_CHECK_INTERVAL_MS apart, without any answer.
-
-One check is not enough: after a pause of the whole machine, it comes before the server could run.
-"""
-
 OnEnd = Callable[[End], None]
-
-
-class Watcher(Protocol):
-    """The part of the worker's event loop that the runners need."""
-
-    def watch(self, fd: int, on_readable: Callable[[], None]) -> None: ...
-
-    def unwatch(self, fd: int) -> None: ...
-
-    def now(self) -> int: ...
-
-    def call_at(self, deadline: int, call: Callable[[], None]) -> None: ...
 
 
 class Runners:
@@ -47,41 +28,34 @@ class Runners:
 
     def __init__(self, spool: Spool, server: ForkServer, watcher: Watcher) -> None:
         self.spool = spool
-        self._server = server
         self._watcher = watcher
-        self._requested: dict[str, OnEnd] = {}
-        """The jobs whose runners the fork server has not reported yet."""
-        self._kill_when_forked: set[str] = set()
-        """Those of them that must be killed as soon as their runners exist."""
+        self._pool = Pool(spool, server, watcher)
         self._pidfds: dict[str, int] = {}
-        self._unsent: list[str] = []
-        self._answers = 0
-        watcher.watch(server.socket.fileno(), self._on_forked)
+        """The runner of each adopted job."""
 
     def close(self) -> None:
         """Stop watching the runners, which keep running, and end the fork server."""
-        self._watcher.unwatch(self._server.socket.fileno())
         for pidfd in self._pidfds.values():
             self._watcher.unwatch(pidfd)
             os.close(pidfd)
         self._pidfds.clear()
-        self._server.stop()
+        self._pool.close()
 
-    def start(self, job: Job, on_end: OnEnd) -> None:
-        """Write the job to the spool and have a runner forked. Raises OSError or SpoolError if it cannot be written."""
-        assert job.id not in self._requested
+    def start(self, job: Job, on_end: OnEnd, wait_ms: int = 0) -> None:
+        """Write the job to the spool and give it to a runner. Raises OSError or SpoolError if it cannot be written.
+
+        If all runners are busy, the job waits up to `wait_ms` for one of them before another is forked.
+        """
         assert job.id not in self._pidfds
         self.spool.write_job(job)
-        self._requested[job.id] = on_end
-        self._request(job.id)
-        self._check_fork_server(job.id, FORK_CHECKS)
+        self._pool.submit(job.id, lambda end: self._ended(job.id, on_end) if end is None else on_end(end), wait_ms)
 
     def await_end(self, job_id: str, on_end: OnEnd) -> None:
         """Wait for a job of an earlier worker.
 
         It may be running or finished; if no runner has claimed it, it is revoked.
         """
-        assert job_id not in self._requested
+        assert job_id not in self._pool
         assert job_id not in self._pidfds
         if self.spool.claim(job_id, REVOKED):
             on_end(End(fate="revoked"))
@@ -145,57 +119,13 @@ class Runners:
         pidfd = self._pidfds.get(job_id)
         if pidfd is not None:
             system_calls.pidfd_send_signal(pidfd, signal.SIGKILL)
-        elif job_id in self._requested:
-            self._kill_when_forked.add(job_id)
+        elif job_id in self._pool:
+            self._pool.kill(job_id)
 
     def drop(self, job_id: str) -> None:
-        assert job_id not in self._requested
+        assert job_id not in self._pool
         assert job_id not in self._pidfds
         self.spool.drop(job_id)
-
-    # Fork server -----------------------------------------------------------------------------------------------------
-
-    def _request(self, job_id: str) -> None:
-        try:
-            self._server.request(job_id)
-        except BlockingIOError:
-            self._unsent.append(job_id)  # resent after the next answer; the socket is full, so one will come
-
-    def _check_fork_server(self, job_id: str, checks_left: int) -> None:
-        """Check later that the job got its runner. If the fork server is stuck, kill it and raise ChildProcessError."""
-        answers = self._answers
-
-        def check() -> None:
-            if job_id not in self._requested:
-                return
-            if self._answers > answers:  # the server is busy with earlier jobs, not stuck
-                self._check_fork_server(job_id, FORK_CHECKS)
-                return
-            if checks_left > 1:
-                self._check_fork_server(job_id, checks_left - 1)
-                return
-            self._server.kill()
-            raise ChildProcessError(f"cannot start a runner for {job_id}: the fork server is not responding")
-
-        self._watcher.call_at(self._watcher.now() + FORK_CHECK_INTERVAL_MS, check)
-
-    def _on_forked(self) -> None:
-        while (answer := self._server.answer()) is not None:
-            job_id, pidfd, code = answer
-            self._answers += 1
-            on_end = self._requested.pop(job_id)
-            if pidfd < 0:
-                assert code != 0
-                self._kill_when_forked.discard(job_id)
-                self.spool.claim(job_id, REVOKED)
-                on_end(End(fate="not started", code=code))
-            else:
-                self._attach(job_id, pidfd, on_end)
-            unsent, self._unsent = self._unsent, []
-            for waiting in unsent:
-                self._request(waiting)
-
-    # Runners ---------------------------------------------------------------------------------------------------------
 
     def _attach(self, job_id: str, pidfd: int, on_end: OnEnd) -> None:
         self._pidfds[job_id] = pidfd
@@ -207,12 +137,9 @@ class Runners:
             self._ended(job_id, on_end)
 
         self._watcher.watch(pidfd, on_gone)
-        if job_id in self._kill_when_forked:
-            self._kill_when_forked.remove(job_id)
-            self.kill(job_id)
 
     def _ended(self, job_id: str, on_end: OnEnd) -> None:
-        """Deliver the result of a job whose runner has exited.
+        """Deliver the result of a job whose runner has finished it or has exited.
 
         Without a result, the job is lost and its agent is killed.
         """

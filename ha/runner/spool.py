@@ -54,12 +54,13 @@ class Spool:
     def __init__(self, directory: Path) -> None:
         self.directory = directory
         self.records_directory = directory / "records"
+        self._prefix = f"{directory}/"  # paths are strings on the way of a job: pathlib would double its cost
         self.records_directory.mkdir(mode=0o700, parents=True, exist_ok=True)
 
     def boot(self) -> str:
         """Return the id of this boot. If the spool is from another boot, its jobs and records are deleted first."""
         kernel = kernel_boot_id()
-        path = self.directory / "boot"
+        path = self._prefix + "boot"
         known = _read(path, MAX_HOLDER_BYTES)
         if known is not None and known.decode("ascii", "replace").startswith(kernel + " "):
             return known.decode("ascii").strip()
@@ -90,7 +91,7 @@ class Spool:
     def claim(self, job_id: str, holder: Holder) -> bool:
         """Claim the job for `holder`, and return False if it is already claimed. link(2) makes this atomic."""
         path = self._path(job_id, "claim")
-        scratch = path.with_suffix(f".claim-{os.getpid()}")
+        scratch = f"{path}-{os.getpid()}"
         self._create(scratch, msgspec.msgpack.encode(holder))
         try:
             os.link(scratch, path)
@@ -99,6 +100,9 @@ class Spool:
         finally:
             os.unlink(scratch)
         return True
+
+    def is_claimed(self, job_id: str) -> bool:
+        return os.path.exists(self._path(job_id, "claim"))
 
     def claimant(self, job_id: str) -> Holder | None:
         return self._decode(self._path(job_id, "claim"), MAX_HOLDER_BYTES, _HOLDER)
@@ -115,7 +119,7 @@ class Spool:
         The job file goes first, so that `sweep` removes the rest after a crash.
         """
         for suffix in ("job", "result", "claim"):
-            self._path(job_id, suffix).unlink(missing_ok=True)
+            _remove(self._path(job_id, suffix))
         self.hold_reserve()
 
     def sweep(self) -> None:
@@ -135,9 +139,9 @@ class Spool:
 
     def keep(self, name: str, data: bytes | None) -> None:
         """Replace the record `name`, or delete it if `data` is None."""
-        path = self.records_directory / _file_name(name)
+        path = f"{self._prefix}records/{_file_name(name)}"
         if data is None:
-            path.unlink(missing_ok=True)
+            _remove(path)
             return
         if len(data) > MAX_RECORD_BYTES:
             raise SpoolError(f"record {name}: {len(data)} bytes exceed the limit of {MAX_RECORD_BYTES}")
@@ -151,7 +155,7 @@ class Spool:
             if path.name.startswith("."):
                 continue
             try:
-                entry = self._decode(path, MAX_RECORD_BYTES + MAX_HOLDER_BYTES, _RECORD)
+                entry = self._decode(str(path), MAX_RECORD_BYTES + MAX_HOLDER_BYTES, _RECORD)
             except SpoolError as error:
                 complaints.append(str(error))
                 continue
@@ -161,20 +165,20 @@ class Spool:
 
     # Files -----------------------------------------------------------------------------------------------------------
 
-    def _path(self, job_id: str, suffix: str) -> Path:
-        return self.directory / f"{job_id}.{suffix}"
+    def _path(self, job_id: str, suffix: str) -> str:
+        return f"{self._prefix}{job_id}.{suffix}"
 
-    def _write(self, path: Path, data: bytes) -> None:
-        scratch = path.with_name(f".{path.name}-{os.getpid()}")
+    def _write(self, path: str, data: bytes) -> None:
+        directory, _, name = path.rpartition("/")
+        scratch = f"{directory}/.{name}-{os.getpid()}"
         try:
             self._create(scratch, data)
             os.rename(scratch, path)
         except OSError:
-            with contextlib.suppress(FileNotFoundError):
-                scratch.unlink()
+            _remove(scratch)
             raise
 
-    def _create(self, path: Path, data: bytes) -> None:
+    def _create(self, path: str, data: bytes) -> None:
         """Create a file, and release the reserve if the disk is full.
 
         A stop that failed for lack of space would fence the node.
@@ -189,7 +193,7 @@ class Spool:
 
     def hold_reserve(self) -> None:
         """Allocate the reserve file if it is missing. If the disk is full, a later call tries again."""
-        reserve = self.directory / RESERVE
+        reserve = self._prefix + RESERVE
         if os.path.exists(reserve):
             return
         try:
@@ -199,11 +203,11 @@ class Spool:
         try:
             os.posix_fallocate(descriptor, 0, RESERVE_BYTES)
         except OSError:
-            reserve.unlink()
+            os.unlink(reserve)
         finally:
             os.close(descriptor)
 
-    def _decode(self, path: Path, limit: int, decoder: Decoder[T]) -> T | None:
+    def _decode(self, path: str, limit: int, decoder: Decoder[T]) -> T | None:
         data = _read(path, limit)
         if data is None:
             return None
@@ -213,10 +217,15 @@ class Spool:
             raise SpoolError(f"{path}: {error}") from error
 
 
-# These avoid Python's file objects: a runner uses them once, and each page that it touches is copied.
+# These avoid Python's file objects, which are slower, and each page that a runner touches is copied.
 
 
-def _create(path: Path, data: bytes) -> None:
+def _remove(path: str) -> None:
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(path)
+
+
+def _create(path: str, data: bytes) -> None:
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
     try:
         view = memoryview(data)
@@ -226,7 +235,7 @@ def _create(path: Path, data: bytes) -> None:
         os.close(descriptor)
 
 
-def _read(path: Path, limit: int) -> bytes | None:
+def _read(path: str, limit: int) -> bytes | None:
     """Return the file's content, or None if it does not exist. Raises SpoolError if it is larger than `limit`."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)

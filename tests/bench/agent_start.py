@@ -1,79 +1,75 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a runner adds to the start of an agent: python -m tests.bench.agent_start
+"""The processor time that lrmd and its runners add to an agent call: python -m tests.bench.agent_start
 
-    direct   this program starts the agent itself (subprocess)
-    runner   order written, fork server asked, runner forked, agent started
-    both     until the agent's first line says what time it is; and until its end is known
+A real lrmd runs a two-line shell agent. Each figure is the time of lrmd and all its descendants for one call, less
+that of the same agent started directly.
 
-Goal: the runner adds under 10 ms. The agent is /bin/date, whose own start-up time is negligible.
+    probes    requested all at once, each for another resource
+    starts    the same; each gets a control group, if there are any, and a runner of its own
+    monitors  recurring, about 30 a second
 """
 
 from __future__ import annotations
 
-import statistics
+import resource
+import select
 import subprocess
 import sys
 import tempfile
-import time
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
-import ha.lrm.daemon  # the image that a real lrmd forks from
-from ha.runner.model import End, Job
-from ha.runner.runners import Runners
-from ha.runner.server import ForkServer
-from ha.runner.spool import Spool
-from tests.unit.runner.watching import Waiter
+from ha.lrm.msg import OperationResult
+from ha.playground.power import family
+from tests.real.support.lrm_node import LrmNode, lrm_node
 
-ROUNDS = 100
-AGENT = ("/bin/date", "+%s.%N")
-
-
-def direct() -> tuple[float, float]:
-    """Return the milliseconds until the agent's first line, and until its exit."""
-    began, ordered = time.monotonic(), time.time()
-    done = subprocess.run(AGENT, capture_output=True, check=True)
-    return (float(done.stdout) - ordered) * 1000, (time.monotonic() - began) * 1000
+CALLS = 300
+MONITORS = 30
+MONITOR_SECONDS = 10
+TICK_MS = 10
 
 
-class Bench:
-    def __init__(self, directory: Path) -> None:
-        spool = Spool(directory)
-        self.waiter = Waiter()
-        self.runners = Runners(spool, ForkServer.start(spool, "ha-runners bench"), self.waiter)
-        self.jobs = 0
-
-    def by_runner(self) -> tuple[float, float]:
-        ends: list[End] = []
-        self.jobs += 1
-        job = Job(id=f"bench.{self.jobs}", argv=AGENT, timeout_ms=10_000)
-        began, ordered = time.monotonic(), time.time()
-        self.runners.start(job, ends.append)
-        self.waiter.until(lambda: ends)
-        took = (time.monotonic() - began) * 1000
-        self.runners.drop(job.id)
-        return (float(ends[0].stdout) - ordered) * 1000, took
+def processor_ms(pid: int) -> int:
+    """Return the processor time of a process and of its descendants, living or reaped."""
+    ticks = 0
+    for member in {pid, *family(pid)}:
+        ticks += sum(map(int, Path(f"/proc/{member}/stat").read_text().rpartition(")")[2].split()[11:15]))
+    return ticks * TICK_MS
 
 
-def show(name: str, figures: list[tuple[float, float]]) -> float:
-    starts, ends = (sorted(column) for column in zip(*figures, strict=True))
-    p99 = int(len(starts) * 0.99) - 1
-    print(
-        f"{name:8} agent runs after {statistics.median(starts):5.1f} ms (p99 {starts[p99]:5.1f}), "
-        f"its end is known after {statistics.median(ends):5.1f} ms (p99 {ends[p99]:5.1f})"
-    )
-    return statistics.median(starts)
+def direct_ms(agent: Path) -> float:
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    for _ in range(CALLS):
+        subprocess.run([agent, "monitor"], check=True, env={})
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime) * 1000 / CALLS
+
+
+def request(node: LrmNode, count: int, operation: str, interval_ms: int = 0) -> None:
+    assert node.crmd is not None
+    node.crmd.send(*(node.order(operation, id=f"r{n}", interval_ms=interval_ms) for n in range(count)))
+    for _ in range(count):
+        assert node.crmd.receive(OperationResult).rc == 0
+
+
+def call_ms(node: LrmNode, work: Callable[[], object]) -> float:
+    assert node.process is not None
+    time_ms, calls = processor_ms(node.process.pid), len(node.logged())
+    work()
+    select.select([], [], [], 0.1)  # the last runners exit
+    return (processor_ms(node.process.pid) - time_ms) / (len(node.logged()) - calls)
 
 
 def main() -> int:
-    assert ha.lrm.daemon.main is not None
-    with tempfile.TemporaryDirectory(prefix="ha-", dir="/dev/shm") as directory:
-        bench = Bench(Path(directory))
-        # Alternate, so that other load on the machine affects both equally.
-        figures = [(direct(), bench.by_runner()) for _ in range(ROUNDS)]
-        bench.runners.close()
-    alone = show("direct", [pair[0] for pair in figures])
-    added = show("runner", [pair[1] for pair in figures]) - alone
-    print(f"a runner adds {added:.1f} ms to an agent's start (budget 10 ms)")
+    with tempfile.TemporaryDirectory(prefix="ha-", dir="/dev/shm") as directory, lrm_node(Path(directory)) as node:
+        node.agent("Test", "say $1")
+        alone = direct_ms(node.root.path("/usr/lib/ocf/resource.d/test/Test"))
+        print(f"the agent alone takes {alone:.2f} ms")
+        print(f"a probe adds   {call_ms(node, partial(request, node, CALLS, 'monitor')) - alone:.2f} ms")
+        print(f"a start adds   {call_ms(node, partial(request, node, CALLS, 'start')) - alone:.2f} ms")
+        request(node, MONITORS, "monitor", 1_000)
+        print(f"a monitor adds {call_ms(node, partial(select.select, [], [], [], MONITOR_SECONDS)) - alone:.2f} ms")
     return 0
 
 

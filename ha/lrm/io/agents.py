@@ -64,6 +64,8 @@ LEAVE_NO_PROCESS = frozenset({"stop", "monitor", "status", "notify", "validate-a
 A service that has used up its tasks or memory must still be stoppable, or its node would be fenced.
 """
 RUNNING = codes.NO_FAILURES - {codes.NOT_RUNNING}
+RECURRING_WAIT_MS = 20
+"""The time that a recurring operation waits for a busy runner. Monitors that are due together then need no fork."""
 METADATA_JOB_PREFIX = "metadata-"
 METADATA_TIMEOUT_MS = 30_000
 MAX_METADATA_BYTES = 1_000_000
@@ -227,11 +229,14 @@ class AgentAdapter:
                 timeout_ms=request.timeout_ms,
                 ticket=request.ticket,
                 title=f"ha-runner {self._loop.node} {request.operation} {resource.id}",
+                reuse_runner=request.operation in LEAVE_NO_PROCESS,
             )
             stamp = path.stat().st_mtime_ns
             limited = "" if request.operation in LEAVE_NO_PROCESS and not request.interval_ms else resource.id
             self._runners.start(
-                job, lambda end: self._finish(operation, agent_class, request.operation, end, stamp, limited)
+                job,
+                lambda end: self._finish(operation, agent_class, request.operation, end, stamp, limited),
+                RECURRING_WAIT_MS if request.interval_ms else 0,
             )
         except CallError as error:
             self._fail(operation, codes.ERR_ARGS, "invalid", str(error))
@@ -350,6 +355,7 @@ class AgentAdapter:
             timeout_ms=METADATA_TIMEOUT_MS,
             max_stdout_bytes=MAX_METADATA_BYTES,
             title=f"ha-runner {self._loop.node} meta-data {path.name}",
+            reuse_runner=True,
         )
 
         def on_end(end: End) -> None:

@@ -18,9 +18,10 @@ import pytest
 from ha import system_calls
 from ha.playground.power import family
 from ha.runner.model import AdoptedJob, End, Holder, Job
-from ha.runner.process import has_ended, start_ticks
-from ha.runner.runners import FORK_CHECK_INTERVAL_MS, FORK_CHECKS, OnEnd, Runners
-from ha.runner.server import SPARE_TITLE, ForkServer
+from ha.runner.pool import FORK_CHECK_INTERVAL_MS, FORK_CHECKS
+from ha.runner.process import SPARE_TITLE, has_ended, start_ticks
+from ha.runner.runners import OnEnd, Runners
+from ha.runner.server import Forked, ForkServer
 from ha.runner.spool import Spool
 from tests.real.support.waiting import wait_for
 from tests.unit.runner.watching import Waiter
@@ -37,11 +38,11 @@ class Bench:
         self.ends: dict[str, End] = {}
         self.serial = 0
 
-    def start(self, script: str, timeout_ms: int = 10_000, **more: object) -> str:
+    def start(self, script: str, timeout_ms: int = 10_000, wait_ms: int = 0, **more: object) -> str:
         self.serial += 1
         argv = more.pop("argv", ("/bin/sh", "-c", script))
         job = Job(id=f"j{self.serial}", argv=argv, timeout_ms=timeout_ms, **more)  # type: ignore[arg-type]
-        self.runners.start(job, self.note(job.id))
+        self.runners.start(job, self.note(job.id), wait_ms)
         return job.id
 
     def note(self, job_id: str) -> OnEnd:
@@ -154,16 +155,89 @@ def test_killing_the_spare_runner_loses_no_job(bench: Bench) -> None:
     assert bench.run("exit 3").code == 3
 
 
-def test_a_spare_runner_ends_with_its_server(bench: Bench) -> None:
-    with open(system_calls.pidfd_open(spare_of(bench)), "rb") as life:
+def test_a_job_goes_to_another_runner_if_its_runner_dies_before_claiming_it(bench: Bench) -> None:
+    runner = runner_of(bench)
+    os.kill(runner, signal.SIGSTOP)
+    job = bench.start("exit 3")
+    os.kill(runner, signal.SIGKILL)
+    assert bench.end_of(job).code == 3
+
+
+def test_an_idle_runner_ends_with_its_worker(bench: Bench) -> None:
+    with open(system_calls.pidfd_open(runner_of(bench)), "rb") as life:
         assert not has_ended(life.fileno())
-        bench.server.kill()
+        successor(bench)
         wait_for(lambda: has_ended(life.fileno()), "it ends")
+
+
+def runner_of(bench: Bench, script: str = "", **more: object) -> int:
+    """Run a job that allows the reuse of its runner, and return the runner's pid."""
+    return int(bench.run(f"echo $PPID; {script}", reuse_runner=True, **more).stdout.split()[0])
+
+
+def test_a_runner_is_reused_and_keeps_nothing_of_earlier_jobs(bench: Bench) -> None:
+    runner = runner_of(bench)
+    descriptors = os.listdir(f"/proc/{runner}/fd")
+    assert runner_of(bench, "echo noise >&2; exit 7", environment={"A": "b"}, stdin=b"unread") == runner
+    assert bench.run("", argv=("/nonexistent",), reuse_runner=True).fate == "not started"
+    assert runner_of(bench, "exec sleep 60", timeout_ms=300) == runner
+    end = bench.run("echo $PPID $A; cat; ls /proc/self/fd", reuse_runner=True)
+    assert (end.stdout.split(), end.stderr) == ([b"%d" % runner, b"0", b"1", b"2", b"3"], b"")
+    assert os.listdir(f"/proc/{runner}/fd") == descriptors
+
+
+@pytest.mark.parametrize("reuse_runner", [True, False])
+@pytest.mark.parametrize("script", ["sleep 100 & echo $!", "bash -mc 'sleep 100 & echo $!'"])
+def test_killing_a_job_spares_the_processes_of_earlier_jobs(bench: Bench, script: str, reuse_runner: bool) -> None:
+    daemon = int(bench.run(script, reuse_runner=reuse_runner).stdout)
+    job = bench.start("sleep 100", reuse_runner=True)
+    bench.waiter.until(lambda: bench.spool.claimant(job))
+    assert bench.spool.claimant(job).pid != os.getsid(daemon)
+    bench.runners.kill(job)
+    assert bench.end_of(job).fate == "lost"
+    assert not is_dead(daemon)
+    os.kill(daemon, signal.SIGKILL)
+
+
+def test_an_agent_sees_its_orphans_disappear(bench: Bench) -> None:
+    script = "for t in 0 0.1; do p=$(sleep $t >/dev/null & echo $!); while kill -0 $p; do sleep 0.01; done; done"
+    assert bench.run(script, reuse_runner=True).fate == "exited"
+
+
+def test_the_death_of_a_runner_costs_only_its_own_job(bench: Bench, tmp_path: Path) -> None:
+    runner_of(bench)
+    jobs = [bench.start(f"until [ -e {tmp_path}/gate ]; do sleep 0.01; done", reuse_runner=True) for _ in range(3)]
+    bench.waiter.until(lambda: all(map(bench.spool.claimant, jobs)))
+    os.kill(bench.spool.claimant(jobs[0]).pid, signal.SIGKILL)
+    assert bench.end_of(jobs[0]).fate == "lost"
+    (tmp_path / "gate").touch()
+    assert [bench.end_of(job).fate for job in jobs[1:]] == ["exited", "exited"]
+
+
+def test_jobs_that_may_wait_share_a_runner(bench: Bench) -> None:
+    runner = runner_of(bench)
+    jobs = [bench.start("echo $PPID", wait_ms=60_000, reuse_runner=True) for _ in range(5)]
+    assert {int(bench.end_of(job).stdout) for job in jobs} == {runner}
+
+
+def test_a_hung_agent_delays_another_job_only_by_its_wait(bench: Bench) -> None:
+    runner_of(bench)
+    hung = bench.start("sleep 100", timeout_ms=100_000, reuse_runner=True)
+    assert bench.run("exit 3", wait_ms=20).code == 3
+    bench.runners.kill(hung)
+    assert bench.end_of(hung).fate == "lost"
+
+
+def test_one_idle_runner_remains_after_a_burst(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("ha.runner.pool.RETIRE_AFTER_MS", 50)
+    for job in [bench.start("sleep 0.05", reuse_runner=True) for _ in range(5)]:
+        bench.end_of(job)
+    bench.waiter.until(lambda: len(set(family(bench.server.pid)) - {bench.server.pid}) == 1)
 
 
 def test_the_server_exits_cleanly_if_its_worker_closes_with_a_reply_unread(tmp_path: Path) -> None:
     server = ForkServer.start(Spool(tmp_path), "ha-runners test")
-    server.request("unknown")
+    server.request()
     assert select.select([server.socket], [], [], 10)[0]
     server.socket.close()
     assert os.waitpid(server.pid, 0)[1] == 0
@@ -215,14 +289,13 @@ class SlowServer:
 
     def __init__(self) -> None:
         self.socket, self._other = socket.socketpair()
-        self.asked: list[str] = []
-        self.answers: list[tuple[str, int, int]] = []
+        self.answers: list[int] = []
         self.killed = False
 
-    def request(self, job_id: str) -> None:
-        self.asked.append(job_id)
+    def request(self) -> None:
+        pass
 
-    def answer(self) -> tuple[str, int, int] | None:
+    def answer(self) -> int | None:
         return self.answers.pop(0) if self.answers else None
 
     def kill(self) -> None:
@@ -261,13 +334,13 @@ def test_a_slow_fork_server_is_not_killed_while_it_makes_progress(tmp_path: Path
     for number in range(5):
         job = Job(id=f"j{number}", argv=("/bin/true",), timeout_ms=1_000)
         runners.start(job, lambda end: ends.append(end.fate))
-    for job_id in server.asked[:4]:
+    for _ in range(4):
         hours.advance(FORK_CHECK_INTERVAL_MS)
-        server.answers.append((job_id, -1, errno.EAGAIN))
+        server.answers.append(errno.EAGAIN)
         hours.readable()
     assert ends == ["not started"] * 4
     assert not server.killed
-    with pytest.raises(ChildProcessError, match="cannot start a runner for j4"):
+    with pytest.raises(ChildProcessError, match="cannot start a runner"):
         for _ in range(FORK_CHECKS + 1):
             hours.advance(FORK_CHECK_INTERVAL_MS)
     assert server.killed
@@ -290,22 +363,19 @@ def test_an_unclaimed_job_is_revoked_permanently(bench: Bench, tmp_path: Path) -
     bench.runners.await_end("late", bench.note("late"))
     assert bench.ends["late"].fate == "revoked"
     # The runner comes now, too late.
-    bench.server.request("late")
-    bench.waiter.unwatch(bench.server.socket.fileno())
-    answers = []
-    bench.waiter.watch(bench.server.socket.fileno(), lambda: answers.append(bench.server.answer()))
-    bench.waiter.until(lambda: answers)
-    _, pidfd, _ = answers[0]
-    gone: list[bool] = []
-    bench.waiter.watch(pidfd, lambda: gone.append(True))
-    bench.waiter.until(lambda: gone)
-    bench.waiter.unwatch(pidfd)
-    os.close(pidfd)
+    bench.server.request()
+    runner = wait_for(bench.server.answer, "a runner is forked")
+    assert isinstance(runner, Forked)
+    os.write(runner.channel, b"late")
+    wait_for(lambda: has_ended(runner.pidfd), "the runner exits")
+    os.close(runner.pidfd)
+    os.close(runner.channel)
     assert not (tmp_path / "ran").exists()
 
 
 def test_a_running_job_is_adopted(bench: Bench, tmp_path: Path) -> None:
-    job = bench.start(f"while [ ! -e {tmp_path}/gate ]; do sleep 0.01; done; echo done")
+    runner_of(bench)
+    job = bench.start(f"while [ ! -e {tmp_path}/gate ]; do sleep 0.01; done; echo done", reuse_runner=True)
     bench.waiter.until(lambda: bench.spool.claimant(job))
     other = successor(bench)
     other.await_end(job, bench.note(job))
@@ -313,7 +383,7 @@ def test_a_running_job_is_adopted(bench: Bench, tmp_path: Path) -> None:
     (tmp_path / "gate").touch()
     assert bench.end_of(job).stdout == b"done\n"
     other.drop(job)
-    assert bench.spool.jobs() == []
+    assert job not in bench.spool.jobs()
 
 
 def test_a_job_is_lost_if_its_claimant_has_exited(bench: Bench) -> None:

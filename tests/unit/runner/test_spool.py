@@ -136,7 +136,7 @@ def test_the_reserve_lets_a_job_be_written_to_a_full_file_system(spool: Spool, m
     reserve = spool.directory / RESERVE
     create = spool_module._create
 
-    def write(path: Path, data: bytes) -> None:
+    def write(path: str, data: bytes) -> None:
         if reserve.exists():
             raise OSError(errno.ENOSPC, "No space left on device")
         create(path, data)
