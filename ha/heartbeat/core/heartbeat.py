@@ -32,6 +32,7 @@ from ha.heartbeat.core.workers import MANAGERS, Workers
 from ha.heartbeat.model import AuthKeys, HaCf
 from ha.heartbeat.model.authkeys import WatchKeys
 from ha.heartbeat.model.ha_cf import PING, WatchHaCf
+from ha.heartbeat.model.ticks import next_tick
 from ha.heartbeat.msg import (
     Announce,
     ApiFrame,
@@ -212,11 +213,12 @@ class Heartbeat:
         context.fired(KEEPALIVE)
         self.own_node.send_keepalive()
         self.liveness.check_links()
+        self.liveness.watch_deadlines()
         self.probes.watch()
         self.pings.send_requests()
         for node in self.peers.nodes.values():
             self.legacy.request_missing(node)
-        next_at = context.now + context.times.keepalive_ms
+        next_at = next_tick(context.now, context.transmitter.wall_offset_ms, context.times.keepalive_ms)
         context.wake_by(KEEPALIVE, next_at)
         self.punctuality.expect(next_at)
 

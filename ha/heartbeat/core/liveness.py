@@ -83,7 +83,11 @@ class Liveness:
         if node.suspected:
             node.suspected = False
             self.peers.mark_changed()  # withdraw the suspicion that our status reported
-        context.wake_by(f"dead:{node.name}", self.suspicion.earliest_deadline(node))
+        deadline, keepalive_at = self.suspicion.earliest_deadline(node), self.punctuality.expected_by
+        if node.alive and keepalive_at is not None and deadline > keepalive_at:
+            context.wake_at(f"dead:{node.name}", None)  # `watch_deadlines` arms it if the node falls silent
+        else:
+            context.wake_by(f"dead:{node.name}", deadline)
 
     def on_link_status(self, node: Node, wire: Wire, seq: int) -> None:
         """Mark a link as up when a status arrives on it, even if the same packet has arrived on another link."""
@@ -221,6 +225,19 @@ class Liveness:
             node.association.break_off(self.context.now, self.context.modules.names())
 
     # Failure and shutdown ---------------------------------------------------------------------------------------------
+
+    def watch_deadlines(self) -> None:
+        """Arm the timer of each node whose deadline is at most two keepalives away. This runs with every keepalive.
+
+        A node that sends regularly therefore has no timer, and only its packets wake this process.
+        """
+        context = self.context
+        horizon = context.now + 2 * context.times.keepalive_ms
+        for node in self.peers.nodes.values():
+            if node.alive or node.greeting:
+                deadline = self.suspicion.earliest_deadline(node)
+                if deadline <= horizon and (timer := f"dead:{node.name}") not in context.armed:
+                    context.wake_by(timer, deadline)
 
     def on_deadline(self, node: Node) -> None:
         """Handle the node's timer: declare it dead, unless it has sent a status since the timer was armed."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from ha.heartbeat.io.config import load_key_file
 from ha.heartbeat.model.authkeys import AuthKeysError, WatchKeys
+from ha.heartbeat.model.ticks import next_tick
 from ha.root import Root
 from ha.shell import Loop
 
@@ -51,7 +52,8 @@ class KeyFile:
                 if content.keys != request.known:
                     self._loop.finish(operation, content.keys)
                     return
-        self._loop.call_at(self._loop.now() + POLL_INTERVAL_MS, lambda: self._poll(operation, request))
+        poll_at = next_tick(self._loop.now(), self._loop.wall_offset_ms(), POLL_INTERVAL_MS)  # with a keepalive
+        self._loop.call_at(poll_at, lambda: self._poll(operation, request))
 
     def _state(self) -> tuple[int, int, int] | None:
         """Return the file's inode and timestamps, which change with its content or mode.

@@ -25,6 +25,9 @@ class Loop(HandDrivenLoop):
         super().__init__()
         self.finished: list[tuple[str, object]] = []
 
+    def wall_offset_ms(self) -> int:
+        return 0
+
     def finish(self, operation: str, outcome: object) -> None:
         self.finished.append((operation, outcome))
 
