@@ -136,8 +136,9 @@ def test_nodes_that_crash_together_are_lost_in_one_view(profile: str, victims: t
     keepalive_ms = ha_cf(tuple(names), profile, 1).keepalive_ms
     world = make_cluster_layer(names, {"profile": profile}, 5)
     cluster = Cluster(world)
-    for name in names:
+    for number, name in enumerate(names):
         cluster.start([name])
+        world.nodes[name].set_clock(number * keepalive_ms // 4)
         world.run_for(keepalive_ms // 4)
     world.run_for(keepalive_ms * (50 + fifths) // 5)
     views = next(watcher for watcher in world.watchers if isinstance(watcher, AgreedViews))

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from ha.client.check import examine
 from ha.config.timing_conditions import MIN_HANG_MS, Timing, breaches, least_deadtime_ms
-from ha.heartbeat import daemon as heartbeat
+from ha.heartbeat.io.beat_times import MIN_HANG_DEADLINE_MS
 from ha.heartbeat.model.ha_cf import PROFILES
 from ha.rmd.model import Settings
 from tests.unit.cli.test_for_people import CIB, node
@@ -101,7 +101,7 @@ def test_the_deadtime_that_is_recommended_is_enough(keepalive_ms: int, deadtime_
 
 
 def test_assumed_defaults_match_the_other_modules() -> None:
-    assert heartbeat.MIN_HANG_DEADLINE_MS == MIN_HANG_MS
+    assert MIN_HANG_DEADLINE_MS == MIN_HANG_MS
     default, timing = PROFILES["default"], Timing()
     assert (default.keepalive_ms, default.deadtime_ms) == (timing.keepalive_ms, timing.deadtime_ms)
     settings = Settings()

@@ -6,6 +6,8 @@ from itertools import pairwise
 
 import pytest
 
+from ha.heartbeat.io.beat_times import beat_times
+from ha.heartbeat.model import parse
 from ha.heartbeat.model.ticks import next_tick
 from ha.machine import Arm, Disarm, Fired, Wall
 from tests.unit.heartbeat.wire_world import WALL_OFFSET_MS, World
@@ -76,3 +78,12 @@ def test_a_jumping_wall_clock_never_delays_a_keepalive():
 @pytest.mark.parametrize(("now", "offset", "tick"), [(1000, 0, 1200), (1199, 0, 1200), (1000, 30, 1170), (0, -30, 30)])
 def test_the_next_tick_is_on_the_wall_clock(now, offset, tick):
     assert next_tick(now, offset, 200) == tick
+
+
+@pytest.mark.parametrize(
+    ("config", "interval_ms", "deadline_ms"),
+    [("", 205, 333), ("profile fast", 30, 50), ("profile vm", 2000, 5000), ("keepalive 300ms", 133, 333)],
+)
+def test_apphbd_is_served_with_the_keepalive_if_the_hang_deadline_allows(config, interval_ms, deadline_ms):
+    beat = beat_times(parse(f"node a b\nbcast eth0\n{config}\n", "ha.cf").times)
+    assert (beat.interval_ms, beat.deadline_ms) == (interval_ms, deadline_ms)
