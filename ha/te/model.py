@@ -9,20 +9,22 @@ GraphError. Source: the outputs of Pacemaker's scheduler regression tests.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Generator, Iterator, Mapping
 from typing import Literal, TypeAlias, cast
 
 from lxml import etree
 from msgspec import Struct
 
 from ha.cib.language import scores
-from ha.cib.language.parse import parse_own
+from ha.cib.language.parse import own_pull_parser
 from ha.cib.language.values import milliseconds
 
 MAX_GRAPH_BYTES = 64 * 1024 * 1024
 MAX_ACTIONS = 500_000
 MAX_TRIGGERS = 10_000_000
 MAX_DURATION_MS = 2**41  # about 70 years; a larger one is a mistake
+PIECE_BYTES = 32 * 1024
+"""How much of a graph is given to the XML parser at once."""
 META_PREFIX = "CRM_meta_"
 DEFAULT_CLUSTER_DELAY_MS = 60_000
 DEFAULT_FENCING_TIMEOUT_MS = 60_000
@@ -57,6 +59,14 @@ class Action(Struct, frozen=True):
     """The meta-attributes, without the prefix `CRM_meta_`."""
 
     @property
+    def resource_id(self) -> str:
+        return self.resource.get("id", "")
+
+    @property
+    def is_probe(self) -> bool:
+        return self.kind == "rsc_op" and self.operation_key.endswith("_monitor_0")
+
+    @property
     def fences(self) -> bool:
         """True if the action fences its node. Unfencing, the fence action `on`, does not count."""
         return self.kind == "crm_event" and self.task == "stonith" and self.meta.get("stonith_action") != "on"
@@ -83,27 +93,56 @@ class Graph(Struct, frozen=True):
 
 
 def parse_graph(text: str) -> Graph:
-    """Read and check a transition graph. Raises GraphError."""
+    """Read and check a transition graph at once. Raises GraphError."""
+    reading = read_graph(text)
+    try:
+        while True:
+            next(reading)
+    except StopIteration as end:
+        return cast(Graph, end.value)
+
+
+def read_graph(text: str) -> Generator[None, None, Graph]:
+    """Read and check a transition graph, and yield after each small piece of the work. Raises GraphError."""
     data = text.encode()
     if len(data) > MAX_GRAPH_BYTES:
         raise GraphError(f"the graph has {len(data)} bytes; {MAX_GRAPH_BYTES} is the limit")
+    actions: dict[int, Action] = {}
+    synapses: list[Synapse] = []
+    parser = own_pull_parser("synapse")
     try:
-        root = parse_own(data)
+        for at in range(0, len(data), PIECE_BYTES):
+            parser.feed(data[at : at + PIECE_BYTES])
+            for element in _finished_synapses(parser):
+                synapses.append(_parse_synapse(element, actions))
+                yield
+        root = parser.close()
     except etree.XMLSyntaxError as error:
         raise GraphError(f"the graph is not well-formed XML: {error.msg}") from error
+    synapses += [_parse_synapse(element, actions) for element in _finished_synapses(parser)]
     if root.tag != "transition_graph":
         raise GraphError(f"the root element is <{root.tag}>, not <transition_graph>")
-    actions: dict[int, Action] = {}
-    synapses = tuple(_parse_synapse(element, actions) for element in root if element.tag == "synapse")
-    _check_inputs(synapses, actions)
+    yield from _check_inputs(synapses, actions)
     return Graph(
-        synapses=synapses,
+        synapses=tuple(synapses),
         actions=actions,
         cluster_delay_ms=_duration(root, ("cluster-delay",), DEFAULT_CLUSTER_DELAY_MS),
         fencing_timeout_ms=_duration(root, ("fencing-timeout", "stonith-timeout"), DEFAULT_FENCING_TIMEOUT_MS),
         batch_limit=_limit(root, "batch-limit"),
         migration_limit=_limit(root, "migration-limit"),
     )
+
+
+def _finished_synapses(parser: etree.XMLPullParser) -> Iterator[etree._Element]:
+    """Yield the synapses that the parser has completed since the last call, and then free them."""
+    root = None
+    for _, element in cast("Iterator[tuple[str, etree._Element]]", parser.read_events()):
+        parent = element.getparent()
+        if parent is not None and parent.getparent() is None:
+            root = parent
+            yield element
+    if root is not None:
+        del root[:-1]  # the parser may still be adding to the last child
 
 
 def _parse_synapse(element: etree._Element, actions: dict[int, Action]) -> Synapse:
@@ -166,7 +205,7 @@ def _parse_action(element: etree._Element) -> Action:
     )
 
 
-def _check_inputs(synapses: tuple[Synapse, ...], actions: Mapping[int, Action]) -> None:
+def _check_inputs(synapses: list[Synapse], actions: Mapping[int, Action]) -> Iterator[None]:
     triggers = 0
     if len({synapse.id for synapse in synapses}) != len(synapses):
         raise GraphError("two synapses have the same id")
@@ -177,6 +216,7 @@ def _check_inputs(synapses: tuple[Synapse, ...], actions: Mapping[int, Action]) 
         for wanted in synapse.inputs:
             if wanted not in actions:
                 raise GraphError(f"synapse {synapse.id} waits for action {wanted}, which is not in the graph")
+        yield
 
 
 def _params(element: etree._Element) -> dict[str, str]:
@@ -187,7 +227,7 @@ def _params(element: etree._Element) -> dict[str, str]:
 
 
 def _texts(element: etree._Element) -> dict[str, str]:
-    return {str(name): str(value) for name, value in element.attrib.items()}
+    return dict(cast("list[tuple[str, str]]", element.items()))
 
 
 def _integer(element: etree._Element, name: str, default: int | None = None) -> int:

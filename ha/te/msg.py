@@ -25,6 +25,10 @@ class StartTransition(Message, frozen=True, kw_only=True):
     graph: str
     view: ViewId
     batch_limit: int = 0
+    node_limit: int = 0
+    """The most unfinished operations per node, or 0 for no limit. Stops with demotions, recurring operations and all
+    others are counted separately. Fence devices are exempt. An action's timeout starts only when it is requested.
+    """
 
 
 class RequestAction(Message, frozen=True, kw_only=True):
@@ -75,6 +79,8 @@ class AbortTransition(Message, frozen=True, kw_only=True):
     reason: str
     priority: int = 1_000_000
     awaits_running: bool = True
+    continues_probes: bool = False
+    """Probes that wait for `node_limit` still start, until a later abort without this flag."""
 
 
 class TransitionDone(Message, frozen=True, kw_only=True):

@@ -8,7 +8,7 @@ limits (depth 256, one text or attribute 10 MB) stay on. `parse_own` is for XML 
 
 from __future__ import annotations
 
-from typing import cast
+from typing import Any, cast
 
 from lxml import etree
 
@@ -18,7 +18,7 @@ from ha.cib.language.saved_xml import to_utf8, without_misleading_declaration
 from ha.cib.language.syntax_errors import line_of_stray_text, stray_text_fault, syntax_refusal
 from ha.escaping import printable
 
-__all__ = ["MAX_DOCUMENT_BYTES", "describe", "line_of", "parse", "parse_metadata", "parse_own"]
+__all__ = ["MAX_DOCUMENT_BYTES", "describe", "line_of", "own_pull_parser", "parse", "parse_metadata", "parse_own"]
 
 MAX_DEPTH = 256
 """libxml2's limit on nested elements. The deepest real CIBs, with rules in a cloned group, stay under 20."""
@@ -29,17 +29,21 @@ _texts = etree.XPath("//text()")
 _namespaced = etree.XPath("(//*[namespace-uri()] | //*[@*[namespace-uri()]])[1]")
 
 
-def _new_parser(*, comments: bool, blanks: bool = False, huge: bool = False) -> etree.XMLParser:
-    return etree.XMLParser(
-        encoding="utf-8",
-        resolve_entities=False,
-        no_network=True,
-        load_dtd=False,
-        remove_blank_text=not blanks,
-        remove_comments=not comments,
-        remove_pis=True,
-        huge_tree=huge,
-    )
+def _options(*, comments: bool, blanks: bool = False, huge: bool = False) -> dict[str, Any]:
+    return {
+        "encoding": "utf-8",
+        "resolve_entities": False,
+        "no_network": True,
+        "load_dtd": False,
+        "remove_blank_text": not blanks,
+        "remove_comments": not comments,
+        "remove_pis": True,
+        "huge_tree": huge,
+    }
+
+
+def _new_parser(**choices: bool) -> etree.XMLParser:
+    return etree.XMLParser(**_options(**choices))
 
 
 _parser = _new_parser(comments=True)
@@ -76,6 +80,11 @@ def parse_own(data: bytes | str, *, comments: bool = False) -> etree._Element:
     Blanks between elements are dropped, and so are comments unless asked for. Raises `etree.XMLSyntaxError`.
     """
     return etree.fromstring(data.encode() if isinstance(data, str) else data, _own_parsers[comments])
+
+
+def own_pull_parser(tag: str) -> etree.XMLPullParser:
+    """Return a parser that reads the same XML as `parse_own` in pieces, and reports the end of each element `tag`."""
+    return etree.XMLPullParser(("end",), tag=tag, **_options(comments=False, huge=True))
 
 
 def parse_metadata(data: bytes) -> etree._Element:

@@ -14,11 +14,15 @@ As a second check of the single instance guarantee, two orderings are enforced e
 * A start waits for every stop of the same resource in the graph, except for clone instances.
 
 A graph that deadlocks under these rules ends as `failed`.
+
+A step does a bounded amount of work. What remains, such as the rest of a large graph, continues on a timer, and
+results, timeouts and aborts wait until it is done.
 """
 
 from __future__ import annotations
 
-import heapq
+from collections import deque
+from collections.abc import Generator, Iterator
 from typing import Literal
 
 from msgspec import Struct
@@ -26,11 +30,15 @@ from msgspec import Struct
 from ha.cib.language.history import TransitionKey
 from ha.cib.language.scores import INFINITY
 from ha.machine import Connected, Effect, Event, Fired, Instant, Local, Lost, Outbox, Received, Started, Stopping, Wall
-from ha.te.model import Action, Graph, GraphError, Synapse, parse_graph
+from ha.te.core.gates import Candidate, Gates
+from ha.te.model import Action, Graph, GraphError, Synapse, read_graph
 from ha.te.msg import AbortTransition, ActionDone, RequestAction, StartTransition, TransitionDone
 
 CRMD = Local("crmd")
 Progress = Literal["waiting", "running", "done", "failed", "skipped"]
+STEP_PIECES = 500
+"""The most pieces of work in one step. A piece, such as reading a synapse or starting an action, takes up to 50 µs."""
+CONTINUE_TIMER = "continue"
 
 
 def build() -> Engine:
@@ -43,27 +51,21 @@ class Transition(Struct):
 
     request: StartTransition
     graph: Graph
-    progress: dict[int, Progress]
-    synapse_of: dict[int, Synapse]
-    missing: dict[int, int]
+    gates: Gates
+    progress: dict[int, Progress] = {}
+    synapse_of: dict[int, Synapse] = {}
+    missing: dict[int, int] = {}
     """The number of unfinished inputs of each synapse."""
-    dependents: dict[int, list[Synapse]]
+    dependents: dict[int, list[Synapse]] = {}
     """The synapses that have each action as an input."""
-    ready: list[Synapse]
-    unfenced: dict[str, set[int]]
-    """The unfinished fencing actions, by target node."""
-    unstopped: dict[str, set[int]]
-    """The unfinished stop actions, by resource."""
-    probed: frozenset[str]
+    ready: list[Synapse] = []
+    """The synapses whose inputs are done, and whose actions have not been tried yet."""
+    probed: set[str] = set()
     """The nodes on which the graph has a probe."""
-    arrivals: dict[tuple[str, str], Action]
+    arrivals: dict[tuple[str, str], Action] = {}
     """The migrate_from actions, by resource and node."""
-    held: list[Synapse] = []
-    """The synapses whose inputs are done, but which wait for a safety check or for the migration limit."""
-    queue: list[tuple[int, int]] = []
-    """A heap of the (synapse id, action id) pairs that wait for the batch limit."""
     running: int = 0
-    migrating: dict[str, int] = {}
+    continues_probes: bool = False
     abort_priority: int | None = None
     """The priority below which no action may start; None if the transition has not been aborted."""
     reason: str = ""
@@ -78,51 +80,74 @@ class Engine:
     def __init__(self) -> None:
         self.run: Transition | None = None
         self._outbox = Outbox()
+        self._work: Iterator[None] = iter(())
+        """The rest of the work for the current event."""
+        self._inbox: deque[Received | Fired] = deque()
+        """The events that wait for that work."""
+        self._is_continuing = False
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
         assert now >= self._outbox.now, "time went back"
         self._outbox.begin(now)
         if isinstance(event, Received):
             assert event.sender == CRMD, f"only the crmd speaks to the tengine, not {event.sender}"
-            self._on_message(event.message)
+            if isinstance(event.message, StartTransition):
+                self._discard(f"transition {event.message.transition_id} replaces it")
+            self._inbox.append(event)
+        elif isinstance(event, Fired) and event.timer == CONTINUE_TIMER:
+            self._is_continuing = False
         elif isinstance(event, Fired):
-            self._on_timeout(event.timer)
+            self._inbox.append(event)
         elif isinstance(event, Lost) and event.peer == CRMD:
             self._discard("crmd has exited; it will run the scheduler again after its restart")
         else:
             assert isinstance(event, (Started, Wall, Connected, Lost, Stopping)), f"unexpected {event!r}"
+        if not self._is_continuing:
+            self._do_some_work()
         return self._outbox.take()
+
+    def _do_some_work(self) -> None:
+        """Do up to STEP_PIECES pieces of work, and arm the timer for the rest."""
+        for _ in range(STEP_PIECES):
+            if next(self._work, "done") == "done":
+                if not self._inbox:
+                    return
+                self._work = self._work_for(self._inbox.popleft())
+        self._is_continuing = True
+        self._outbox.arm_in(CONTINUE_TIMER, 0)
 
     # Requests of the crmd --------------------------------------------------------------------------------------------
 
-    def _on_message(self, message: object) -> None:
-        match message:
-            case StartTransition():
-                self._on_start(message)
-            case ActionDone():
-                self._on_action_done(message)
-            case AbortTransition():
-                self._on_abort(message)
-            case _:
-                raise AssertionError(f"protocol error: {type(message).__name__} to the tengine")
+    def _work_for(self, event: Received | Fired) -> Iterator[None]:
+        """Return a generator that handles the event, and yields after each piece of the work."""
+        if isinstance(event, Fired):
+            return self._on_timeout(event.timer)
+        match event.message:
+            case StartTransition() as request:
+                return self._on_start(request)
+            case ActionDone() as done:
+                return self._on_action_done(done)
+            case AbortTransition() as abort:
+                return self._on_abort(abort)
+            case other:
+                raise AssertionError(f"protocol error: {type(other).__name__} to the tengine")
 
-    def _on_start(self, request: StartTransition) -> None:
-        """Start executing a transition graph in place of any running one. An invalid graph is reported as failed."""
-        self._discard(f"transition {request.transition_id} replaces it")
+    def _on_start(self, request: StartTransition) -> Iterator[None]:
+        """Start executing a transition graph. An invalid graph is reported as failed."""
         try:
-            graph = parse_graph(request.graph)
+            graph = yield from read_graph(request.graph)
         except GraphError as error:
             self._outbox.log("error", f"rejecting transition {request.transition_id}: {error}")
             self._report_done(request.transition_id, "failed", reason=str(error))
             return
-        self.run = _prepare(request, graph)
+        self.run = yield from _prepare(request, graph)
         self._outbox.log(
             "info",
             f"transition {request.transition_id} begins: {len(graph.actions)} actions, {len(graph.synapses)} synapses",
         )
-        self._advance()
+        yield from self._advance()
 
-    def _on_action_done(self, done: ActionDone) -> None:
+    def _on_action_done(self, done: ActionDone) -> Iterator[None]:
         """Record an action's result, and start the actions that it unblocks. Late and duplicate results are ignored."""
         run = self.run
         if run is None or done.transition_id != run.request.transition_id:
@@ -134,9 +159,9 @@ class Engine:
             self._outbox.log("debug", f"ignoring the result of action {done.action_id}, which is not running")
             return
         self._finish(run, run.graph.actions[done.action_id], done.ok, done.reason)
-        self._advance()
+        yield from self._advance()
 
-    def _on_abort(self, abort: AbortTransition) -> None:
+    def _on_abort(self, abort: AbortTransition) -> Iterator[None]:
         """Stop starting actions below the abort's priority, and end the transition at once if the crmd does not want to
         wait.
         """
@@ -148,65 +173,39 @@ class Engine:
             run.abort_priority = abort.priority
             run.reason = abort.reason
             self._outbox.log("info", f"transition {abort.transition_id} is aborted: {abort.reason}")
+        run.continues_probes = abort.continues_probes
         if abort.awaits_running:
-            self._advance()
+            yield from self._advance()
         else:
             self._cancel_timeouts(run)
             self._end(run)
 
     # Execution -------------------------------------------------------------------------------------------------------
 
-    def _advance(self) -> None:
+    def _advance(self) -> Iterator[None]:
         """Start every action that can start, and end the transition if no action is running."""
         run = self.run
         assert run is not None, "only a transition can advance"
-        while True:
-            free_slots = _free_slots(run)
-            next_ones = [run.synapse_of[heapq.heappop(run.queue)[1]] for _ in range(min(free_slots, len(run.queue)))]
-            candidates = sorted({s.id: s for s in [*run.ready, *run.held, *next_ones]}.values(), key=lambda s: s.id)
-            run.ready, run.held = [], []
-            moved = False
-            for synapse in candidates:
-                moved = self._begin_synapse(run, synapse) or moved
-            if not (moved and run.ready) and not (run.queue and _free_slots(run)):
-                break
+        while candidates := _take_candidates(run):
+            for candidate in candidates:
+                action = run.graph.actions[candidate.action_id]
+                if not _is_aborted(run, candidate) and not run.gates.hold(candidate, action):
+                    self._begin(run, action)
+                yield
         if run.running == 0:
             self._end(run)
-
-    def _begin_synapse(self, run: Transition, synapse: Synapse) -> bool:
-        """Start the waiting actions of a synapse, and return True if any started.
-
-        Blocked ones go to `held` or `queue`.
-        """
-        moved = False
-        for number in synapse.actions:
-            if run.progress[number] != "waiting":
-                continue
-            action = run.graph.actions[number]
-            is_pseudo_event = action.kind == "pseudo_event"
-            if run.abort_priority is not None and synapse.priority < run.abort_priority and not is_pseudo_event:
-                continue
-            if action.kind != "pseudo_event" and not _free_slots(run):
-                heapq.heappush(run.queue, (synapse.id, number))
-                continue
-            if _is_unsafe(run, action) or _over_limit(run, action):
-                run.held.append(synapse)
-                continue
-            self._begin(run, action)
-            moved = True
-        return moved
 
     def _begin(self, run: Transition, action: Action) -> None:
         """Ask the crmd to execute an action, and arm its timeout. A pseudo-event completes at once."""
         assert run.missing[run.synapse_of[action.id].id] == 0, f"action {action.id} has an input that is not done"
+        assert run.progress[action.id] == "waiting", f"action {action.id} begins twice"
+        assert not run.gates.is_unsafe(action), f"action {action.id} may not run before fencing or stop is confirmed"
+        run.progress[action.id] = "running"
+        run.running += 1
+        run.gates.on_started(action)
         if action.kind == "pseudo_event":
-            self._count(run, action, +1)
-            run.progress[action.id] = "running"
             self._finish(run, action, True, "")
             return
-        assert not _is_unsafe(run, action), f"action {action.id} may not run before fencing or stop is confirmed"
-        run.progress[action.id] = "running"
-        self._count(run, action, +1)
         self._outbox.send(CRMD, _request(run, action))
         if action.no_wait:
             self._finish(run, action, True, "")
@@ -216,7 +215,8 @@ class Engine:
     def _finish(self, run: Transition, action: Action, ok: bool, reason: str) -> None:
         """Record that a running action has succeeded or failed, and unblock the synapses that may run after it."""
         assert run.progress[action.id] == "running", f"action {action.id} ended without having begun"
-        self._count(run, action, -1)
+        run.running -= 1
+        run.gates.on_finished(action, ok)
         if action.kind != "pseudo_event" and not action.no_wait:
             self._outbox.disarm(_timer(run, action))
         if not ok:
@@ -231,9 +231,6 @@ class Engine:
             self._unblock_dependents(run, action, only_infinite_priority=True)
             return
         run.progress[action.id] = "done"
-        for waiting in (run.unfenced.get(action.node), run.unstopped.get(_resource_id(action))):
-            if waiting is not None:
-                waiting.discard(action.id)
         self._unblock_dependents(run, action, only_infinite_priority=run.synapse_of[action.id].id in run.after_failure)
 
     def _unblock_dependents(self, run: Transition, action: Action, only_infinite_priority: bool) -> None:
@@ -250,20 +247,14 @@ class Engine:
             if run.missing[synapse.id] == 0:
                 run.ready.append(synapse)
 
-    def _count(self, run: Transition, action: Action, change: int) -> None:
-        run.running += change
-        assert run.running >= 0, "more actions ended than began"
-        if action.task in ("migrate_to", "migrate_from"):
-            run.migrating[action.node] = run.migrating.get(action.node, 0) + change
-
-    def _on_timeout(self, timer: str) -> None:
+    def _on_timeout(self, timer: str) -> Iterator[None]:
         run = self.run
         transition, _, number = timer.partition("/")[2].partition("/")
         if run is None or transition != str(run.request.transition_id) or run.progress[int(number)] != "running":
             return
         action = run.graph.actions[int(number)]
         self._finish(run, action, False, f"no result within {_result_timeout_ms(run.graph, action)} ms")
-        self._advance()
+        yield from self._advance()
 
     def _end(self, run: Transition) -> None:
         """End the transition, and report to the crmd whether it is complete, stopped by an abort, or failed."""
@@ -301,6 +292,8 @@ class Engine:
 
     def _discard(self, why: str) -> None:
         """Drop the running transition, if there is one, without reporting it to the crmd."""
+        self._work = iter(())
+        self._inbox.clear()
         run = self.run
         if run is None:
             return
@@ -315,65 +308,41 @@ class Engine:
                 self._outbox.disarm(_timer(run, run.graph.actions[number]))
 
 
-def _prepare(request: StartTransition, graph: Graph) -> Transition:
+def _prepare(request: StartTransition, graph: Graph) -> Generator[None, None, Transition]:
     """Return the initial state of a transition, in which the synapses without inputs are ready."""
-    dependents: dict[int, list[Synapse]] = {}
-    unfenced: dict[str, set[int]] = {}
-    unstopped: dict[str, set[int]] = {}
+    gates = Gates(request.batch_limit or graph.batch_limit, graph.migration_limit, request.node_limit)
+    run = Transition(request, graph, gates)
     for synapse in graph.synapses:
+        run.missing[synapse.id] = len(synapse.inputs)
+        if not synapse.inputs:
+            run.ready.append(synapse)
         for wanted in synapse.inputs:
-            dependents.setdefault(wanted, []).append(synapse)
-    for action in graph.actions.values():
-        if action.fences:
-            unfenced.setdefault(action.node, set()).add(action.id)
-        if action.kind == "rsc_op" and action.task == "stop" and "clone" not in action.meta:
-            unstopped.setdefault(_resource_id(action), set()).add(action.id)
-    return Transition(
-        request=request,
-        graph=graph,
-        progress=dict.fromkeys(graph.actions, "waiting"),
-        synapse_of={number: synapse for synapse in graph.synapses for number in synapse.actions},
-        missing={synapse.id: len(synapse.inputs) for synapse in graph.synapses},
-        dependents=dependents,
-        ready=[synapse for synapse in graph.synapses if not synapse.inputs],
-        unfenced=unfenced,
-        unstopped=unstopped,
-        probed=frozenset(action.node for action in graph.actions.values() if _is_probe(action)),
-        arrivals={(_resource_id(a), a.node): a for a in graph.actions.values() if a.task == "migrate_from"},
-    )
+            run.dependents.setdefault(wanted, []).append(synapse)
+        for number in synapse.actions:
+            action = graph.actions[number]
+            run.progress[number], run.synapse_of[number] = "waiting", synapse
+            gates.register(action)
+            if action.is_probe:
+                run.probed.add(action.node)
+            elif action.task == "migrate_from":
+                run.arrivals[action.resource_id, action.node] = action
+        yield
+    return run
 
 
-def _is_probe(action: Action) -> bool:
-    return action.kind == "rsc_op" and action.operation_key.endswith("_monitor_0")
+def _take_candidates(run: Transition) -> list[Candidate]:
+    """Return the actions that have just become ready or been released by a gate, in the order in which to try them."""
+    ready, run.ready = run.ready, []
+    fresh = [Candidate(False, synapse.id, number) for synapse in ready for number in synapse.actions]
+    return sorted(fresh + run.gates.release())
 
 
-def _is_unsafe(run: Transition, action: Action) -> bool:
-    """Return True if an action must wait for the fencing of its node or, if it is a start, for a stop of
-    its resource.
-    """
-    if action.kind != "rsc_op":
+def _is_aborted(run: Transition, candidate: Candidate) -> bool:
+    """Return True if an abort keeps this action from starting."""
+    if run.abort_priority is None or (run.continues_probes and candidate.is_deferred_probe):
         return False
-    if any(run.unfenced.get(node) for node in (action.node, action.router) if node):
-        return True
-    return action.task == "start" and "clone" not in action.meta and bool(run.unstopped.get(_resource_id(action)))
-
-
-def _free_slots(run: Transition) -> int:
-    """Return how many more actions the batch limit allows to run now."""
-    limit = run.request.batch_limit or run.graph.batch_limit
-    return max(0, limit - run.running) if limit > 0 else len(run.queue) + 1
-
-
-def _over_limit(run: Transition, action: Action) -> bool:
-    """Return True if the action is a live migration and its node has reached the migration limit."""
-    if action.kind == "pseudo_event":
-        return False
-    limit = run.graph.migration_limit
-    return action.task in ("migrate_to", "migrate_from") and 0 < limit <= run.migrating.get(action.node, 0)
-
-
-def _resource_id(action: Action) -> str:
-    return action.resource.get("id", "")
+    number = candidate.action_id
+    return run.synapse_of[number].priority < run.abort_priority and run.graph.actions[number].kind != "pseudo_event"
 
 
 def _timer(run: Transition, action: Action) -> str:
@@ -395,7 +364,7 @@ def _result_timeout_ms(graph: Graph, action: Action) -> int:
 def _request(run: Transition, action: Action) -> RequestAction:
     request = run.request
     assert action.kind != "pseudo_event", "pseudo events are done here"
-    arrival = run.arrivals.get((_resource_id(action), action.meta.get("migrate_target", "")))
+    arrival = run.arrivals.get((action.resource_id, action.meta.get("migrate_target", "")))
     return RequestAction(
         transition_id=request.transition_id,
         action_id=action.id,
