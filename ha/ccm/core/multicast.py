@@ -6,7 +6,8 @@ Problem. A sender may crash after its message has reached only some members, and
 Rule. Members that move together from one view to the next have delivered the same messages in the old one.
 
 1. Each ccm numbers its workers' messages in one stream per run, delivers them locally and sends them as *casts* to the
-   other members. These deliver in order and acknowledge. Unacknowledged casts are resent.
+   other members. These deliver in order and acknowledge. A member that stays silent may only be slow, so it is sent
+   just the last cast again. The others are resent if its answer shows that it lacks them.
 2. Every member keeps a cast until its sender reports that all members have it. It is then *stable*.
 3. A member that has promised another view stops sending and delivering. Its Accept lists what it has delivered and
    carries its unstable casts. New messages wait for the next view.
@@ -82,6 +83,8 @@ class Multicaster:
         self._streams: dict[str, Stream] = {}
         self._taken: dict[str, int] = {}
         """By member, the number of our last cast that it has acknowledged."""
+        self._probed: dict[str, int] = {}
+        """By member, the number of the cast that was sent again to find out whether it lacks any."""
         self._repeat_ms = REPEAT_MS
 
     def _follow_view(self) -> None:
@@ -159,27 +162,40 @@ class Multicaster:
             self._repeat_ms = REPEAT_MS
 
     def on_acknowledged(self, node: str, message: CastsTaken) -> None:
+        """Record what a member has delivered, and resend what it lacks if this answers a probe.
+
+        Messages arrive in order, so an acknowledgement without progress means that the member has skipped a cast.
+        """
         view = self._open_view()
-        if view is not None and (message.view, message.stream) == (view.id, self.context.incarnation):
-            if node in self._taken:
-                self._taken[node] = message.last  # may decrease, if its ccm has restarted
-            self._stabilize_own()
+        if view is None or (message.view, message.stream) != (view.id, self.context.incarnation):
+            return
+        if node in self._taken:
+            has_progressed = message.last > self._taken[node]
+            self._taken[node] = message.last  # may decrease, if its ccm has restarted
+            if not has_progressed and message.last < self._probed.pop(node, 0):
+                kept = self._stream(self.context.incarnation).kept
+                self._cast_to(node, view, [cast for cast in kept if cast.number > message.last])
+        self._stabilize_own()
 
     def on_timer(self) -> None:
-        """Resend the unstable casts to members that lack some.
+        """Send the last cast again to the members that have not acknowledged it.
 
-        If all are stable, notify the members so they drop them.
+        If all casts are stable, notify the members so they drop them.
         """
         view = self._open_view()
         if view is None:
             return
         own = self._stream(self.context.incarnation)
-        for node in [node for node, last in self._taken.items() if last < own.last or not own.kept]:
-            self._cast_to(node, view, own.kept)
-        if own.kept:
-            self._repeat_ms = min(2 * self._repeat_ms, MAX_REPEAT_MS)
-            self.context.arm(TIMER, self._repeat_ms)
-            self._stabilize_own()
+        if not own.kept:
+            for node in list(self._taken):
+                self._cast_to(node, view, ())
+            return
+        for node in [node for node, last in self._taken.items() if last < own.last]:
+            self._probed[node] = own.last
+            self._cast_to(node, view, [own.kept[-1]])
+        self._repeat_ms = min(2 * self._repeat_ms, MAX_REPEAT_MS)
+        self.context.arm(TIMER, self._repeat_ms)
+        self._stabilize_own()
 
     # Receiving -------------------------------------------------------------------------------------------------------
 

@@ -13,6 +13,7 @@ from ha.ccm.msg import (
     WINDOW,
     Accept,
     Cast,
+    Casts,
     CastsTaken,
     Delivered,
     Member,
@@ -24,7 +25,7 @@ from ha.ccm.msg import (
 from ha.heartbeat.core.incoming import MAX_FRAME_BYTES
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.ipc import codec
-from ha.machine import Note
+from ha.machine import Note, Send
 
 
 def install(sender: Multicaster, instance: int) -> None:
@@ -90,3 +91,24 @@ def test_the_full_windows_of_the_largest_cluster_fit_into_one_accept(sender: Mul
     casts = tuple(replace(cast, node="n" * 255, stream="s" * 255) for cast in kept(sender))
     accept = Accept(id=ViewId(2, "ccm"), delivered=Delivered(ViewId(1, "ccm"), {"s" * 255: WINDOW}, casts))
     assert MAX_NODES * len(codec.encode(accept)) <= MAX_FRAME_BYTES
+
+
+def sent_numbers(sender: Multicaster) -> list[int]:
+    messages = [effect.message for effect in sender.context.take() if isinstance(effect, Send)]
+    return [cast.number for message in messages if isinstance(message, Casts) for cast in message.casts]
+
+
+@pytest.mark.parametrize(
+    ("answers", "resent"),
+    [([1, 2, 3, 4, 5, 5], []), ([1, 2, 2], [3, 4, 5]), ([1, 2, 2, 2, 2], [3, 4, 5]), ([1, 2, 0], [3, 4, 5])],
+    ids=["slow", "lost three", "skips several", "restarted"],
+)
+def test_only_casts_that_a_member_lacks_are_resent(sender: Multicaster, answers: list[int], resent: list[int]) -> None:
+    for _ in range(5):
+        say(sender)
+    sender.context.take()
+    sender.on_timer()
+    assert sent_numbers(sender) == [5]
+    for last in answers:
+        sender.on_acknowledged("b", CastsTaken(view=ViewId(1, "ccm"), stream="ccm", last=last))
+    assert sent_numbers(sender) == resent
