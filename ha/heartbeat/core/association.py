@@ -29,6 +29,7 @@ from msgspec import Struct
 
 from ha.heartbeat.core.incoming import Incoming, Violation
 from ha.heartbeat.core.outgoing import Outgoing, QueueFull
+from ha.heartbeat.core.pacing import Budget
 from ha.heartbeat.model.stream import Ack, Chunk, Frame, Hello, StreamPacket
 from ha.machine import Instant
 
@@ -143,6 +144,8 @@ class Association:
         self.over = max(self.over, self.attached)
         self.attached = packet.session
         self.incoming = Incoming()
+        if isinstance(packet, Hello) and packet.batches and self.outgoing.next_number == 1:
+            self.outgoing.batches = True  # only before the first chunk: a message is split in one way throughout
         self.hello_at = now
         arrivals.append(Began())
         return True
@@ -156,28 +159,28 @@ class Association:
         if self.last_hello_at is None or now >= self.last_hello_at + MIN_HELLO_INTERVAL_MS:
             self.hello_at = now
 
-    def due(self, now: Instant) -> list[Outbound]:
+    def due(self, now: Instant, budget: Budget | None = None) -> list[Outbound]:
         """Return the hellos, data and acknowledgements that must be sent now."""
         packets: list[Outbound] = []
         if self.hello_at is not None and now >= self.hello_at:
             self.last_hello_at = now
-            packets.append(Outbound(Hello(self.session, self.attached, self.over)))
+            packets.append(Outbound(Hello(self.session, self.attached, self.over, batches=True)))
             self.hello_at = None if self.established else now + self.hello_wait_ms
             self.hello_wait_ms = min(
                 self.hello_wait_ms * 2, MAX_ESTABLISHED_HELLO_MS if self.established else MAX_HELLO_MS
             )
         if not self.established:  # the peer's address is unknown too, so data would go to all addresses
             return packets
-        packets += self._data(now)
+        packets += self._data(now, budget)
         if self.incoming.ack_at is not None and now >= self.incoming.ack_at:
             seen, missing = self.incoming.gaps()
             packets.append(Outbound(Ack(self.session, self.attached, self.incoming.acknowledged, seen, missing)))
             self.incoming.acknowledgement_sent()
         return packets
 
-    def _data(self, now: Instant) -> list[Outbound]:
+    def _data(self, now: Instant, budget: Budget | None) -> list[Outbound]:
         packets = []
-        for piece, push in self.outgoing.due(now):
+        for piece, push in self.outgoing.due(now, budget):
             if piece.repeats >= DOUBTFUL_REPEATS:
                 self.doubt_until = now + DOUBT_MS
             frame = piece.frame

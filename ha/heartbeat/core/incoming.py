@@ -9,18 +9,21 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from ha.heartbeat.model import batch
 from ha.heartbeat.model.stream import MAX_MISSING_RANGES, Chunk, Frame
+from ha.heartbeat.model.wire import WireError
 from ha.machine import Instant
 
 MAX_CHUNKS_AHEAD = 4096  # beyond a gap; more than a correct sender has in flight
 MAX_FRAME_BYTES = 79 * 1024 * 1024  # a CIB of the greatest size (64 MB) and more; with its envelope it fits ha.ipc
 MAX_WAITING_BYTES = 3 * MAX_FRAME_BYTES  # of unfinished frames, all modules together
+MAX_PARTS_OF_MESSAGE = MAX_FRAME_BYTES // batch.MAX_DATA_BYTES + 2  # all but the first and the last fill a batch
 MAX_LANES = 1024
 """The most modules of one peer that may have incomplete messages at a time."""
 MAX_NAMES = 32_768
 """The most module names in one session. An API client may use a new name at each start."""
 ACK_DELAY_MS = 10
-ACK_EVERY_CHUNKS = 8
+ACK_EVERY_CHUNKS = 16
 GAP_EVERY_CHUNKS = 3  # while something is missing; fewer may only have overtaken each other
 
 
@@ -35,6 +38,9 @@ class Lane(Struct):
     waiting: dict[int, Chunk] = {}
     partial: list[Chunk] = []
     partial_bytes: int = 0
+    parts: list[batch.Part] = []
+    """The beginning of a message that continues in the next batch."""
+    parts_bytes: int = 0
 
 
 class Incoming:
@@ -81,22 +87,56 @@ class Incoming:
             lane = self.lanes[module] = Lane()
         if chunk.order < lane.next_order or chunk.order in lane.waiting:
             raise Violation(f"two chunks from {module} have the sequence number {chunk.order}")
-        self.waiting_bytes += len(chunk.data)
-        if self.waiting_bytes > MAX_WAITING_BYTES:
-            raise Violation(f"incomplete messages exceed {MAX_WAITING_BYTES} bytes")
+        self._count_waiting(len(chunk.data))
         lane.waiting[chunk.order] = chunk
         frames = []
         while (following := lane.waiting.pop(lane.next_order, None)) is not None:
             lane.next_order += 1
             frame = self._join(lane, following)
-            if frame is not None:
+            if frame is None:
+                continue
+            if frame.kind == "batch":
+                frames += self._open_batch(lane, frame)
+            elif lane.parts:
+                raise Violation(f"a message from {module} ends before its last part")
+            else:
                 frames.append(frame)
         return frames
+
+    def _open_batch(self, lane: Lane, frame: Frame) -> list[Frame]:
+        """Return the messages that a batch frame completes."""
+        try:
+            parts = batch.decode(frame.body)
+        except WireError as error:
+            raise Violation(f"{error}, from {frame.from_module}") from error
+        messages = []
+        for part in parts:
+            if part.is_last and not lane.parts:
+                messages.append(Frame("message", frame.from_module, part.to_module, part.data))
+                continue
+            if not part.data or (lane.parts and part.to_module != lane.parts[0].to_module):
+                raise Violation(f"inconsistent parts of a message from {frame.from_module}")
+            lane.parts.append(part)
+            lane.parts_bytes += len(part.data)
+            self._count_waiting(len(part.data))
+            if lane.parts_bytes > MAX_FRAME_BYTES or len(lane.parts) > MAX_PARTS_OF_MESSAGE:
+                raise Violation(f"a message from {frame.from_module} is too long or has too many parts")
+            if part.is_last:
+                body = b"".join(each.data for each in lane.parts)
+                messages.append(Frame("message", frame.from_module, part.to_module, body))
+                self.waiting_bytes -= len(body)
+                lane.parts, lane.parts_bytes = [], 0
+        return messages
+
+    def _count_waiting(self, size: int) -> None:
+        self.waiting_bytes += size
+        if self.waiting_bytes > MAX_WAITING_BYTES:
+            raise Violation(f"incomplete messages exceed {MAX_WAITING_BYTES} bytes")
 
     def _admit_one_more(self) -> None:
         if len(self.lanes) < MAX_LANES:
             return
-        busy = sum(bool(lane.waiting or lane.partial) for lane in self.lanes.values())
+        busy = sum(bool(lane.waiting or lane.partial or lane.parts) for lane in self.lanes.values())
         if busy >= MAX_LANES or len(self.lanes) >= MAX_NAMES:
             raise Violation(f"too many sending modules: {busy} at once, {len(self.lanes)} in total")
 

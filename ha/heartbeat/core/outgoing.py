@@ -4,10 +4,14 @@
 A window limits the bytes in flight, because the receiver's socket buffer may hold only a few datagrams. As in TCP (RFC
 5681), it grows with every acknowledgement and halves once per loss.
 
-A chunk is retransmitted when the peer reports it missing, at most once per round trip. If the peer is silent, the
-oldest chunks are retransmitted after a timeout. Each time the timeout doubles, up to `max_rexmit_delay`, and half as
-many chunks are sent. Only the acknowledgement of a chunk that was sent once resets that (Karn; RFC 6298). Otherwise a
-slow peer would be flooded with retransmissions.
+A chunk is retransmitted when the peer reports it missing, at most once per round trip. Silence proves no loss, because
+the chunks may be waiting in a slow peer's socket. So a timeout sends only the oldest and the newest overdue chunk, and
+the answer reports what is missing between them. Each time the timeout doubles, up to `max_rexmit_delay`. Only the
+acknowledgement of a chunk that was sent once resets that (Karn; RFC 6298).
+
+A short message leaves at once, unless the peer has not acknowledged the last few. It then waits for the next
+acknowledgement, and leaves in one batch with the messages behind it (after Nagle, RFC 896). So a request and its reply
+are not delayed, and a burst takes few packets. Long frames are subject to `pacing`.
 
 Frames of different modules take turns chunk by chunk, so a membership message does not wait for a copy of the CIB.
 """
@@ -19,6 +23,9 @@ from collections import deque
 
 from msgspec import Struct
 
+from ha.heartbeat.core.modules import CCM, HEARTBEAT
+from ha.heartbeat.core.pacing import BYTES_PER_PACKET, Allowance, Budget
+from ha.heartbeat.model import batch
 from ha.heartbeat.model.stream import Frame
 from ha.machine import Instant
 
@@ -30,10 +37,13 @@ MAX_CHUNKS_IN_FLIGHT = 2048  # less than incoming.MAX_CHUNKS_AHEAD
 MIN_WINDOW_CHUNKS = 2
 MIN_WINDOW_BYTES = 48 * 1024  # what any receiver's socket buffer takes; a lossy wire gets no slower than this
 RESERVE_BYTES = 16 * 1024  # above the window, for messages of one chunk
-MAX_OVERDUE_CHUNKS = 32  # repeated at once when the peer is silent for the first time
 MIN_REPEAT_MS = 20
 MAX_EXPECTED_MS = 2_000  # the longest that an answer is waited for before its chunk is sent a second time
 ACK_DELAY_MARGIN_MS = 10  # the peer may wait incoming.ACK_DELAY_MS before it acknowledges
+MAX_UNANSWERED = 3  # how often short messages are sent without an acknowledgement in between
+MAX_COMPRESSED_FRAGMENT_BYTES = 8 * 1024  # larger packets cost less than compressing their content
+URGENT = (CCM, HEARTBEAT)
+"""The modules whose short messages never wait for an acknowledgement, because failover waits for them."""
 
 
 class QueueFull(Exception):
@@ -50,6 +60,8 @@ class Piece(Struct):
     stop: int
     remaining: int
     sent_at: Instant
+    batched_bytes: int
+    """The value of `Outgoing.batched_bytes` when it was first sent."""
     repeats: int = 0
 
     @property
@@ -80,8 +92,15 @@ class Outgoing:
         self.round_trip_ms = 5.0
         self.variation_ms = 0.0
         self.repeat_ms = self._repeat_base_ms()
-        self.silences = 0
-        """How many retransmission timeouts have expired in a row."""
+        self.batches = False
+        """The peer understands batch frames."""
+        self.batched_bytes = 0
+        """How many bytes of messages have gone into batches, before compression."""
+        self.unanswered = 0
+        """How often short messages were sent since the last acknowledgement."""
+        self.allowance = Allowance()
+        self.paced_until: Instant | None = None
+        """When the budget admits the long frames that wait for it."""
 
     def submit(self, frame: Frame) -> None:
         """Queue a frame. Raises QueueFull at MAX_QUEUED_BYTES."""
@@ -90,6 +109,16 @@ class Outgoing:
             raise QueueFull
         self.queued_bytes += cost
         self.queues.setdefault(frame.from_module, deque()).append((frame, 0))
+
+    def holds_back(self, module: str) -> bool:
+        """Return True if the module's queued messages wait for an acknowledgement, to leave as one batch."""
+        if not self.batches or self.unanswered < MAX_UNANSWERED or module in URGENT:
+            return False
+        queue = self.queues[module]
+        return self._is_short(queue[0][0]) and len(queue) < batch.MAX_PARTS
+
+    def _is_short(self, frame: Frame) -> bool:
+        return len(frame.body) <= self.fragment_bytes
 
     # Acknowledgements ------------------------------------------------------------------------------------------------
 
@@ -122,8 +151,8 @@ class Outgoing:
                 in_time = True
         if in_time:
             self.repeat_ms = self._repeat_base_ms()
-            self.silences = 0
         if freed:
+            self.unanswered = 0
             self.flight_bytes -= freed
             self._open_window(freed)
         assert self.flight_bytes >= 0
@@ -161,32 +190,50 @@ class Outgoing:
 
     # Sending ---------------------------------------------------------------------------------------------------------
 
-    def due(self, now: Instant) -> list[tuple[Piece, bool]]:
-        """Return the chunks to send now, each with a flag that requests an immediate acknowledgement."""
+    def due(self, now: Instant, budget: Budget | None = None) -> list[tuple[Piece, bool]]:
+        """Return the chunks to send now, each with a flag that requests an immediate acknowledgement.
+
+        Without a `budget`, only the window limits them.
+        """
         pieces = self._repeats(now)
-        while self.queues and self._window_has_room(0):
-            pieces.append(self._next_piece(next(iter(self.queues)), now))
-        pieces += self._small_frames(now)
-        blocked = bool(self.queues)
+        self.paced_until = None
+        if not self.queues:
+            return [(piece, True) for piece in pieces]
+        modules = [module for module in self.queues if not self.holds_back(module)]
+        sent_short = False
+        while modules:
+            module = modules.pop(0)
+            if not self._may_send(module, now, budget):
+                continue
+            sent_short = sent_short or self._is_short(self.queues[module][0][0])
+            pieces.append(self._next_piece(module, now))
+            if module in self.queues:
+                modules.append(module)
+        self.unanswered += sent_short
+        blocked = bool(self.queues) and not self._window_has_room(0)
         return [(piece, (blocked and piece is pieces[-1]) or piece.repeats > 0) for piece in pieces]
 
-    def _small_frames(self, now: Instant) -> list[Piece]:
-        """Return chunks for single-chunk frames, which may use a reserve beyond the window to overtake large frames."""
-        pieces = []
-        for module in list(self.queues):
-            while (queue := self.queues.get(module)) and self._window_has_room(RESERVE_BYTES):
-                frame, start = queue[0]
-                if start or len(frame.body) > self.fragment_bytes:
-                    break
-                pieces.append(self._next_piece(module, now))
-        return pieces
+    def _may_send(self, module: str, now: Instant, budget: Budget | None) -> bool:
+        """Return True if the module's next chunk may leave. A short frame may use a reserve to overtake long ones."""
+        if self._is_short(self.queues[module][0][0]):
+            return self._window_has_room(RESERVE_BYTES)
+        if not self._window_has_room(0):
+            return False
+        if budget is None or self.allowance.permits(budget, now):
+            return True
+        self.paced_until = self.allowance.usable_at
+        return False
 
     def _window_has_room(self, reserve_bytes: int) -> bool:
         if not self.pieces:
             return True
-        ahead = self.next_number - next(iter(self.pieces))
-        limit = self.window_bytes + reserve_bytes
-        return self.flight_bytes + FRAME_COST_BYTES < limit and ahead < MAX_CHUNKS_IN_FLIGHT
+        oldest = next(iter(self.pieces.values()))
+        return (
+            self.flight_bytes + FRAME_COST_BYTES < self.window_bytes + reserve_bytes
+            and self.next_number - oldest.number < MAX_CHUNKS_IN_FLIGHT
+            # The peer decompresses all that follows a lost chunk in one step.
+            and (reserve_bytes > 0 or self.batched_bytes - oldest.batched_bytes < MAX_WINDOW_BYTES)
+        )
 
     def _repeats(self, now: Instant) -> list[Piece]:
         repeated = [self.pieces[number] for number in self.missing]
@@ -199,20 +246,57 @@ class Outgoing:
         return repeated
 
     def _overdue(self, now: Instant) -> list[Piece]:
-        """Return the oldest chunks whose retransmission timeout has expired, and back off if there are any."""
-        oldest = itertools.islice(self.pieces.values(), max(1, MAX_OVERDUE_CHUNKS >> self.silences))
-        overdue = list(itertools.takewhile(lambda piece: now >= piece.sent_at + self.repeat_ms, oldest))
+        """Return the oldest and the newest chunk whose timeout has expired, and back off if there is one."""
+        overdue = list(itertools.takewhile(lambda piece: now >= piece.sent_at + self.repeat_ms, self.pieces.values()))
         if overdue:
-            self.silences += 1
             # The timeout may exceed max_rexmit_delay if the peer's round trips are longer.
             self.repeat_ms = min(self.repeat_ms * 2, max(self.max_repeat_ms, 2 * self._repeat_base_ms()))
             if overdue[0].number >= self.recover_below:
                 self._close_window()
+        del overdue[1:-1]
         return overdue
+
+    def _is_batchable(self, frame: Frame) -> bool:
+        return frame.kind == "message" and (self._compresses or self._is_short(frame))
+
+    @property
+    def _compresses(self) -> bool:
+        return self.fragment_bytes <= MAX_COMPRESSED_FRAGMENT_BYTES
+
+    def _form_batch(self, queue: deque[tuple[Frame, int]]) -> None:
+        """Replace the messages at the head of a queue with one batch frame, unless there is only one short message."""
+        head = queue[0][0]
+        if not self._is_batchable(head) or (self._is_short(head) and len(queue) == 1):
+            return
+        parts: list[batch.Part] = []
+        room = batch.MAX_DATA_BYTES
+        while queue and room and len(parts) < batch.MAX_PARTS and self._is_batchable(queue[0][0]):
+            frame, start = queue[0]
+            if self._is_short(frame) and len(frame.body) > room:
+                break
+            data = frame.body[start : start + room]
+            room -= len(data)
+            is_last = start + len(data) == len(frame.body)
+            parts.append(batch.Part(frame.to_module, data, is_last))
+            if is_last:
+                queue.popleft()
+                self.queued_bytes -= len(frame.body) + FRAME_COST_BYTES
+            else:
+                queue[0] = frame, start + len(data)
+        body = batch.encode(parts, self.fragment_bytes if self._compresses else batch.MAX_ENCODED_BYTES)
+        queue.appendleft((Frame("batch", head.from_module, body=body), 0))
+        self.queued_bytes += len(body) + FRAME_COST_BYTES
+        self.batched_bytes += batch.MAX_DATA_BYTES - room
+        if self._compresses:
+            self.allowance.spend((batch.MAX_DATA_BYTES - room) // BYTES_PER_PACKET)
 
     def _next_piece(self, module: str, now: Instant) -> Piece:
         queue = self.queues.pop(module)
+        if self.batches:
+            self._form_batch(queue)
         frame, start = queue.popleft()
+        if not self._is_short(frame):
+            self.allowance.spend(1)
         stop = min(start + self.fragment_bytes, len(frame.body))
         remaining = -(-(len(frame.body) - stop) // self.fragment_bytes)
         if remaining:
@@ -222,17 +306,18 @@ class Outgoing:
         if queue:
             self.queues[module] = queue  # to the end: the next module has its turn
         order = self.orders[module] = self.orders.get(module, 0) + 1
-        piece = Piece(self.next_number, order, frame, start, stop, remaining, now)
+        piece = Piece(self.next_number, order, frame, start, stop, remaining, now, self.batched_bytes)
         self.pieces[self.next_number] = piece
         self.next_number += 1
         self.flight_bytes += piece.size
         return piece
 
     def deadline(self) -> Instant | None:
-        """Return when the oldest unacknowledged chunk times out, or None if there is none."""
+        """Return when the oldest chunk times out or the budget admits more, or None if neither is awaited."""
         if not self.pieces:
-            return None
-        return next(iter(self.pieces.values())).sent_at + self.repeat_ms
+            return self.paced_until
+        timeout = next(iter(self.pieces.values())).sent_at + self.repeat_ms
+        return timeout if self.paced_until is None else min(timeout, self.paced_until)
 
     def waiting(self) -> int:
         """Return the number of unacknowledged chunks plus queued frames."""

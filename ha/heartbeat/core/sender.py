@@ -6,6 +6,7 @@ from __future__ import annotations
 from ha.heartbeat.core.association import QueueFull
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.nodes import Node
+from ha.heartbeat.core.pacing import Budget
 from ha.heartbeat.core.peers import Peers
 from ha.heartbeat.model.stream import Frame, Hello, to_fields
 
@@ -14,6 +15,7 @@ class Sender:
     def __init__(self, context: Context, peers: Peers) -> None:
         self.context = context
         self.peers = peers
+        self.budget = Budget()
 
     def submit(self, node: Node, frame: Frame) -> None:
         """Queue a frame for a peer that has an association, and send what the window allows. A full queue resets it."""
@@ -24,7 +26,8 @@ class Sender:
         except QueueFull:
             self.reset_association(node, "the send queue is full")
             return
-        self.flush(node)
+        if not node.association.outgoing.holds_back(frame.from_module):
+            self.flush(node)
 
     def submit_to_all(self, frame: Frame) -> None:
         """Queue a frame for every peer whose association is established or being established."""
@@ -41,7 +44,7 @@ class Sender:
     def flush(self, node: Node) -> None:
         """Send the packets that are due to the node, and arm its timer for the next ones."""
         context = self.context
-        for outbound in node.association.due(context.now):
+        for outbound in node.association.due(context.now, self.budget):
             items = [*to_fields(outbound.packet, node.packs), ("dest", node.name)]
             if isinstance(outbound.packet, Hello):
                 context.transmitter.greet(items, node)

@@ -33,12 +33,12 @@ HELLO, DATA, ACK = "NS_ha_hello", "NS_ha_data", "NS_ha_ack"
 PACKING_PROTOCOL = 2
 PACKED = "p"
 
-FrameKind: TypeAlias = Literal["message", "up", "down"]
+FrameKind: TypeAlias = Literal["message", "up", "down", "batch"]
 Number: TypeAlias = Annotated[int, msgspec.Meta(ge=0)]
 
 
 class Frame(msgspec.Struct, frozen=True):
-    """The unit that an association carries: a message between modules, or a notice that a module is up or down."""
+    """The unit that an association carries: a message, a `batch` of them, or a notice that a module is up or down."""
 
     kind: FrameKind
     from_module: str
@@ -52,6 +52,8 @@ class Hello(msgspec.Struct, frozen=True):
     session: int
     attached: int
     over: int = 0
+    batches: bool = False
+    """The sender understands frames of the kind "batch"."""
 
 
 class Chunk(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -100,7 +102,7 @@ def to_fields(packet: StreamPacket, packed: bool = False) -> list[tuple[str, Val
         return [("t", ACK if isinstance(packet, Ack) else DATA), (PACKED, _encoder.encode(packet))]
     session: list[tuple[str, Value]] = [("ss", f"{packet.session:x}"), ("ps", f"{packet.attached:x}")]
     if isinstance(packet, Hello):
-        return [("t", HELLO), *session, ("over", f"{packet.over:x}")]
+        return [("t", HELLO), *session, ("over", f"{packet.over:x}"), ("batches", "1" if packet.batches else "0")]
     if isinstance(packet, Ack):
         ranges = " ".join(f"{first:x}-{last:x}" for first, last in packet.missing)
         return [
@@ -132,7 +134,7 @@ def from_fields(fields: Fields) -> StreamPacket:
         return _unpacked(kind, fields.binary(PACKED))
     session, attached = _number(fields, "ss"), _number(fields, "ps")
     if kind == HELLO:
-        return Hello(session, attached, _number(fields, "over"))
+        return Hello(session, attached, _number(fields, "over"), fields.text("batches") == "1")
     acknowledged = _number(fields, "ackseq")
     if kind == ACK:
         return _validated_ack(
@@ -141,7 +143,7 @@ def from_fields(fields: Fields) -> StreamPacket:
     if kind != DATA:
         raise WireError(f"invalid association packet type {kind}")
     frame_kind = fields.text("k")
-    if frame_kind not in ("message", "up", "down"):
+    if frame_kind not in ("message", "up", "down", "batch"):
         raise WireError("unknown kind of frame")
     return _validated_chunk(
         Chunk(

@@ -1,0 +1,175 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a burst of messages costs in packets and retransmissions."""
+
+from __future__ import annotations
+
+import random
+import zlib
+
+import msgspec
+import pytest
+
+from ha.heartbeat.core import pacing
+from ha.heartbeat.core.association import Association
+from ha.heartbeat.core.incoming import Incoming, Violation
+from ha.heartbeat.core.outgoing import MAX_UNANSWERED, Outgoing
+from ha.heartbeat.model import batch
+from ha.heartbeat.model.stream import Chunk, Frame, Hello, from_fields, to_fields
+from ha.heartbeat.model.wire import Fields
+from tests.unit.heartbeat.wire_world import Weather, World
+
+MIB = 1024 * 1024
+
+
+def settled(names="ab", **how):
+    world = World(list(names), **how)
+    world.start(modules=("ccm", "cib", "crmd"))
+    world.run(1_000)
+    world.packets = 0
+    return world
+
+
+def result(number):
+    """Return 500 bytes that resemble an operation's entry in the CIB."""
+    entry = f'<lrm_rsc_op id="r{number}_last_0" operation="monitor" call-id="{number}" rc-code="7" op-status="0"/>'
+    return (entry * 6).encode()[:500]
+
+
+def test_a_burst_of_short_messages_takes_few_packets():
+    world = settled()
+    bodies = [result(number) for number in range(1_000)]
+    for body in bodies:
+        world.transmit("a", "b", body)
+    world.run(100)
+    assert world.hosts["b"].bodies("cib", "a") == bodies
+    assert world.packets < 40
+
+
+def test_a_steady_stream_shares_packets():
+    world = settled()
+    for number in range(1_000):
+        world.transmit("a", "b", result(number))
+        world.run(number % 2)
+    world.run(20)
+    assert len(world.hosts["b"].bodies("cib", "a")) == 1_000
+    assert world.packets < 250
+
+
+def test_requests_and_replies_are_not_delayed():
+    world = settled()
+    for number in range(1, 200):
+        for here, there in ("ab", "ba"):
+            world.transmit(here, there, b"commit")
+            world.transmit(here, there, b"propose")
+            world.run(1)
+            assert len(world.hosts[there].bodies("cib", here)) == 2 * number
+
+
+def test_a_membership_message_overtakes_a_burst():
+    world = settled()
+    for number in range(100):
+        world.transmit("a", "b", result(number))
+    world.transmit("a", "b", b"view", module="ccm", to="ccm")
+    world.run(1)
+    assert world.hosts["b"].bodies("ccm", "a") == [b"view"]
+    assert len(world.hosts["b"].bodies("cib", "a")) == MAX_UNANSWERED
+
+
+def test_a_long_message_is_compressed():
+    world = settled()
+    body = b"".join(result(number) for number in range(4_000))
+    world.transmit("a", "b", body)
+    world.run(200)
+    assert world.hosts["b"].bodies("cib", "a") == [body]
+    assert world.packets < len(body) / 1200 / 10
+
+
+def test_all_peers_share_one_budget_evenly_and_short_messages_pass():
+    world = settled("abcd")
+    body = random.Random(1).randbytes(MIB // 2)
+    world.transmit("a", None, body)
+    world.run(200)
+    granted = (pacing.BURST_GRANTS + 200 // pacing.GRANT_MS) * pacing.GRANT_PACKETS
+    sent = [world.hosts["a"].core.peers.nodes[name].association.outgoing.next_number for name in "bcd"]
+    assert 0.8 * granted < sum(sent) < 1.05 * granted
+    assert min(sent) > max(sent) / 2
+    world.transmit("a", "d", b"stop", module="crmd", to="crmd")
+    world.run(1)
+    assert world.hosts["d"].bodies("crmd", "a") == [b"stop"]
+    world.run(1_000)
+    assert all(host.bodies("cib", "a") == [body] for host in world.hosts.values())
+
+
+def test_a_silent_peer_is_sent_two_chunks_per_timeout():
+    outgoing = Outgoing(fragment_bytes=1200, max_repeat_ms=250)
+    outgoing.submit(Frame("message", "cib", "cib", bytes(40 * 1200)))
+    assert len(outgoing.due(0)) == 40
+    resent = [(now, piece.number) for now in range(1, 500) for piece, _ in outgoing.due(now)]
+    assert resent == [(now, number) for now in (20, 60, 140, 300) for number in (1, 40)]
+
+
+def test_the_answer_to_a_timeout_repairs_a_lost_window():
+    world = settled()
+    body = random.Random(1).randbytes(40 * 1200)
+    world.cut.add(("a", "b"))
+    world.transmit("a", "b", body)
+    world.cut.clear()
+    assert world.run_until(lambda: world.hosts["b"].bodies("cib", "a"), 1_000) < 40
+
+
+@pytest.mark.parametrize("fragment_bytes", [1200, 32768])
+@pytest.mark.parametrize("seed", range(4))
+def test_any_mix_of_messages_arrives_once_and_in_order(seed, fragment_bytes):
+    dice = random.Random(seed)
+    world = settled(seed=seed, config=f"fragment_size {fragment_bytes}\ndeadtime 10")
+    world.weather = Weather(loss=0.1, doubling=0.1, delay_ms=(1, 10))
+    sizes = [0, 1, 500, 500, 500, fragment_bytes, fragment_bytes + 1, batch.MAX_DATA_BYTES, 70_000]
+    sent = {"cib": [], "crmd": []}
+    for _ in range(120):
+        module, to, size = dice.choice(list(sent)), dice.choice(list(sent)), dice.choice(sizes)
+        body = dice.randbytes(size) if dice.random() < 0.2 else dice.randbytes(1) * size
+        sent[module].append((to, body))
+        world.transmit("a", "b", body, module=module, to=to)
+        world.run(dice.choice([0, 0, 0, 5]))
+    world.run(5_000)
+    for module, messages in sent.items():
+        assert [(to, each.body) for to, each in world.hosts["b"].delivered if each.from_module == module] == messages
+    assert world.hosts["a"].core.peers.nodes["b"].association.outgoing.queued_bytes == 0
+    assert world.hosts["b"].core.peers.nodes["a"].association.incoming.waiting_bytes == 0
+
+
+def test_a_peer_of_release_0_1_0_gets_every_message_at_once_and_no_batch():
+    association = Association(1, 1200, 250)
+    association.begin(0, [])
+    hello = from_fields(Fields(item for item in to_fields(Hello(7, 1, batches=True)) if item[0] != "batches"))
+    association.receive(hello, 0, [])
+    packets = []
+    for body in [*[bytes(10)] * 20, bytes(5 * 1200)]:
+        association.submit(Frame("message", "cib", "cib", body))
+        packets += [outbound.packet for outbound in association.due(0)]
+    assert [packet.kind for packet in packets if isinstance(packet, Chunk)] == ["message"] * 25
+
+
+def plain(*parts):
+    return batch.PLAIN + msgspec.msgpack.encode(parts)
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        b"",
+        b"\2",
+        batch.PLAIN + b"\xc1",
+        batch.ZLIB + b"not zlib",
+        batch.ZLIB + zlib.compress(plain(("cib", b"x", True))[1:])[:-1],
+        batch.ZLIB + zlib.compress(plain(("cib", bytes(MIB), True))[1:]),
+        plain(("no such name", b"x", True)),
+        plain(*[("cib", b"", True)] * (batch.MAX_PARTS + 1)),
+        plain(("cib", b"x", False), ("crmd", b"x", True)),
+        plain(("cib", b"", False)),
+    ],
+    ids=range(10),
+)
+def test_a_malformed_batch_is_a_protocol_violation(body):
+    with pytest.raises(Violation):
+        Incoming().receive(Chunk(1, 1, 1, 1, 0, "batch", "cib", "", 0, False, body), 0)
