@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from ha.heartbeat.core import build
 from ha.heartbeat.io import cut_keys, host_names, identity
+from ha.heartbeat.io.beat_times import beat_times
 from ha.heartbeat.io.config import load_as_member, load_authkeys, numeric_apiauth, read_key_file
 from ha.heartbeat.io.keyfile import KeyFile
 from ha.heartbeat.io.media import Media
@@ -26,10 +27,8 @@ from ha.heartbeat.model.addresses import is_host_name
 from ha.ipc.journal import Journal
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
-from ha.shell import Adapter, BeatTimes, run_worker
+from ha.shell import Adapter, run_worker
 from ha.shell.loop import boot_time_ms
-
-MIN_HANG_DEADLINE_MS = 50
 
 # The first use of each cipher builds 1.6 MB of tables. Doing it here shares them among all forks of the image.
 for _method in (AESGCM, ChaCha20Poly1305):
@@ -59,7 +58,8 @@ def main(root: Root) -> int:
         KeyFile(root),
         Reload(lambda: _of_this_node(load_as_member(root), addresses)),
     ]
-    return run_worker("heartbeat", machine, root=root, adapters=adapters, beat=_beat(ha_cf), settings=settings)
+    beat = beat_times(ha_cf.times)
+    return run_worker("heartbeat", machine, root=root, adapters=adapters, beat=beat, settings=settings)
 
 
 def check(root: Root) -> None:
@@ -96,12 +96,3 @@ def _of_this_node(written: HaCf, addresses: Mapping[host_names.Host, str]) -> Ha
         if is_host_name(medium.address) or not (is_own_line(medium) or host_names.is_own_name(line, medium))
     )
     return replace(ha_cf, media=tuple(dict.fromkeys(others)), apiauth=numeric_apiauth(ha_cf.apiauth))
-
-
-def _beat(ha_cf: HaCf) -> BeatTimes:
-    """Return this worker's hang timeouts for apphbd: a third of the shortest deadtime.
-
-    The replacement of a hung worker then sends its first status before the peers declare this node dead.
-    """
-    deadline_ms = max(ha_cf.times.shortest_ms // 3, MIN_HANG_DEADLINE_MS)
-    return BeatTimes(interval_ms=deadline_ms * 2 // 5, warntime_ms=deadline_ms * 2 // 3, deadline_ms=deadline_ms)
