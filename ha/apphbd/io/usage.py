@@ -9,6 +9,8 @@ import os
 from ha.apphbd.model.starvation import Usage
 
 NS_PER_MS = 1_000_000
+UTIME, STIME = 11, 12
+"""The indices of these fields of /proc/PID/stat, counted from the state."""
 
 
 def usage_of(pid: int) -> Usage | None:
@@ -16,13 +18,19 @@ def usage_of(pid: int) -> Usage | None:
     try:
         with open(f"/proc/{pid}/schedstat", "rb") as times, open(f"/proc/{pid}/stat", "rb") as stat:
             ran_ns, waited_ns, _ = map(int, times.read().split())
-            state = stat.read().rpartition(b") ")[2][:1]
+            fields = stat.read().rpartition(b") ")[2].split()
+        state, ticks = fields[0], int(fields[UTIME]) + int(fields[STIME])
         if state == b"S" and _has_runnable_thread(pid):
             state = b"R"  # the loop waits for the interpreter lock as it would for a processor
-    except (OSError, ValueError):
+    except (OSError, ValueError, IndexError):
         return None
-    ran_ms, waited_ms = ran_ns // NS_PER_MS, waited_ns // NS_PER_MS
-    return Usage(ran_ms, waited_ms, is_runnable=state == b"R", is_asleep=state in {b"S", b"T"})
+    return Usage(
+        ran_ns // NS_PER_MS,
+        waited_ns // NS_PER_MS,
+        is_runnable=state == b"R",
+        is_asleep=state in {b"S", b"T"},
+        all_threads_ran_ms=ticks * 1000 // os.sysconf("SC_CLK_TCK"),
+    )
 
 
 def _has_runnable_thread(pid: int) -> bool:
