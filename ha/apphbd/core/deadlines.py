@@ -3,7 +3,7 @@
 
 * Silence counts from a client's last heartbeat. If apphbd itself was stalled, every client gets a full deadline again.
 * Most heartbeats cost only a table lookup. A single timer, `clients`, is armed for the earliest time at which any
-  client can become late, and all clients are checked when it fires. Only rmd's heartbeat postpones that timer.
+  client can become late, and all clients are checked when it fires. Only a message postpones that timer.
 * Heartbeats and rmd's messages use different sockets, so they can overtake each other. After rmd has reported a process
   as Gone, its heartbeats are ignored until rmd expects that pid again.
 """
@@ -89,8 +89,9 @@ class Deadlines:
         if report is not None:
             self._reporter.report(client, report, silent_ms)
         if self._rmd.is_rmd(client):
-            self._rmd.on_beat(client)
-            return False
+            self._rmd.on_beat(client, beat)
+            if not beat.at_ms:
+                return False
         armed = self._timers.deadline("clients")
         return armed is not None and at + client.warntime_ms >= armed
 

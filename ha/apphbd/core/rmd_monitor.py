@@ -77,10 +77,12 @@ class RmdMonitor:
     def on_shutting_down(self) -> None:
         self.shutting_down = True
 
-    def on_beat(self, rmd: Watched) -> None:
+    def on_beat(self, rmd: Watched, beat: Beat) -> None:
+        """Record rmd's heartbeat, and answer it unless it is a timestamp from shared memory."""
         self._missed_since = None
         self._starvation.forget(rmd.pid)
-        self._send_beat(rmd)
+        if not beat.at_ms:
+            self._send_beat(rmd)
 
     def on_late(self, rmd: Watched) -> None:
         """Wake rmd with a heartbeat, and ask the kernel whether it still sleeps."""

@@ -4,6 +4,7 @@
 loop            waits for input, runs the core and carries out its effects
 beats           heartbeat datagrams of workers
 pulse           later heartbeats of workers, in shared memory *
+pair_page       the heartbeats of rmd and apphbd, in shared memory *
 progress        the current step of a worker's loop, in the same page *
 notices         sd_notify datagrams of external programs
 applications    the classic apphb socket

@@ -6,8 +6,9 @@ All pending input is read before a timer fires, so a heartbeat that is waiting i
 
 from __future__ import annotations
 
+import contextlib
 import os
-import selectors
+import select
 import signal
 import socket
 import time
@@ -19,6 +20,7 @@ from ha.apphbd.io.applications import ApplicationSocket
 from ha.apphbd.io.beats import Beats
 from ha.apphbd.io.links import MessageSocket
 from ha.apphbd.io.notices import Notices
+from ha.apphbd.io.pair_page import PairPage
 from ha.apphbd.io.process_groups import kill_groups
 from ha.apphbd.io.pulse import TOGETHER_MS, Pulses
 from ha.apphbd.io.registrations import RegistrationFile
@@ -58,6 +60,8 @@ from ha.machine import (
 )
 from ha.root import Root
 
+RMD = Local("rmd")
+
 GATHER_MS = 500
 """Heartbeat datagrams are read this often, and before any timer fires. They have timestamps, so they can be batched."""
 GATHER_FIRST_MS = 8
@@ -87,7 +91,8 @@ class Loop:
         self._stopping = False
         self._has_killed = False
         self._journal = Journal("apphbd", self.node, root)
-        self._selector = selectors.DefaultSelector()
+        self._epoll = select.epoll()
+        self._watched: set[int] = set()
         self._readers: dict[int, Callable[[], None]] = {}
         self._writers: dict[int, Callable[[], None]] = {}
         incarnation = f"{self.node}-{os.getpid()}-{boot_time_ms():x}"
@@ -103,6 +108,7 @@ class Loop:
         self._registrations = RegistrationFile(root, self)
         self._notices = Notices(self)
         self._pulses = Pulses(self._on_beat)
+        self._pair_page: PairPage | None = None
         if rmd is not None:
             self.watch(rmd.channel.fileno(), self._read_from_rmd)
             self.watch(rmd.life, self._on_rmd_exit)
@@ -131,6 +137,7 @@ class Loop:
 
     def heard(self, peer: Local | Client, message: Message) -> None:
         self._pulses.read_all()  # the request may be GetClients, which needs current heartbeats
+        self._read_pair_page()
         self._events.append(Received(peer, message))
 
     def linked(self, peer: Local | Client) -> None:
@@ -180,21 +187,22 @@ class Loop:
         if self._watchdog is not None:
             self._watchdog.close()
         self._journal.flush()
-        self._selector.close()
+        self._epoll.close()
 
     def turn(self) -> None:
         """Wait for input or a timer, and handle it."""
-        for key, ready in self._selector.select(self._idle_time_s()):
-            if ready & selectors.EVENT_READ and (reader := self._readers.get(key.fd)):
+        for descriptor, ready in self._epoll.poll(self._pulse_and_idle_time_s()):
+            if ready & ~select.EPOLLOUT and (reader := self._readers.get(descriptor)):
                 reader()
-            if ready & selectors.EVENT_WRITE and (writer := self._writers.get(key.fd)):
+            if ready & ~select.EPOLLIN and (writer := self._writers.get(descriptor)):
                 writer()
         if self._applications.due is not None:
             self._applications.resume()
         self._send_to_rmd()
         self._drain()
         now = boot_time_ms()  # taken before the reads below, so they cover every deadline that fires
-        is_due = any(deadline <= now for deadline in self._timers.values())
+        is_due = bool(self._timers) and min(self._timers.values()) <= now
+        self._read_pair_page()
         if is_due:
             self._pulses.read(now + TOGETHER_MS)
         if self._gather_until is not None and (is_due or now >= self._gather_until):
@@ -229,8 +237,11 @@ class Loop:
         now = boot_time_ms()
         return any(now < until for until in self._starting.values())
 
-    def _idle_time_s(self) -> float | None:
-        moments = list(self._timers.values())
+    def _pulse_and_idle_time_s(self) -> float | None:
+        """Write apphbd's own heartbeat, and return how long the loop may sleep."""
+        now, moments = boot_time_ms(), list(self._timers.values())
+        if self._pair_page is not None:
+            moments.append(self._pair_page.pulse(now))
         if self._gather_until is not None:
             moments.append(self._gather_until)
         if self._notices.due is not None:
@@ -239,7 +250,7 @@ class Loop:
             moments.append(self._applications.due)
         if not moments:
             return None
-        return max(0, min(moments) - boot_time_ms()) / 1000
+        return max(0, min(moments) - now) / 1000
 
     def _drain(self) -> None:
         while self._events:
@@ -271,6 +282,7 @@ class Loop:
             case Execute(operation, ReadUsage(pid)):
                 usage = usage_of(pid)
                 self._read_from_rmd()  # rmd may have just sent a heartbeat and gone back to sleep
+                self._read_pair_page()
                 self.finished(operation, usage)
             case Execute(request=KeepRegistrations(registrations)):
                 self._registrations.keep(registrations)
@@ -358,9 +370,10 @@ class Loop:
             while (received := self._rmd.receive()) is not None:
                 message, descriptor = received
                 self._follow_starts(message)
-                if isinstance(message, Beat):  # it postpones the `clients` timer, so read the pages first
-                    self._pulses.read(boot_time_ms() + message.interval_ms)
-                self._events.append(Received(Local("rmd"), message))
+                if isinstance(message, Beat):
+                    self._on_rmd_beat(message, descriptor)
+                    continue
+                self._events.append(Received(RMD, message))
                 if isinstance(message, Expect) and descriptor is not None:
                     self._pulses.on_expect(message, descriptor)
                 else:
@@ -371,11 +384,23 @@ class Loop:
         except CodecError as error:
             self.note("error", f"invalid message from rmd: {error}")
 
+    def _on_rmd_beat(self, beat: Beat, page: int | None) -> None:
+        if page is not None:
+            self._pair_page = PairPage(beat, page)
+        elif self._pair_page is not None:
+            self._pair_page.latest_message = beat
+        self._pulses.read(boot_time_ms() + beat.interval_ms)  # first, because `beat` postpones the `clients` timer
+        self._events.append(Received(RMD, beat))
+
+    def _read_pair_page(self) -> None:
+        if self._pair_page is not None and (beat := self._pair_page.new_beat_of_rmd()) is not None:
+            self._events.append(Received(RMD, beat))
+
     def _on_rmd_exit(self) -> None:
         assert self._rmd is not None
         self.unwatch(self._rmd.life)
         self._read_from_rmd()  # its last messages, such as ShuttingDown
-        self._events.append(Lost(Local("rmd")))
+        self._events.append(Lost(RMD))
 
     def _on_stop_signal(self, number: int, frame: object) -> None:
         self._stopping = True
@@ -385,13 +410,15 @@ class Loop:
         os.read(descriptor, 4096)
 
     def _reselect(self, descriptor: int) -> None:
-        wanted = (selectors.EVENT_READ if descriptor in self._readers else 0) | (
-            selectors.EVENT_WRITE if descriptor in self._writers else 0
+        wanted = (select.EPOLLIN if descriptor in self._readers else 0) | (
+            select.EPOLLOUT if descriptor in self._writers else 0
         )
-        known = descriptor in self._selector.get_map()
-        if wanted and known:
-            self._selector.modify(descriptor, wanted)
+        if wanted and descriptor in self._watched:
+            self._epoll.modify(descriptor, wanted)
         elif wanted:
-            self._selector.register(descriptor, wanted)
-        elif known:
-            self._selector.unregister(descriptor)
+            self._epoll.register(descriptor, wanted)
+            self._watched.add(descriptor)
+        elif descriptor in self._watched:
+            self._watched.remove(descriptor)
+            with contextlib.suppress(OSError):  # the kernel has already removed a closed descriptor
+                self._epoll.unregister(descriptor)

@@ -21,7 +21,7 @@ from ha.machine import Instant
 AT, INTERVAL, WARNTIME, DEADLINE = range(4)
 """The indices of the page's aligned 8-byte words. Only AT changes after the first heartbeat."""
 
-TOGETHER_MS = 120
+TOGETHER_MS = 250
 """Workers that become due within this time of each other are checked in one wake-up of apphbd."""
 
 
@@ -110,7 +110,8 @@ class Pulses:
     def read(self, until: Instant) -> None:
         """Pass on the new heartbeats of all workers that would otherwise be late by the time `until`."""
         for page in self._pages.values():
-            self._pass_on(page, until)
+            if page.reported_at + page.words[WARNTIME] <= until:
+                self._pass_on(page, until)
 
     def read_all(self) -> None:
         """Pass on every new heartbeat, so that the core's answer to GetClients is current."""

@@ -97,7 +97,7 @@ class Guard:
             self._log.warn("apphbd is stopped: hung workers are not detected, and the watchdog is not fed")
 
     def _send_state(self, apphbd: Worker) -> None:
-        self._channel.beat()
+        self._channel.share_page()
         self._lease.send_to_apphbd()
         for worker in self._workers.all():
             if worker is not apphbd and worker.pid:
@@ -134,26 +134,33 @@ class Guard:
 
     def due(self) -> Instant:
         """Return when `turn` must be called next."""
-        return min(due for due in (self._beat_at, self._watch.due, self._starvation.due()) if due is not None)
+        beat_at = self._beat_at
+        return min(beat_at, self._watch.due or beat_at, self._starvation.due() or beat_at)
 
     def turn(self) -> None:
         """Check the deadlines of apphbd, starved workers and killed processes, and send rmd's heartbeat if due."""
         now = clock.now()
-        self._watch.on_stall(now - self._beat_at, now)  # apphbd only answers rmd's heartbeats
-        apphbd = self._workers.find(APPHBD)
-        if apphbd is not None and apphbd.pid and not apphbd.killing and self._watch.frozen(now):
-            self._kill_hung(apphbd, f"no heartbeat for {self._watch.silent_ms(now)} ms")
-            self._watch.ended()
+        self._watch.on_stall(now - self._beat_at, now)  # whatever stalled rmd may have stalled apphbd too
+        if (at := self._channel.last_pulse_of_apphbd()) > now - self._watch.silent_ms(now):
+            self._watch.beat(at)
+        if self._watch.frozen(now):
+            self._on_apphbd_frozen(now)
         for pid, silent_ms in self._starvation.overdue(now).items():
             worker = next(worker for worker in self._workers.all() if worker.pid == pid)
-            self._on_extension_over(worker, silent_ms)
+            self._on_missed_deadline(worker, silent_ms)
         for pid, (name, deadline) in list(self._kills.items()):
             if now >= deadline:
                 del self._kills[pid]
                 self._on_kill_timeout(name, pid)
         if now >= self._beat_at:
-            self._beat_at = (now // self._interval_ms + 1) * self._interval_ms  # aligned with the workers' wake-ups
-            self._channel.beat()
+            self._beat_at = (now // self._interval_ms + 1) * self._interval_ms
+            self._channel.pulse(now)
+
+    def _on_apphbd_frozen(self, now: Instant) -> None:
+        apphbd = self._workers.find(APPHBD)
+        if apphbd is not None and apphbd.pid and not apphbd.killing:
+            self._kill_hung(apphbd, f"no heartbeat for {self._watch.silent_ms(now)} ms")
+            self._watch.ended()
 
     def _on_kill_timeout(self, name: str, pid: int) -> None:
         """Handle a killed process that does not exit: reset the node for a worker, or if HA_ESCALATION is reset."""
@@ -243,23 +250,17 @@ class Guard:
             case "HUP" | "HBUNREG":
                 self._log.file_only.debug(f"{label}: {report.event}")
 
-    def _on_extension_over(self, worker: Worker, silent_ms: int) -> None:
-        """Recheck a worker whose deadline was extended. rmd reads its page, because apphbd may not have seen new
-        heartbeats.
-        """
-        if (
-            worker.monitoring.pulse is not None
-            and clock.now() - last_beat(worker.monitoring.pulse) < worker.deadline_ms
-        ):
-            self._starvation.forget(worker.pid)
-        else:
-            self._on_missed_deadline(worker, silent_ms)
-
     def _on_missed_deadline(self, worker: Worker, silent_ms: int) -> None:
-        """Kill a worker that has missed its deadline, unless it is only waiting for CPU time."""
-        pid, now = worker.pid, clock.now()
+        """Kill a worker that has missed its deadline, unless it has resumed or is only waiting for CPU time.
+
+        On a busy machine apphbd's report may be old when rmd reads it. The page is read after the statistics, because a
+        worker that has just finished its step and sleeps looks like a blocked one.
+        """
+        pid, now, page = worker.pid, clock.now(), worker.monitoring.pulse
         usage = None if worker.function is None else usage_of(pid)  # a program has chosen its deadline itself
-        if self._starvation.excuses(pid, usage, worker.deadline_ms or worker.restarts.start_deadline_ms, now):
+        if page is not None and now - last_beat(page) < worker.deadline_ms:
+            self._starvation.forget(pid)
+        elif self._starvation.excuses(pid, usage, worker.deadline_ms or worker.restarts.start_deadline_ms, now):
             self._log.warn(
                 f"{worker.name} (pid {pid}): no heartbeat for {silent_ms} ms, but it is waiting for CPU time; "
                 "extending its deadline"

@@ -12,6 +12,7 @@ import contextlib
 import math
 import os
 import signal
+import time
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -49,8 +50,8 @@ from ha.rmd.io.worker_events import WorkerEvents
 from ha.rmd.io.workers import WorkerTable
 from ha.rmd.model import MGMTD, Settings
 
-MAX_WAIT_S = 2.0
-"""The longest time between two turns. supervisor's tick events need regular turns."""
+TICK_S = 5
+"""An idle rmd takes a turn at each multiple of this in Unix time, when supervisor's most frequent tick event is due."""
 
 ROOT_INTERVAL_MS = 2_000
 """How often a node with its own root directory checks that the directory still exists."""
@@ -92,6 +93,7 @@ class RootSupervisor(Supervisor):
         self._kept_channel: int | None = None
         self._watchdog_at: Instant = 0
         self._root_at: Instant = 0
+        self._pid_file = str(root.run_dir / "rmd.pid")
 
     @property
     def failure(self) -> str:
@@ -228,7 +230,7 @@ class RootSupervisor(Supervisor):
     def _wait_for_event(self) -> None:
         """Serve descriptors until something needs a full turn.
 
-        Most wake-ups are heartbeats between rmd and apphbd. They are handled here, without a look at every worker.
+        Most wake-ups are for rmd's heartbeat. They are handled here, without a look at every worker.
         """
         turn_at = clock.now() + math.ceil(self._idle_time_s() * 1000)
         poll = self._poller.prepare({**self.options.get_socket_map(), **self.get_process_map()})
@@ -236,11 +238,14 @@ class RootSupervisor(Supervisor):
         while True:
             ready = poll.poll(max(0, min(turn_at, self._guard.due()) - clock.now()))
             now = clock.now()
+            others = False
             for descriptor, mask in ready:
                 self._poller.dispatch(descriptor, mask)
-            others = any(descriptor != self._guard.descriptor for descriptor, _ in ready)
+                others |= descriptor != self._guard.descriptor
             if now >= turn_at or others or self._guard.needs_turn:
                 return
+            if now >= self._root_at:
+                self._check_root()
             self._guard.turn()
             if self._guard.needs_turn:
                 return
@@ -249,7 +254,7 @@ class RootSupervisor(Supervisor):
         """Return the time until a part other than the guard needs a turn."""
         now = clock.now()
         deadlines = (self._head_start.until, self._recoveries.due, self._spare.due if self._is_ready else None)
-        waits = [MAX_WAIT_S, *(max(0, due - now) / 1000 for due in deadlines if due is not None)]
+        waits = [TICK_S - time.time() % TICK_S, *(max(0, due - now) / 1000 for due in deadlines if due is not None)]
         if (departure_due := self._lifecycle.core.due) is not None:
             waits.append(max(0.001, (departure_due - now) / 1000))
         if self._systemd.watchdog_interval_ms:
@@ -276,7 +281,7 @@ class RootSupervisor(Supervisor):
         if now < self._root_at:
             return
         self._root_at = now + ROOT_INTERVAL_MS
-        if self._root.prefix and not (self._root.run_dir / "rmd.pid").exists():
+        if self._root.prefix and not os.path.exists(self._pid_file):
             self._abort_reason = f"{self._root.prefix} was removed"
             self._log.critical(f"{self._abort_reason}; stopping this node")
             self.workers.kill_all()

@@ -7,10 +7,12 @@ import contextlib
 import os
 import socket
 
+from ha.apphbd.io.pair_page import APPHBD_AT, RMD_AT, map_page
+from ha.apphbd.io.pulse import make_page
 from ha.apphbd.msg import Beat
 from ha.ipc import codec
 from ha.ipc.limits import MAX_DATAGRAM_BYTES
-from ha.machine import Message
+from ha.machine import Instant, Message
 from ha.rmd.model import APPHBD, Settings
 
 BUSY_DEADLINE_MS = 8_000
@@ -42,15 +44,18 @@ class BeatLine:
 
 
 class Channel:
-    """rmd's end of the socket pair to apphbd. Each new apphbd gets a new pair."""
+    """rmd's end of the socket pair to apphbd. Each new apphbd gets a new pair, and a new heartbeat page."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._ours: socket.socket | None = None
         self._theirs: socket.socket | None = None
+        self._page: memoryview | None = None
+        self._owes_deadline = True
+        """apphbd has not been sent rmd's normal deadline, or has been sent a longer one since."""
 
     def open(self) -> None:
-        """Create a new socket pair, before apphbd is close_child_end."""
+        """Create a new socket pair, before apphbd is forked."""
         self.close()
         self._ours, self._theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_CLOEXEC)
         self._ours.setblocking(False)
@@ -85,18 +90,42 @@ class Channel:
         for end in (self._ours, self._theirs):
             if end is not None:
                 end.close()
-        self._ours = self._theirs = None
+        self._ours = self._theirs = self._page = None
+
+    def share_page(self) -> None:
+        """Send a new apphbd rmd's first heartbeat, with the page for later ones. Without a page, all are messages."""
+        try:
+            descriptor = make_page("rmd")
+            try:
+                page = map_page(descriptor)
+                self._page = page if self.send(self._heartbeat(busy=False), descriptor) else None
+            finally:
+                os.close(descriptor)
+        except OSError:
+            self.beat()
+
+    def pulse(self, now: Instant) -> None:
+        """Write rmd's heartbeat to the page, or send it if the page is not enough."""
+        if self._page is None or self._owes_deadline:
+            self.beat()
+        else:
+            self._page[RMD_AT] = now
+
+    def last_pulse_of_apphbd(self) -> Instant:
+        """Return the time of apphbd's last heartbeat in the page, or 0 if there was none."""
+        return 0 if self._page is None else self._page[APPHBD_AT]
 
     def beat(self, *, busy: bool = False) -> None:
         """Send rmd's heartbeat. With `busy`, extend the deadline for the next one to BUSY_DEADLINE_MS."""
-        self.send(
-            Beat(
-                module="rmd",
-                pid=os.getpid(),
-                interval_ms=self._settings.pair_interval_ms,
-                warntime_ms=BUSY_DEADLINE_MS if busy else self._settings.pair_warntime_ms,
-                deadline_ms=BUSY_DEADLINE_MS if busy else self._settings.pair_deadline_ms,
-            )
+        self._owes_deadline = not self.send(self._heartbeat(busy=busy)) or busy
+
+    def _heartbeat(self, *, busy: bool) -> Beat:
+        return Beat(
+            module="rmd",
+            pid=os.getpid(),
+            interval_ms=self._settings.pair_interval_ms,
+            warntime_ms=BUSY_DEADLINE_MS if busy else self._settings.pair_warntime_ms,
+            deadline_ms=BUSY_DEADLINE_MS if busy else self._settings.pair_deadline_ms,
         )
 
     def send(self, message: Message, descriptor: int | None = None) -> bool:
