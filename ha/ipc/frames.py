@@ -29,6 +29,14 @@ class FrameReader:
         self.limit = limit
         self._buffer = bytearray()
 
+    @property
+    def missing(self) -> int:
+        """The number of bytes that the unfinished frame still lacks; 0 if its header has not arrived."""
+        if len(self._buffer) < HEADER.size:
+            return 0
+        length: int = HEADER.unpack_from(self._buffer)[0]
+        return HEADER.size + length - len(self._buffer)
+
     def feed(self, data: bytes | memoryview) -> list[bytes]:
         """Add received bytes and return the frames that they complete, in order. Raises FrameError."""
         self._buffer += data

@@ -36,6 +36,9 @@ MAX_PROGRAM_QUEUED_BYTES = 96 * MIB
 READ_BYTES = 256 * KIB
 """Bytes read from one socket per loop iteration, so that no peer can delay the worker's heartbeat to apphbd."""
 
+BATCH_BYTES = 32 * KIB
+"""The part of READ_BYTES that may belong to new frames. Timers and other links are served between two batches."""
+
 CLIENT_READ_BYTES = 64 * KIB
 """Bytes that a program reads at once. It is below malloc's mmap threshold, which would cost a mapping per read."""
 

@@ -9,18 +9,13 @@ from __future__ import annotations
 import os
 import socket
 from abc import ABC, abstractmethod
-from collections import deque
 from collections.abc import Callable
-from itertools import islice
 from typing import Protocol
 
 from ha.ipc import codec
 from ha.ipc.frames import FrameError, FrameReader, frame
-from ha.ipc.limits import MAX_FRAME_BYTES, MAX_HELLO_BYTES, READ_BYTES
+from ha.ipc.limits import BATCH_BYTES, MAX_FRAME_BYTES, MAX_HELLO_BYTES, READ_BYTES
 from ha.machine import Message
-
-MAX_GATHERED = 256
-"""Frames sent by one sendmsg() call. The kernel's limit is 1024 (IOV_MAX)."""
 
 _inbox = memoryview(bytearray(READ_BYTES))
 """The receive buffer that all streams of a process share, so only one thread may read streams.
@@ -45,9 +40,11 @@ class MessageStream(ABC):
         self.reader = FrameReader(limit)
         self.max_queued = max_queued
         self.closed = False
+        self.has_overflowed = False
+        """The stream was closed because its unsent bytes exceeded `max_queued`."""
         self._watcher = watcher
-        self._out: deque[memoryview] = deque()
-        self._out_bytes = 0
+        self._out = bytearray()
+        """The unsent frames, joined, so that many small ones take no more memory than `max_queued` counts."""
         self._gathering: list[MessageStream] | None = None
         watcher.watch(stream.fileno(), self._on_readable)
 
@@ -73,12 +70,13 @@ class MessageStream(ABC):
     def send_frame(self, data: bytes) -> None:
         if self.closed:
             return
-        if self._out_bytes + len(data) > self.max_queued:
-            self.close(f"the peer is not reading; {self._out_bytes} bytes are queued")
+        queued = len(self._out)
+        if queued + len(data) > self.max_queued:
+            self.has_overflowed = True
+            self.close(f"the peer is not reading; {queued} bytes are queued")
             return
-        self._out.append(memoryview(data))
-        self._out_bytes += len(data)
-        if len(self._out) > 1:
+        self._out += data
+        if queued:
             return
         if self._gathering is None:
             self._on_writable()
@@ -110,15 +108,7 @@ class MessageStream(ABC):
     def _on_writable(self) -> None:
         try:
             while self._out:
-                if len(self._out) == 1:
-                    sent = self.stream.send(self._out[0], socket.MSG_NOSIGNAL)
-                else:
-                    sent = self.stream.sendmsg(islice(self._out, MAX_GATHERED), (), socket.MSG_NOSIGNAL)
-                self._out_bytes -= sent
-                while self._out and sent >= len(self._out[0]):
-                    sent -= len(self._out.popleft())
-                if sent:
-                    self._out[0] = self._out[0][sent:]
+                del self._out[: self.stream.send(self._out, socket.MSG_NOSIGNAL)]
         except BlockingIOError:
             self._watcher.watch_writable(self.stream.fileno(), self._on_writable)
             return
@@ -128,9 +118,10 @@ class MessageStream(ABC):
         self._watcher.watch_writable(self.stream.fileno(), None)
 
     def _on_readable(self) -> None:
+        # Before the handshake, read no more than a Hello can hold.
+        wanted = min(READ_BYTES, self.reader.missing + BATCH_BYTES, max(self.reader.limit, MAX_HELLO_BYTES))
         try:
-            # Before the handshake, read no more than a Hello can hold.
-            size = self.stream.recv_into(_inbox, min(READ_BYTES, max(self.reader.limit, MAX_HELLO_BYTES)))
+            size = self.stream.recv_into(_inbox, wanted)
         except BlockingIOError:
             return
         except OSError as error:

@@ -67,15 +67,17 @@ class Beater:
         self._worker = worker
         self._line = line
         self._retry_ms = RETRY_MS
+        self.wall_ms = 0
+        """The offset of the wall clock, to which wake-ups are aligned."""
         self.due: Instant = 0
         """When the loop must wake up for the next heartbeat."""
         self.earliest: Instant = 0
         """From this time on, a loop that is awake anyway sends the heartbeat early, which saves a wake-up."""
 
     def beat(self, now: Instant) -> None:
-        # Align wake-ups, so that all workers with the same interval wake up together.
+        # Align wake-ups, so that all workers wake up together, and with heartbeat's keepalive.
         interval_ms = self.times.interval_ms
-        self.due = now + interval_ms if now < self.due else (now // interval_ms + 1) * interval_ms
+        self.due = now + interval_ms - (0 if now < self.due else (now + self.wall_ms) % interval_ms)
         if self._pulse is not None:
             self._pulse.beat(now)
             if self._is_ready:

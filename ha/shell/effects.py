@@ -69,7 +69,7 @@ class EffectQueue:
         return any(isinstance(effect, (Arm, Disarm)) and effect.timer == timer for effect in self._effects)
 
     def submit(self, effects: list[Effect]) -> None:
-        """Queue the effects of one step, and carry out as many as possible."""
+        """Queue the effects of one step, and carry out as many as possible. The caller flushes the links."""
         self._effects.extend(effects)
         self._carry_out()
 
@@ -103,7 +103,6 @@ class EffectQueue:
                     raise AssertionError("only apphbd tickles a watchdog")
                 case _:
                     raise AssertionError(f"no effect: {effect!r}")
-        self._board.flush()
         self._progress.reached(DONE, len(self._effects))
 
     def _send(self, to: Local | Remote | Everyone | Members | Wire, message: Message) -> None:
@@ -132,6 +131,7 @@ class EffectQueue:
             )
         self._persisting = None
         self._carry_out()
+        self._board.flush()
 
     def _retry_persist(self, error: OSError) -> None:
         assert self._persisting is not None

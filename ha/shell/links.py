@@ -240,6 +240,8 @@ class Switchboard:
             case Local(name):
                 if self.workers.get(name) is link:
                     del self.workers[name]
+                if link.has_overflowed:
+                    self.loop.note("error", f"link to {name} closed: {reason}; {name} will reconnect and resynchronize")
                 self.loop.post(Lost(link.peer))
             case Client(serial=serial):
                 del self.programs[serial]

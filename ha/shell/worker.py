@@ -46,6 +46,9 @@ from ha.shell.recorder import Recorder
 SLOW_STEP_MS = 50
 """A step that takes longer is logged with its event."""
 
+GATHER_MS = 2
+"""In a run of messages of one type, the output of this much time is written together, and wakes its receiver once."""
+
 WALL_STEP_MS = 10
 """The core gets a new Wall event when the wall clock has moved by this much against the boot clock."""
 
@@ -92,6 +95,7 @@ class Worker:
                     self._run_once()
             self._shut_down()
         finally:
+            self._board.flush()  # a failed step must not take the messages of earlier ones with it
             signal.set_wakeup_fd(wakeup)
             for number, handler in previous.items():
                 signal.signal(number, handler)
@@ -131,12 +135,13 @@ class Worker:
     def _drain(self) -> None:
         """Step the core until the event queue is empty.
 
-        Heartbeats are sent between the events that were queued at the start, because a busy worker is not hung. Events
+        A heartbeat is sent before each event that was queued at the start, so that each has a whole deadline. Events
         that the core itself causes earn no heartbeat, so a core in an endless cycle of steps is detected.
         """
-        external = len(self._loop.events)
-        while self._loop.events:
-            event = self._loop.events.popleft()
+        events = self._loop.events
+        external, flush_at = len(events), 0
+        while events:
+            event = events.popleft()
             external -= 1
             if isinstance(event, Fired):
                 if not self._loop.timers.take_expired(event.timer):
@@ -144,19 +149,24 @@ class Worker:
                 if self._effects.will_change_timer(event.timer):
                     continue  # likewise, but that effect is waiting behind a Persist
             now = self._loop.now()
-            self._beater.progress.deciding(event, len(self._loop.events))
+            if external >= 0:
+                self._beat(now)
+            self._beater.progress.deciding(event, len(events))
             effects = self._machine.step(event, now)
             if self._recorder is not None:
                 self._recorder.step(now, event, effects)
             ended = self._loop.now()
             took_ms = ended - now
-            if external > 0:
-                self._beat(ended)
             if took_ms > SLOW_STEP_MS:
+                if external >= 0:
+                    self._beat(ended)
                 self._loop.note("warning", f"slow step: {took_ms} ms for {describe(event)}")
             if isinstance(event, Received) and isinstance(event.sender, Client):
                 effects = self._limit_log_lines(effects, now)
             self._effects.submit(effects)
+            if ended >= flush_at or not (events and _is_same_kind(event, events[0])):
+                self._board.flush()
+                flush_at = ended + GATHER_MS
 
     def _limit_log_lines(self, effects: list[Effect], now: Instant) -> list[Effect]:
         """Return the effects without the log lines that exceed the rate limit for clients' requests."""
@@ -190,8 +200,12 @@ class Worker:
     def _check_wall(self) -> None:
         offset = self._loop.wall_offset_ms()
         if self._wall_ms is None or abs(offset - self._wall_ms) >= WALL_STEP_MS:
-            self._wall_ms = offset
+            self._wall_ms = self._beater.wall_ms = offset
             self._loop.events.append(Wall(offset))
+
+
+def _is_same_kind(one: Event, other: Event) -> bool:
+    return type(one) is Received and type(other) is Received and type(one.message) is type(other.message)
 
 
 def describe(event: Event) -> str:
