@@ -9,7 +9,7 @@ from ha.heartbeat.core.modules import Modules
 from ha.heartbeat.core.sequence import History
 from ha.heartbeat.core.throttle import Throttle
 from ha.heartbeat.core.transmitter import Transmitter
-from ha.heartbeat.model import AuthKeys, HaCf, Times
+from ha.heartbeat.model import AuthKeys, HaCf
 from ha.heartbeat.model.wire import Value
 from ha.heartbeat.msg import NodeState
 from ha.machine import Instant, Level, Outbox
@@ -22,6 +22,7 @@ class Context(Outbox):
         super().__init__()
         self.node = node
         self.ha_cf = ha_cf
+        self.times = ha_cf.times
         self.keys = keys
         self.boot_id = boot_id
         self.state: NodeState = "init"
@@ -33,9 +34,10 @@ class Context(Outbox):
         self.throttle = Throttle(self)
         self.modules = Modules(self)
 
-    @property
-    def times(self) -> Times:
-        return self.ha_cf.times
+    def configure(self, ha_cf: HaCf) -> None:
+        """Apply a reloaded ha.cf."""
+        self.ha_cf, self.times = ha_cf, ha_cf.times
+        self.transmitter.configure(ha_cf)
 
     @property
     def generation(self) -> int:

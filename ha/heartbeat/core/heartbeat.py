@@ -217,7 +217,8 @@ class Heartbeat:
         self.probes.watch()
         self.pings.send_requests()
         for node in self.peers.nodes.values():
-            self.legacy.request_missing(node)
+            if not node.ours:
+                self.legacy.request_missing(node)
         next_at = next_tick(context.now, context.transmitter.wall_offset_ms, context.times.keepalive_ms)
         context.wake_by(KEEPALIVE, next_at)
         self.punctuality.expect(next_at)
@@ -317,8 +318,8 @@ class Heartbeat:
     def _reload(self, read: object) -> None:
         assert isinstance(read, HaCf)
         context = self.context
-        context.ha_cf, applied, refused = merge(context.ha_cf, read)
-        context.transmitter.configure(context.ha_cf)
+        merged, applied, refused = merge(context.ha_cf, read)
+        context.configure(merged)
         self.punctuality.configure(context.times)
         context.log("notice", f"reloaded ha.cf: {', '.join(applied) or 'nothing new to apply'}")
         if refused:

@@ -52,7 +52,7 @@ class Legacy:
 
     def request_missing(self, node: Node) -> None:
         delay_ms = self.context.ha_cf.max_rexmit_delay_ms
-        for number in node.sequence.requests(self.context.now, delay_ms) if not node.ours else ():
+        for number in node.sequence.requests(self.context.now, delay_ms):
             self._answer(node, [("t", "NS_rexmit"), ("firstseq", str(number)), ("lastseq", str(number))])
 
     def _answer(self, node: Node, items: list[tuple[str, Value]]) -> None:

@@ -233,11 +233,11 @@ class Liveness:
         """
         context = self.context
         horizon = context.now + 2 * context.times.keepalive_ms
+        heard_by = horizon - context.times.shortest_ms
         for node in self.peers.nodes.values():
-            if node.alive or node.greeting:
-                deadline = self.suspicion.earliest_deadline(node)
-                if deadline <= horizon and (timer := f"dead:{node.name}") not in context.armed:
-                    context.wake_by(timer, deadline)
+            is_near = node.silence.last_heard <= heard_by or node.silence.deadline <= horizon
+            if is_near and (node.alive or node.greeting) and (timer := f"dead:{node.name}") not in context.armed:
+                context.wake_by(timer, self.suspicion.earliest_deadline(node))
 
     def on_deadline(self, node: Node) -> None:
         """Handle the node's timer: declare it dead, unless it has sent a status since the timer was armed."""
@@ -378,10 +378,11 @@ class Liveness:
 
     def check_links(self) -> None:
         """Mark links that have been silent for deadtime as dead. This runs with every keepalive."""
+        now, deadtime_ms = self.context.now, self.context.times.deadtime_ms
         for node in self.peers.nodes.values():
             for link in node.links.values():
-                silent_ms = self.context.now - link.last_heard
-                if link.up and silent_ms >= self.context.times.deadtime_ms:
+                silent_ms = now - link.last_heard
+                if link.up and silent_ms >= deadtime_ms:
                     link.up = False
                     self.notifier.link_changed(node, link.name, up=False)
                     self.context.log(

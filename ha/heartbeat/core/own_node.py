@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from ha.heartbeat.core.context import Context
+from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.core.notifier import Notifier
 from ha.heartbeat.core.peers import Peers
 from ha.heartbeat.core.probes import Probes
@@ -95,29 +96,32 @@ class OwnNode:
 
     def _status_items(self, state: str) -> list[tuple[str, Value]]:
         context = self.context
-        lost = " ".join(
-            f"{node.name}:{node.association.session:x}"
-            for node in self.peers.nodes.values()
-            if node.state == "dead" and node.ours
-        )
-        suspects = " ".join(node.name for node in self.peers.nodes.values() if node.suspected)
-        unheard = " ".join(
-            node.name for node in self.peers.nodes.values() if node.state == "dead" and not node.generation
-        )
-        return [
+        items: list[tuple[str, Value]] = [
             ("t", "status"),
             ("st", state),
             ("dt", f"{context.times.deadtime_ms:x}"),
             ("protocol", "1"),
             ("ha", PROTOCOL),
             ("bootid", context.boot_id),
-            *([("lost", lost)] if lost else []),
-            *([("suspects", suspects)] if suspects else []),
-            *([("unheard", unheard)] if unheard else []),
-            *([("allup", "1")] if context.transmitter.hears_everywhere(self.peers.nodes.values()) else []),
         ]
+        if missed := [node for node in self.peers.nodes.values() if node.state == "dead" or node.suspected]:
+            items += _complaints(missed)
+        if context.transmitter.hears_everywhere(self.peers.nodes.values()):
+            items.append(("allup", "1"))
+        return items
 
     def _send_status(self) -> None:
         self.last_status_at = self.context.now
         self.context.transmitter.confirm(self.peers.nodes.values())
         self.probes.on_status_sent(self.context.broadcast(self._status_items(self.context.state), compact=True))
+
+
+def _complaints(missed: list[Node]) -> list[tuple[str, Value]]:
+    """Return the status fields that name the dead, the suspected and the never heard among `missed`."""
+    dead = [node for node in missed if node.state == "dead"]
+    lists = {
+        "lost": [f"{node.name}:{node.association.session:x}" for node in dead if node.ours],
+        "suspects": [node.name for node in missed if node.suspected],
+        "unheard": [node.name for node in dead if not node.generation],
+    }
+    return [(name, " ".join(entries)) for name, entries in lists.items() if entries]

@@ -44,12 +44,13 @@ class Probes:
     def watch(self) -> None:
         """Arm the probe timer if some node will be late before the next keepalive."""
         context = self.context
-        heard_at = min((node.silence.last_heard for node in self._answering()), default=None)
-        if heard_at is None or TIMER in context.armed:
+        if TIMER in context.armed:
             return
-        late_at = heard_at + self._late_ms()
-        if late_at < context.now + context.times.keepalive_ms:
-            context.wake_by(TIMER, late_at)
+        late_ms = self._late_ms()
+        heard_by = context.now + context.times.keepalive_ms - late_ms
+        for node in self.nodes.values():
+            if node.silence.last_heard < heard_by and node.alive and node.ours:
+                context.wake_by(TIMER, node.silence.last_heard + late_ms)
 
     def hurry(self) -> None:
         """Probe as soon as the probe interval allows, because a node's port was reported closed."""

@@ -64,6 +64,7 @@ class Transmitter:
             peers = self.peers.setdefault(medium.name, [])
             if medium.peer not in peers:
                 peers.append(medium.peer)
+        self.unicast_media = [medium for medium in self.peers if medium.startswith(UNICAST)]
 
     def configure(self, ha_cf: HaCf) -> None:
         """Apply the settings of ha.cf that can change at run time."""
@@ -124,13 +125,18 @@ class Transmitter:
         nothing for a second, a whole deadtime. Receiving from a node is not enough, since the path to it may have
         changed. Source: arp(7), send(2).
         """
-        hearing = (node for node in nodes if node.hears_everywhere and node.alive)
-        self.confirmed = {target for node in hearing for target in node.targets.items()}
+        self.confirmed.clear()
+        for node in nodes:
+            if node.hears_everywhere and node.alive:
+                self.confirmed.update(node.targets.items())
 
     def hears_everywhere(self, nodes: Iterable[Node]) -> bool:
         """Return True if there are ucast media, and the link to every live node is up on each of them."""
-        media = [medium for medium in self.peers if medium.startswith(UNICAST)]
-        return bool(media) and all(self._works(node, medium) for node in nodes if node.alive for medium in media)
+        for node in nodes:
+            for medium in self.unicast_media:
+                if not self._works(node, medium) and node.alive:
+                    return False
+        return bool(self.unicast_media)
 
     def to_node(self, items: Sequence[tuple[str, Value]], node: Node, bulk: bool = False) -> None:
         """Send a packet to one node on every medium, or with `bulk` on only one that works.

@@ -92,9 +92,10 @@ class Media:
 
     def _on_readable(self, name: str) -> None:
         medium = self._open.get(name)
+        if medium is None:
+            return
+        has_more = medium.has_more if isinstance(medium, Datagrams) else None
         for _ in range(MAX_PACKETS_PER_WAKE):
-            if medium is None:
-                return
             try:
                 received = medium.receive()
             except BlockingIOError:
@@ -107,7 +108,7 @@ class Media:
             if received is not None:
                 peer, data = received
                 self._loop.post(Received(Wire(name, peer), Packet(data=data)))
-            if isinstance(medium, Datagrams) and not medium.has_more():
+            if has_more is not None and not has_more():
                 return
 
     def _on_error(self, name: str, doing: str, error: OSError) -> None:

@@ -139,12 +139,13 @@ class Ucast(Datagrams):
         return known
 
     def send(self, peer: str, data: bytes, flags: int = 0) -> None:
+        target = self.target(peer)
         try:
-            super().send(peer, data, flags)
+            self.socket.sendto(data, flags, target)
         except OSError as error:
             if error.errno not in ICMP_ERRORS:
                 raise
-            super().send(peer, data, flags)  # it may have been about another datagram, and this one was not sent
+            self.socket.sendto(data, flags, target)  # the error may concern another datagram; this one was not sent
 
     def receive(self) -> tuple[str, bytes] | None:
         try:

@@ -95,17 +95,21 @@ def unseal(packet: bytes, keys: AuthKeys) -> Fields:
         raise WireError("the encrypted packet's length does not match its header")
     if key is None or not key.encrypts:
         raise BadSignature("authentication failed: check that authkeys is the same on all nodes")
-    # Imported here to keep cryptography (8 MB) out of workers whose cluster does not encrypt.
-    from cryptography.exceptions import InvalidTag
-
     try:
         plain = _cipher(key, generation, salt, name).decrypt(_nonce(count), packet[body:], packet[:body])
-    except InvalidTag as error:
+    except _invalid_tag() as error:
         raise BadSignature("authentication failed: check that authkeys is the same on all nodes") from error
     fields = _decode(plain)
     if fields.text("src") != decode_text(name) or fields.hexadecimal("hg") != generation:
         raise WireError("the encrypted sender or generation does not match the packet's header")
     return fields
+
+
+def _invalid_tag() -> type[Exception]:
+    """Return the error of a failed decryption. It is imported late to keep cryptography (8 MB) out of other workers."""
+    from cryptography.exceptions import InvalidTag
+
+    return InvalidTag
 
 
 def _decode(plain: bytes) -> Fields:
