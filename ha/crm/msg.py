@@ -6,7 +6,7 @@ Class and field names are part of the protocol between releases. `Order` and `Le
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, TypeAlias
 
 import msgspec
 
@@ -17,6 +17,8 @@ from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOper
 
 MAX_VOTES = 1_000
 """The most votes that a node can have, as for node_weight in ha.cf."""
+MAX_BATCH = 64
+"""The most messages that a crmd puts into one Batch. It bounds the receiver's step."""
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"crm.{name}"):
@@ -169,6 +171,8 @@ class JoinOffer(Message, frozen=True, kw_only=True):
     incarnation: str
     established: bool
     feature_set: str = ""
+    reads_batches: bool = False
+    """The sender reads Batch, Ping and Pong. Release 0.1.0 does not."""
 
 
 class JoinRequest(Message, frozen=True, kw_only=True):
@@ -185,6 +189,8 @@ class JoinRequest(Message, frozen=True, kw_only=True):
     leaving: bool = False
     alerts: str = ""
     """The digest of the voter's alerts section, or "" if it has none."""
+    reads_batches: bool = False
+    """As in JoinOffer."""
 
 
 class JoinRelease(Message, frozen=True, kw_only=True):
@@ -274,7 +280,7 @@ class AgentTraits(msgspec.Struct, frozen=True):
 
 
 class Report(Message, frozen=True, kw_only=True):
-    """A member reports the result of an operation to the DC, and resends it until ReportSeen has the same serial.
+    """A member reports the result of an operation to the DC, and keeps it until ReportSeen has the same serial.
 
     Each crmd numbers its reports consecutively. The DC accepts them only in order, so that a resent old result cannot
     overwrite a newer one.
@@ -288,6 +294,25 @@ class Report(Message, frozen=True, kw_only=True):
 
 class ReportSeen(Message, frozen=True, kw_only=True):
     incarnation: str
+    serial: int
+
+
+Batchable: TypeAlias = Order | OrderSeen | OrderDone | Report | ReportSeen
+
+
+class Batch(Message, frozen=True, kw_only=True):
+    """Several messages, which the receiver handles in this order."""
+
+    messages: list[Batchable]
+
+
+class Ping(Message, frozen=True, kw_only=True):
+    """Asks for a Pong with the same serial, which shows that the receiver has handled all earlier messages."""
+
+    serial: int
+
+
+class Pong(Message, frozen=True, kw_only=True):
     serial: int
 
 

@@ -44,6 +44,12 @@ from ha.rmd.msg import LeaseKept, LeaveCluster, WatchdogArmed
 from ha.stonith.msg import Fenced, ResetYourself, SbdStatus, SelfFencingOption, shown_device
 from ha.te.msg import RequestAction, TransitionDone
 
+BUSY_ACTIONS = 16
+"""With this many pending actions, a crmd holds its messages back to fill batches."""
+DC_HOLD_MS = 20
+"""Long enough for tengine to request the actions that follow from one batch of reports."""
+MEMBER_HOLD_MS = 250
+
 
 class Controller:
     def __init__(self, settings: Settings) -> None:
@@ -64,7 +70,18 @@ class Controller:
         self._handle_own_messages()
         self._finish_step()
         self._handle_own_messages()  # finishing may have sent an action to this node
+        self._context.batches.finish_step(self._hold_ms())
         return self._context.take()
+
+    def _hold_ms(self) -> int:
+        """Return how long messages may wait for a batch. They never wait while a recovery may be beginning."""
+        member, view = self.member, self.member.membership.view
+        pending = member.executor.pending_count if self.dc is None else len(self.dc.actions.by_key)
+        if pending < BUSY_ACTIONS or self._is_exiting or member.fsm.has_terminated:
+            return 0
+        if view is None or not view.quorate or member.membership.is_in_doubt:
+            return 0
+        return MEMBER_HOLD_MS if self.dc is None else DC_HOLD_MS
 
     def _handle_own_messages(self) -> None:
         while (message := self._context.take_own_message()) is not None:
@@ -131,7 +148,20 @@ class Controller:
             return
         if node != self._context.node:
             member.membership.on_peer_up(node)
-        if isinstance(message, msg.Relay):
+        if isinstance(message, msg.JoinOffer | msg.JoinRequest):
+            self._context.batches.set_reader(node, message.reads_batches)
+        if isinstance(message, msg.Batch):
+            for each in message.messages:
+                self._on_peer_message(node, each)
+                self._terminate_if_left()
+        elif isinstance(message, msg.Ping):
+            if self.dc is None or node not in self.dc.results.held_nodes():
+                self._context.send_to_peer(node, msg.Pong(serial=message.serial))
+        elif isinstance(message, msg.Pong):
+            member.reports.on_pong(message)
+            if self.dc is not None:
+                self.dc.courier.on_pong(node, message)
+        elif isinstance(message, msg.Relay):
             self._serve(member.router.on_relay(node, message))
         elif kind in _PEER_TO_MEMBER:
             _PEER_TO_MEMBER[kind](member, node, message)
@@ -199,7 +229,7 @@ class Controller:
             self.dc = Dc(self.member)
         self.dc.on_elected()
         self.member.engines.start()
-        self.member.reports.resend()
+        self.member.reports.on_new_dc()
 
     def _drop_dc(self, reason: str) -> None:
         if self.dc is not None:
@@ -225,19 +255,15 @@ class Controller:
             membership.on_doubt()
             member.timeline.on_doubt()
             return
-        was_in_doubt = membership.is_in_doubt
         membership.on_agreement()
         if event.view is None:
             self._on_eviction(event.event)
         elif event.view.id != membership.view_id:
             self._on_new_view(event.view)
-        else:
-            if event.view.quorate != membership.required_view().quorate:
-                membership.on_quorum_change(event.view)
-                if self.dc is not None:
-                    self.dc.on_quorum_change()
-            if was_in_doubt and self.dc is not None:
-                self.dc.dispatcher.resend_all()
+        elif event.view.quorate != membership.required_view().quorate:
+            membership.on_quorum_change(event.view)
+            if self.dc is not None:
+                self.dc.on_quorum_change()
         member.timeline.on_agreement()
 
     def _on_new_view(self, view: View) -> None:
@@ -424,12 +450,13 @@ _PEER_TO_DC: dict[type, Callable[[Dc, str, Any], None]] = {
 }
 
 _MEMBER_TIMERS: dict[str, Callable[[Member, str], None]] = {
+    "batches": lambda member, timer: member.context.batches.send_all(),
     "cold-start": lambda member, timer: member.cold_start.on_timer(),
     "election": lambda member, timer: member.election.on_timer(timer),
     "engines": lambda member, timer: member.engines.start(),
     "lease": lambda member, timer: member.lease.renew(),
     "node-list": lambda member, timer: member.node_list.on_timer(timer),
-    "reports": lambda member, timer: member.reports.resend(),
+    "reports": lambda member, timer: member.reports.on_timer(),
     "requests": lambda member, timer: member.router.on_timer(timer),
     "shutdown": lambda member, timer: member.shutdown.on_timer(timer),
 }

@@ -366,6 +366,11 @@ class Status:
         """True if the copy has changes that `take_writes` has not returned yet."""
         return bool(self._changed or self._deleted)
 
+    @property
+    def changed_resources(self) -> int:
+        """The number of resource histories that the next write merges."""
+        return sum(map(len, self._changed.values()))
+
     def take_writes(self) -> list[StatusWrite]:
         """Return the writes for all changes since the last call, in the required order: deletions first, then one
         merge.

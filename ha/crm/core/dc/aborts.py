@@ -15,7 +15,7 @@ from __future__ import annotations
 from ha.cib.language.values import is_true
 from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fencing import Fencing
-from ha.crm.core.dc.pending_actions import ActionPhase, PendingActions
+from ha.crm.core.dc.pending_actions import DETACHABLE, ActionPhase, PendingActions
 from ha.crm.core.dc.transition import ABORT_TIMER, ABORT_WAIT_MS, Transition, TransitionPhase
 from ha.crm.core.dc.triggers import Triggers
 from ha.crm.core.member.configuration import KnownConfiguration
@@ -23,8 +23,6 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.takeover.quorum_loss import must_stop_in_time
 from ha.lrm.msg import RunOperation
-
-DETACHABLE = frozenset({"start", "stop", "monitor", "migrate_to"})
 
 
 class Aborts:
@@ -99,7 +97,7 @@ class Aborts:
         if operation.operation in ("stop", "demote") and self._must_stop_in_time:
             return True
         has_notifications = operation.operation in ("start", "stop") and is_true(operation.meta.get("notify"))
-        return operation.operation in DETACHABLE and not has_notifications
+        return operation.operation in DETACHABLE - {"demote"} and not has_notifications
 
     def _are_probes_incomplete(self) -> bool:
         """Return True if some probes have found active resources and others are pending.

@@ -2,8 +2,8 @@
 """The DC's session with the local cib worker, which it makes the CIB primary of the view.
 
 After each election the DC sends Lead, cib answers Leading, and the DC loads the whole CIB. Every write carries the view
-and its own request id, and is retried with that id until its outcome is known. The scheduler runs only when all writes
-are committed and published.
+and its own request id, and is retried with that id if cib restarts or answers that the outcome is unknown. The
+scheduler runs only when all writes are committed and published.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.role import Role
 
 CLAIM_RETRY_MS = 1_000
-WRITE_RETRY_MS = 1_000
+QUERY_RETRY_MS = 1_000
+WRITE_RETRY_MS = 100
 MAX_WRITES = 10_000
 """With more unanswered writes, cib is not working. The crmd then fails an assertion and restarts."""
 ORIGIN = "crmd"
@@ -82,8 +83,7 @@ class CibSession:
         self._context.disarm("cib/claim")
         self._is_primary, self._awaited_version = True, message.version
         self._subscription.begin()
-        for request_id in sorted(self.pending_writes):
-            self._context.send_to_worker("cib", self.pending_writes[request_id])
+        self.retry_writes()
         return True
 
     def on_unlinked(self) -> None:
@@ -117,7 +117,7 @@ class CibSession:
         if answer.rc != 0:
             self._context.log("error", f"cannot read {scope or 'everything'} from the CIB: {answer.reason}")
             self.pending_queries[answer.request_id] = scope
-            self._context.arm_in("cib/query", WRITE_RETRY_MS)
+            self._context.arm_in("cib/query", QUERY_RETRY_MS)
             return None
         return parse_own(answer.xml)
 
@@ -140,8 +140,6 @@ class CibSession:
             allow_create=True, force=True, view=self._membership.required_view().id, origin=ORIGIN, user="hacluster",
             durable=durable,
         )  # fmt: skip
-        if not self.pending_writes:
-            self._context.arm_in("cib/writes", WRITE_RETRY_MS)
         self.pending_writes[message.request_id] = message
         if self._is_primary:
             self._context.send_to_worker("cib", message)
@@ -152,7 +150,7 @@ class CibSession:
         if write is None:
             return False
         if message.outcome == "unknown":
-            self._context.arm_in("cib/writes", WRITE_RETRY_MS // 10)
+            self._context.arm_in("cib/writes", WRITE_RETRY_MS)
             return False
         del self.pending_writes[message.request_id]
         if not self.pending_writes:
@@ -176,9 +174,7 @@ class CibSession:
         return True
 
     def retry_writes(self) -> None:
-        if not self.pending_writes or not self._role.is_dc:
-            return
-        if self._is_primary:
+        """Send all unanswered writes, in their order."""
+        if self._role.is_dc and self._is_primary:
             for write in self.pending_writes.values():
                 self._context.send_to_worker("cib", write)
-        self._context.arm_in("cib/writes", WRITE_RETRY_MS)

@@ -47,7 +47,8 @@ class Commitments:
         if configuration.stonith_enabled and not (configuration.blocking or configuration.keeps_removed):
             return
         has_changed = self._reviewed_writes != self._status.write_count
-        if has_changed and view is not None and view.quorate and self._cib.all_writes_published():
+        is_committed = self._cib.all_writes_published() and not self._status.copy.has_changes
+        if has_changed and is_committed and view is not None and view.quorate:
             self.review(is_status_committed=True)
             self._status.flush()
 

@@ -32,7 +32,7 @@ from ha.crm.core.dc.results import Results
 from ha.crm.core.dc.scheduler import Scheduler
 from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.transition import Transition
+from ha.crm.core.dc.transition import Transition, TransitionPhase
 from ha.crm.core.dc.triggers import Demand, Triggers
 from ha.crm.core.dc.waits import Waits
 from ha.crm.core.member.member import Member
@@ -42,7 +42,10 @@ from ha.crm.msg import AddNode, Cleanup, Done, FailResource, JoinConfirm, JoinRe
 from ha.pe.msg import Scheduled
 from ha.te.msg import TransitionDone
 
-TIMERS = ("actions", "alerts", "cib", "cleanups", "fail-counts", "fencing", "grace", "join", "schedule", "transition")
+TIMERS = (
+    "actions", "alerts", "cib", "courier", "fail-counts", "fencing", "grace", "join", "schedule", "status",
+    "transition",
+)  # fmt: skip
 """The first words of the names of the DC's timers."""
 
 
@@ -66,7 +69,7 @@ class Dc:
         self.transition = Transition(m.context, m.membership, m.transitions)
         self.triggers = Triggers(m.context, m.role, self.transition)
         self.cib = CibSession(m.context, m.membership, m.role, m.subscription)
-        self.status = StatusWriter(m.membership, m.configuration, self.cib, self.actions)
+        self.status = StatusWriter(m.context, m.membership, m.configuration, self.cib, self.actions)
         self.nodes = NodeStates(m.context, m.membership, m.configuration, self.status, m.alerts)
         self.history = HistoryRecorder(m.context, self.status)
         self.fail_counts = FailCounts(m.context, m.configuration)
@@ -77,7 +80,7 @@ class Dc:
 
     def _create_action_parts(self, m: Member) -> None:
         self.joins = Joins(m.context, m.membership, m.role)
-        courier = Courier(m.context, m.membership, m.role, self.joins)
+        self.courier = courier = Courier(m.context, m.membership, m.role, self.joins)
         self.alerts = AlertDistribution(m.context, m.membership, m.role, m.alerts, self.cib, self.joins)
         self.migrations = Migrations(m.membership, self.status, self.joins, self.triggers)
         self.cleanups = Cleanups(m.context, courier, self.history, self.migrations)
@@ -137,6 +140,7 @@ class Dc:
     def on_elected(self) -> None:
         self.scheduler.on_elected()
         self.joins.on_elected()
+        self.courier.on_elected()
         self.cib.on_elected()
 
     def close(self, reason: str) -> None:
@@ -144,14 +148,15 @@ class Dc:
         self.transition.abort(reason)
         for part in (
             self.scheduler, self.dispatcher, self.aborts, self.joins, self.fail_counts, self.fencing, self.recovery,
-            self.cleanups, self.alerts, self.cib,
+            self.courier, self.alerts, self.status, self.cib,
         ):  # fmt: skip
             part.close()
 
     def finish_step(self) -> None:
         """Write what the step has changed, and only then send the actions and start the run that depend on it."""
-        self.status.flush()
+        self.status.finish_step(may_wait=self.transition.phase is TransitionPhase.RUNNING)
         self.dispatcher.send_recorded()
+        self.courier.send_due()
         self.commitments.follow_status()
         if self.scheduler.is_run_due and self._is_ready_to_schedule():
             self.scheduler.run(self._member.subscription.generation)
@@ -256,10 +261,8 @@ class Dc:
         self.recovery.review()
         for node in sorted(name for name, record in self.status.copy.nodes.items() if record.is_lost):
             self.departures.cancel_shutdown_of_lost(node)  # the previous DC may have died before it did that
-        for node, confirmation in self.joins.take_deferred():
-            self.on_join_confirmation(node, confirmation)
+        self._take_in_deferred()
         self.node_requests.complete_deletions()
-        self.results.process_early_reports()
         self.alerts.send()
         if not self.follower.has_requested_run:  # changes during a restart of cib come without a notification
             self.triggers.request_run("the CIB was reloaded")
@@ -269,6 +272,7 @@ class Dc:
     def on_join_request(self, node: str, request: JoinRequest) -> None:
         self.alerts.on_member_digest(node, request.alerts)
         if self.joins.on_request(node, request):  # it had joined in the previous view
+            self.cleanups.resend_to(node)
             self.dispatcher.resend_to(node)
             self.alerts.send()
             if self.cib.is_loaded and self.nodes.set_member(node):
@@ -287,10 +291,18 @@ class Dc:
             self.departures.cancel_shutdown(node)  # the last node to shut down had no DC to delete the attribute
         for result in new_failures:
             self.fail_counts.count(node, result)
+        self.courier.on_rejoined(node)
         self.cleanups.on_rejoined(node)
         self.dispatcher.on_rejoined(node, message)
+        self.results.process_early_reports(node)
         self.alerts.send()
         self.triggers.request_run(f"{node} has joined")
+
+    def _take_in_deferred(self) -> None:
+        for node, confirmation in self.joins.take_deferred():
+            self.on_join_confirmation(node, confirmation)
+        for node in self.results.held_nodes():
+            self.results.process_early_reports(node)
 
     def _show_slow_members_as_joining(self) -> None:
         """Mark the members that have not joined in time. One that was a member before keeps its state and resources."""
@@ -385,8 +397,10 @@ class Dc:
             self.aborts.on_timer()
         elif owner == "fail-counts":
             self.fail_counts.on_timer(timer)
-        elif owner == "cleanups":
-            self.cleanups.on_timer()
+        elif owner == "courier":
+            self.courier.on_timer(timer)
+        elif owner == "status":
+            self.status.on_timer()
         elif owner == "alerts":
             self.alerts.send()
         elif not self._member.role.is_dc:
@@ -397,6 +411,8 @@ class Dc:
             self.fencing.on_timer(timer, is_cib_loaded=self.cib.is_loaded)
         elif timer == "join/ack":
             self.joins.resend_acks()
+        elif timer == "join/next" and self.cib.is_loaded:
+            self._take_in_deferred()
         elif timer == "join/wait" and self.cib.is_loaded:
             self._show_slow_members_as_joining()
         elif owner == "grace" and self.cib.is_loaded:

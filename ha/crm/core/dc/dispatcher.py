@@ -13,8 +13,6 @@ recorded first, because fencing its source does not stop the resource on its tar
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from ha.ccm.msg import ViewId
 from ha.cib.language.history import OK, RUNNING_PROMOTED, operation_key
 from ha.crm.core.dc.cib_session import CibSession
@@ -36,10 +34,11 @@ from ha.crm.msg import JoinConfirm, Leave, OrderDone
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOperation
 from ha.te.msg import RequestAction
 
-ACTION_RETRY_MS = 500
+RECORD_MS = 500
+"""At this interval, pending starts and promotions are recorded, so that status tools show a slow one."""
 ORPHAN_TIMEOUT_MS = 120_000
 """After tengine has exited, scheduling waits at most this long for the actions that it had requested."""
-RETRY_TIMER, ORPHAN_TIMER = "actions/retry", "actions/orphans"
+RECORD_TIMER, ORPHAN_TIMER = "actions/record", "actions/orphans"
 
 
 class Dispatcher:
@@ -64,7 +63,7 @@ class Dispatcher:
         self.has_probe_found_active = False
 
     def close(self) -> None:
-        self._context.disarm(RETRY_TIMER)
+        self._context.disarm(RECORD_TIMER)
         self._context.disarm(ORPHAN_TIMER)
 
     # Sending ---------------------------------------------------------------------------------------------------------
@@ -89,7 +88,7 @@ class Dispatcher:
                 self._transition.finish_action(request, False, f"{node} is unreachable")
                 return
         if not self._actions.by_key:
-            self._context.arm_in(RETRY_TIMER, ACTION_RETRY_MS)
+            self._context.arm_in(RECORD_TIMER, RECORD_MS)
         action = self._actions.by_key[request.transition_key] = PendingAction(request, content, next_action)
         self._record_first_if_needed(action)
         self._send(action)
@@ -107,6 +106,7 @@ class Dispatcher:
         ):
             action.phase, action.is_recorded, action.blocking_writes = ActionPhase.RECORDING, False, None
             self._actions.recording[action.key] = action
+            self._courier.remove(action.node, action.key)
             self._record(action)
 
     def _record(self, action: PendingAction) -> None:
@@ -132,39 +132,23 @@ class Dispatcher:
                 self._send(action)
 
     def _send(self, action: PendingAction) -> None:
-        if action.phase is ActionPhase.RECORDING or self._membership.is_in_doubt:
-            return
-        content = action.content
-        if isinstance(content, RunOperation) and content.view != self._membership.view_id:
-            content = replace(content, view=self._membership.view_id)
-        self._courier.send(action.node, action.key, content)
-
-    def _resend(self, actions: list[PendingAction]) -> None:
-        for action in actions:
-            if action.phase is ActionPhase.ACKNOWLEDGED:
-                action.phase = ActionPhase.SENDING
-            self._send(action)
+        if action.phase is not ActionPhase.RECORDING:
+            action.phase = ActionPhase.SENDING
+            self._courier.add(action.node, action.key, action.content)
 
     def resend_to(self, node: str) -> None:
-        self._resend(self._actions.on_node(node))
-
-    def resend_all(self) -> None:
-        """Send the actions that were held back while the view was in doubt."""
-        self._resend(list(self._actions.by_key.values()))
-        if self._actions.by_key:
-            self._context.arm_in(RETRY_TIMER, ACTION_RETRY_MS)
+        for action in self._actions.on_node(node):
+            self._send(action)
 
     def on_timer(self, timer: str) -> None:
         actions = self._actions.by_key
         if timer == ORPHAN_TIMER:
-            for key in [key for key, action in actions.items() if action.is_orphaned]:
-                del actions[key]
+            for action in [action for action in actions.values() if action.is_orphaned]:
+                self._drop(action)
         elif actions:
             for action in actions.values():
-                self._record(action)  # so that status tools show a slow action
-                if action.phase is ActionPhase.SENDING:
-                    self._send(action)
-            self._context.arm_in(RETRY_TIMER, ACTION_RETRY_MS)
+                self._record(action)
+            self._context.arm_in(RECORD_TIMER, RECORD_MS)
 
     # Answers of the nodes --------------------------------------------------------------------------------------------
 
@@ -178,6 +162,7 @@ class Dispatcher:
             return False
         if action.phase is ActionPhase.SENDING:
             action.phase = ActionPhase.ACKNOWLEDGED
+            self._courier.remove(node, key)
         if not isinstance(action.content, Leave):
             return False
         self._nodes.set_expected_down(node)  # its lrmd has confirmed that nothing unexpected runs there
@@ -235,8 +220,12 @@ class Dispatcher:
         for node in sorted({action.node for action in self._actions.by_key.values()} - stayed):
             self.on_node_lost(node)
 
-    def _end(self, action: PendingAction, ok: bool, reason: str) -> None:
+    def _drop(self, action: PendingAction) -> None:
         del self._actions.by_key[action.key]
+        self._courier.remove(action.node, action.key)
+
+    def _end(self, action: PendingAction, ok: bool, reason: str) -> None:
+        self._drop(action)
         if not self._actions.by_key:
             self.close()
         if action.is_orphaned:
@@ -260,7 +249,7 @@ class Dispatcher:
         """Drop the actions of nodes outside the view, which tengine has stopped waiting for."""
         for action in list(self._actions.by_key.values()):
             if action.node not in self._membership.members and not isinstance(action.content, Leave):
-                del self._actions.by_key[action.key]
+                self._drop(action)
 
     def orphan_all(self) -> None:
         for action in self._actions.by_key.values():

@@ -24,6 +24,8 @@ from ha.machine import Instant
 ACK_RETRY_MS = 200
 JOIN_WAIT_MS = 1_000
 """How long scheduling waits for members whose crmd is up and that have not confirmed."""
+RESULTS_PER_STEP = 500
+"""Once a step has taken in histories of this size, further ones wait for the next step."""
 
 
 class JoinPhase(Enum):
@@ -81,6 +83,7 @@ class Joins:
     def close(self) -> None:
         self._context.disarm("join/ack")
         self._context.disarm("join/wait")
+        self._context.disarm("join/next")
 
     def on_request(self, node: str, request: JoinRequest) -> bool:
         """Ask a member for its history. Return True instead if the DC's copy of that history is still complete."""
@@ -111,6 +114,7 @@ class Joins:
         if not is_cib_loaded:
             self._deferred[node] = message
             return False
+        self._deferred.pop(node, None)
         joiner.phase, joiner.last_report, joiner.reports_sbd = (
             JoinPhase.CONFIRMED,
             message.reported,
@@ -119,8 +123,19 @@ class Joins:
         return True
 
     def take_deferred(self) -> list[tuple[str, JoinConfirm]]:
-        deferred, self._deferred = self._deferred, {}
-        return sorted(deferred.items())
+        """Return the deferred confirmations that fit into one step. The timer "join/next" expires if more remain."""
+        taken, size = [], 0
+        for node in sorted(self._deferred):
+            if size >= RESULTS_PER_STEP:
+                self._context.arm_in("join/next", 0)
+                break
+            message = self._deferred.pop(node)
+            taken.append((node, message))
+            size += len(message.results)
+        return taken
+
+    def is_deferred(self, node: str) -> bool:
+        return node in self._deferred
 
     def accept_report(self, node: str, report: Report) -> bool:
         """Acknowledge a report of a confirmed member. Return True if it is the next one, and not a duplicate.
@@ -132,7 +147,7 @@ class Joins:
             return False
         if report.serial > joiner.last_report + 1:
             return False
-        self._context.send_to_peer(node, ReportSeen(incarnation=report.incarnation, serial=report.serial))
+        self._context.send_in_batch(node, ReportSeen(incarnation=report.incarnation, serial=report.serial))
         if report.serial <= joiner.last_report:
             return False
         joiner.last_report = report.serial

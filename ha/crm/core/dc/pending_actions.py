@@ -15,6 +15,8 @@ from ha.te.msg import RequestAction
 
 MAKES_ACTIVE = frozenset({"start", "promote", "migrate_to"})
 """The operations that can make a resource active. The target of a migrate_from already counts as running it."""
+DETACHABLE = frozenset({"start", "stop", "demote", "monitor", "migrate_to"})
+"""The operations that can outlast their transition. `aborts` decides when they may."""
 
 Content: TypeAlias = RunOperation | CancelOperation | ForgetResource | Leave
 
@@ -23,7 +25,7 @@ class ActionPhase(Enum):
     RECORDING = auto()
     """The action may not be sent until its pending entry is committed to the CIB."""
     SENDING = auto()
-    """It is sent whenever its node can be reached, until the node acknowledges it."""
+    """The courier delivers it, until the node acknowledges it."""
     ACKNOWLEDGED = auto()
 
 
@@ -76,26 +78,23 @@ class PendingActions:
 
     def detached_activations(self, node: str, resource_id: str) -> list[RunOperation]:
         """Return the detached operations that may still make the resource active on the node."""
-        return [
-            each
-            for (where, name, operation), each in self.detached.items()
-            if (where, name) == (node, resource_id) and operation in MAKES_ACTIVE
-        ]
+        keys = ((node, resource_id, operation) for operation in sorted(MAKES_ACTIVE))
+        return [self.detached[key] for key in keys if key in self.detached]
 
     def detach_all(self) -> None:
         """Stop waiting for all actions, which must be operations. Recurring ones are not tracked further."""
         for action in self.by_key.values():
             assert isinstance(action.content, RunOperation), "only operations can be detached"
+            assert action.content.operation in DETACHABLE, f"{action.content.operation} cannot be detached"
             if action.content.interval_ms == 0:
                 self.detached[action.node, action.content.resource.id, action.content.operation] = action.content
         self.by_key = {}
 
     def end_detached(self, node: str, result: OperationResult) -> None:
-        self.detached = {
-            key: each
-            for key, each in self.detached.items()
-            if key[:2] != (node, result.resource.id) or not has_ended(each, result)
-        }
+        for operation in DETACHABLE:
+            key = (node, result.resource.id, operation)
+            if key in self.detached and has_ended(self.detached[key], result):
+                del self.detached[key]
 
     def drop_detached(self, nodes: set[str]) -> None:
         self.detached = {key: each for key, each in self.detached.items() if key[0] not in nodes}

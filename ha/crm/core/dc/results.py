@@ -20,7 +20,7 @@ from ha.crm.msg import AgentTraits, Report
 from ha.lrm.msg import OperationResult
 
 MAX_EARLY_REPORTS = 10_000
-"""The number of reports that are kept while the CIB is loading. Further ones are dropped, and their senders retry."""
+"""The number of a node's reports that are kept while the CIB is loading. The node resends further ones."""
 
 
 class Results:
@@ -37,20 +37,24 @@ class Results:
             restarts,
             triggers,
         )
-        self._early: list[tuple[str, Report]] = []
+        self._early: dict[str, dict[tuple[str, int], Report]] = {}
+        """The reports that wait for the CIB or their node's history, by node and then by incarnation and serial."""
+
+    def held_nodes(self) -> list[str]:
+        """Return the nodes that have a report which is neither processed nor lost."""
+        return list(self._early)
 
     def on_report(self, node: str, report: Report) -> None:
         if not self._role.is_dc or node not in self._joins.joiners:
             return
-        if not self._cib.is_loaded:
-            if len(self._early) < MAX_EARLY_REPORTS:
-                self._early.append((node, report))
+        if not self._cib.is_loaded or self._joins.is_deferred(node):
+            if len(early := self._early.setdefault(node, {})) < MAX_EARLY_REPORTS:
+                early[report.incarnation, report.serial] = report
         elif self._joins.accept_report(node, report):
             self.process(node, report.result, report.traits)
 
-    def process_early_reports(self) -> None:
-        early, self._early = self._early, []
-        for node, report in early:
+    def process_early_reports(self, node: str) -> None:
+        for report in self._early.pop(node, {}).values():
             self.on_report(node, report)
 
     def process(self, node: str, result: OperationResult, metadata: AgentTraits | None = None) -> None:

@@ -18,23 +18,36 @@ from lxml import etree
 from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.pending_actions import PendingActions
 from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.model.status import NodeRecord, Status
+from ha.machine import Instant
 
 MAX_WRITES_IN_FLIGHT = 2
 """Further results wait and are written together. Each write costs every node a few milliseconds."""
+BURST_ACTIONS, BURST_INTERVAL_MS = 16, 1_000
+"""While this many actions are on the nodes, results are written only at this interval."""
+RECORDING_BURST_ACTIONS, RECORDING_INTERVAL_MS = 64, 200
+"""The same for a write that an action waits for."""
+FULL_WRITE = 300
+"""The changes of this many resources wait no longer, because a write is one step of every cib."""
+TIMER = "status/write"
 
 
 class StatusWriter:
     def __init__(
-        self, membership: Membership, configuration: KnownConfiguration, cib: CibSession, actions: PendingActions
-    ) -> None:
+        self, context: Context, membership: Membership, configuration: KnownConfiguration, cib: CibSession,
+        actions: PendingActions,
+    ) -> None:  # fmt: skip
+        self._context = context
         self._membership, self._configuration, self._cib, self._actions = membership, configuration, cib, actions
         self.copy = Status()
         self.write_count = 0
         """The number of writes so far, by which other parts notice that the status has changed."""
         self._is_urgent = False
         self._needs_sync = False
+        self._written_at: Instant = 0
+        self._timer_at: Instant | None = None
 
     def load(self, cib: etree._Element, joined: Iterable[str]) -> None:
         """Replace the copy by the status of `cib`, but keep the history of the `joined` members, which is newer."""
@@ -88,6 +101,25 @@ class StatusWriter:
         """Make the nodes sync the next write to disk."""
         self._needs_sync = True
 
+    def finish_step(self, *, may_wait: bool) -> None:
+        """Write the changes of the copy. In a burst and with `may_wait`, collect them for a large write instead."""
+        recording = len(self._actions.recording)
+        is_burst = len(self._actions.by_key) - recording >= (RECORDING_BURST_ACTIONS if recording else BURST_ACTIONS)
+        due = self._written_at + (RECORDING_INTERVAL_MS if recording else BURST_INTERVAL_MS)
+        is_due = self._is_urgent or self._needs_sync or self._context.now >= due
+        if not (may_wait and is_burst) or is_due or self.copy.changed_resources >= FULL_WRITE:
+            self.flush()
+        elif self.copy.has_changes and due != self._timer_at:
+            self._timer_at = due
+            self._context.arm_at(TIMER, due)
+
+    def on_timer(self) -> None:
+        """Note that the timer has expired. The write follows at the end of the step."""
+        self._timer_at = None
+
+    def close(self) -> None:
+        self._context.disarm(TIMER)
+
     def flush(self, *, may_batch: bool = True) -> None:
         """Write the changes of the copy. With `may_batch`, results wait while too many writes are in flight."""
         if not self._cib.is_ready:
@@ -98,6 +130,7 @@ class StatusWriter:
         self._is_urgent = self._needs_sync = False
         for write in self.copy.take_writes():
             self.write_count += 1
+            self._written_at = self._context.now
             if write.operation == "delete-all":
                 self._cib.write("delete-all", xpath=write.xpath)
             else:

@@ -8,7 +8,9 @@ from collections import deque
 
 from msgspec import Struct
 
+from ha.crm.core.member.batches import Batches
 from ha.crm.model import FEATURE_SET
+from ha.crm.msg import Batchable
 from ha.machine import Instant, Local, Message, Outbox, Remote
 
 RETRY_SHARE = 5
@@ -45,6 +47,7 @@ class Context(Outbox):
         self.te_uuid = ""
         """The incarnation in the form that transition keys contain."""
         self.started_at: Instant = 0
+        self.batches = Batches(self)
         self._wall_offset_ms = 0
         self._linked: set[str] = set()
         self._loopback: deque[Message] = deque()
@@ -78,7 +81,15 @@ class Context(Outbox):
         if node == self.node:
             self._loopback.append(message)
         else:
+            self.batches.send_to(node)
             self.send(Remote(node, "crmd"), message)
+
+    def send_in_batch(self, node: str, message: Batchable) -> None:
+        """Like `send_to_peer`, but the message may wait for others if the peer reads batches."""
+        if node != self.node and self.batches.is_reader(node):
+            self.batches.add(node, message)
+        else:
+            self.send_to_peer(node, message)
 
     def take_own_message(self) -> Message | None:
         """Return the oldest message that this crmd has sent to itself, or None."""

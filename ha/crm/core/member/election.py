@@ -62,12 +62,13 @@ class Election:
         self._answers: dict[str, LeaderIs] = {}
         self._early_offers: dict[str, JoinOffer] = {}
         self._offered_at: Instant = 0
+        self._entered_view_at: Instant = 0
 
     def on_new_view(self) -> None:
         """Begin the election of a new view, or forget the last one if this node is in no view."""
         previous_dc = self._role.dc_node
         self._role.become(Standing.ASKING if self._is_asking else Standing.UNDECIDED, term=0)
-        self._votes = {}
+        self._votes, self._entered_view_at = {}, self._context.now
         self._ranking.on_new_view()
         if not self._membership.members:
             return
@@ -100,7 +101,7 @@ class Election:
         for node in waiting:
             question = AskLeader(view=view, incarnation=incarnation, feature_set=self._feature_sets.own)
             self._context.send_to_peer(node, question)
-        self._context.arm_in("election/ask", ASK_RETRY_MS)
+        self._context.arm_retry("election/ask", ASK_RETRY_MS, self._entered_view_at)
 
     def on_question(self, sender: str, message: AskLeader) -> None:
         """Answer a crmd that has just started. Votes for its predecessor, and from it, no longer count."""
@@ -234,7 +235,7 @@ class Election:
     def _offer(self) -> JoinOffer:
         return JoinOffer(
             view=self._membership.required_view().id, term=self._role.term, incarnation=self._context.incarnation,
-            established=self._role.is_dc, feature_set=self._feature_sets.own,
+            established=self._role.is_dc, feature_set=self._feature_sets.own, reads_batches=True,
         )  # fmt: skip
 
     def _offer_to(self, node: str) -> None:

@@ -39,14 +39,21 @@ class Executor:
             alerts,
         )
         self._pending: dict[str, LrmRequest] = {}
-        self._last_results: dict[_Operation, tuple[int, int, int]] = {}
+        self._keys: dict[_Operation, list[str]] = {}
+        """The keys of the pending requests for each operation, oldest first."""
+        self._last_results: dict[str, dict[_Operation, tuple[int, int, int]]] = {}
+        """By resource id."""
+
+    @property
+    def pending_count(self) -> int:
+        return len(self._pending)
 
     @property
     def pending_operations(self) -> list[RunOperation]:
         return [each for each in self._pending.values() if isinstance(each, RunOperation)]
 
     def execute(self, key: str, request: LrmRequest) -> None:
-        """Acknowledge an action of the DC and pass it to lrmd. If it has already finished, resend its result."""
+        """Acknowledge an action of the DC and pass it to lrmd. One that has finished is not run again."""
         if isinstance(request, RunOperation) and request.operation == RELOAD:
             agent = agent_of(request)
             if not self._metadata.has(agent):
@@ -54,12 +61,13 @@ class Executor:
                 return  # the DC retries, and by then the agent's name for the action is known
             if (metadata := self._metadata.get(agent)) is not None and metadata.old_reload:
                 request = replace(request, operation="reload")
-        self._context.send_to_peer(self._role.dc_node, OrderSeen(transition_key=key))
-        if (report := self._reports.find(key)) is not None:
-            self._context.send_to_peer(self._role.dc_node, report)
+        self._context.send_in_batch(self._role.dc_node, OrderSeen(transition_key=key))
+        if self._reports.has(key):
             return
         if isinstance(request, RunOperation):
             self._metadata.load(agent_of(request))
+            if key not in self._pending:
+                self._keys.setdefault(_operation_of(request), []).append(key)
         self._pending[key] = request
         self._context.send_to_worker("lrmd", request)
 
@@ -73,23 +81,27 @@ class Executor:
 
         Operations that lrmd has begun continue, and their results are reported.
         """
-        self._pending = {}
+        self._pending, self._keys = {}, {}
 
     def on_history(self, history: History, *, goes_to_dc: bool) -> None:
         """Report the results that were missed while lrmd was disconnected, unless the DC gets the whole history."""
         for result in history.results:
-            if self._last_results.get(_operation_of(result)) == _identity_of(result):
-                continue
             if goes_to_dc:
-                self._last_results[_operation_of(result)] = _identity_of(result)
-            else:
+                self._remember(result)
+            elif not self._is_known(result):
                 self.on_result(result)
+
+    def _is_known(self, result: OperationResult) -> bool:
+        return self._last_results.get(result.resource.id, {}).get(_operation_of(result)) == _identity_of(result)
+
+    def _remember(self, result: OperationResult) -> None:
+        self._last_results.setdefault(result.resource.id, {})[_operation_of(result)] = _identity_of(result)
 
     def on_result(self, result: OperationResult) -> None:
         was_pending = self._finish(result)
-        if self._last_results.get(_operation_of(result)) != _identity_of(result):
+        if not self._is_known(result):
             self._alerts.on_operation_result(result)
-        self._last_results[_operation_of(result)] = _identity_of(result)
+        self._remember(result)
         matters_if_cancelled = was_pending or result.is_killed_start or result.operation == "migrate_to"
         if result.status != "cancelled" or matters_if_cancelled:
             self._reports.add(result, self._metadata.get(agent_of(result)))
@@ -102,22 +114,22 @@ class Executor:
         """
         if result.user_data not in self._pending:
             return False
-        for key, request in list(self._pending.items()):
-            if isinstance(request, RunOperation) and _operation_of(request) == _operation_of(result):
-                del self._pending[key]
-            if key == result.user_data:
-                break
+        keys = self._keys.pop(_operation_of(result), [])
+        ended = keys.index(result.user_data) + 1 if result.user_data in keys else len(keys)
+        for key in keys[:ended]:
+            self._pending.pop(key, None)
+        if later := keys[ended:]:
+            self._keys[_operation_of(result)] = later
         return True
 
     def on_forgotten(self, message: Forgotten) -> None:
-        kept = self._last_results.items()
-        self._last_results = {operation: each for operation, each in kept if operation[0] != message.resource_id}
+        self._last_results.pop(message.resource_id, None)
         self.on_request_done(message.user_data)
 
     def on_request_done(self, key: str) -> None:
         """Report to the DC that lrmd has cancelled an operation or deleted a resource's history."""
         if self._pending.pop(key, None) is not None and self._role.dc_node:
-            self._context.send_to_peer(self._role.dc_node, OrderDone(transition_key=key))
+            self._context.send_in_batch(self._role.dc_node, OrderDone(transition_key=key))
 
 
 def _operation_of(source: RunOperation | OperationResult) -> _Operation:

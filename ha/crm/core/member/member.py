@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ha.ccm.msg import ViewId
 from ha.cib.msg import Follow
 from ha.crm.core.member.agent_metadata import MetadataCache
 from ha.crm.core.member.alerts import Alerts
@@ -69,6 +70,8 @@ class Member:
         self.configuration = KnownConfiguration()
         self.subscription = CibSubscription(context)
         self.scheduler_runs, self.transitions = Counter(), Counter()
+        self._rejected: dict[str, tuple[ViewId, int]] = {}
+        """The view and the term of the last action that was rejected from each node."""
 
     def on_linked(self, worker: str) -> None:
         """Resend what a local worker that has started or restarted cannot know."""
@@ -105,7 +108,7 @@ class Member:
         self.engines.stop_leftovers(*ENGINES)
         self.timeline.close()
         self._make_cib_follow()
-        self.reports.resend()
+        self.reports.on_new_dc()
 
     def _make_cib_follow(self) -> None:
         view = self.membership.view
@@ -123,18 +126,22 @@ class Member:
             self.membership.on_peer_up(message.node)
             self.election.on_peer_up(message.node)
         elif not self.membership.is_reported_down(message.node):
+            self.context.batches.set_reader(message.node, False)  # it may return with another release
             self.membership.on_peer_down(message.node)
             self.election.on_peer_down()
 
     def on_join_ack(self, sender: str, message: JoinAck) -> None:
         if self.election.accept_join_ack(sender, message.view, message.term):
-            self.join.on_ack()
+            self.join.on_ack(message)
 
     def on_action(self, sender: str, action: Order) -> None:
         """Carry out an action, unless it comes from another DC, view or term (guarantee: single DC)."""
         key = action.transition_key
         if not self.role.is_from_dc(sender, action.view, action.term):
-            self.context.log("warning", f"rejected action {key}: {sender} is not the DC of this view and term")
+            if self._rejected.get(sender) != (action.view, action.term):
+                self._rejected[sender] = (action.view, action.term)
+                text = f"rejected action {key} and any that follow it: {sender} is not the DC of this view and term"
+                self.context.log("warning", text)
         elif isinstance(action.what, Leave):
             self.shutdown.on_permission(key, action.what)
         else:

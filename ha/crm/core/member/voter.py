@@ -31,4 +31,5 @@ class Voter:
             to_established=bool(self._role.dc_node),
             leaving=self._shutdown.is_requested,
             alerts=self._alerts.digest,
+            reads_batches=True,
         )
