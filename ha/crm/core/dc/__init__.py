@@ -20,7 +20,8 @@ Resources
     triggers            whether a scheduler run is due; `scheduler` requests it and starts the transition
     transition          the state of the transition in tengine; `aborts` ends one without waiting for slow actions
     graph_actions       decides what to do with each action of the graph; `start_guard` refuses unsafe starts
-    dispatcher          sends actions to the nodes, and matches their results; `pending_actions` is its table
+    dispatcher          matches actions with their results; `pending_actions` is its table
+    courier             delivers actions to the nodes
     results             processes the members' reports
     migrations          live migrations
     cleanups            deletions of history outside a transition

@@ -55,6 +55,8 @@ class Aborts:
         """Stop waiting for the actions of an aborted or ended transition, or look again later."""
         assert self._transition.phase is not TransitionPhase.RUNNING, "the transition was not aborted"
         is_aborting = self._transition.phase is TransitionPhase.ABORTING
+        if is_aborting and not self._are_probes_incomplete():
+            self._transition.stop_probing()
         # During fencing, most new starts would wait for it anyway, and new stops would come too early.
         if not self.can_detach() or self._are_probes_incomplete() or (is_aborting and self._fencing.requests):
             self._context.arm_in(ABORT_TIMER, ABORT_WAIT_MS)

@@ -26,7 +26,10 @@ from ha.lrm.msg import ForgetResource
 from ha.te.msg import RequestAction
 
 NO_LIMIT = 1 << 30
-"""The batch-limit of a partition that must stop all its resources within the takeover grace."""
+"""The limit of a partition that must stop all its resources within the takeover grace."""
+NODE_LIMIT = 64
+"""The unfinished operations of each kind that a node has at once. The rest of a burst waits in tengine, where it does
+not time out and where an abort discards it."""
 
 
 class GraphActions:
@@ -47,8 +50,10 @@ class GraphActions:
         self._migrations.on_transition_start()
         self._guard.on_transition_start()
         configuration = self._configuration.current
-        is_urgent = must_stop_in_time(self._membership.view, configuration)
-        self._transition.start(graph, NO_LIMIT if is_urgent else configuration.batch_limit)
+        if must_stop_in_time(self._membership.view, configuration):
+            self._transition.start(graph, batch_limit=NO_LIMIT, node_limit=NO_LIMIT)
+        else:
+            self._transition.start(graph, batch_limit=configuration.batch_limit, node_limit=NODE_LIMIT)
 
     def on_request(self, request: RequestAction) -> None:
         if request.transition_id != self._transition.id:

@@ -20,7 +20,7 @@ class TransitionPhase(Enum):
     NONE = auto()
     RUNNING = auto()
     ABORTING = auto()
-    """tengine begins no further action, and waits for the pending ones."""
+    """tengine begins no further action but probes, and waits for the pending ones."""
 
 
 MAY_BECOME: dict[TransitionPhase, tuple[TransitionPhase, ...]] = {
@@ -44,22 +44,28 @@ class Transition:
         assert phase in MAY_BECOME[self.phase], f"transition {self._numbers.latest}: {self.phase} => {phase}"
         self.phase = phase
 
-    def start(self, graph: str, batch_limit: int) -> None:
+    def start(self, graph: str, *, batch_limit: int, node_limit: int) -> None:
         assert self._context.is_linked("tengine"), "tengine is not connected"
         self._become(TransitionPhase.RUNNING)
         self._context.disarm(ABORT_TIMER)
         message = StartTransition(
             transition_id=self._numbers.advance(), te_uuid=self._context.te_uuid, graph=graph,
-            view=self._membership.required_view().id, batch_limit=batch_limit,
+            view=self._membership.required_view().id, batch_limit=batch_limit, node_limit=node_limit,
         )  # fmt: skip
         self._context.send_to_worker("tengine", message)
 
     def abort(self, reason: str) -> None:
-        """Have tengine begin no further action. Does nothing unless a transition is running."""
+        """Have tengine begin no further action but probes. Does nothing unless a transition is running."""
         if self.phase is TransitionPhase.RUNNING:
             self._become(TransitionPhase.ABORTING)
-            self._context.send_to_worker("tengine", AbortTransition(transition_id=self._numbers.latest, reason=reason))
+            message = AbortTransition(transition_id=self._numbers.latest, reason=reason, continues_probes=True)
+            self._context.send_to_worker("tengine", message)
             self._context.arm_in(ABORT_TIMER, ABORT_WAIT_MS)
+
+    def stop_probing(self) -> None:
+        """Have tengine skip the probes of the aborted transition that it has not requested yet."""
+        message = AbortTransition(transition_id=self._numbers.latest, reason="skipping the remaining probes")
+        self._context.send_to_worker("tengine", message)
 
     def stop_waiting(self) -> None:
         """Have tengine end the transition without waiting for its pending actions."""

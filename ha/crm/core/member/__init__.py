@@ -2,6 +2,7 @@
 """What the crmd of every node does, whether or not the node is the DC. `member.Member` creates the parts.
 
 context         the outbox, with this node's name, clocks and links
+window          limits what is in flight to a peer, and retries; `batches` packs it into few messages
 membership      the current view, and which peer crmds are up
 fsm             the state that tools show
 role            who the DC is
