@@ -31,6 +31,12 @@ class Deliver(Message, frozen=True, kw_only=True):
     body: bytes
 
 
+class Backlog(Message, frozen=True, kw_only=True):
+    """The report of heartbeat's own shell that a worker has fallen behind in reading its socket, or has caught up."""
+
+    congested: bool
+
+
 class NothingRuns(Message, frozen=True, kw_only=True):
     """The resource manager's report that all resources on this node are stopped, so heartbeat may send a leave message.
 

@@ -144,6 +144,7 @@ class Association:
         self.over = max(self.over, self.attached)
         self.attached = packet.session
         self.incoming = Incoming()
+        self.outgoing.congested = frozenset()
         if isinstance(packet, Hello) and packet.batches and self.outgoing.next_number == 1:
             self.outgoing.batches = True  # only before the first chunk: a message is split in one way throughout
         self.hello_at = now

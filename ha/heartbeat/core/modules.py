@@ -25,6 +25,8 @@ class Modules:
         """The connected workers, in the order in which they connected."""
         self.programs: dict[str, None] = {}
         """The names of the signed-on API clients, with their prefix; see `api`."""
+        self.congested: dict[str, None] = {}
+        """The connected workers that have fallen behind in reading their messages."""
         self.held: dict[str, deque[Deliver]] = {}
         self.held_messages = 0
         self.held_bytes = 0
@@ -51,6 +53,16 @@ class Modules:
 
     def on_disconnected(self, module: str) -> None:
         self.up.pop(module, None)
+
+    def set_congested(self, module: str, congested: bool) -> bool:
+        """Record whether a worker has fallen behind. Return True if that is a change."""
+        if (congested and module in self.up) == (module in self.congested):
+            return False
+        if module in self.congested:
+            del self.congested[module]
+        else:
+            self.congested[module] = None
+        return True
 
     def deliver(self, module: str, message: Deliver) -> None:
         """Send a message to a worker, or hold it until the worker connects.

@@ -11,7 +11,8 @@ acknowledgement of a chunk that was sent once resets that (Karn; RFC 6298).
 
 A short message leaves at once, unless the peer has not acknowledged the last few. It then waits for the next
 acknowledgement, and leaves in one batch with the messages behind it (after Nagle, RFC 896). So a request and its reply
-are not delayed, and a burst takes few packets. Long frames are subject to `pacing`.
+are not delayed, and a burst takes few packets. Long frames are subject to `pacing`. Messages for a
+worker that the peer reports as congested stay queued, with all later ones of their sender.
 
 Frames of different modules take turns chunk by chunk, so a membership message does not wait for a copy of the CIB.
 """
@@ -94,6 +95,8 @@ class Outgoing:
         self.repeat_ms = self._repeat_base_ms()
         self.batches = False
         """The peer understands batch frames."""
+        self.congested: frozenset[str] = frozenset()
+        """The peer's modules that have fallen behind, and are sent nothing until they have caught up."""
         self.batched_bytes = 0
         """How many bytes of messages have gone into batches, before compression."""
         self.unanswered = 0
@@ -215,7 +218,10 @@ class Outgoing:
 
     def _may_send(self, module: str, now: Instant, budget: Budget | None) -> bool:
         """Return True if the module's next chunk may leave. A short frame may use a reserve to overtake long ones."""
-        if self._is_short(self.queues[module][0][0]):
+        frame = self.queues[module][0][0]
+        if frame.to_module in self.congested:
+            return False
+        if self._is_short(frame):
             return self._window_has_room(RESERVE_BYTES)
         if not self._window_has_room(0):
             return False
@@ -257,7 +263,8 @@ class Outgoing:
         return overdue
 
     def _is_batchable(self, frame: Frame) -> bool:
-        return frame.kind == "message" and (self._compresses or self._is_short(frame))
+        is_wanted = frame.kind == "message" and frame.to_module not in self.congested
+        return is_wanted and (self._compresses or self._is_short(frame))
 
     @property
     def _compresses(self) -> bool:

@@ -47,6 +47,8 @@ class Receiver:
         for arrival in arrivals:
             if isinstance(arrival, Began):
                 self.notifier.mark_modules_down(node)
+                if self.context.modules.congested:
+                    self.sender.report_congestion(node)
             else:
                 self._deliver_frame(node, arrival)
         self.sender.flush(node)
@@ -79,6 +81,8 @@ class Receiver:
         elif frame.kind == "message":
             message = Deliver(from_node=node.name, from_module=frame.from_module, body=frame.body)
             context.modules.deliver(frame.to_module, message)
+        elif frame.kind == "congested":
+            node.association.outgoing.congested = frozenset(frame.body.decode("ascii", "replace").split())
         elif frame.kind == "up":
             if frame.from_module in node.modules:
                 self.notifier.module_changed(node, frame.from_module, up=False)

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from ha.heartbeat.core.association import QueueFull
 from ha.heartbeat.core.context import Context
+from ha.heartbeat.core.modules import HEARTBEAT
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.core.pacing import Budget
 from ha.heartbeat.core.peers import Peers
@@ -34,6 +35,11 @@ class Sender:
         for node in self.peers.nodes.values():
             if node.ours and (node.alive or node.greeting):
                 self.submit(node, frame)
+
+    def report_congestion(self, node: Node) -> None:
+        """Send the list of congested workers to a peer, if it has an association that can carry it."""
+        if node.ours and (node.alive or node.greeting) and node.association.outgoing.batches:
+            self.submit(node, Frame("congested", HEARTBEAT, body=" ".join(self.context.modules.congested).encode()))
 
     def reset_association(self, node: Node, why: str) -> None:
         """Drop all messages in flight to and from the node, and start a new session with it."""

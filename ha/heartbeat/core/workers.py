@@ -98,6 +98,13 @@ class Workers:
     def on_disconnected(self, module: str) -> None:
         self.context.modules.on_disconnected(module)
         self.sender.submit_to_all(Frame("down", module))
+        self.on_backlog(module, congested=False)
+
+    def on_backlog(self, module: str, congested: bool) -> None:
+        """Ask the other nodes to keep their messages for a worker that has fallen behind, or to send them again."""
+        if self.context.modules.set_congested(module, congested):
+            for node in self.peers.nodes.values():
+                self.sender.report_congestion(node)
 
     def transmit(self, from_module: str, message: Transmit) -> None:
         """Send a worker's message to one node, or to all live nodes including this one."""

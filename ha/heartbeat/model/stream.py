@@ -16,7 +16,7 @@ field, because a dozen text fields are most of a short message's cost. Older pee
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import Annotated, Literal, TypeAlias
+from typing import Annotated, Literal, TypeAlias, get_args
 
 import msgspec
 
@@ -33,12 +33,14 @@ HELLO, DATA, ACK = "NS_ha_hello", "NS_ha_data", "NS_ha_ack"
 PACKING_PROTOCOL = 2
 PACKED = "p"
 
-FrameKind: TypeAlias = Literal["message", "up", "down", "batch"]
+FrameKind: TypeAlias = Literal["message", "up", "down", "batch", "congested"]
+"""A message; a notice that a module is up or down; a `batch` of messages; or the names, separated by blanks, of all
+modules that should be sent nothing for now. The last two go only to a peer whose hello has the field `batches`."""
 Number: TypeAlias = Annotated[int, msgspec.Meta(ge=0)]
 
 
 class Frame(msgspec.Struct, frozen=True):
-    """The unit that an association carries: a message, a `batch` of them, or a notice that a module is up or down."""
+    """The unit that an association carries."""
 
     kind: FrameKind
     from_module: str
@@ -53,7 +55,7 @@ class Hello(msgspec.Struct, frozen=True):
     attached: int
     over: int = 0
     batches: bool = False
-    """The sender understands frames of the kind "batch"."""
+    """The sender understands frames of the kinds "batch" and "congested"."""
 
 
 class Chunk(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -143,7 +145,7 @@ def from_fields(fields: Fields) -> StreamPacket:
     if kind != DATA:
         raise WireError(f"invalid association packet type {kind}")
     frame_kind = fields.text("k")
-    if frame_kind not in ("message", "up", "down", "batch"):
+    if frame_kind not in get_args(FrameKind):
         raise WireError("unknown kind of frame")
     return _validated_chunk(
         Chunk(
