@@ -46,8 +46,8 @@ class Watched(Struct):
         """Return when the client's state changes if no heartbeat arrives, or None if it never does."""
         match self.state:
             case "well":
-                limits = [limit for limit in (self.warntime_ms, self.deadline_ms) if limit]
-                return self.since + min(limits) if limits else None
+                if self.warntime_ms and not 0 < self.deadline_ms < self.warntime_ms:
+                    return self.since + self.warntime_ms
             case "hung":
                 return None if self.expected else self.since + FORGET_MS
         return self.since + self.deadline_ms if self.deadline_ms else None

@@ -15,6 +15,7 @@ import pytest
 from ha.apphbd.io.pulse import Pulse, make_page
 from ha.apphbd.io.usage import usage_of
 from ha.apphbd.model.starvation import MAX_DEADLINES, Starvation, Usage
+from ha.apphbd.msg import ClientEvent
 from ha.rmd.io import clock
 from ha.rmd.io.guard import Guard
 from ha.rmd.io.pair import Channel
@@ -138,4 +139,49 @@ def test_a_stalled_rmd_does_not_kill_apphbd(
     for now in turns_at:
         monkeypatch.setattr(clock, "now", partial(int, now))
         watch.turn()
+    assert bool(kills) == is_killed
+
+
+def silence_until_hung(usage_at) -> int:
+    """Return after how many ms without a heartbeat a process with these statistics counts as hung."""
+    starvation = Starvation()
+    starvation.late(PID, 700, usage_at(700), now=700)
+    return next(now for now in range(1_000, 99_000, 500) if not starvation.excuses(PID, usage_at(now), 1_000, now))
+
+
+@pytest.mark.parametrize(
+    ("percent", "hung_at"), [(100, 1_000), (90, 1_000), (60, 1_500), (30, 5_000), (10, 8_000), (1, 60_000), (0, 5_000)]
+)
+def test_a_runnable_process_is_hung_when_it_has_had_its_cpu_time_or_gets_none(percent, hung_at):
+    assert silence_until_hung(lambda now: Usage(now * percent // 100, 0, is_runnable=True)) == hung_at
+
+
+def test_a_lull_in_the_load_does_not_end_the_extension():
+    def usage_at(now):
+        return Usage(now // 20 + (400 if now >= 3_000 else 0), 0, is_runnable=True)
+
+    assert silence_until_hung(usage_at) > 5_000
+
+
+def test_a_starved_process_that_blocks_is_hung_at_the_next_check():
+    def usage_at(now):
+        return Usage(min(now, 7_000) // 20, min(now, 7_000) * 19 // 20, is_runnable=now <= 7_000)
+
+    assert silence_until_hung(usage_at) == 7_500
+
+
+def test_the_cpu_time_of_a_spinning_thread_counts_against_its_process():
+    assert silence_until_hung(lambda now: Usage(now // 100, 0, is_runnable=True, all_threads_ran_ms=now)) == 5_000
+
+
+@pytest.mark.parametrize(("beat_ago_ms", "is_killed"), [(60_000, True), (0, False)])
+def test_a_report_that_rmd_reads_late_does_not_kill_a_worker_that_has_resumed(tmp_path, beat_ago_ms, is_killed):
+    page, pid, kills = make_page("cib"), 1 << 23, []
+    worker = SimpleNamespace(
+        name="cib", function="main", pid=pid, monitoring=SimpleNamespace(pulse=page), deadline_ms=30_000,
+        kill_hung=lambda: kills.append(pid),
+    )  # fmt: skip
+    Pulse(os.dup(page), 100, 200, 30_000).beat(max(0, clock.now() - beat_ago_ms))
+    with open(page, "rb"):
+        guard_of(worker, tmp_path)._on_message(ClientEvent(event="NOHB", module="cib", pid=pid, silent_ms=30_000))
     assert bool(kills) == is_killed
