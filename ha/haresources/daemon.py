@@ -15,7 +15,6 @@ from ha.heartbeat.io.config import load
 from ha.heartbeat.model import HaCfError
 from ha.ipc.journal import Journal
 from ha.root import Root
-from ha.runner.server import ForkServer
 from ha.runner.spool import Spool
 from ha.shell import Adapter, run_worker
 from ha.shell.loop import boot_time_ms
@@ -25,8 +24,6 @@ def main(root: Root) -> int:
     """Run until SIGTERM. If the configuration is invalid, log the reason and return 78 (EX_CONFIG)."""
     node = root.node_name()
     spool = Spool(root.run_dir / "haresources")
-    # This comes first, because the fork server must be forked while the process has only one thread.
-    server = ForkServer.start(spool, f"ha-runners {node} haresources")
     try:
         ha_cf = load(root)
         settings = settings_of(root, ha_cf, load_haresources(root, ha_cf.nodes))
@@ -35,7 +32,7 @@ def main(root: Root) -> int:
         Journal("haresources", node, root).write("critical", str(error), boot_time_ms())
         return os.EX_CONFIG
     words = {**ha_cf.parameters, **ha_cf.environment}
-    adapters: list[Adapter] = [ScriptAdapter(root, spool, server, words), StonithAdapter()]
+    adapters: list[Adapter] = [ScriptAdapter(root, spool, words), StonithAdapter()]
     return run_worker("haresources", build(settings=settings), root=root, adapters=adapters)
 
 

@@ -8,7 +8,6 @@ import os
 from ha.lrm.core import build
 from ha.lrm.io import AgentAdapter
 from ha.root import Root
-from ha.runner.server import ForkServer
 from ha.runner.spool import Spool
 from ha.shell import run_worker
 
@@ -16,9 +15,7 @@ from ha.shell import run_worker
 def main(root: Root) -> int:
     node = root.node_name()
     spool = Spool(root.run_dir / "lrm")
-    # This comes first, because the fork server must be forked while the process has only one thread.
-    server = ForkServer.start(spool, f"ha-runners {node} lrmd")
     processors = os.cpu_count() or 1
     machine = build(node=node, processors=processors)
     settings = {"node": node, "processors": processors}
-    return run_worker("lrmd", machine, root=root, adapters=[AgentAdapter(root, spool, server)], settings=settings)
+    return run_worker("lrmd", machine, root=root, adapters=[AgentAdapter(root, spool)], settings=settings)

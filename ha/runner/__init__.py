@@ -6,17 +6,17 @@ twice or lose its result.
 
 Rule. The worker is never the agent's parent, and every step of a job is a file in the spool.
 
-    worker ──► fork server ──fork──► runner ──spawn──► agent (own process group)
-     ▲ └───────────job id───────────► │ │
-     └── "done", or the runner's exit ┘ └── writes its claim and the result to the spool
+    worker ──fork, job ids──► runner ──spawn──► agent (own process group)
+       ▲                       │ │
+       └── "done", or its exit ┘ └── writes its claim and the result to the spool
 
 A fork of Python costs more than most monitors, so a runner takes further jobs while its agents leave no process behind.
 It never has two at once: its death must not cost more than one call.
 
 * `spool` is the directory of jobs, claims, results and the worker's own records.
-* `server` is the fork server. It is forked before the worker has threads, so later forks are safe and need no exec.
 * `process` is the runner, which starts the agent, limits its time and output, and writes the result.
-* `runners` is the worker's side, which starts, awaits and kills jobs, and `pool` gives each new job a runner.
+* `pool` forks runners on demand, gives them jobs, and ends those that are idle.
+* `runners` is the worker's side, which starts, awaits and kills jobs.
 * `places` has the agents' search paths and environment, and `secrets` the parameter values kept out of the CIB.
 
 A job belongs to the process that creates its claim file, which link(2) makes atomic. That is a runner, or a restarted

@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The runners that a worker has had forked, and the jobs that wait for one.
+"""The runners that a worker has forked, and the jobs that wait for one.
 
     forked ──► idle ──job id──► busy ──"done"──► idle
                 └─► retired       └─► exited, after its last job or by a signal
 
-A job takes an idle runner if there is one. Otherwise another is forked, and the job takes the first that is free. From
-the first job on, one runner is kept ready; further idle ones are retired. An idle pool has no timer.
+A job takes an idle runner if there is one, and otherwise another is forked. An idle runner holds megabytes, so it is
+retired soon. A worker without jobs has no runner and no timer.
 """
 
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import signal
 from collections.abc import Callable
@@ -20,19 +21,12 @@ from msgspec import Struct
 
 from ha import system_calls
 from ha.runner.model import End
-from ha.runner.process import DONE, has_ended
-from ha.runner.server import Forked, ForkServer
-from ha.runner.spool import REVOKED, Spool
+from ha.runner.process import DONE, fork_runner, has_ended
+from ha.runner.spool import Spool
 
-FORK_CHECK_INTERVAL_MS = 1_000
-FORK_CHECKS = 2
-"""The fork server counts as stuck after this many checks, FORK_CHECK_INTERVAL_MS apart, without any answer.
-
-One check is not enough: after a pause of the whole machine, it comes before the server could run.
-"""
-MAX_PENDING_FORKS = 16
-"""The number of unanswered requests to the fork server. So many always fit into its socket."""
-RETIRE_AFTER_MS = 2_000
+RETIRE_AFTER_MS = 3_000
+FORK_GAP_MS = 1
+"""The pause between two forks, in which the worker's loop serves its other events."""
 
 OnDone = Callable[[End | None], None]
 """Gets None if a runner has had the job, so that the spool has the outcome. Otherwise it gets the result."""
@@ -60,6 +54,7 @@ class _Request(Struct, eq=False):
 
 
 class _Runner(Struct, eq=False):
+    pid: int
     pidfd: int
     channel: int
     """The socket to the runner, or -1 once it is closed. The runner then takes no further job."""
@@ -70,9 +65,8 @@ class _Runner(Struct, eq=False):
 class Pool:
     """Gives each submitted job to a runner. Each job ends in exactly one call of its `on_done`."""
 
-    def __init__(self, spool: Spool, server: ForkServer, watcher: Watcher) -> None:
+    def __init__(self, spool: Spool, watcher: Watcher) -> None:
         self._spool = spool
-        self._server = server
         self._watcher = watcher
         self._runners: set[_Runner] = set()
         self._idle: list[_Runner] = []
@@ -80,23 +74,19 @@ class Pool:
         self._busy: dict[str, _Runner] = {}
         self._waiting: dict[str, _Request] = {}
         """By job id, oldest first."""
-        self._pending_forks = 0
-        self._answers = 0
-        self._is_checking_server = False
+        self._next_fork_ms = 0
+        self._assign_at_ms: int | None = None
+        """The time of the earliest timer for the waiting jobs."""
         self._is_retiring = False
-        self._is_closed = False
-        watcher.watch(server.socket.fileno(), self._on_forked)
 
     def __contains__(self, job_id: str) -> bool:
         return job_id in self._waiting or job_id in self._busy
 
     def close(self) -> None:
-        """End the fork server and the idle runners. The busy ones exit after their jobs."""
-        self._is_closed = True
-        self._watcher.unwatch(self._server.socket.fileno())
+        """Disconnect the runners. The idle ones exit at once, and the busy ones after their jobs."""
+        self._waiting.clear()
         for runner in list(self._runners):
             self._forget(runner)
-        self._server.stop()
 
     def submit(self, job_id: str, on_done: OnDone, wait_ms: int) -> None:
         """Have a job of the spool run. If all runners are busy, another is forked after `wait_ms`."""
@@ -104,8 +94,6 @@ class Pool:
         fork_at_ms = self._watcher.now() + (wait_ms if self._busy else 0)
         self._waiting[job_id] = _Request(job_id, on_done, fork_at_ms)
         self._assign()
-        if wait_ms and job_id in self._waiting:
-            self._watcher.call_at(fork_at_ms, self._assign)
 
     def kill(self, job_id: str) -> None:
         """Kill the job's runner. A job that has none yet is lost at once."""
@@ -118,68 +106,54 @@ class Pool:
         self._kill(runner)
 
     def _assign(self) -> None:
-        """Give waiting jobs to idle runners, and request runners for the rest."""
-        if self._is_closed:
-            return
+        """Give waiting jobs to idle runners, fork at most one runner, and set a timer for the jobs that remain."""
         while self._waiting and self._idle:
-            runner = self._idle.pop()
-            runner.request = request = self._waiting.pop(next(iter(self._waiting)))
-            self._busy[request.job_id] = runner
-            with contextlib.suppress(ConnectionError):  # the runner has just died, which its pidfd reports
-                os.write(runner.channel, request.job_id.encode("ascii"))
-        if self._waiting and self._pending_forks < MAX_PENDING_FORKS:
-            now = self._watcher.now()
-            self._request_forks(sum(request.fork_at_ms <= now for request in self._waiting.values()))
+            self._give(self._idle.pop(), next(iter(self._waiting.values())))
+        while self._waiting:
+            request = min(self._waiting.values(), key=lambda request: request.fork_at_ms)
+            due_ms = max(request.fork_at_ms, self._next_fork_ms)
+            if due_ms > self._watcher.now():
+                if self._assign_at_ms is None or due_ms < self._assign_at_ms:
+                    self._assign_at_ms = due_ms
+                    self._watcher.call_at(due_ms, self._on_timer)
+                return
+            self._fork_for(request)
 
-    # Fork server -----------------------------------------------------------------------------------------------------
+    def _on_timer(self) -> None:
+        self._assign_at_ms = None
+        self._assign()
 
-    def _request_forks(self, wanted: int) -> None:
-        """Request runners until `wanted` are on their way."""
-        while self._pending_forks < min(wanted, MAX_PENDING_FORKS):
-            self._server.request()
-            self._pending_forks += 1
-        if self._pending_forks and not self._is_checking_server:
-            self._check_server(FORK_CHECKS)
+    def _give(self, runner: _Runner, request: _Request) -> None:
+        runner.request = self._waiting.pop(request.job_id)
+        self._busy[request.job_id] = runner
+        with contextlib.suppress(ConnectionError):  # the runner has just died, which its pidfd reports
+            os.write(runner.channel, request.job_id.encode("ascii"))
 
-    def _check_server(self, checks_left: int) -> None:
-        """Check later that the fork server answers. If it is stuck, kill it and raise ChildProcessError."""
-        answers = self._answers
-        self._is_checking_server = True
+    def _fork_for(self, request: _Request) -> None:
+        try:
+            runner = self._fork()
+        except OSError as error:
+            del self._waiting[request.job_id]
+            request.on_done(End(fate="not started", code=error.errno or errno.EAGAIN))
+        else:
+            self._give(runner, request)
+        self._next_fork_ms = self._watcher.now() + FORK_GAP_MS
 
-        def check() -> None:
-            if self._is_closed or not self._pending_forks:
-                self._is_checking_server = False
-            elif self._answers > answers:  # the server is busy, not stuck
-                self._check_server(FORK_CHECKS)
-            elif checks_left > 1:
-                self._check_server(checks_left - 1)
-            else:
-                self._server.kill()
-                raise ChildProcessError("cannot start a runner: the fork server is not responding")
-
-        self._watcher.call_at(self._watcher.now() + FORK_CHECK_INTERVAL_MS, check)
-
-    def _on_forked(self) -> None:
-        while (answer := self._server.answer()) is not None:
-            self._answers += 1
-            self._pending_forks -= 1
-            if isinstance(answer, Forked):
-                self._add(answer)
-            elif self._waiting:
-                request = self._waiting.pop(next(iter(self._waiting)))
-                self._spool.claim(request.job_id, REVOKED)
-                request.on_done(End(fate="not started", code=answer))
-                self._assign()
-
-    # Runners ---------------------------------------------------------------------------------------------------------
-
-    def _add(self, forked: Forked) -> None:
-        runner = _Runner(forked.pidfd, forked.channel)
-        os.set_blocking(runner.channel, False)
+    def _fork(self) -> _Runner:
+        """Fork a runner and watch it. Raises OSError."""
+        pid, channel = fork_runner(self._spool)
+        try:
+            runner = _Runner(pid, system_calls.pidfd_open(pid), channel)
+        except OSError:
+            os.close(channel)
+            os.kill(pid, signal.SIGKILL)
+            os.waitpid(pid, 0)
+            raise
+        os.set_blocking(channel, False)
         self._runners.add(runner)
-        self._watcher.watch(runner.channel, lambda: self._on_message(runner))
+        self._watcher.watch(channel, lambda: self._on_message(runner))
         self._watcher.watch(runner.pidfd, lambda: self._on_exit(runner))
-        self._offer(runner)
+        return runner
 
     def _offer(self, runner: _Runner) -> None:
         """Make a runner available for the next job."""
@@ -187,7 +161,7 @@ class Pool:
         self._idle.append(runner)
         self._assign()
         if not self._is_retiring:
-            self._retire_surplus()
+            self._retire_idle()
 
     def _on_message(self, runner: _Runner) -> None:
         try:
@@ -208,6 +182,7 @@ class Pool:
     def _on_exit(self, runner: _Runner) -> None:
         if not has_ended(runner.pidfd):
             return  # the event was for a closed descriptor of the same number
+        os.waitpid(runner.pid, 0)
         self._forget(runner)
         request = runner.request
         if request is None:
@@ -216,24 +191,21 @@ class Pool:
         if request.may_retry and not self._spool.is_claimed(request.job_id):
             request.may_retry = False
             self._waiting[request.job_id] = request
+            self._assign()
         else:
             request.on_done(None)
-        self._assign()
-        if not self._idle and not self._busy:
-            self._request_forks(1)  # ahead of the next job: the fork is most of the delay in starting an agent
 
-    def _retire_surplus(self) -> None:
-        """End the runners that have been idle for RETIRE_AFTER_MS, except one, and come back for the others."""
+    def _retire_idle(self) -> None:
+        """End the runners that have been idle for RETIRE_AFTER_MS, and set a timer for the next."""
         now = self._watcher.now()
-        while len(self._idle) > 1 and self._idle[0].idle_since_ms + RETIRE_AFTER_MS <= now:
+        while self._idle and self._idle[0].idle_since_ms + RETIRE_AFTER_MS <= now:
             self._kill(self._idle[0])
-        self._is_retiring = len(self._idle) > 1
+        self._is_retiring = bool(self._idle)
         if self._is_retiring:
-            self._watcher.call_at(self._idle[0].idle_since_ms + RETIRE_AFTER_MS, self._retire_surplus)
+            self._watcher.call_at(self._idle[0].idle_since_ms + RETIRE_AFTER_MS, self._retire_idle)
 
     def _kill(self, runner: _Runner) -> None:
-        with contextlib.suppress(ProcessLookupError):
-            system_calls.pidfd_send_signal(runner.pidfd, signal.SIGKILL)
+        os.kill(runner.pid, signal.SIGKILL)  # the pid cannot be reused until the runner is reaped
         self._disconnect(runner)
 
     def _disconnect(self, runner: _Runner) -> None:

@@ -16,11 +16,15 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import errno
+import gc
 import os
 import select
 import signal
+import socket
 import subprocess
 import time
+import traceback
+from typing import NoReturn
 
 import setproctitle
 from msgspec import Struct
@@ -165,7 +169,34 @@ def detach() -> Holder:
     return Holder(os.getpid(), own_ticks)
 
 
-def serve(spool: Spool, channel: int) -> None:
+def fork_runner(spool: Spool) -> tuple[int, int]:
+    """Fork a runner, and return its pid and the socket from which it reads job ids. Raises OSError.
+
+    The worker may have I/O threads, which the fork lacks. So a runner must take no lock that one of them could hold:
+    it uses no logging and no file object of the worker.
+    """
+    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    with ours, theirs:
+        pid = os.fork()
+        if pid == 0:
+            _become_runner(spool, theirs.fileno())
+        return pid, ours.detach()
+
+
+def _become_runner(spool: Spool, channel: int) -> NoReturn:
+    try:
+        gc.freeze()  # collecting an object of the worker could close a descriptor number that the runner has reused
+        signal.set_wakeup_fd(-1)
+        _serve(spool, keep_only(channel))
+        os._exit(0)
+    except BaseException:
+        os.write(2, traceback.format_exc().encode())  # the worker's standard error; the worker finds no result
+        raise
+    finally:
+        os._exit(os.EX_SOFTWARE)
+
+
+def _serve(spool: Spool, channel: int) -> None:
     """Run the jobs whose ids arrive on the socket `channel`, until the worker closes it or a job must be the last.
 
     A restarted worker has no such socket, and waits for the runner's exit.

@@ -14,7 +14,6 @@ from ha import system_calls
 from ha.runner.model import Adopted, AdoptedJob, End, Holder, Job
 from ha.runner.pool import Pool, Watcher
 from ha.runner.process import has_ended, kill_session, start_ticks
-from ha.runner.server import ForkServer
 from ha.runner.spool import REVOKED, Spool, SpoolError
 
 UNNAMED = Holder(-1, -1)
@@ -26,15 +25,15 @@ OnEnd = Callable[[End], None]
 class Runners:
     """Tracks all jobs of one worker. Each job that is started or awaited ends in exactly one call of its `on_end`."""
 
-    def __init__(self, spool: Spool, server: ForkServer, watcher: Watcher) -> None:
+    def __init__(self, spool: Spool, watcher: Watcher) -> None:
         self.spool = spool
         self._watcher = watcher
-        self._pool = Pool(spool, server, watcher)
+        self._pool = Pool(spool, watcher)
         self._pidfds: dict[str, int] = {}
         """The runner of each adopted job."""
 
     def close(self) -> None:
-        """Stop watching the runners, which keep running, and end the fork server."""
+        """Stop watching the runners, which finish their jobs."""
         for pidfd in self._pidfds.values():
             self._watcher.unwatch(pidfd)
             os.close(pidfd)

@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 from ha.root import Root
-from ha.runner.server import ForkServer
 from ha.runner.spool import Spool
 from ha.shell import run_worker
 from ha.shell.adapters import Adapter
@@ -15,7 +14,5 @@ from ha.stonith.io import FenceAdapter, SbdAdapter
 def main(root: Root) -> int:
     node = root.node_name()
     spool = Spool(root.run_dir / "stonith")
-    # This comes first, because the fork server must be forked while the process has only one thread.
-    server = ForkServer.start(spool, f"ha-runners {node} stonithd")
-    adapters: list[Adapter] = [FenceAdapter(root, spool, server), SbdAdapter(root)]
+    adapters: list[Adapter] = [FenceAdapter(root, spool), SbdAdapter(root)]
     return run_worker("stonithd", build(node=node), root=root, adapters=adapters, settings={"node": node})

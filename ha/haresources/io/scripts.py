@@ -15,7 +15,6 @@ from ha.root import Root
 from ha.runner.model import End, Job
 from ha.runner.places import AgentPlaces, agent_environment, find
 from ha.runner.runners import Runners
-from ha.runner.server import ForkServer
 from ha.runner.spool import Spool, SpoolError
 from ha.shell import Loop
 
@@ -32,10 +31,9 @@ class ScriptAdapter:
 
     requests: tuple[type, ...] = (RunScript, SettleScripts)
 
-    def __init__(self, root: Root, spool: Spool, server: ForkServer, parameters: Mapping[str, str]) -> None:
+    def __init__(self, root: Root, spool: Spool, parameters: Mapping[str, str]) -> None:
         self._root = root
         self._spool = spool
-        self._server = server
         self._parameters = parameters
         self._places = AgentPlaces.choose(root)
         self._jobs = (f"{uuid.uuid4().hex}.{number}" for number in itertools.count(1))
@@ -53,7 +51,7 @@ class ScriptAdapter:
             "HA_LOGD": "no",
             **agent_environment(self._root, loop.node),
         }
-        self._runners = Runners(self._spool, self._server, loop)
+        self._runners = Runners(self._spool, loop)
 
     def close(self) -> None:
         self._runners.close()

@@ -52,7 +52,6 @@ from ha.runner import secrets
 from ha.runner.model import End, Job
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
 from ha.runner.runners import Runners
-from ha.runner.server import ForkServer
 from ha.runner.spool import Spool, SpoolError
 from ha.shell import Loop
 
@@ -73,17 +72,16 @@ MAX_AGENT_BYTES = 16_000_000
 
 
 class AgentAdapter:
-    """Runs agents for lrmd's core. `spool` and `server` must be created before the worker starts threads."""
+    """Runs agents for lrmd's core."""
 
     requests: tuple[type, ...] = (
         RunAgent, AwaitAgent, KillAgent, DropJob, KeepRecord, AdoptAgents, ReadMetadata, FindAgents, RunAlertAgent,
         FindProcess, WatchProcess, UnwatchProcess, GatherEvidence, KillProcesses, ReadStopOrder,
     )  # fmt: skip
 
-    def __init__(self, root: Root, spool: Spool, server: ForkServer, places: AgentPlaces | None = None) -> None:
+    def __init__(self, root: Root, spool: Spool, places: AgentPlaces | None = None) -> None:
         self._root = root
         self._spool = spool
-        self._server = server
         self._places = places or AgentPlaces.choose(root)
         self._metadata_jobs = (f"{METADATA_JOB_PREFIX}{uuid.uuid4().hex}.{n}" for n in itertools.count(1))
 
@@ -99,7 +97,7 @@ class AgentAdapter:
         self._around = Surroundings(environment)
         self._state_directory = environment["HA_RSCTMP"]
         self._owner = cluster_owner(self._root)  # once, because a user lookup can be slow
-        self._runners = Runners(self._spool, self._server, loop)
+        self._runners = Runners(self._spool, loop)
         self._cgroups = Cgroups(self._root, loop.node)
         if self._cgroups.directory is None:
             loop.note("info", f"resources run without their own control groups: {self._cgroups.why_not}")

@@ -18,7 +18,6 @@ from ha.runner.model import End, Job
 from ha.runner.places import NO_INNER_TIMEOUTS, AgentPlaces, agent_environment, find
 from ha.runner.runners import Runners
 from ha.runner.secrets import SecretError, substitute
-from ha.runner.server import ForkServer
 from ha.runner.spool import Spool, SpoolError
 from ha.shell import Loop
 from ha.stonith.io.plugins import ACTIONS, Plugin, PluginError, find_plugin, plugin_environment
@@ -81,24 +80,23 @@ def stdin_lines(action: str, options: dict[str, str]) -> bytes:
 
 
 class FenceAdapter:
-    """Runs fence agents under runners. `spool` and `server` must be created before the worker starts threads."""
+    """Runs fence agents under runners."""
 
     requests: tuple[type, ...] = (
         RunFenceAgent, AwaitFenceAgent, KillFenceAgent, DropFenceJob, KeepFenceRecord, AdoptFenceAgents,
         ReadFenceMetadata,
     )  # fmt: skip
 
-    def __init__(self, root: Root, spool: Spool, server: ForkServer, places: AgentPlaces | None = None) -> None:
+    def __init__(self, root: Root, spool: Spool, places: AgentPlaces | None = None) -> None:
         self._root = root
         self._spool = spool
-        self._server = server
         self._places = places or AgentPlaces.choose(root)
         self._metadata_jobs = (f"{METADATA_JOB_PREFIX}{uuid.uuid4().hex}.{n}" for n in itertools.count(1))
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
         self._environment = agent_environment(self._root, loop.node) | NO_INNER_TIMEOUTS
-        self._runners = Runners(self._spool, self._server, loop)
+        self._runners = Runners(self._spool, loop)
 
     def close(self) -> None:
         self._runners.close()
@@ -148,6 +146,7 @@ class FenceAdapter:
                 term_grace_ms=TERM_GRACE_MS,
                 ticket=request.ticket,
                 title=f"ha-runner {self._loop.node} {request.action} {request.target or request.device}",
+                reuse_runner=True,
             )
             codes = EXIT_CODES if plugin is None else {}
             self._runners.start(job, lambda end: self._loop.finish(operation, fence_result(end, codes)))
@@ -183,6 +182,7 @@ class FenceAdapter:
             timeout_ms=METADATA_TIMEOUT_MS,
             max_stdout_bytes=MAX_METADATA_BYTES,
             title=f"ha-runner {self._loop.node} metadata {agent}",
+            reuse_runner=True,
         )
 
         def on_end(end: End) -> None:

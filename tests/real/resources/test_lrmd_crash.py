@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""No operation runs twice when lrmd, its fork server or its runners are killed while agents run (worker recovery)."""
+"""No operation runs twice when lrmd or its runners are killed while agents run (worker recovery)."""
 
 from __future__ import annotations
 
@@ -186,34 +186,17 @@ def test_an_operation_with_a_frozen_runner_times_out(node: LrmNode) -> None:
     assert (result.rc, result.status) == (1, "timeout")
 
 
-def test_lrmd_ends_when_its_fork_server_dies_and_nothing_is_lost(node: LrmNode) -> None:
-    order = node.order("start")
-    assert node.crmd is not None and node.process is not None
-    node.crmd.send(order)
+def test_a_reused_runner_enforces_the_timeout_while_lrmd_is_dead(node: LrmNode) -> None:
+    node.agent("Quick", "exit 0")
+    assert node.run("monitor", "Quick", id="other").rc == 0
+    assert node.crmd is not None
+    node.crmd.send(node.order("monitor", timeout_ms=1_000))
     wait_for(node.logged, "the agent has begun")
-    children = Path(f"/proc/{node.process.pid}/task/{node.process.pid}/children").read_text().split()
-    for pid in children:
-        os.kill(int(pid), signal.SIGKILL)
-    assert node.process.wait(20) != 0
-    node.reap()
+    agent = agent_of(node)
+    node.kill()
+    wait_for(lambda: start_ticks(agent.pid) != agent.start_ticks, "the agent is killed")
     node.start()
-    open_gate(node)
-    assert node.crmd.receive(OperationResult).user_data == order.user_data
-    assert node.logged() == ["start begins", "start ends"]
-
-
-def test_a_frozen_fork_server_ends_lrmd_and_the_next_lrmd_runs_the_operation(node: LrmNode) -> None:
-    assert node.process is not None and node.crmd is not None
-    open_gate(node)
-    for pid in Path(f"/proc/{node.process.pid}/task/{node.process.pid}/children").read_text().split():
-        os.kill(int(pid), signal.SIGSTOP)
-    order = node.order("start")
-    node.crmd.send(order)
-    assert node.process.wait(20) != 0
-    node.reap()
-    node.start()
-    assert node.crmd.receive(OperationResult).user_data == order.user_data
-    assert node.logged() == ["start begins", "start ends"]
+    assert node.crmd.receive(OperationResult).status == "timeout"
 
 
 def test_state_from_before_a_reboot_is_ignored(node: LrmNode) -> None:

@@ -3,25 +3,20 @@
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import os
-import select
+import resource
 import signal
-import socket
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from ha import system_calls
-from ha.playground.power import family
 from ha.runner.model import AdoptedJob, End, Holder, Job
-from ha.runner.pool import FORK_CHECK_INTERVAL_MS, FORK_CHECKS
-from ha.runner.process import SPARE_TITLE, has_ended, start_ticks
+from ha.runner.process import fork_runner, has_ended, start_ticks
 from ha.runner.runners import OnEnd, Runners
-from ha.runner.server import Forked, ForkServer
 from ha.runner.spool import Spool
 from tests.real.support.waiting import wait_for
 from tests.unit.runner.watching import Waiter
@@ -33,8 +28,7 @@ class Bench:
     def __init__(self, directory: Path) -> None:
         self.spool = Spool(directory)
         self.waiter = Waiter()
-        self.server = ForkServer.start(self.spool, "ha-runners test")
-        self.runners = Runners(self.spool, self.server, self.waiter)
+        self.runners = Runners(self.spool, self.waiter)
         self.ends: dict[str, End] = {}
         self.serial = 0
 
@@ -129,29 +123,22 @@ def test_a_hundred_concurrent_jobs_all_complete(bench: Bench) -> None:
     assert [int(bench.end_of(job).stdout) for job in jobs] == list(range(100))
 
 
-def spare_of(bench: Bench) -> int:
-    """Run a job and return the pid of the spare runner that is forked afterwards."""
-
-    def waiting() -> int:
-        for pid in family(bench.server.pid):
-            with contextlib.suppress(OSError):
-                if Path(f"/proc/{pid}/cmdline").read_text().startswith(SPARE_TITLE):
-                    return pid
-        return 0
-
-    bench.run("true")
-    return wait_for(waiting, "a runner is forked ahead")
+def test_killing_an_idle_runner_loses_no_job(bench: Bench) -> None:
+    runner = runner_of(bench)
+    os.kill(runner, signal.SIGKILL)
+    bench.waiter.until(lambda: start_ticks(runner) is None)
+    assert bench.run("exit 3").code == 3
 
 
-def test_the_next_job_uses_the_spare_runner(bench: Bench) -> None:
-    spare = spare_of(bench)
-    assert int(bench.run("echo $PPID").stdout) == spare
-
-
-def test_killing_the_spare_runner_loses_no_job(bench: Bench) -> None:
-    spare = spare_of(bench)
-    os.kill(spare, signal.SIGKILL)
-    wait_for(lambda: start_ticks(spare) is None, "it is gone")
+def test_a_job_is_not_started_if_no_runner_can_be_forked(bench: Bench) -> None:
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    os.close(free := os.open("/dev/null", os.O_RDONLY))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (free + 1, limits[1]))  # enough for the job file, not for two sockets
+    try:
+        job = bench.start("true")
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+    assert bench.end_of(job) == End(fate="not started", code=errno.EMFILE)
     assert bench.run("exit 3").code == 3
 
 
@@ -228,19 +215,21 @@ def test_a_hung_agent_delays_another_job_only_by_its_wait(bench: Bench) -> None:
     assert bench.end_of(hung).fate == "lost"
 
 
-def test_one_idle_runner_remains_after_a_burst(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_runner_and_no_timer_remains_after_a_burst(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ha.runner.pool.RETIRE_AFTER_MS", 50)
-    for job in [bench.start("sleep 0.05", reuse_runner=True) for _ in range(5)]:
-        bench.end_of(job)
-    bench.waiter.until(lambda: len(set(family(bench.server.pid)) - {bench.server.pid}) == 1)
+    jobs = [bench.start("echo $PPID; sleep 0.05", reuse_runner=True) for _ in range(5)]
+    runners = {int(bench.end_of(job).stdout) for job in jobs}
+    bench.waiter.until(lambda: not any(map(start_ticks, runners)))
+    assert (bench.waiter.calls, bench.waiter.callbacks) == ([], {})
 
 
-def test_the_server_exits_cleanly_if_its_worker_closes_with_a_reply_unread(tmp_path: Path) -> None:
-    server = ForkServer.start(Spool(tmp_path), "ha-runners test")
-    server.request()
-    assert select.select([server.socket], [], [], 10)[0]
-    server.socket.close()
-    assert os.waitpid(server.pid, 0)[1] == 0
+def test_killing_a_job_that_waits_for_a_runner_prevents_its_start(bench: Bench, tmp_path: Path) -> None:
+    first = bench.start("true", reuse_runner=True)
+    second = bench.start(f"touch {tmp_path}/ran", wait_ms=60_000)
+    bench.runners.kill(second)
+    assert (bench.end_of(first).fate, bench.end_of(second).fate) == ("exited", "lost")
+    bench.run("true")
+    assert not (tmp_path / "ran").exists()
 
 
 @pytest.mark.parametrize("timeout_ms", [30 * 24 * 3_600_000, 2**63 - 1])
@@ -272,80 +261,6 @@ def is_dead(pid: int) -> bool:
         return True
 
 
-def test_a_stuck_fork_server_is_killed_and_ends_the_worker(bench: Bench, tmp_path: Path) -> None:
-    os.kill(bench.server.pid, signal.SIGSTOP)
-    job = bench.start(f"echo ran >>{tmp_path}/ran")
-    with pytest.raises(ChildProcessError, match="not responding"):
-        bench.end_of(job)
-    os.waitid(os.P_PID, bench.server.pid, os.WEXITED | os.WNOWAIT)
-    other = successor(bench)
-    other.await_end(job, bench.note(job))
-    assert bench.ends[job].fate == "revoked"
-    assert not (tmp_path / "ran").exists()
-
-
-class SlowServer:
-    """A fake fork server whose replies the test supplies."""
-
-    def __init__(self) -> None:
-        self.socket, self._other = socket.socketpair()
-        self.answers: list[int] = []
-        self.killed = False
-
-    def request(self) -> None:
-        pass
-
-    def answer(self) -> int | None:
-        return self.answers.pop(0) if self.answers else None
-
-    def kill(self) -> None:
-        self.killed = True
-
-
-class Hours:
-    """A watcher with a clock that the test advances."""
-
-    def __init__(self) -> None:
-        self.time_ms = 0
-        self.calls: list[tuple[int, Callable[[], None]]] = []
-        self.readable: Callable[[], None] = lambda: None
-
-    def watch(self, fd: int, on_readable: Callable[[], None]) -> None:
-        self.readable = on_readable
-
-    def now(self) -> int:
-        return self.time_ms
-
-    def call_at(self, deadline: int, call: Callable[[], None]) -> None:
-        self.calls.append((deadline, call))
-
-    def advance(self, duration_ms: int) -> None:
-        self.time_ms += duration_ms
-        due = [call for deadline, call in self.calls if deadline <= self.time_ms]
-        self.calls = [entry for entry in self.calls if entry[0] > self.time_ms]
-        for call in due:
-            call()
-
-
-def test_a_slow_fork_server_is_not_killed_while_it_makes_progress(tmp_path: Path) -> None:
-    server, hours = SlowServer(), Hours()
-    runners = Runners(Spool(tmp_path / "spool"), server, hours)  # type: ignore[arg-type]
-    ends: list[str] = []
-    for number in range(5):
-        job = Job(id=f"j{number}", argv=("/bin/true",), timeout_ms=1_000)
-        runners.start(job, lambda end: ends.append(end.fate))
-    for _ in range(4):
-        hours.advance(FORK_CHECK_INTERVAL_MS)
-        server.answers.append(errno.EAGAIN)
-        hours.readable()
-    assert ends == ["not started"] * 4
-    assert not server.killed
-    with pytest.raises(ChildProcessError, match="cannot start a runner"):
-        for _ in range(FORK_CHECKS + 1):
-            hours.advance(FORK_CHECK_INTERVAL_MS)
-    assert server.killed
-
-
 # Adoption ------------------------------------------------------------------------------------------------------------
 
 
@@ -353,7 +268,7 @@ def successor(bench: Bench) -> Runners:
     """Close the current Runners and return new ones on the same spool, as after a worker restart."""
     bench.runners.close()
     bench.ends.clear()
-    bench.runners = Runners(bench.spool, ForkServer.start(bench.spool, "ha-runners test 2"), bench.waiter)
+    bench.runners = Runners(bench.spool, bench.waiter)
     return bench.runners
 
 
@@ -363,13 +278,10 @@ def test_an_unclaimed_job_is_revoked_permanently(bench: Bench, tmp_path: Path) -
     bench.runners.await_end("late", bench.note("late"))
     assert bench.ends["late"].fate == "revoked"
     # The runner comes now, too late.
-    bench.server.request()
-    runner = wait_for(bench.server.answer, "a runner is forked")
-    assert isinstance(runner, Forked)
-    os.write(runner.channel, b"late")
-    wait_for(lambda: has_ended(runner.pidfd), "the runner exits")
-    os.close(runner.pidfd)
-    os.close(runner.channel)
+    pid, channel = fork_runner(bench.spool)
+    os.write(channel, b"late")
+    assert os.waitpid(pid, 0)[1] == 0
+    os.close(channel)
     assert not (tmp_path / "ran").exists()
 
 
