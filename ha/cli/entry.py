@@ -5,7 +5,7 @@ It gives all commands the same behaviour: UTF-8 streams, a quiet end of `crm_mon
 Ctrl-C.
 
 Start-up time is the concern of `ha.toolsd` alone: on a running node, it forks the common commands with their modules
-already loaded. Without it, a command may take about 250 ms. toolsd's modules are part of rmd's shared image, so the
+already loaded. Without it, a command may take about 250 ms. toolsd keeps all these modules in memory, so the
 commands that it serves must not import click, rich or ruamel.yaml at module level.
 """
 
@@ -84,7 +84,7 @@ def _not_utf8(name: str) -> str | None:
             return f"the environment variable {variable}"
     if all(map(is_text, sys.argv[1:])):
         return None
-    # Imported here to keep click out of rmd's image and out of the compatible tools.
+    # Imported here to keep click out of toolsd and out of the compatible tools.
     from ha.cli.arguments import first_invalid
 
     return first_invalid(name, sys.argv[1:])

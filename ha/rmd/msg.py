@@ -9,6 +9,8 @@ import ha.machine
 
 PAIR_VARIABLE = "HA_PAIR"
 """The environment variable that identifies one start of the node. Takeovers and reloads of rmd keep its value."""
+ON_DEMAND_VARIABLE = "HA_ON_DEMAND"
+"""The variable of a stanza that is "yes" if rmd starts the worker on demand, so that the worker may exit when idle."""
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"rmd.{name}"):
@@ -37,6 +39,8 @@ class WorkerLine(ha.machine.Message, frozen=True, kw_only=True, tag="rmd.WorkerL
     state: str
     restarts: int
     ready_ms: int
+    on_demand: bool = False
+    """rmd starts the worker when it is needed, so it is healthy without running."""
 
 
 class Workers(Message, frozen=True, kw_only=True):

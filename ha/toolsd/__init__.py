@@ -6,11 +6,15 @@ served command names a small C client as its interpreter, which contacts the nod
 takes on the caller's user, groups, directory, limits, environment and streams, runs the tool, and sends the exit code.
 If toolsd is absent, slow or refuses, the client runs the command in Python as usual. Nothing depends on this worker.
 
+rmd starts toolsd when a client connects (`ha.rmd.io.on_demand`), and toolsd exits when it is unused.
+
 request    what the client sends (ha/cli/server/client.c, compiled by init/quick-commands)
 calls      which calls are served
 listener   accepts calls and forks
 caller     the forked process takes on the caller's identity
 preload    imports the served commands
+idle       when an unused toolsd exits
+lifetime   runs the preload, and ends the process
 daemon     the worker
 
     client                      toolsd                  forked process

@@ -3,14 +3,14 @@
 
 from __future__ import annotations
 
-from ha.cib.schema import load as load_schema
+import os
+
 from ha.machine import Effect, Event, Instant
+from ha.rmd.msg import ON_DEMAND_VARIABLE
 from ha.root import Root
 from ha.shell import run_worker
-from ha.toolsd import preload
+from ha.toolsd.lifetime import Lifetime
 from ha.toolsd.listener import CallListener
-
-preload.load_modules()  # at import time, so that the modules are part of rmd's shared image
 
 
 class Idle:
@@ -19,6 +19,6 @@ class Idle:
 
 
 def main(root: Root) -> int:
-    """Run until rmd ends it. Returns the exit status."""
-    load_schema()
-    return run_worker("toolsd", Idle(), root=root, adapters=[CallListener()])
+    """Run until rmd ends it or, if started on demand, until it is unused. Returns the exit status."""
+    lifetime = Lifetime(on_demand=os.environ.get(ON_DEMAND_VARIABLE) == "yes")
+    return run_worker("toolsd", Idle(), root=root, adapters=[lifetime, CallListener(lifetime.admit_call)])

@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 import select
 import socket
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -28,11 +29,15 @@ MAX_SILENT = 64
 
 
 class CallListener:
-    """The shell adapter that listens on toolsd's socket. It takes no requests from the core."""
+    """The shell adapter that listens on toolsd's socket. It takes no requests from the core.
+
+    `admit_call` is called for each call, and returns False if the caller must run its tool itself.
+    """
 
     requests: tuple[type, ...] = ()
 
-    def __init__(self) -> None:
+    def __init__(self, admit_call: Callable[[], bool]) -> None:
+        self._admit_call = admit_call
         self._processes: set[int] = set()
         self._silent: list[socket.socket] = []
 
@@ -63,7 +68,7 @@ class CallListener:
 
     def _on_readable(self, connection: socket.socket) -> None:
         with self._unwatch(connection):
-            if len(self._processes) < MAX_CALLS and _is_call(connection):
+            if _is_call(connection) and self._admit_call() and len(self._processes) < MAX_CALLS:
                 self._fork(connection)
 
     def _fork(self, connection: socket.socket) -> None:

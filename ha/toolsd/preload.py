@@ -1,14 +1,42 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Import the served commands, so that a forked call reads no module from disk."""
+"""Import the served commands into toolsd, so that a forked call reads no module from disk.
+
+They are not part of rmd's image, because an idle node does not need them. An upgrade may have replaced their files
+since rmd loaded that image. Then toolsd loads and serves nothing, so that two versions never run in one process.
+"""
 
 from __future__ import annotations
 
 import importlib
+import os
+from collections.abc import Callable
+from functools import partial
 
+import ha
+from ha.cib.schema import load as load_schema
 from ha.cli import entry
 from ha.toolsd.calls import SERVED
 
 
-def load_modules() -> None:
-    for command in sorted(SERVED):
-        importlib.import_module(entry.locate_command(command)[0])
+def _installation() -> tuple[int, int] | None:
+    """Return a value that changes when the package is installed again, or None while it is missing."""
+    try:
+        status = os.stat(ha.__file__)
+    except OSError:
+        return None
+    return status.st_ino, status.st_mtime_ns
+
+
+_IMAGE_INSTALLATION = _installation()
+"""Taken when rmd imports this module."""
+
+
+def is_image_current() -> bool:
+    """Return True if the files on disk are those from which rmd loaded its image."""
+    return _installation() == _IMAGE_INSTALLATION
+
+
+def steps() -> list[Callable[[], object]]:
+    """Return the calls that load everything. Each is short, so that toolsd can send heartbeats between them."""
+    modules = [entry.locate_command(command)[0] for command in sorted(SERVED)]
+    return [*(partial(importlib.import_module, module) for module in modules), load_schema]

@@ -3,7 +3,7 @@
 
 Starts a playground with one resource, waits until it is idle, and prints a line for each process of the DC. PSS divides
 each page among the processes that map it. "anonymous" is memory without a file, and "private" is memory that only this
-process maps. Wake-ups are voluntary context switches. "+1" and "+2" are a fork server and its spare runner.
+process maps. Wake-ups are voluntary context switches. "+1" and so on are the children of a worker.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from tests.real.support import cluster
 
 BUDGET_MB = 80
 BUDGET_PERCENT = 0.5
-REST_S = 5
-"""The wait after the cluster has settled, so that start-up work can finish."""
+REST_S = 20
+"""The wait after the cluster has settled, so that start-up work can finish and toolsd can exit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +85,6 @@ def main() -> int:
         dc = c.run(node, "crmadmin", "-D").stdout.split()[-1]
         pause(REST_S)
         workers = c.workers(dc)
-        workers["spare"] = c.pid_of(dc, "spare")
         for worker in ("lrmd", "stonithd"):
             below = [pid for pid in family(workers[worker]) if pid != workers[worker]]
             workers |= {f"{worker} +{number}": pid for number, pid in enumerate(below, 1)}

@@ -148,7 +148,7 @@ def _running(root: Root, timeout_ms: int, quiet: bool) -> Report:
     down = [
         line.worker
         for line in workers
-        if line.state not in ("RUNNING", "running") and line.worker not in ("pengine", "tengine")
+        if line.state not in ("RUNNING", "running") and line.worker not in ("pengine", "tengine") and not line.on_demand
     ]
     state = "starting_daemons" if down else "running"
     text = f"starting or stopping: {', '.join(down)}" if down else "Pacemaker is running"

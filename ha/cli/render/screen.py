@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Colour and wrap text for a terminal, without rich.
 
-toolsd serves `ha status` from rmd's shared image, which must not contain rich. So this module implements the few
-layouts that the status needs.
+toolsd serves `ha status` and keeps its modules in memory, which must not include rich. So this module implements the
+few layouts that the status needs.
 """
 
 from __future__ import annotations

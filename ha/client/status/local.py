@@ -26,7 +26,7 @@ def down_workers(workers: Sequence[WorkerLine], clients: Sequence[ClientLine], *
     down = {}
     for line in workers:
         is_needed = line.worker in (*WORKERS, *WITHOUT_CRM) and (is_dc or line.worker not in DC_WORKERS)
-        if line.state in ("FATAL", "BACKOFF") or (is_needed and line.state != "RUNNING"):
+        if line.state in ("FATAL", "BACKOFF") or (is_needed and not line.on_demand and line.state != "RUNNING"):
             down[line.worker] = {"FATAL": "down", "BACKOFF": "failing to start"}.get(line.state, line.state.lower())
     return {line.module: "hung" for line in clients if line.kind == "worker" and line.state == "hung"} | down
 

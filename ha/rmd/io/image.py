@@ -42,8 +42,9 @@ def preload() -> None:
 def freeze() -> None:
     """Exclude the image's objects from garbage collection, right before the first fork, so that its pages stay shared.
 
+    There is no collection first: it would free memory between those objects, which every worker would then reuse.
+
     Source: the documentation of gc.freeze().
     """
-    gc.collect()
     gc.freeze()
     gc.enable()

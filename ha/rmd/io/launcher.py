@@ -42,10 +42,7 @@ class Launcher:
         return [self._beat_line.end_of(worker), *([] if own is None else [own])]
 
     def become(self, process: Subprocess, main: Callable[[Root], int], rtprio: int, descriptors: list[int]) -> NoReturn:
-        """In the fork, set up the process and run `main`.
-
-        A spare process was forked before this start, so everything that changes between starts is in `descriptors`.
-        """
+        """In the fork, set up the process and run `main`."""
         config = process.config
         try:
             if rtprio:

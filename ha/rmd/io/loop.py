@@ -35,6 +35,7 @@ from ha.rmd.io.launcher import Launcher
 from ha.rmd.io.lease import LeaseKeeper
 from ha.rmd.io.lifecycle import LifecycleRunner
 from ha.rmd.io.log import Log
+from ha.rmd.io.on_demand import OnDemand
 from ha.rmd.io.options import RootOptions
 from ha.rmd.io.pair import Channel
 from ha.rmd.io.poller import Poller
@@ -42,7 +43,6 @@ from ha.rmd.io.process import Worker
 from ha.rmd.io.recoveries import RecoveryRunner
 from ha.rmd.io.requests import Requests
 from ha.rmd.io.rmd_socket import RmdSocket
-from ha.rmd.io.spare import Spare
 from ha.rmd.io.stopping import STOP_ASKED
 from ha.rmd.io.systemd import Systemd
 from ha.rmd.io.takeover import RmdMain
@@ -80,10 +80,10 @@ class RootSupervisor(Supervisor):
         )  # fmt: skip
         self._requests = Requests(options, workers, self._socket, lease, lifecycle, poller)
         self._head_start = HeadStart(workers, log)
-        self._spare = Spare(options, node, workers)
-        observer = WorkerEvents(workers, self._guard, lifecycle, self._head_start, log)
+        self._on_demand = OnDemand(root, workers, poller, log)
+        observer = WorkerEvents(workers, self._guard, lifecycle, self._head_start, self._on_demand, log)
         launcher = Launcher(root, node, channel, rmd_main)
-        options.attach(partial(Worker, launcher=launcher, observer=observer, log=log), self._spare.take)
+        options.attach(partial(Worker, launcher=launcher, observer=observer, log=log))
         self.stopping = False
         self._is_ready = False
         self._on_ready: Callable[[], None] = lambda: None
@@ -220,8 +220,7 @@ class RootSupervisor(Supervisor):
         self._log.flush()
         self._guard.turn()
         self._recoveries.turn()
-        if self._is_ready:
-            self._spare.turn()
+        self._on_demand.turn()
         now = clock.now()
         if self._systemd.watchdog_interval_ms and now >= self._watchdog_at:
             self._watchdog_at = now + self._systemd.watchdog_interval_ms
@@ -253,7 +252,7 @@ class RootSupervisor(Supervisor):
     def _idle_time_s(self) -> float:
         """Return the time until a part other than the guard needs a turn."""
         now = clock.now()
-        deadlines = (self._head_start.until, self._recoveries.due, self._spare.due if self._is_ready else None)
+        deadlines = (self._head_start.until, self._recoveries.due)
         waits = [TICK_S - time.time() % TICK_S, *(max(0, due - now) / 1000 for due in deadlines if due is not None)]
         if (departure_due := self._lifecycle.core.due) is not None:
             waits.append(max(0.001, (departure_due - now) / 1000))
@@ -307,7 +306,7 @@ class RootSupervisor(Supervisor):
         self._poller.close()
         self._socket.close()
         self._guard.close()
-        self._spare.dismiss()
+        self._on_demand.close()
         self.options.close_httpservers()
         self.options.cleanup()
         self._log.flush()

@@ -212,8 +212,6 @@ class RootOptions(ServerOptions):
     """supervisor's options. Invalid configuration raises ConfigError instead of exiting the process."""
 
     make_worker: Callable[[WorkerConfig], Subprocess]
-    _take_spare: Callable[[Subprocess], int]
-    _spawning: Subprocess
 
     def __init__(self, root: Root, *, foreground: bool, log_dir: Path | None = None) -> None:
         super().__init__()
@@ -221,12 +219,9 @@ class RootOptions(ServerOptions):
         self.root = root
         self.foreground = foreground
 
-    def attach(
-        self, make_worker: Callable[[WorkerConfig], Subprocess], take_spare: Callable[[Subprocess], int]
-    ) -> None:
-        """Set how processes are created and forked. A configuration check starts no process and does not call this."""
+    def attach(self, make_worker: Callable[[WorkerConfig], Subprocess]) -> None:
+        """Set how processes are created. A configuration check starts no process and does not call this."""
         self.make_worker = make_worker
-        self._take_spare = take_spare
 
     @property
     def accepts_starts(self) -> bool:
@@ -236,10 +231,6 @@ class RootOptions(ServerOptions):
     @property
     def reloads(self) -> bool:
         return bool(self.mood == SupervisorStates.RESTARTING)
-
-    def begin_spawn(self, process: Subprocess) -> None:
-        """Record which process the next `fork` is for, because supervisor calls that without an argument."""
-        self._spawning = process
 
     def usage(self, msg: object) -> None:
         raise ConfigError(str(msg))
@@ -292,8 +283,7 @@ class RootOptions(ServerOptions):
         parser.remove_option(section, "user")
 
     def fork(self) -> int:
-        """Return the pid of the process for the current spawn: the spare process, or else a new fork."""
-        return self._take_spare(self._spawning) or child.fork()
+        return child.fork()
 
     def setsignals(self) -> None:
         super().setsignals()

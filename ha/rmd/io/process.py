@@ -16,7 +16,7 @@ import signal
 import sys
 import time
 from collections.abc import Callable
-from typing import Any, NoReturn, Protocol
+from typing import Any, Protocol
 
 from supervisor.options import BadCommand
 from supervisor.process import Subprocess
@@ -49,6 +49,7 @@ class WorkerObserver(Protocol):
     def apphbd_pid(self) -> int:
         """Return the pid of apphbd, or 0 if it is not running."""
 
+    def on_starting(self, worker: Worker) -> None: ...
     def on_forked(self, worker: Worker) -> None: ...
     def on_ready(self, worker: Worker) -> None: ...
     def on_reaped(self, worker: Worker, pid: int) -> None: ...
@@ -68,6 +69,8 @@ class Worker(Subprocess):
         self.function = worker_function(config.command)
         self.recovery: Recovery = recovery(config.environment or {}, config.name)
         self.restarts = Restarts(self.recovery)
+        self.on_demand = self.recovery.on_demand
+        """A connection starts the process. False from a requested stop until the next requested start."""
         self.restart_at: Instant | None = None
         self.start_after_stop = False
         self.start_after: Worker | None = None
@@ -94,9 +97,9 @@ class Worker(Subprocess):
         return bool(self.config.options.accepts_starts or (self.config.options.reloads and self.function is not None))
 
     @property
-    def is_loaded(self) -> bool:
-        """True if this is a worker whose code has been imported into rmd's image."""
-        return self._main is not None
+    def awaits_demand(self) -> bool:
+        """True if the process is not running, and a connection to its socket would start it."""
+        return self.on_demand and self.state == ProcessStates.STOPPED and self.config.options.accepts_starts
 
     @property
     def is_unloadable(self) -> bool:
@@ -152,20 +155,21 @@ class Worker(Subprocess):
     # Starting --------------------------------------------------------------------------------------------------------
 
     def spawn(self) -> int | None:
+        self.on_demand = self.recovery.on_demand
+        self._observer.on_starting(self)
         if self.name == APPHBD:
             self._launcher.prepare_for_apphbd()
         elif self.watched:
             self.monitoring.open_pulse()
-        self.config.options.begin_spawn(self)
         pid: int | None = super().spawn()
         if self.state == ProcessStates.BACKOFF:
             self._not_started()
         return pid
 
     @property
-    def hurried_below(self) -> int:
+    def _hurried_below(self) -> int:
         """apphbd's pid if this worker gets real-time priority while it restarts, else 0. See `realtime.hurry`."""
-        return self._observer.apphbd_pid() if self.was_ready and self.watched else 0
+        return self._observer.apphbd_pid() if self.was_ready and self.watched and not self.on_demand else 0
 
     def _not_started(self) -> None:
         if self._unloadable:
@@ -187,17 +191,18 @@ class Worker(Subprocess):
         return result
 
     def _spawn_as_child(self, filename: str, argv: list[str]) -> None:
-        hurry(self.hurried_below)
+        hurry(self._hurried_below)
         child.begin(executes=self.function is None)
         if self.function is not None:
-            self.become(self.descriptors())
+            assert self._main is not None
+            self._launcher.become(self, self._main, self.recovery.rtprio, self._descriptors())
         for variable in SYSTEMD_VARIABLES:
             os.environ.pop(variable, None)
         if self.monitoring.notify is not None:
             self.monitoring.notify.set_environment(os.environ)
         super()._spawn_as_child(filename, argv)
 
-    def descriptors(self) -> list[int]:
+    def _descriptors(self) -> list[int]:
         """Return the descriptors that the new process inherits: its standard streams, then a worker's heartbeat
         channels.
         """
@@ -207,14 +212,9 @@ class Worker(Subprocess):
             return streams
         return [*streams, *self._launcher.inherited_descriptors(self.name, self.monitoring.pulse)]
 
-    def become(self, descriptors: list[int]) -> NoReturn:
-        """In a fork or the spare process, turn into this worker and run its main function."""
-        assert self._main is not None
-        self._launcher.become(self, self._main, self.recovery.rtprio, descriptors)
-
     def _prepare_child_fds(self) -> None:
         """Set up the standard streams of an external program before its exec."""
-        child.prepare_descriptors(self.descriptors())
+        child.prepare_descriptors(self._descriptors())
 
     def set_uid(self) -> str | None:
         """In the fork, drop privileges and arrange to die with rmd. Return an error message, or None on success."""
@@ -236,6 +236,9 @@ class Worker(Subprocess):
         self._observer.on_reaped(self, pid)
         self.monitoring.close()
         if self.state not in (ProcessStates.EXITED, ProcessStates.BACKOFF):
+            return
+        if self.on_demand and self.state == ProcessStates.EXITED and self.exitstatus in self.config.exitcodes:
+            self.change_state(ProcessStates.STOPPED)
             return
         now = clock.now()
         ending = f"{self.name} (pid {pid}) {_describe_exit(sts)}"
@@ -354,6 +357,7 @@ class Worker(Subprocess):
             self.delay = 0  # supervisor's delay counts whole seconds; `restart_at` replaces it
 
     def stop(self) -> str | None:
+        self.on_demand = False
         self.start_after_stop = False
         self.start_after = None
         self.restart_at = None

@@ -120,4 +120,5 @@ def _line(worker: Worker) -> WorkerLine:
         state=getProcessStateDescription(worker.state),
         restarts=worker.restarts.restarts,
         ready_ms=worker.ready_ms,
+        on_demand=worker.on_demand,
     )

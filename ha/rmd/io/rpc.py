@@ -40,6 +40,9 @@ class RootInterface(SupervisorNamespaceRPCInterface):
     def stopProcess(self, name: str, wait: bool = True) -> Any:
         self._update("stopProcess")
         _, worker = self._getGroupAndProcess(name)
+        if worker is not None and worker.awaits_demand:
+            worker.on_demand = False
+            return True
         if worker is None or not worker.recovery.vital or worker.state not in RUNNING_STATES:
             return super().stopProcess(name, wait)
         former = worker.pid
@@ -91,7 +94,9 @@ class RootInterface(SupervisorNamespaceRPCInterface):
         return self._deferred(make_allfunc(processes, is_to_start, self.startProcess, wait=wait))
 
     def _interpretProcessInfo(self, info: dict[str, Any]) -> str:
-        """Return a process's description for `supervisorctl status`, with a note if a manual stop was undone."""
+        """Return a process's description for `supervisorctl status`, with a note if rmd starts it by itself."""
+        if (worker := self._workers.find(info["name"])) is not None and worker.awaits_demand:
+            return "Starts on demand"
         description: str = super()._interpretProcessInfo(info)
         if info["name"] in self._workers.manual_stops:
             return f"{description}; vital, so restarted after a manual stop. {ADVICE}"

@@ -9,6 +9,7 @@ from ha.rmd.io.guard import Guard
 from ha.rmd.io.head_start import HeadStart
 from ha.rmd.io.lifecycle import LifecycleRunner
 from ha.rmd.io.log import Log
+from ha.rmd.io.on_demand import OnDemand
 from ha.rmd.io.process import Worker
 from ha.rmd.io.workers import WorkerTable
 from ha.rmd.model import APPHBD
@@ -18,12 +19,14 @@ class WorkerEvents:
     """Implements `WorkerObserver`: routes each event of a worker to the part of rmd that acts on it."""
 
     def __init__(
-        self, workers: WorkerTable, guard: Guard, lifecycle: LifecycleRunner, head_start: HeadStart, log: Log
-    ) -> None:
+        self, workers: WorkerTable, guard: Guard, lifecycle: LifecycleRunner, head_start: HeadStart,
+        on_demand: OnDemand, log: Log,
+    ) -> None:  # fmt: skip
         self._workers = workers
         self._guard = guard
         self._lifecycle = lifecycle
         self._head_start = head_start
+        self._on_demand = on_demand
         self._log = log
 
     def holds_back(self, worker: Worker) -> bool:
@@ -32,6 +35,9 @@ class WorkerEvents:
     def apphbd_pid(self) -> int:
         apphbd = self._workers.find(APPHBD)
         return 0 if apphbd is None else apphbd.pid
+
+    def on_starting(self, worker: Worker) -> None:
+        self._on_demand.release(worker.name)
 
     def on_forked(self, worker: Worker) -> None:
         self._guard.on_forked(worker)

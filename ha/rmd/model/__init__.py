@@ -11,6 +11,7 @@ A stanza uses supervisor's normal syntax. Its `command` is either the path of an
     HA_RESTART_WITH       comma-separated stanzas: when one of them dies, this one restarts after it       (none)
     HA_RTPRIO             real-time priority of a worker and its threads, where permitted; 0: none         (0)
     HA_VITAL              yes: the node is not safe without it, so it is restarted after a manual stop     (no)
+    HA_ON_DEMAND          yes: it is started when a program connects to its socket, unless stopped by hand (no)
 
 `ha.rmd.model.notify` lists further variables for external programs.
 """
@@ -26,6 +27,7 @@ from msgspec.structs import replace
 
 from ha.directives import ConfigError, directives, milliseconds
 from ha.rmd.model.recoverymgrd import RecoveryAction
+from ha.rmd.msg import ON_DEMAND_VARIABLE
 
 APPHBD = "apphbd"
 CRMD = "crmd"
@@ -75,6 +77,7 @@ class Recovery(Struct, frozen=True):
     restart_with: frozenset[str] = frozenset()
     rtprio: int = 0
     vital: bool = False
+    on_demand: bool = False
 
     @property
     def beats(self) -> bool:
@@ -112,10 +115,15 @@ def recovery(environment: Mapping[str, str], worker: str) -> Recovery:
     rtprio = environment.get("HA_RTPRIO", "0")
     if not is_number(rtprio, 0, 99):
         raise ConfigError(f"{worker}: invalid HA_RTPRIO {rtprio!r}: expected 0 to 99")
-    vital = environment.get("HA_VITAL", "no")
-    if vital not in ("yes", "no"):
-        raise ConfigError(f"{worker}: invalid HA_VITAL {vital!r}: expected yes or no")
-    return replace(result, rtprio=int(rtprio), vital=vital == "yes")
+    vital, on_demand = (_is_yes(environment, variable, worker) for variable in ("HA_VITAL", ON_DEMAND_VARIABLE))
+    return replace(result, rtprio=int(rtprio), vital=vital, on_demand=on_demand)
+
+
+def _is_yes(environment: Mapping[str, str], variable: str, worker: str) -> bool:
+    value = environment.get(variable, "no")
+    if value not in ("yes", "no"):
+        raise ConfigError(f"{worker}: invalid {variable} {value!r}: expected yes or no")
+    return value == "yes"
 
 
 def is_number(text: str, low: int, high: int) -> bool:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The common calls work without toolsd, and load none of the libraries that must stay out of rmd's image."""
+"""The common calls work without toolsd, and load none of the libraries that must stay out of toolsd."""
 
 from __future__ import annotations
 

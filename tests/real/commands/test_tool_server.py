@@ -49,9 +49,12 @@ import contextlib, importlib, io, re, sys
 from ha.cli import entry
 from ha.rmd.io import image
 from ha.root import shipped
+from ha.toolsd import preload
 image.preload()
 for stanza in shipped("supervisor.d").glob("*.conf"):
     importlib.import_module(re.search("^command=([^:]+)", stanza.read_text(), re.M)[1])
+for step in preload.steps():
+    step()
 for call in sys.argv[1:]:
     before, sys.argv = set(sys.modules), call.split()
     with contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()):
@@ -67,6 +70,11 @@ def node() -> Iterator[dict[str, str]]:
     """Provide the complete environment of a user on a one-node cluster."""
     with one_node() as environment:
         yield {**os.environ, **environment}
+
+
+@pytest.fixture(autouse=True)
+def started_toolsd(node: dict[str, str]) -> None:
+    wait_for(lambda: is_served(node), "a call has started toolsd")
 
 
 def call(node: dict[str, str], *command: str, **options: object) -> subprocess.CompletedProcess[str]:

@@ -27,8 +27,8 @@ pytestmark = pytest.mark.real
 SOURCE = Path(__file__).parents[3]
 PARTS = ("ha", "supervisor.d", "resource.d")
 SERVICE = "guarded"
-FORKED = tuple(worker for worker in WORKERS if worker not in ("rmd", "pengine", "tengine"))
-"""Workers of every node that are forked from rmd's image; rmd itself is executed from the files, by design."""
+FORKED = tuple(worker for worker in WORKERS if worker not in ("rmd", "pengine", "tengine", "toolsd"))
+"""Workers that always run and are forked from rmd's image; rmd itself is executed from the files, by design."""
 
 
 class Installation:

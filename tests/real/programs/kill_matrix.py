@@ -55,7 +55,7 @@ DONE_TIMEOUT_S = 60
 MAX_DELAY_S = 0.4
 """The longest delay between the concurrent activity and the injected fault."""
 
-BUDGET_MS = 20
+BUDGET_MS = 50
 """The allowed median time from a worker's death until its replacement is ready."""
 
 CRMD_REST_S = 4.5
@@ -88,7 +88,9 @@ class Matrix:
         """Return the worker's recovery time in seconds, or None if it did not run there (pengine, tengine: DC only)."""
         pause(max(0.0, self.well_at_s.get((node, worker), 0) - time.monotonic()))
         if self.mode in ("idle", "load"):  # in other modes the node may still be recovering
-            wait_for(lambda: self.c.pid_of(node, "spare"), f"{node} is at rest, with a spare", BACK_TIMEOUT_S)
+            wait_for(lambda: self.ready_pid(node, "crmd"), f"{node} has started its workers", BACK_TIMEOUT_S)
+        if worker == "toolsd":
+            self.c.run(node, "crm_error", "0")  # starts it
         judge = self.order_a_move() if self.mode == "transition" else lambda: None
         if self.mode == "dc-change":
             self.kill_the_dcs_crmd()

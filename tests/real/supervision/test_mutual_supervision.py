@@ -90,7 +90,7 @@ def test_when_rmd_is_killed_its_workers_end_and_apphbd_becomes_the_new_rmd() -> 
         assert await_new_rmd(node, rmd) == apphbd
         assert not alive(one)
         await_one_rmd(node, apphbd)
-        titles = ["ha-apphbd n1", "ha-one n1", "ha-spare n1"]
+        titles = ["ha-apphbd n1", "ha-one n1"]
         wait_for(lambda: sorted(titles_below(apphbd).values()) == titles, "there is one of each")
         assert "the previous one: it died" in node.log()
 

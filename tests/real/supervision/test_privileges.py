@@ -72,7 +72,7 @@ def node(tmp_path: Path) -> Iterator[str]:
     rmd = subprocess.Popen(
         ["unshare", "-m", "sh", "-c", SCRIPT, "sh", str(tmp_path), name, sys.executable], env=environment
     )
-    wait_for(lambda: rmd.poll() is not None or len(processes(name)) == 5, "rmd, three workers and a spare run")
+    wait_for(lambda: rmd.poll() is not None or len(processes(name)) == 4, "rmd and three workers run")
     yield name
     for title in (f"ha-apphbd {name}", f"ha-rmd {name}"):
         for pid in [pid for pid, found in processes(name).items() if found == title]:
@@ -121,5 +121,5 @@ def test_workers_that_need_no_root_drop_it_and_die_with_rmd(node: str) -> None:
     os.kill(rmd, signal.SIGKILL)
     wait_for(lambda: not alive(again) and not alive(two), "the workers end with rmd")
     new = wait_for(lambda: pid_of(node, "rmd"), "apphbd becomes the new rmd")
-    wait_for(lambda: len(children_of(new)) == 4, "it has three workers again, and a spare")
+    wait_for(lambda: len(children_of(new)) == 3, "it has three workers again")
     assert uid_of(wait_for(lambda: pid_of(node, "one"), "one is back")) == hacluster

@@ -214,7 +214,7 @@ def test_every_process_names_its_module_and_node() -> None:
         rmd = node.rmd_pid
         assert rmd is not None
         assert title_of(rmd) == "ha-rmd n1"
-        titles = ["ha-apphbd n1", "ha-one n1", "ha-spare n1"]
+        titles = ["ha-apphbd n1", "ha-one n1"]
         wait_for(lambda: sorted(titles_below(rmd).values()) == titles, "all have their names")
         assert all(stat_of(pid)[1] == rmd for pid in children_of(rmd))
 

@@ -49,7 +49,7 @@ def test_toolsd_forks_only_for_a_call_and_survives_a_failed_fork(
     def fork() -> int:
         raise BlockingIOError(11, "Resource temporarily unavailable")
 
-    loop, listener = Loop(Root(str(tmp_path))), CallListener()
+    loop, listener = Loop(Root(str(tmp_path))), CallListener(lambda: True)
     listener.open(loop)  # type: ignore[arg-type]
     monkeypatch.setattr(os, "fork", fork)
     theirs, ours = socket.socketpair()

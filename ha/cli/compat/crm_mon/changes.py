@@ -39,7 +39,7 @@ def changes_of_file(path: Path, interval_s: float) -> Iterator[str]:
 
     The directory is watched, because editors and tools often replace the file with a new one.
     """
-    # Imported here to keep watchdog out of rmd's image: toolsd never serves a display that follows a file.
+    # Imported here to keep watchdog out of toolsd, which never serves a display that follows a file.
     from watchdog.events import EVENT_TYPE_CREATED, EVENT_TYPE_MODIFIED, EVENT_TYPE_MOVED, FileSystemEvent
     from watchdog.events import FileSystemEventHandler as Handler
     from watchdog.observers import Observer
