@@ -91,6 +91,9 @@ from_peers = st.one_of(
     st.builds(msg.OrderDone, transition_key=words, ok=st.booleans()),
     st.builds(msg.Report, incarnation=words, serial=numbers, result=results),
     st.builds(msg.ReportSeen, incarnation=words, serial=numbers),
+    st.builds(msg.Batch, messages=st.lists(st.builds(msg.Report, incarnation=words, serial=numbers, result=results))),
+    st.builds(msg.Ping, serial=numbers),
+    st.builds(msg.Pong, serial=numbers),
     st.builds(msg.Relay, serial=numbers, request=asks),
     st.builds(msg.Relayed, serial=numbers, answer=st.builds(msg.Done, request_id=words)),
 )

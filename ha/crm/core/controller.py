@@ -46,9 +46,8 @@ from ha.te.msg import RequestAction, TransitionDone
 
 BUSY_ACTIONS = 16
 """With this many pending actions, a crmd holds its messages back to fill batches."""
-DC_HOLD_MS = 20
-"""Long enough for tengine to request the actions that follow from one batch of reports."""
-MEMBER_HOLD_MS = 250
+MAX_HOLD_MS = 250
+"""How long a member holds them. The DC holds them for 1 ms per pending action, up to this limit."""
 
 
 class Controller:
@@ -74,14 +73,20 @@ class Controller:
         return self._context.take()
 
     def _hold_ms(self) -> int:
-        """Return how long messages may wait for a batch. They never wait while a recovery may be beginning."""
+        """Return how long messages may wait for a batch. They never wait while a recovery may be beginning.
+
+        A member waits only while it or the DC has a backlog. The DC may keep a node idle, so it waits less.
+        """
         member, view = self.member, self.member.membership.view
-        pending = member.executor.pending_count if self.dc is None else len(self.dc.actions.by_key)
+        if self.dc is None:
+            pending = member.executor.pending_count + member.reports.unacknowledged_count
+        else:
+            pending = len(self.dc.actions.by_key)
         if pending < BUSY_ACTIONS or self._is_exiting or member.fsm.has_terminated:
             return 0
         if view is None or not view.quorate or member.membership.is_in_doubt:
             return 0
-        return MEMBER_HOLD_MS if self.dc is None else DC_HOLD_MS
+        return MAX_HOLD_MS if self.dc is None else min(pending, MAX_HOLD_MS)
 
     def _handle_own_messages(self) -> None:
         while (message := self._context.take_own_message()) is not None:

@@ -31,6 +31,10 @@ class Reports:
         oldest = self._window.oldest
         return self.last_serial if oldest is None else oldest - 1
 
+    @property
+    def unacknowledged_count(self) -> int:
+        return len(self._window)
+
     def add(self, result: OperationResult, metadata: AgentTraits | None) -> None:
         """Queue a report of the result, and send it if there is a DC."""
         assert len(self._window) < MAX_REPORTS, f"{MAX_REPORTS} results are not acknowledged by any DC"
