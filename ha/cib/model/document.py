@@ -17,6 +17,7 @@ from lxml import etree
 
 from ha.cib.language.parse import describe, line_of, parse
 from ha.cib.language.refusal import Rc, Refusal
+from ha.cib.model.part_text import PartText, new_hash, start_tag, text_of
 from ha.cib.model.sections import CONTAINERS, SECTIONS
 from ha.cib.model.version import numbers_of, version_of
 from ha.cib.msg import Version
@@ -25,7 +26,6 @@ FEATURE_SET = "3.16.2"
 """The feature set of the Pacemaker release whose tools we replace. Only crmsh and pcs use it; nodes check the schema.
 """
 SCHEMA_DEFAULT = "pacemaker-3.9"
-_DIGEST_BYTES = 16
 
 
 class Snapshot(NamedTuple):
@@ -56,32 +56,9 @@ class Snapshot(NamedTuple):
         return b"".join(self.parts[start : self.parts.index(f"</{tag}>".encode(), start) + 1])
 
 
-class _Part(NamedTuple):
-    data: bytes
-    digest: bytes
-
-
-def _blake2b(data: bytes = b"") -> blake2b:
-    return blake2b(data, digest_size=_DIGEST_BYTES)
-
-
 def attributes_of(element: etree._Element) -> dict[str, str]:
     """Return an element's attributes as a dictionary of strings, in document order."""
     return dict(cast("list[tuple[str, str]]", element.items()))
-
-
-_ESCAPED = re.compile('[&<>"\\x00-\\x1f\\x7f-\\x9f]')
-
-
-def _start_tag(element: etree._Element) -> bytes:
-    """Return an element's start tag exactly as libxml2 writes it, such as `<cib epoch="1">`."""
-    attributes = attributes_of(element)
-    if _ESCAPED.search("".join(attributes.values())) is None:
-        pairs = "".join(f' {name}="{value}"' for name, value in attributes.items())
-        return f"<{element.tag}{pairs}>".encode()
-    text = etree.tostring(etree.Element(element.tag, attributes), encoding="utf-8", xml_declaration=False)
-    assert text.endswith(b"/>"), text
-    return text[:-2] + b">"
 
 
 class Document:
@@ -95,7 +72,9 @@ class Document:
             raise Refusal(Rc.DATA, "invalid root element: expected <cib>", describe(root), line_of(root))
         numbers_of(root)
         self.root = root
-        self._parts: dict[etree._Element, _Part] = {}
+        self._parts: dict[etree._Element, PartText] = {}
+        self._outdated: dict[etree._Element, PartText] = {}
+        """The previous text of the parts that have changed since the last snapshot."""
         self._snapshot: Snapshot | None = None
 
     @classmethod
@@ -145,8 +124,13 @@ class Document:
         """Invalidate the cached bytes of the part that contains a changed element, and return that part."""
         self._snapshot = None
         part = self.part_of(element)
-        if part is not None:
-            self._parts.pop(part, None)
+        if part is None:
+            return None
+        if part in self._parts:
+            self._outdated[part] = self._parts.pop(part)
+        if part in self._outdated and (resources := self._outdated[part].resources):
+            for changed in (element, *element.iterancestors()):
+                resources.pop(changed, None)
         return part
 
     def forget(self, parts: Iterable[etree._Element]) -> None:
@@ -154,6 +138,7 @@ class Document:
         self._snapshot = None
         for part in parts:
             self._parts.pop(part, None)
+            self._outdated.pop(part, None)
 
     def section_of(self, element: etree._Element) -> str:
         """Return the name of the section that contains `element`, such as "crm_config" or "status".
@@ -171,28 +156,28 @@ class Document:
                 return str(node.tag) if node.tag in SECTIONS else "configuration"
             node = parent
 
-    def _part(self, element: etree._Element) -> _Part:
+    def _part(self, element: etree._Element) -> PartText:
         part = self._parts.get(element)
         if part is None:
-            data = etree.tostring(element, encoding="utf-8", xml_declaration=False, with_tail=False)
-            part = self._parts[element] = _Part(data, _blake2b(data).digest())
+            part = self._parts[element] = text_of(element, self._outdated.get(element))
         return part
 
     def snapshot(self) -> Snapshot:
         """Return the canonical bytes, digest and version of the current state."""
         if self._snapshot is None:
             parts: list[bytes] = []
-            digest = _blake2b()
+            digest = new_hash()
             self._emit_container(self.root, parts, digest)
+            self._outdated.clear()
             self._snapshot = Snapshot(self.version, digest.hexdigest(), tuple(parts))
         return self._snapshot
 
     def _emit_container(self, element: etree._Element, parts: list[bytes], digest: blake2b) -> None:
-        start = _start_tag(element)
+        start = start_tag(element)
         if len(element) == 0:
             start = start[:-1] + b"/>"
         parts.append(start)
-        digest.update(_blake2b(start).digest())
+        digest.update(new_hash(start).digest())
         for child in element:
             if child.tag in CONTAINERS and element is self.root:
                 self._emit_container(child, parts, digest)

@@ -207,6 +207,14 @@ class Transaction:
         """Return True if this transaction inserted `element` itself, not just an ancestor of it."""
         return element in self._added
 
+    def added_to(self, parent: etree._Element) -> list[etree._Element]:
+        """Return the children that this transaction inserted into `parent`, which was there before."""
+        return [element for element in self._added if element.getparent() is parent]
+
+    def has_changed_attributes(self, element: etree._Element) -> bool:
+        """Return True if this transaction set the attributes of `element`, which was there before."""
+        return element in self._changed
+
     @property
     def is_empty(self) -> bool:
         return not (self._removed or self._changed or self._added or self._moved or self._coarse)

@@ -252,6 +252,8 @@ def _counted_from_zero(operand: etree._Element) -> etree._Element:
 def _find(place: etree._Element, operand: etree._Element) -> etree._Element | None:
     """Return the first element at or below `place` with the operand's tag and, if the operand has an id, that id."""
     identity = operand.get("id")
+    if place.tag == operand.tag and identity in (None, place.get("id")):
+        return place  # iter() would search the whole section for a second match before it yields the first
     for element in place.iter(operand.tag):
         if identity is None or element.get("id") == identity:
             return element

@@ -130,7 +130,7 @@ class Schema:
         for element in transaction.altered():
             part = transaction.document.part_of(element)
             if part is not None:
-                units.setdefault(part, {})[_unit_of(element, part)] = None
+                units.setdefault(part, {}).update(dict.fromkeys(_units_of(element, part, transaction)))
         for part in self._touched(transaction):
             inside = units.get(part, {part: None})
             yield from (part,) if part in inside or transaction.is_new(part) else inside
@@ -153,6 +153,20 @@ class Schema:
         rule = last.message if last is not None else "does not fit the schema"
         culprit = culprit if culprit is not None else element
         return Refusal(Rc.CONFIG, rule, describe(culprit), line(culprit))
+
+
+def _units_of(element: etree._Element, part: etree._Element, transaction: Transaction) -> list[etree._Element]:
+    """Return the elements to validate because the attributes or children of `element` have changed.
+
+    The grammar lets <lrm_resources> hold any number of <lrm_resource>, so only those that were added can be invalid.
+    """
+    unit = _unit_of(element, part)
+    is_history = element.tag == "lrm_resources" and unit is part and part.tag == "node_state"
+    if is_history and not transaction.is_new(element) and not transaction.has_changed_attributes(element):
+        added = transaction.added_to(element)
+        if all(child.tag == "lrm_resource" for child in added):
+            return added
+    return [unit]
 
 
 def _unit_of(element: etree._Element, part: etree._Element) -> etree._Element:

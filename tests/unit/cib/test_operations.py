@@ -200,7 +200,7 @@ RESULT_OF_P1 = "//lrm_resource[@id='p1']"
         (write("delete", '<primitive id="p2"/>'), ["resources"]),
         (write("modify", RESULT.replace("7", "0"), xpath="//lrm_rsc_op"), ["lrm_resource"]),
         (write("delete", xpath="//lrm_rsc_op"), ["lrm_resource"]),
-        (write("delete", xpath=RESULT_OF_P1), ["node_state"]),
+        (write("delete", xpath=RESULT_OF_P1), []),
         (write("modify", '<node_state id="1" crmd="offline"/>'), ["node_state"]),
         (write("replace", f'<node_state id="1">{HISTORY}</node_state>'), ["node_state"]),
     ],
