@@ -241,6 +241,8 @@ class Collect(Message, frozen=True, kw_only=True):
     """
 
     ballot: Ballot
+    serial: int = 0
+    """Counts the Collect messages to this member in this ballot, from 1. Release 0.1.0 does not count them."""
 
 
 class Have(Message, frozen=True, kw_only=True):
@@ -251,6 +253,8 @@ class Have(Message, frozen=True, kw_only=True):
     """The ballot of the member's newest entry that was written with quorum; None if it has none."""
     version: Version
     digest: str
+    serial: int | None = None
+    """That of the last Collect that the member has received; 0 if none since its start, and None from release 0.1.0."""
 
 
 class CannotStore(Message, frozen=True, kw_only=True):

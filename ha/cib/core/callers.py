@@ -22,6 +22,7 @@ from ha.machine import Client, Instant, Local
 
 WRITE_TIMEOUT_MS = 20_000
 RESEND_MS = 1_000
+"""An unanswered write is resent after this time, which doubles with each resend."""
 MAX_WAITING = 4096
 MAX_REQUEST_ID_LENGTH = 256
 _EARLIER_TERM = (None, "")
@@ -33,6 +34,7 @@ class _PendingWrite(msgspec.Struct):
     callers: dict[Caller, None]
     deadline: Instant
     sent_at: Instant = -1
+    resend_ms: int = RESEND_MS
     sent_to: dict[tuple[ViewId | None, str], None] = {}
     """The view and node of each CIB primary that the write was sent to."""
 
@@ -142,6 +144,7 @@ class Callers:
     def on_primary_changed(self) -> None:
         """Send all unanswered writes to the new CIB primary."""
         for waiting in list(self._waiting.values()):
+            waiting.resend_ms = RESEND_MS
             self._route(waiting)
 
     def on_outcome(self, written: Written) -> None:
@@ -175,12 +178,14 @@ class Callers:
             self._context.disarm("callers")
 
     def on_timer(self) -> None:
-        """Fail the writes that have timed out, and resend those that have been unanswered for RESEND_MS."""
+        """Fail the writes that have timed out, and resend those whose answer is overdue."""
         now = self._context.now
         for waiting in list(self._waiting.values()):
             if now >= waiting.deadline:
                 self._finish(waiting, self._failure(waiting))
-            elif now - waiting.sent_at >= RESEND_MS:
+            elif now - waiting.sent_at >= waiting.resend_ms:
+                if self._context.writer not in ("", self._context.node):
+                    waiting.resend_ms *= 2
                 self._route(waiting)
         if self._waiting:
             self._context.arm_in("callers", RESEND_MS)

@@ -2,6 +2,13 @@
 """The CIB primary's log of the current ballot, and its replication to the other members, called followers.
 
 Entries are numbered from 1 in each ballot (`seq`). Number 0 stands for the CIB that the ballot starts from.
+
+Problem. A follower that reports an old version may have lost messages, or may only be slow. Resending to a slow one
+makes it slower, above all if that is a whole CIB.
+
+Rule. Messages arrive in order or not at all. The primary asks a silent follower with a small, numbered Collect, and the
+follower's report has the number of the last one. Only what was sent before that Collect can be known as lost, and only
+that is resent. Release 0.1.0 reports no number, so it is given a time to answer, which doubles with each resend.
 """
 
 from __future__ import annotations
@@ -14,18 +21,35 @@ from msgspec import Struct, field
 from ha.cib.core.context import Context
 from ha.cib.core.member import whole_of
 from ha.cib.core.replica import Replica
-from ha.cib.msg import Ballot, Commit, Entry, Have, Propose
+from ha.cib.msg import Ballot, Collect, Commit, Entry, Fetch, Have, Propose
 from ha.machine import Instant
 
 MAX_IN_FLIGHT = 1024
 """The most uncommitted entries. Further writes are refused with "try again"."""
 MAX_LOG = 2048
 """How many entries are kept for followers that must catch up. A follower further behind gets the whole CIB."""
-MAX_BATCH_BYTES = 4 * 1024 * 1024
+MAX_BATCH_BYTES = 256 * 1024
+"""A proposal ends with the entry that exceeds this size."""
 MAX_BATCH = 30
 """The most entries in one proposal. A follower needs milliseconds for each, and sends apphbd no heartbeat meanwhile."""
 MAX_BATCHES_IN_FLIGHT = 2
 """The most unacknowledged proposals per follower. Entries that accumulate meanwhile share the next (group commit)."""
+RESEND_MS = 300
+MAX_RESEND_MS = 2_400
+"""A silent follower is asked after RESEND_MS. The delay doubles with each unanswered Collect, up to this limit."""
+LOSS_TIMEOUT_MS = 1_000
+MAX_LOSS_TIMEOUT_MS = 32_000
+"""The first and the longest time after which a message to a follower of release 0.1.0 may count as lost."""
+
+
+class InFlight(Struct, frozen=True):
+    """An unanswered Propose, Whole or Fetch."""
+
+    seq: int
+    """The last entry that it covers."""
+    serial: int
+    """The number of the last Collect that was sent before it."""
+    sent_at: Instant
 
 
 class Follower(Struct):
@@ -41,8 +65,12 @@ class Follower(Struct):
     """The last entry that was sent to the follower."""
     known_commit: int = -1
     """The commit point that was last sent to the follower."""
-    batches: deque[int] = field(default_factory=deque)
-    """The last entry of each unacknowledged proposal."""
+    batches: deque[InFlight] = field(default_factory=deque)
+    serial: int = 0
+    """The number of the last Collect that was sent to the follower."""
+    asked_at: Instant = 0
+    resend_ms: int = RESEND_MS
+    loss_timeout_ms: int = LOSS_TIMEOUT_MS
     answered_at: Instant = 0
     disk_error: str = ""
     """Why the follower cannot write to its disk; empty if it can."""
@@ -51,22 +79,43 @@ class Follower(Struct):
 
     def on_have(self, have: Have, now: Instant) -> None:
         """Record the follower's report of its CIB version."""
-        self.have, self.answered_at = have, now
+        self.have, self.answered_at, self.resend_ms = have, now, RESEND_MS
 
     def on_stored(self, seq: int, now: Instant) -> None:
         """Record that the follower has the log on disk up to entry `seq`."""
-        self.acked, self.answered_at = max(self.acked, seq), now
+        self.acked, self.answered_at, self.resend_ms = max(self.acked, seq), now, RESEND_MS
 
     def on_applied(self, seq: int) -> None:
         """Record that the follower has the log in memory up to entry `seq`, which makes room for more proposals."""
-        self.applied, self.stuck = seq, -1
+        self.applied, self.stuck, self.loss_timeout_ms = seq, -1, LOSS_TIMEOUT_MS
         self.sent = max(self.sent, seq)
-        while self.batches and self.batches[0] <= seq:
+        while self.batches and self.batches[0].seq <= seq:
             self.batches.popleft()
+
+    def on_sent(self, seq: int, now: Instant) -> None:
+        """Record that a message that covers the entries up to `seq` is in flight."""
+        self.batches.append(InFlight(seq, self.serial, now))
+
+    def may_still_receive(self, seq: int, now: Instant) -> bool:
+        """Return True if the follower's last report, of entry `seq`, may have crossed the next message to it."""
+        assert self.have is not None, "the follower has reported its version"
+        message = next((batch for batch in self.batches if batch.seq > seq), None)
+        if message is None or seq < self.applied:
+            return False
+        if self.have.serial is not None:
+            return self.have.serial <= message.serial
+        return now < message.sent_at + self.loss_timeout_ms
+
+    def on_lost(self) -> None:
+        """Forget the messages in flight, which will be resent."""
+        if self.batches:
+            self.loss_timeout_ms = min(2 * self.loss_timeout_ms, MAX_LOSS_TIMEOUT_MS)
+        self.batches.clear()
 
     def start_at_base(self) -> None:
         """Record that the follower already has the CIB that the ballot starts from."""
         self.applied = self.sent = 0
+        self.batches.clear()
         self.acked = -1 if self.disk_error else 0
 
 
@@ -126,6 +175,11 @@ class Followers:
         member.disk_error = error
         return True
 
+    def is_report_outdated(self, node: str, have: Have) -> bool:
+        """Return True if what a follower lacks according to its report may still be on its way to it."""
+        seq = self._seq_of(have)
+        return self.members[node].may_still_receive(-1 if seq is None else seq, self._context.now)
+
     def rewind(self, node: str, have: Have) -> bool:
         """Set a follower's progress to the version that it reports, so that the log is resent from there.
 
@@ -138,7 +192,7 @@ class Followers:
         member.stuck = seq if seq < self.seq else -1
         member.applied = member.sent = seq  # lower than before if it has lost entries that it had only in memory
         member.acked = max(member.acked, -1 if member.disk_error else seq)
-        member.batches.clear()
+        member.on_lost()
         return True
 
     def _seq_of(self, have: Have) -> int | None:
@@ -169,7 +223,7 @@ class Followers:
             if size > MAX_BATCH_BYTES or len(batch) >= MAX_BATCH:
                 break
         member.sent, member.known_commit = batch[-1].seq, self.committed
-        member.batches.append(member.sent)
+        member.on_sent(member.sent, self._context.now)
         proposal = Propose(ballot=self.ballot, after=batch[0].seq - 1, entries=tuple(batch), committed=self.committed)
         self._context.send_to_cib(node, proposal)
         return True
@@ -178,8 +232,29 @@ class Followers:
         """Send a follower the whole CIB. Its progress counts as unknown until it answers."""
         member = self.members[node]
         member.applied, member.acked, member.sent, member.known_commit = -1, -1, self.seq, -1
-        member.batches.clear()
+        member.on_lost()
+        member.on_sent(self.seq, self._context.now)
         self._context.send_to_cib(node, whole_of(self._replica, self.ballot, seq=self.seq))
+
+    def send_fetch(self, node: str) -> None:
+        """Ask a follower for its whole CIB."""
+        member = self.members[node]
+        member.on_lost()
+        member.on_sent(0, self._context.now)
+        self._context.send_to_cib(node, Fetch(ballot=self.ballot))
+
+    def send_collect(self, node: str) -> None:
+        """Ask a follower to promise the ballot and report its version."""
+        member = self.members[node]
+        member.serial, member.asked_at = member.serial + 1, self._context.now
+        self._context.send_to_cib(node, Collect(ballot=self.ballot, serial=member.serial))
+
+    def repeat_collect(self, node: str) -> None:
+        """Send a silent follower another Collect, unless the last one is too recent."""
+        member = self.members[node]
+        if self._context.now >= member.asked_at + member.resend_ms:
+            member.resend_ms = min(2 * member.resend_ms, MAX_RESEND_MS)
+            self.send_collect(node)
 
     def send_empty_proposal(self, node: str) -> None:
         """Send a follower that has all entries its position in the log and the commit point."""

@@ -37,6 +37,8 @@ from ha.machine import Level
 
 COMMIT_TIMEOUT_MS = 500
 """How long an entry may stay uncommitted before the follower asks the primary about it."""
+MAX_TIMEOUTS_PER_REPORT = 8
+"""While nothing is committed, as when another member is slow, the pause between reports doubles up to this limit."""
 
 
 class _PendingAnswer(Struct, frozen=True):
@@ -63,6 +65,10 @@ class Member:
         """
         self._watched: Pending | None = None
         """The oldest uncommitted version at the time when the timer was armed."""
+        self._timeouts = 0
+        """How often the timer has found that version uncommitted."""
+        self._serial = 0
+        """The number of the last Collect of the promised ballot."""
 
     def _reject_if_stale(self, ballot: Ballot) -> bool:
         """Return True, and send Outvoted to its primary, if `ballot` is below the promised one or from an
@@ -86,6 +92,7 @@ class Member:
             return
         if ballot != self._replica.promised:
             self._promise(ballot)
+        self._serial = message.serial
         self._answer_when_stored(ballot, None)
 
     def _promise(self, ballot: Ballot) -> None:
@@ -94,7 +101,7 @@ class Member:
         self._replica.renumber(0)
         self._journal.add(Promise(ballot=ballot), durable=True)
         self._answers.clear()
-        self._seq = -1
+        self._seq, self._serial = -1, 0
 
     def _answer_when_stored(self, ballot: Ballot, seq: int | None) -> None:
         """Queue an answer that is sent when all journal records so far are stored: Accepted for `seq`, or Have if it is
@@ -140,8 +147,8 @@ class Member:
         self._context.send_to_cib(ballot.writer, self._have(ballot))
 
     def _have(self, ballot: Ballot) -> Have:
-        head = self._replica.head
-        return Have(ballot=ballot, state=self._replica.state, version=head.version, digest=head.digest)
+        head, state = self._replica.head, self._replica.state
+        return Have(ballot=ballot, state=state, version=head.version, digest=head.digest, serial=self._serial)
 
     def on_fetch(self, node: str, message: Fetch) -> None:
         """Send the whole CIB to the primary of the promised ballot."""
@@ -208,8 +215,10 @@ class Member:
         self._journal.check_timeout()
         promised, pending = self._replica.promised, self._replica.pending
         if not pending or promised is None or promised.writer == self._context.node:
+            self._timeouts = 0
             return
-        if pending[0] is watched:  # otherwise commits are progressing, and newer entries are pending
+        self._timeouts = self._timeouts + 1 if pending[0] is watched else 0  # otherwise commits are progressing
+        if self._timeouts and (self._timeouts.bit_count() == 1 or self._timeouts % MAX_TIMEOUTS_PER_REPORT == 0):
             self._answer_when_stored(promised, None)
         self._watch_pending()
 

@@ -29,7 +29,7 @@ from ha.cib.core.admission import Admission
 from ha.cib.core.ballots import opening_version, rank, round_after
 from ha.cib.core.commits import Commits
 from ha.cib.core.context import Context
-from ha.cib.core.followers import Followers
+from ha.cib.core.followers import RESEND_MS, Followers
 from ha.cib.core.journal import Journal
 from ha.cib.core.member import install
 from ha.cib.core.readers import Readers
@@ -47,9 +47,7 @@ from ha.cib.msg import (
     Accepted,
     Ballot,
     CannotStore,
-    Collect,
     Entry,
-    Fetch,
     Forward,
     Have,
     Outvoted,
@@ -58,8 +56,6 @@ from ha.cib.msg import (
     Written,
 )
 
-RESEND_MS = 300
-"""How long the primary waits for a follower's answer before it asks again."""
 FAILING_DISK_POLL_MS = 5_000
 """How often a follower with a failing disk is polled, in case the report of its recovery was lost."""
 
@@ -143,7 +139,7 @@ class Writer:
         self._promise_record = self._journal.add(Promise(ballot=ballot), durable=True)
         self._journal.flush()
         for node in self._followers.members:
-            self._context.send_to_cib(node, Collect(ballot=ballot))
+            self._followers.send_collect(node)
         self._arm_resend()
         self._adopt_newest_cib()
 
@@ -189,12 +185,13 @@ class Writer:
             self._become_leading()
         else:
             self.phase, self._source = Phase.FETCHING, source
-            self._context.send_to_cib(source, Fetch(ballot=self._ballot))
+            self._followers.send_fetch(source)
 
     def on_whole(self, node: str, message: Whole) -> None:
         """Install the CIB that was fetched and start leading. Restart the ballot if it is not the one reported."""
         if self.phase is not Phase.FETCHING or node != self._source or message.ballot != self._ballot:
             return
+        self._followers.members[node].batches.clear()
         reported = self._followers.members[node].have
         if reported is None or message.digest != reported.digest:
             self._context.log(
@@ -292,6 +289,8 @@ class Writer:
         peer.on_have(message, self._context.now)
         if self.phase is Phase.COLLECTING:
             self._adopt_newest_cib()
+        elif self.phase is Phase.FETCHING:
+            self._fetch_again_if_lost(node)
         elif self.phase is Phase.LEADING:
             self._catch_up(node, message)
 
@@ -304,6 +303,8 @@ class Writer:
         self._set_disk_error(node, message.reason)
         if self.phase is Phase.COLLECTING:
             self._adopt_newest_cib()
+        elif self.phase is Phase.FETCHING:
+            self._fetch_again_if_lost(node)
         elif self.phase is Phase.LEADING and message.seq < 0:
             self._catch_up(node, message.have)
         elif self.phase is Phase.LEADING:
@@ -324,8 +325,16 @@ class Writer:
         self._commits.advance()
         self._followers.send_entries(node)
 
+    def _fetch_again_if_lost(self, node: str) -> None:
+        if node == self._source and not self._followers.members[node].may_still_receive(-1, self._context.now):
+            self._followers.send_fetch(node)
+
     def _catch_up(self, node: str, have: Have) -> None:
         """Resend what a follower lacks after its restart or a lost message: entries if possible, else the whole CIB."""
+        if self._followers.is_report_outdated(node, have):
+            if have.serial == 0:  # it has restarted, so a loss is likely
+                self._followers.send_collect(node)
+            return
         if not self._followers.rewind(node, have):
             self._send_whole(node)
             return
@@ -381,10 +390,12 @@ class Writer:
             is_overdue = (peer.applied < newest and silent_ms >= RESEND_MS) or (
                 peer.acked < newest and silent_ms >= FAILING_DISK_POLL_MS
             )
-            if (self.phase is Phase.COLLECTING and peer.have is None) or (self.phase is Phase.LEADING and is_overdue):
-                self._context.send_to_cib(node, Collect(ballot=self._ballot))
-            elif self.phase is Phase.FETCHING and node == self._source:
-                self._context.send_to_cib(node, Fetch(ballot=self._ballot))
+            if (
+                (self.phase is Phase.COLLECTING and peer.have is None)
+                or (self.phase is Phase.FETCHING and node == self._source)
+                or (self.phase is Phase.LEADING and is_overdue)
+            ):
+                self._followers.repeat_collect(node)
         self.on_journal_progress()
         self._is_resend_armed = False
         newest = self._followers.seq  # the call above may have added the opening entry
