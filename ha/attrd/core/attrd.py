@@ -34,7 +34,7 @@ from ha.heartbeat.msg import ModuleStatus
 from ha.machine import Connected, Effect, Event, Fired, Instant, Local, Lost, Received, Remote, Started, Stopping, Wall
 
 RESEND_MS = 300
-"""How often unconfirmed changes and unanswered requests of the initial load are resent."""
+"""How often unanswered requests of the initial load are resent, and unconfirmed changes are checked."""
 
 REWRITE_DELAY_MS = 500
 """How long after a change of the membership attributes are written to the CIB again.
@@ -135,7 +135,7 @@ class Attrd:
             self._is_resend_armed = False
             self._sync.request_tables()
             self._sync.query_cib()
-            self._requests.resend()
+            self._requests.resend(only_overdue=True)
 
     def _on_received(self, event: Received) -> None:
         """Dispatch a message, or queue it if it needs the table and that is not loaded yet."""

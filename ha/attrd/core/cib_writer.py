@@ -20,7 +20,8 @@ from ha.machine import Instant, Local
 
 CIB = Local("cib")
 RESEND_MS = 500
-"""An unanswered request is resent after this time, with the same id, so that the cib applies it only once."""
+MAX_RESEND_MS = 8_000
+"""An unanswered request is resent with the same id, so that the cib applies it only once. The delay doubles."""
 
 RETRY_MS = 300
 """The delay before a refused write is retried. The usual cause is a lack of quorum."""
@@ -57,6 +58,7 @@ class CibWriter:
         self._not_before: dict[str, Instant] = {}
         """The time of the next retry for each node, so that a node whose writes fail delays no other."""
         self._resend_at: Instant = 0
+        self._resend_ms = RESEND_MS
         self._serial = 0
         self._connected = False
 
@@ -114,7 +116,10 @@ class CibWriter:
         refused.
         """
         request, now = self._request, self._context.now
-        if request is None or request.message.request_id != message.request_id or message.outcome == "unknown":
+        if request is None or request.message.request_id != message.request_id:
+            return
+        if message.outcome == "unknown":
+            self._resend_at = min(self._resend_at, now + RESEND_MS)  # the cib has given up, so no copy is queued
             return
         self._request = None
         if message.outcome == "committed":
@@ -136,18 +141,19 @@ class CibWriter:
     # Requests --------------------------------------------------------------------------------------------------------
 
     def send_due(self) -> None:
-        """Send the next request that is due, or resend the unanswered one after RESEND_MS."""
+        """Send the next request that is due, or resend the unanswered one if it is overdue."""
         now = self._context.now
         if not self._connected:
             return
         if self._request is not None:
             if now < self._resend_at:
                 return
+            self._resend_ms = min(2 * self._resend_ms, MAX_RESEND_MS)
         else:
-            self._request = self._next(now)
+            self._request, self._resend_ms = self._next(now), RESEND_MS
         if self._request is None:
             return
-        self._resend_at = now + RESEND_MS
+        self._resend_at = now + self._resend_ms
         self._context.send(CIB, self._request.message)
 
     def next_due(self) -> Instant | None:

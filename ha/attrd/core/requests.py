@@ -30,6 +30,8 @@ from ha.machine import Instant
 
 REQUEST_TIMEOUT_MS = 20_000
 """A request that is not confirmed within this time is answered with TIMED_OUT."""
+MAX_RESEND_MS = 4_000
+"""A change is resent when it has waited twice as long as at its last resend, but at least this often."""
 
 
 class PendingRequest(Struct):
@@ -40,6 +42,7 @@ class PendingRequest(Struct):
     deadline: Instant
     changes: dict[str, Change]
     """The unconfirmed changes, by their ids."""
+    resend_at: Instant = 0
     rc: int = 0
     """The exit code of the first change that failed; `reason` explains it."""
     reason: str = ""
@@ -140,15 +143,18 @@ class Requests:
             if request.caller == caller:
                 request.caller = None
 
-    def resend(self) -> None:
+    def resend(self, *, only_overdue: bool = False) -> None:
         """Fail the requests that have timed out, and resend the other requests' changes to their remote owners."""
+        now = self._context.now
         for request_id, request in list(self._pending.items()):
-            if self._context.now >= request.deadline:
+            if now >= request.deadline:
                 del self._pending[request_id]
                 reason = "timed out waiting for the node that owns the attribute, or for the CIB"
                 self._answer(request.caller, request_id, TIMED_OUT, reason)
-                continue
-            self._forward([change for change in request.changes.values() if not self._context.owns(change.node)])
+            elif now >= request.resend_at or not only_overdue:
+                waited_ms = now - (request.deadline - REQUEST_TIMEOUT_MS)
+                request.resend_at = now + min(waited_ms, MAX_RESEND_MS)
+                self._forward(change for change in request.changes.values() if not self._context.owns(change.node))
 
     def on_owners_changed(self) -> None:
         """Forward all unconfirmed changes to their owners in the new view."""

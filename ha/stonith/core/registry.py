@@ -19,6 +19,8 @@ from ha.stonith.msg import FenceAction
 
 CIB = Local("cib")
 QUERY_RETRY_MS = 1_000
+MAX_QUERY_RETRY_MS = 16_000
+"""The delay before an unanswered query is repeated doubles, up to this limit."""
 UNREADABLE = AgentCapabilities(known=False)
 
 
@@ -38,6 +40,7 @@ class Registry:
         self._serial = 0
         self._asked = ""
         """The request id of the pending query, or ""."""
+        self._retry_ms = QUERY_RETRY_MS
         self._stale = False
         """A change arrived while the query was pending."""
         self._is_current = False
@@ -48,6 +51,7 @@ class Registry:
     def on_cib_changed(self, message: Changed) -> None:
         """Handle a CIB change: read the configuration if it is included, or query it if fencing may be affected."""
         if message.whole:
+            self._asked = ""  # a pending query may have been lost in a restart of the cib, and is no longer needed
             self.read(message.whole)
             return
         if message.sections and set(message.sections) <= {"status", "cib"}:
@@ -72,9 +76,12 @@ class Registry:
             return
         self._serial += 1
         self._asked = f"stonithd-{self._outbox.now}-{self._serial}"
-        self._stale = False
+        self._stale, self._retry_ms = False, QUERY_RETRY_MS
+        self._send_query()
+
+    def _send_query(self) -> None:
         self._outbox.send(CIB, Query(request_id=self._asked, scope="configuration"))
-        self._outbox.arm_in("query", QUERY_RETRY_MS)
+        self._outbox.arm_in("query", self._retry_ms)
 
     def on_answer(self, message: Answer) -> None:
         if message.request_id != self._asked:
@@ -83,16 +90,16 @@ class Registry:
             self._outbox.log("warning", f"cannot read the configuration: {message.reason}")
             return  # the timer repeats the query
         self._asked = ""
+        self._outbox.disarm("query")
         self.read(message.xml)
         if self._stale:
             self.query()
 
     def on_query_timeout(self) -> None:
-        """Repeat a query that has failed or was not answered."""
-        if not self._asked:
-            return
-        self._asked = ""
-        self.query()
+        """Repeat a query that has failed or was not answered. It keeps its id, so that a late answer still counts."""
+        if self._asked:
+            self._retry_ms = min(2 * self._retry_ms, MAX_QUERY_RETRY_MS)
+            self._send_query()
 
     def read(self, xml: str) -> None:
         """Replace the configuration with `xml`. If that is invalid, log an error and keep the previous devices."""
