@@ -30,6 +30,9 @@ MAX_PROGRAM_LINKS = 200
 MAX_QUEUED_BYTES = 96 * MIB
 """Unsent bytes per worker. Beyond it, a connected peer is disconnected and resynchronizes; else data is dropped."""
 
+CONGESTED_BYTES = 8 * MIB
+"""Unsent bytes from heartbeat to a worker. Beyond it, other nodes keep their messages until the worker has read all."""
+
 MAX_PROGRAM_QUEUED_BYTES = 96 * MIB
 """Unsent bytes for a program that does not read. Beyond it, the program is disconnected."""
 

@@ -14,7 +14,7 @@ from typing import Protocol
 
 from ha.ipc import codec
 from ha.ipc.frames import FrameError, FrameReader, frame
-from ha.ipc.limits import BATCH_BYTES, MAX_FRAME_BYTES, MAX_HELLO_BYTES, READ_BYTES
+from ha.ipc.limits import BATCH_BYTES, CONGESTED_BYTES, MAX_FRAME_BYTES, MAX_HELLO_BYTES, READ_BYTES
 from ha.machine import Message
 
 _inbox = memoryview(bytearray(READ_BYTES))
@@ -43,6 +43,7 @@ class MessageStream(ABC):
         self.has_overflowed = False
         """The stream was closed because its unsent bytes exceeded `max_queued`."""
         self._watcher = watcher
+        self._congested = False
         self._out = bytearray()
         """The unsent frames, joined, so that many small ones take no more memory than `max_queued` counts."""
         self._gathering: list[MessageStream] | None = None
@@ -60,6 +61,9 @@ class MessageStream(ABC):
     def on_invalid_data(self, text: str) -> None:
         """Handle invalid data from the peer. The connection is closed right afterwards."""
 
+    def on_backlog(self, congested: bool) -> None:  # noqa: B027 (optional)
+        """Handle that more than CONGESTED_BYTES are unsent, or that all of them have been sent since."""
+
     def send(self, message: Message) -> None:
         body = codec.encode(message)
         if len(body) > MAX_FRAME_BYTES:
@@ -76,6 +80,9 @@ class MessageStream(ABC):
             self.close(f"the peer is not reading; {queued} bytes are queued")
             return
         self._out += data
+        if len(self._out) > CONGESTED_BYTES and not self._congested:
+            self._congested = True
+            self.on_backlog(True)
         if queued:
             return
         if self._gathering is None:
@@ -116,6 +123,9 @@ class MessageStream(ABC):
             self.close(os.strerror(error.errno or 0))
             return
         self._watcher.watch_writable(self.stream.fileno(), None)
+        if self._congested:
+            self._congested = False
+            self.on_backlog(False)
 
     def _on_readable(self) -> None:
         # Before the handshake, read no more than a Hello can hold.

@@ -12,7 +12,7 @@ from collections import deque
 
 from msgspec import Struct
 
-from ha.heartbeat.msg import Deliver
+from ha.heartbeat.msg import Backlog, Deliver
 from ha.ipc import cluster_layer, codec, credentials
 from ha.ipc.admission import refusal
 from ha.ipc.frames import HEADER, frame
@@ -72,6 +72,10 @@ class Link(MessageStream):
 
     def gone(self, reason: str) -> None:
         self.board.gone(self, reason)
+
+    def on_backlog(self, congested: bool) -> None:
+        if self.board.worker == "heartbeat" and isinstance(self.peer, Local):
+            self.board.loop.post(Received(self.peer, Backlog(congested=congested)))
 
     def on_invalid_data(self, text: str) -> None:
         self.board.log_peer_error(f"link to {self.name} closed: {text}")
@@ -241,7 +245,7 @@ class Switchboard:
                 if self.workers.get(name) is link:
                     del self.workers[name]
                 if link.has_overflowed:
-                    self.loop.note("error", f"link to {name} closed: {reason}; {name} will reconnect and resynchronize")
+                    self.loop.note("error", f"link to {name} closed: {reason}; the queued messages are lost")
                 self.loop.post(Lost(link.peer))
             case Client(serial=serial):
                 del self.programs[serial]

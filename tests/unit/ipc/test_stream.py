@@ -8,7 +8,7 @@ import pytest
 from ha.ipc import codec
 from ha.ipc.frames import frame
 from ha.ipc.hello import Refused
-from ha.ipc.limits import BATCH_BYTES, MAX_FRAME_BYTES
+from ha.ipc.limits import BATCH_BYTES, CONGESTED_BYTES, MAX_FRAME_BYTES
 from ha.ipc.stream import MessageStream
 
 
@@ -82,3 +82,16 @@ def test_a_peer_that_does_not_read_is_disconnected_at_the_limit(sockets):
             break
     assert sender.has_overflowed
     assert sender.reason.startswith("the peer is not reading")
+
+
+def test_congestion_is_reported_once_and_ends_when_everything_is_sent(sockets):
+    sender, receiver = map(End, sockets)
+    reports = []
+    sender.on_backlog = reports.append
+    for _ in range(4):
+        sender.send(Refused(reason="x" * (CONGESTED_BYTES // 2)))
+    while sender.write:
+        assert reports == [True]
+        receiver.read()
+        sender.write()
+    assert reports == [True, False]
