@@ -18,8 +18,6 @@ from typing import Any
 
 from ha.client.timeline.events import recognise
 from ha.client.timeline.log_lines import lines_of
-from ha.ipc.links import WORKERS
-from ha.runner.server import SPARE_TITLE
 from tests.lab import measure, stacks
 
 HOUSE = Path(__file__).resolve().parents[2]
@@ -28,13 +26,6 @@ TOOLS = (
     "rmd", "ha", "attrd_updater", "cibadmin", "cl_status", "crm_attribute", "crm_failcount", "crm_master", "crm_mon",
     "crm_node", "crm_resource", "crm_standby", "crm_verify", "crmadmin", "pacemakerd", "stonith_admin",
 )  # fmt: skip
-TITLES = (
-    *(f"ha-{worker} {{}}" for worker in (*WORKERS, "spare")),
-    "ha-runners {} lrmd",
-    "ha-runners {} stonithd",
-    SPARE_TITLE,
-)
-"""The titles of all processes of an idle node."""
 
 FENCE_AGENT = """#!/bin/bash
 # A fence agent of the lab: asks the harness outside to switch a host off, and confirms when that was done.
@@ -89,8 +80,7 @@ class Ours(stacks.Pacemaker):
     further lines of ha.cf."""
 
     name = "ours"
-    # As the kernel knows them: it keeps 15 characters of "ha-heartbeat n1".
-    daemons = tuple(dict.fromkeys(title.format(f"n{number}")[:15] for title in TITLES for number in range(1, 9)))
+    daemons = ("ha-*",)
     log = "/var/log/heartbeat/ha-log"
 
     def __init__(self, lab: Any, profile: str = "default", fencing: str = "no", directives: Sequence[str] = ()) -> None:

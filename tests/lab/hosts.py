@@ -26,6 +26,7 @@ import sys
 import tempfile
 import time
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -304,7 +305,7 @@ class Host:
 
     def processes(self, *names) -> list[Process]:
         """All processes but init, or those of the given names (as in comm,
-        which the kernel cuts at 15 characters)."""
+        which the kernel cuts at 15 characters). A name may be a shell pattern."""
         space = os.readlink(f"/proc/{self.init}/ns/pid")
         names = {n[:15] for n in names}
         found = []
@@ -314,7 +315,7 @@ class Host:
             with contextlib.suppress(OSError):
                 if os.readlink(f"/proc/{entry}/ns/pid") == space:
                     p = Process(int(entry))
-                    if p.alive() and (not names or p.name in names):
+                    if p.alive() and (not names or any(fnmatchcase(p.name, n) for n in names)):
                         found.append(p)
         return sorted(found, key=lambda p: p.pid)
 
