@@ -19,7 +19,7 @@ DEB_PYTHON ?= /usr/bin/python3
 DIST ?= dist
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo lint check test test-long minimum sim lab shells bench conformance compiled fuzz chaos deb install uninstall clean
+.PHONY: help setup demo lint check test test-long minimum sim lab shells bench benchmarks conformance compiled fuzz chaos deb install uninstall clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 20
@@ -62,8 +62,11 @@ lab: setup ## as root: beside a real Heartbeat 3.0.6, on hosts in network namesp
 shells: setup ## crmsh and pcs, where they are installed, through the whole life of a cluster (minutes)
 	$(BIN)/python -m pytest -m slow tests/real
 
-bench: setup ## print the figures of tests/bench
+bench: setup ## print the figures of the benchmarks that need no lab
 	$(BIN)/python -m tests.bench
+
+benchmarks: setup ## as root: measure beside Pacemaker and write docs/benchmarks.md (15 minutes): make benchmarks ONLY=idle
+	@$(BIN)/python -m tests.bench.headline $(if $(ONLY),--only $(ONLY))
 
 conformance: setup ## the scheduler against Pacemaker's cases: make conformance CASES=PACEMAKER_CHECKOUT
 	@$(BIN)/python -m tests.conformance.run $(if $(CASES),"$(CASES)")

@@ -11,11 +11,12 @@ import sys
 from pathlib import Path
 
 HERE = Path(__file__).parent
-NEED_THE_LAB = {"at_rest", "failover", "false_alarms", "held_up", "lab_stack", "service_gaps"}
+NEED_THE_LAB = {"at_rest", "burst", "failover", "false_alarms", "headline", "held_up", "lab_stack", "service_gaps"}
+LIBRARIES = {"loaded_clusters", "peer_supervisors"}
 
 
 def names() -> list[str]:
-    return sorted(m.name for m in pkgutil.iter_modules([str(HERE)]) if not m.name.startswith("_"))
+    return sorted(m.name for m in pkgutil.iter_modules([str(HERE)]) if m.name[0] != "_" and m.name not in LIBRARIES)
 
 
 def main() -> int:

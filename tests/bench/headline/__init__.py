@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Measures the headline figures beside Pacemaker, and writes docs/benchmarks.md: `make benchmarks`.
+
+  __main__    the command: runs each section in a process of its own, then renders the page
+  section     what a section provides and receives
+  results     the saved measurements
+  machine     describes the machine and the software under test
+  page        renders the page
+
+Every other module is a section. To add one, write its module and list it in `SECTIONS`. A section only chooses sizes
+and words; the measurement itself belongs to a benchmark in `tests.bench`.
+"""
+
+SECTIONS = (
+    "failover", "dc_loss", "service_gaps", "idle", "burst", "burst_power_off", "large_cluster", "workers", "scheduler",
+    "commands",
+)  # fmt: skip
+"""The sections' module names, in the order of the page."""

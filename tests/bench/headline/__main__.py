@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Measures the headline figures beside Pacemaker, prints them as a page, and writes that to docs/benchmarks.md.
+
+Progress goes to standard error. Each section's figures are saved, so a section that fails does not lose the others.
+The file is written only when every section has figures, and never with --quick.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+
+from tests.bench.headline import SECTIONS
+from tests.bench.headline.machine import describe_machine, find_peer
+from tests.bench.headline.page import render_page, row_cells
+from tests.bench.headline.results import Result, Results
+from tests.bench.headline.section import Run, Sharing, load_section
+from tests.bench.lab_stack import HOUSE, prepare
+from tests.bench.restart_latency import pause
+
+PAGE = HOUSE / "docs" / "benchmarks.md"
+SECTION_LIMIT_S = 600
+CLEANUP_LIMIT_S = 30
+TIMED_OUT = (124, -9, 137)
+"""The exit statuses of timeout(1) when it has ended the command."""
+
+
+class Runner:
+    """Runs each section in a process of its own, whose labs end with it."""
+
+    def __init__(self, results: Results, quick: bool) -> None:
+        self._results = results
+        self._quick = quick
+        self._began = time.monotonic()
+        self.failed: list[str] = []
+
+    def run(self, names: list[str]) -> None:
+        by_sharing = {kind: [name for name in names if load_section(name).sharing is kind] for kind in Sharing}
+        with contextlib.ExitStack() as background:
+            for name in by_sharing[Sharing.BACKGROUND]:
+                process = background.enter_context(self._running(name))
+                while process.poll() is None and not self._results.waiting_marker(name).exists():
+                    pause(0.2)
+            self._run_in_turn(by_sharing[Sharing.TOLERANT])
+        self._run_in_turn(by_sharing[Sharing.ALONE])
+
+    def _run_in_turn(self, names: list[str]) -> None:
+        for name in names:
+            with self._running(name) as process:
+                process.wait()
+
+    @contextlib.contextmanager
+    def _running(self, name: str) -> Iterator[subprocess.Popen[bytes]]:
+        """Start a section, and wait for its end when the block is left. An exception in the block ends the section."""
+        self._results.discard(name)
+        self._progress(f"{name} begins")
+        command = ["timeout", "--foreground", f"--kill-after={CLEANUP_LIMIT_S}", str(SECTION_LIMIT_S)]
+        command += [sys.executable, "-m", __package__, "--measure", name, *["--quick"] * self._quick]
+        with subprocess.Popen(command, cwd=HOUSE, stdin=subprocess.DEVNULL, stdout=sys.stderr) as process:
+            try:
+                yield process
+                status = process.wait()
+            finally:
+                process.terminate()
+        if status != 0:
+            self.failed.append(name)
+            reason = f"it took more than {SECTION_LIMIT_S} s" if status in TIMED_OUT else f"exit status {status}"
+            self._progress(f"{name} failed: {reason}")
+
+    def _progress(self, text: str) -> None:
+        minutes, seconds = divmod(round(time.monotonic() - self._began), 60)
+        print(f"{minutes}:{seconds:02} {text}", file=sys.stderr, flush=True)
+
+
+def measure_section(name: str, quick: bool, results: Results) -> None:
+    section, run = load_section(name), Run(name, quick, results.waiting_marker(name))
+    if section.needs_lab and not prepare():
+        sys.exit(1)
+    results.save(name, Result(describe_machine(), section.measure(run)))
+    for row in section.describe(results.load(name).figures)[1]:
+        run.progress(f"{row.label}: {' | '.join(filter(None, row_cells(row)[1:]))}")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog=f"python -m {__package__}", description=__doc__)
+    which = parser.add_mutually_exclusive_group()
+    which.add_argument("--only", nargs="+", action="extend", choices=SECTIONS, metavar="NAME",
+                       help=f"measure these sections, and take the others as saved: {' '.join(SECTIONS)}")  # fmt: skip
+    which.add_argument("--render", action="store_true", help="measure nothing, and take all sections as saved")
+    which.add_argument("--measure", choices=SECTIONS, help=argparse.SUPPRESS)
+    parser.add_argument("--quick", action="store_true", help="tiny sizes, to test the benchmarks themselves")
+    options = parser.parse_args()
+    results = Results(HOUSE / "build" / ("benchmarks-quick" if options.quick else "benchmarks"))
+    if options.measure:
+        measure_section(options.measure, options.quick, results)
+        return 0
+    names = [] if options.render else list(dict.fromkeys(options.only or SECTIONS))
+    if names and not (find_peer("pacemakerd") and find_peer("corosync")):
+        parser.error("the peer is missing: install Pacemaker and Corosync")
+    if os.geteuid() != 0 and (in_lab := [name for name in names if load_section(name).needs_lab]):
+        parser.error(f"these sections need root for the lab: {' '.join(in_lab)}")
+    runner = Runner(results, options.quick)
+    runner.run(names)
+    saved = {name: results.load(name) for name in SECTIONS}
+    page = render_page(saved)
+    print(page, end="")
+    if missing := [name for name, result in saved.items() if result is None]:
+        print(f"{PAGE.name} is unchanged, because these sections have no figures: {' '.join(missing)}", file=sys.stderr)
+    elif not options.quick:
+        PAGE.write_text(page, encoding="utf-8")
+    return 1 if runner.failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

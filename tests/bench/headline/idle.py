@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Memory and processor time of an idle node, and the processor time of one monitor."""
+
+from __future__ import annotations
+
+from tests.bench import at_rest
+from tests.bench.headline.section import STACKS, Row, Run, Section, Sharing
+from tests.bench.loaded_clusters import MONITOR_INTERVAL_S, Size, loaded_clusters
+
+SIZES = (Size(3, 1), Size(3, 90), Size(5, 300))
+"""The first two differ only in their resources, which gives the cost of a monitor."""
+QUICK_SIZES = (Size(2, 1), Size(2, 4))
+
+
+def measure(run: Run) -> dict:
+    sizes, settle_s, seconds = (QUICK_SIZES, 1, 3) if run.quick else (SIZES, at_rest.SETTLE_S, 2 * MONITOR_INTERVAL_S)
+    wanted = [(stack, size) for size in sizes for stack in STACKS]
+    with loaded_clusters(wanted) as rigs:
+        run.progress(f"all resources run; watching for {settle_s + seconds} s")
+        samples = dict(zip(wanted, at_rest.watch(rigs, settle_s, seconds), strict=True))
+    clusters = [{"size": size, **{stack: samples[stack, size] for stack in STACKS}} for size in sizes]
+    return {"seconds": seconds, "clusters": clusters}
+
+
+def monitor_ms(few: dict, many: dict, stack: str) -> float:
+    """Return the processor time of one monitor, from two clusters that differ only in their number of resources."""
+    hosts, resources = many["size"]
+    monitors_per_s = (resources - few["size"][1]) / MONITOR_INTERVAL_S
+    cores = hosts * (many[stack]["mean cpu%"] - few[stack]["mean cpu%"]) / 100
+    return cores / monitors_per_s * 1000
+
+
+def describe(figures: dict) -> tuple[str, list[Row]]:
+    method = (
+        f"means for one host over {figures['seconds']} s, with all clusters running at the same time. Each resource is "
+        f"monitored every {MONITOR_INTERVAL_S} s. Memory is the distinct pages of the cluster's daemons. Processor "
+        "time is that of the whole host, with the agents. A monitor's cost is the difference between the first two "
+        "clusters, divided by the additional monitors."
+    )
+    clusters = figures["clusters"]
+    rows = [
+        Row(f"{what}, {Size(*cluster['size'])}", *(cluster[stack][key] for stack in STACKS), unit)
+        for what, key, unit in (("Memory", "mean distinct", "MB"), ("Share of a core", "mean cpu%", "%"))
+        for cluster in clusters
+    ]
+    monitor = Row("Processor time of one monitor", *(monitor_ms(*clusters[:2], stack) for stack in STACKS), "ms")
+    return method, [*rows, monitor]
+
+
+SECTION = Section("An idle node", Sharing.TOLERANT, measure, describe)

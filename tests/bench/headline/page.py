@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Renders docs/benchmarks.md from the saved measurements."""
+
+from __future__ import annotations
+
+import textwrap
+from collections import Counter
+from collections.abc import Mapping
+
+from tests.bench.headline.results import Result
+from tests.bench.headline.section import Row, load_section
+
+WIDTH = 130
+INTRODUCTION = (
+    "This page is the output of `make benchmarks`, which needs root and takes about a quarter of an hour. "
+    "`make benchmarks ONLY=idle` measures one section again. Each ratio is Heartbeat's figure divided by Pacemaker's."
+)
+METHOD = (
+    "Hosts are network namespaces that share these cores. Unless a section says otherwise, both stacks have their "
+    "default timeouts and no fencing, Heartbeat has `takeover-grace=0`, and all resources use the same small shell "
+    "agent. Without fencing, the default takeover grace would add 23.5 s to a failover."
+)
+OTHER_BENCHMARKS = {
+    "Failover after other faults, and of other stacks; false alarms under stress": ("failover", "false_alarms"),
+    "Recovery of a failed resource; the phases of a recovery": ("process_death", "held_up", "recovery_phases"),
+    "Memory and wake-ups by process; the start of an agent or a worker": (
+        "footprint", "agent_start", "restart_latency",
+    ),
+    "Messages between nodes; reads and writes of the CIB": ("heartbeat_messages", "cib_reads", "cib_writes"),
+    "Growth with the size of the input": ("scheduler", "growth", "conversion"),
+    "Commands, the console and rehearsals": ("tool_start", "yaml_form", "web", "rehearsal"),
+}  # fmt: skip
+
+
+def format_figure(figure: float | str | None, unit: str) -> str:
+    """Return a count as it is, and a measured number with up to two decimals: the larger, the fewer."""
+    if figure is None or isinstance(figure, str):
+        return figure or ""
+    decimals = 0 if isinstance(figure, int) or abs(figure) >= 99.95 else 1 if abs(figure) >= 9.995 else 2
+    return f"{figure:,.{decimals}f} {unit}".rstrip()
+
+
+def format_ratio(row: Row) -> str:
+    if not (isinstance(row.ours, int | float) and isinstance(row.pacemaker, int | float)):
+        return ""
+    return format_figure(row.ours / row.pacemaker, "") if row.ours > 0 and row.pacemaker > 0 else ""
+
+
+def row_cells(row: Row) -> list[str]:
+    return [row.label, format_figure(row.ours, row.unit), format_figure(row.pacemaker, row.unit), format_ratio(row)]
+
+
+def _table(lines: list[list[str]]) -> str:
+    head, *body = ("| " + " | ".join(cells) + " |" for cells in lines)
+    return "\n".join([head, "|---" * len(lines[0]) + "|", *body])
+
+
+def _figures_table(rows: list[Row]) -> str:
+    lines = [["", "Heartbeat", "Pacemaker", "Ratio"], *map(row_cells, rows)]
+    has_peer = any(row.pacemaker is not None for row in rows)
+    return _table(lines if has_peer else [cells[:2] for cells in lines])
+
+
+def _paragraph(text: str) -> str:
+    return textwrap.fill(text, WIDTH, break_on_hyphens=False, break_long_words=False)
+
+
+def render_page(results: Mapping[str, Result | None]) -> str:
+    """Return the page for these sections. One that was measured on another machine than most of them says so."""
+    machines = Counter(result.machine for result in results.values() if result is not None)
+    machine = max(machines, key=machines.__getitem__, default="")
+    parts = ["# Benchmarks", _paragraph(INTRODUCTION), _paragraph(f"{machine} {METHOD}".strip())]
+    for name, result in results.items():
+        section = load_section(name)
+        parts.append(f"## {section.title}")
+        if result is None:
+            parts.append(f"Not measured. Run `make benchmarks ONLY={name}`.")
+            continue
+        method, rows = section.describe(result.figures)
+        exception = "" if result.machine == machine else f" This section was measured elsewhere. {result.machine}"
+        parts += [_paragraph(f"`{name}`: {method}{exception}"), _figures_table(rows)]
+    others = [[what, ", ".join(f"`{name}`" for name in names)] for what, names in OTHER_BENCHMARKS.items()]
+    parts += [
+        "## Other benchmarks",
+        "Run each as `python -m tests.bench.NAME`.",
+        _table([["Subject", "Name"], *others]),
+    ]
+    return "\n\n".join(parts) + "\n"

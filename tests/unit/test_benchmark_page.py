@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The benchmark command's arithmetic, and the page that it renders from saved figures."""
+
+import pytest
+
+from tests.bench.__main__ import names
+from tests.bench.headline import SECTIONS, idle
+from tests.bench.headline.page import OTHER_BENCHMARKS, render_page, row_cells
+from tests.bench.headline.results import Result, Results
+from tests.bench.headline.section import Row
+
+DC_LOSS = {"hosts": 5, "resources": 300, "ours": 2.0, "pacemaker": 25.0}
+
+
+@pytest.mark.parametrize(
+    ("row", "cells"),
+    [
+        (Row("a", 1001.4, 7899.0, "ms"), ["1,001 ms", "7,899 ms", "0.13"]),
+        (Row("a", 9.999, 0.5, "s"), ["10.0 s", "0.50 s", "20.0"]),
+        (Row("a", 61.25, "over 120 s", "s"), ["61.2 s", "over 120 s", ""]),
+        (Row("a", 3, 0), ["3", "0", ""]),
+        (Row("a", 0), ["0", "", ""]),
+    ],
+)
+def test_a_row_has_a_ratio_only_for_two_positive_numbers(row, cells):
+    assert row_cells(row) == ["a", *cells]
+
+
+def test_the_cost_of_a_monitor_is_the_extra_time_of_all_hosts_for_each_extra_call():
+    few, many = {"size": [3, 1], "ours": {"mean cpu%": 1.0}}, {"size": [3, 91], "ours": {"mean cpu%": 1.5}}
+    assert idle.monitor_ms(few, many, "ours") == pytest.approx(5)
+
+
+def test_saved_sections_are_shown_beside_missing_ones(tmp_path):
+    results = Results(tmp_path)
+    results.save("dc_loss", Result("One machine.", DC_LOSS))
+    results.save("idle", Result("One machine.", "from an earlier run"))
+    results.discard("idle")
+    page = render_page({name: results.load(name) for name in SECTIONS})
+    assert "| 5 hosts, 300 resources | 2.00 s | 25.0 s | 0.08 |" in page
+    assert "Not measured. Run `make benchmarks ONLY=idle`." in page
+    assert page.count("One machine.") == 1
+
+
+def test_a_section_from_another_machine_names_it():
+    gaps = {stack: {"restart": [1.0], "move": [1.0]} for stack in ("ours", "pacemaker")}
+    page = render_page({"dc_loss": Result("First.", DC_LOSS), "service_gaps": Result("Second.", gaps)})
+    assert page.index("First.") < page.index("## Loss of the DC") < page.index("## Restarts") < page.index("Second.")
+
+
+def test_the_page_names_every_benchmark_that_it_does_not_run_in_full():
+    listed = {name for each in OTHER_BENCHMARKS.values() for name in each}
+    assert set(names()) - listed == {"at_rest", "burst", "headline", "lab_stack", "service_gaps"}
+    assert listed <= set(names())
