@@ -115,8 +115,16 @@ class Pacemaker(Stack):
         "pacemaker-controld",
     )
 
-    def __init__(self, lab, totem: dict | None = None, crypto=False, properties=None):
+    FIRST_CIB = (
+        '<cib validate-with="pacemaker-3.7" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>'
+        '<cluster_property_set id="cib-bootstrap-options"><nvpair id="first-election" name="dc-deadtime" value="3s"/>'
+        "</cluster_property_set></crm_config><nodes/><resources/><constraints/></configuration><status/></cib>"
+    )
+
+    def __init__(self, lab, totem: dict | None = None, crypto=False, properties=None, elects_early=False):
+        """`elects_early` saves most of the 20 s before the first election. `configure` restores the default."""
         super().__init__(lab)
+        self.elects_early = elects_early
         self.totem = totem or {}
         self.crypto = crypto
         self.properties = {"stonith-enabled": "false", **(properties or {})}
@@ -127,7 +135,7 @@ class Pacemaker(Stack):
         settings = dict(settings)
         crypto = settings.pop("crypto", "no") == "yes"
         properties = {k: settings.pop(k) for k in list(settings) if "-" in k}
-        return cls(lab, settings, crypto, properties)
+        return cls(lab, settings, crypto, properties, elects_early=True)
 
     def install(self, host):
         totem = {
@@ -150,6 +158,9 @@ class Pacemaker(Stack):
             f"logfile: {self.corosync_log}\ntimestamp: hires\n}}\n"
         )
         host.write("/etc/corosync/corosync.conf", text)
+        if self.elects_early:
+            host.write("/var/lib/pacemaker/cib/cib.xml", self.FIRST_CIB, 0o600)
+            host.run(["chown", "hacluster:haclient", "/var/lib/pacemaker/cib/cib.xml"])
         if self.crypto:
             p = host.path("/etc/corosync/authkey")
             p.write_bytes(b"k" * 256)
@@ -199,6 +210,8 @@ class Pacemaker(Stack):
 
     def configure(self):
         h = self.lab.on()[0]
+        if self.elects_early:
+            h.run(["crm_attribute", "-n", "dc-deadtime", "-D"])
         for k, v in self.properties.items():
             h.run(["crm_attribute", "-n", k, "-v", v])
         h.run(["crm_attribute", "-t", "rsc_defaults", "-n", "resource-stickiness", "-v", "100"])

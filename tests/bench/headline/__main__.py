@@ -46,7 +46,7 @@ class Runner:
                 process = background.enter_context(self._running(name))
                 while process.poll() is None and not self._results.waiting_marker(name).exists():
                     pause(0.2)
-            self._run_in_turn(by_sharing[Sharing.TOLERANT])
+            self._run_in_turn(by_sharing[Sharing.TOLERANT] + by_sharing[Sharing.TOLERANT_AT_FIRST])
         self._run_in_turn(by_sharing[Sharing.ALONE])
 
     def _run_in_turn(self, names: list[str]) -> None:

@@ -39,7 +39,7 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
     hosts, resources = figures["size"]
     method = (
         f"{hosts} hosts with {resources} monitored resources stay idle for {figures['seconds']} s. In a full run, the "
-        "sections on idle nodes, restarts, the scheduler and failover use the same cores meanwhile."
+        "sections on restarts, idle nodes, the scheduler and Pacemaker's failover use the same cores meanwhile."
     )
     return method, [
         Row("False alarms: hosts removed from the membership", figures["removed"]),

@@ -21,6 +21,8 @@ class Sharing(enum.Enum):
     """It mostly waits, and others may start once it has called `Run.begin_waiting`."""
     TOLERANT = enum.auto()
     """It measures timeouts or processor time, so it may run while a BACKGROUND section waits."""
+    TOLERANT_AT_FIRST = enum.auto()
+    """Only its end is sensitive to load. It runs after the TOLERANT ones, so that it outlasts the BACKGROUND."""
     ALONE = enum.auto()
 
 
