@@ -36,6 +36,7 @@ from ha.heartbeat.model.ticks import next_tick
 from ha.heartbeat.msg import (
     Announce,
     ApiFrame,
+    Backlog,
     GetAccusations,
     GetNodes,
     GetStrangers,
@@ -249,6 +250,8 @@ class Heartbeat:
         elif isinstance(sender, Local):
             if isinstance(message, Transmit):
                 self.workers.transmit(sender.module, message)
+            elif isinstance(message, Backlog):
+                self.workers.on_backlog(sender.module, message.congested)
             elif isinstance(message, NothingRuns) and sender.module in MANAGERS:
                 self.workers.on_nothing_runs()
             elif isinstance(message, NodeFenced) and sender.module == CCM:
