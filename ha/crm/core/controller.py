@@ -239,6 +239,7 @@ class Controller:
     def _drop_dc(self, reason: str) -> None:
         if self.dc is not None:
             self._context.log("notice", f"no longer the DC: {reason}")
+            self._context.batches.discard_actions()
             self.dc.close(reason)
             self.dc = None
             self.member.engines.stop()
@@ -255,6 +256,8 @@ class Controller:
 
     def _on_membership_event(self, event: MembershipEvent) -> None:
         member, membership = self.member, self.member.membership
+        if event.event == "NOT_PRIMARY" or event.view is None or event.view.id != membership.view_id:
+            self._context.batches.discard_actions()
         member.lease.on_membership_event()
         if event.event == "NOT_PRIMARY":
             membership.on_doubt()

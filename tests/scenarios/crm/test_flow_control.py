@@ -6,6 +6,7 @@ from collections import Counter
 import pytest
 from msgspec.structs import replace
 
+from ha.ccm.msg import MembershipEvent
 from ha.crm import msg as crm
 from ha.crm.core.dc.graph_actions import NODE_LIMIT
 from ha.machine import Note, Received, Remote
@@ -111,6 +112,24 @@ def test_a_lost_node_is_recovered_before_a_burst_has_been_probed():
     world.lose("n1")
     world.run_until(lambda: active_on(world, "r0"))
     assert sum(node == "n2" for node, _ in world.ran) < 300
+
+
+@pytest.mark.parametrize("is_doubt", [True, False], ids=["doubt", "new view"])
+def test_held_actions_are_not_sent_once_their_view_may_have_ended(is_doubt):
+    world = idle_world()
+    begin_burst(world, 40)
+    world.run(1)
+    sent = world.contents[crm.Order]
+    assert sent < 80
+    if is_doubt:
+        world.give("n1", "ccm", MembershipEvent(event="NOT_PRIMARY", view=None))
+    else:
+        world.agree(*NODES)
+    world.run(0)
+    assert world.contents[crm.Order] == sent
+    world.give("n1", "ccm", MembershipEvent(event="NEW_MEMBERSHIP", view=world.views["n1"]), 100)
+    world.settle()
+    assert [len(active_on(world, f"r{number}")) for number in range(40)] == [1] * 40
 
 
 def test_an_abort_skips_the_probes_that_have_not_begun():

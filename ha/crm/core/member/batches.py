@@ -9,7 +9,7 @@ all messages to a peer is kept, so to the protocol a batch is only a slower netw
 
 from __future__ import annotations
 
-from ha.crm.msg import MAX_BATCH, Batch, Batchable
+from ha.crm.msg import MAX_BATCH, Batch, Batchable, Order
 from ha.machine import Outbox, Remote
 
 TIMER = "batches/send"
@@ -40,6 +40,13 @@ class Batches:
         held.append(message)
         if len(held) == MAX_BATCH:
             self.send_to(node)
+
+    def discard_actions(self) -> None:
+        """Drop the held actions, because the view or the role under which they were queued may have ended.
+
+        To their window they are lost messages, which it sends again if they are still wanted.
+        """
+        self._held = {node: [each for each in held if not isinstance(each, Order)] for node, held in self._held.items()}
 
     def send_to(self, node: str) -> None:
         """Send the messages that are held for the node."""
