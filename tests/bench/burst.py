@@ -13,13 +13,13 @@ import argparse
 import contextlib
 import os
 import sys
-import time
 from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
 
 from ha.ipc.links import WORKERS
 from tests.bench.lab_stack import prepare
+from tests.bench.restart_latency import pause
 from tests.lab import measure as lab_measure
 from tests.lab.hosts import Host, Lab, now
 
@@ -82,14 +82,14 @@ def _daemons(host: Host) -> dict[int, tuple[str, float]]:
     return found
 
 
-class _Usage:
+class Usage:
     """The daemons and the processor time of every host at one moment."""
 
     def __init__(self, lab: Lab) -> None:
         self.daemons = {host.name: _daemons(host) for host in lab.on()}
         self.total_s = {host.name: host.cpu() for host in lab.on()}
 
-    def cpu_since(self, before: _Usage) -> dict[str, float]:
+    def cpu_since(self, before: Usage) -> dict[str, float]:
         used: Counter[str] = Counter()
         for host, daemons in self.daemons.items():
             for pid, (name, seconds) in daemons.items():
@@ -98,7 +98,7 @@ class _Usage:
         used[AGENTS] = total_s - sum(used.values())
         return dict(used.most_common())
 
-    def replaced_since(self, before: _Usage) -> list[str]:
+    def replaced_since(self, before: Usage) -> list[str]:
         return [
             f"{host} {name}"
             for host, daemons in self.daemons.items()
@@ -110,14 +110,14 @@ class _Usage:
 def _load_and_watch(rig: lab_measure.Rig, resources: int, limit_s: float, power_off: bool) -> Burst:
     lab, dc = rig.lab, rig.stack.dc()
     victim = next(host for host in lab if host.name != dc) if power_off else None
-    before, began = _Usage(lab), now()
+    before, began = Usage(lab), now()
     options = ["--modify", "--allow-create", "--scope", "resources", "--xml-pipe"]
     lab[dc].run(["cibadmin", *options], input=resources_xml(resources))
     while len(running := placements(lab)) < resources and now() - began < limit_s:
         if victim is not None and victim.is_on and len(running) >= resources // 4:
             victim.power_off()
-        time.sleep(POLL_S)
-    seconds, after = now() - began, _Usage(lab)
+        pause(POLL_S)
+    seconds, after = now() - began, Usage(lab)
     assert victim is None or not victim.is_on or len(running) < resources, "the burst ended before the power cut"
     return Burst(
         resources=resources,
