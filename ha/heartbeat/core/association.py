@@ -197,6 +197,7 @@ class Association:
                 remaining=piece.remaining,
                 push=push,
                 data=frame.body[piece.start : piece.stop],
+                lazy=piece.timed_from > now,
             )
             packets.append(Outbound(chunk, bulk=piece.repeats == 0 and len(frame.body) > self.fragment_bytes))
         if packets and not self.incoming.ahead:

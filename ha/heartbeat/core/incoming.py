@@ -10,7 +10,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ha.heartbeat.model import batch
-from ha.heartbeat.model.stream import MAX_MISSING_RANGES, Chunk, Frame
+from ha.heartbeat.model.stream import LAZY_ACK_MS, MAX_MISSING_RANGES, Chunk, Frame
 from ha.heartbeat.model.wire import WireError
 from ha.machine import Instant
 
@@ -76,7 +76,8 @@ class Incoming:
             del self.ahead[self.acknowledged]
         self.unacknowledged += 1
         enough = GAP_EVERY_CHUNKS if self.ahead else ACK_EVERY_CHUNKS
-        self._ack_by(now if chunk.push or self.unacknowledged >= enough else now + ACK_DELAY_MS)
+        delay_ms = LAZY_ACK_MS if chunk.lazy and not self.ahead else ACK_DELAY_MS
+        self._ack_by(now if chunk.push or self.unacknowledged >= enough else now + delay_ms)
         return self._in_order(chunk)
 
     def _in_order(self, chunk: Chunk) -> list[Frame]:

@@ -27,7 +27,7 @@ from msgspec import Struct
 from ha.heartbeat.core.modules import CCM, HEARTBEAT
 from ha.heartbeat.core.pacing import BYTES_PER_PACKET, Allowance, Budget
 from ha.heartbeat.model import batch
-from ha.heartbeat.model.stream import Frame
+from ha.heartbeat.model.stream import LAZY_ACK_MS, Frame
 from ha.machine import Instant
 
 MAX_QUEUED_BYTES = 192 * 1024 * 1024  # three CIBs of the greatest size; beyond it the association is broken off
@@ -60,7 +60,8 @@ class Piece(Struct):
     start: int
     stop: int
     remaining: int
-    sent_at: Instant
+    timed_from: Instant
+    """When it was last sent, plus the time that its acknowledgement is permitted to wait."""
     batched_bytes: int
     """The value of `Outgoing.batched_bytes` when it was first sent."""
     repeats: int = 0
@@ -101,6 +102,8 @@ class Outgoing:
         """How many bytes of messages have gone into batches, before compression."""
         self.unanswered = 0
         """How often short messages were sent since the last acknowledgement."""
+        self.lazy: list[Piece] = []
+        """The latest chunks whose acknowledgement is permitted to wait."""
         self.allowance = Allowance()
         self.paced_until: Instant | None = None
         """When the budget admits the long frames that wait for it."""
@@ -150,7 +153,8 @@ class Outgoing:
             self.missing.pop(number, None)
             freed += piece.size
             if piece.repeats == 0:
-                self._measure(now - piece.sent_at)
+                if now >= piece.timed_from:
+                    self._measure(now - piece.timed_from)
                 in_time = True
         if in_time:
             self.repeat_ms = self._repeat_base_ms()
@@ -185,7 +189,7 @@ class Outgoing:
         for first, last in missing:
             for number in range(max(first, oldest), min(last, self.next_number - 1) + 1):
                 piece = self.pieces.get(number)
-                if piece is None or (piece.repeats and now - piece.sent_at < self.round_trip_ms):
+                if piece is None or (piece.repeats and now - piece.timed_from < self.round_trip_ms):
                     continue
                 self.missing[number] = None
                 if number >= self.recover_below:
@@ -213,8 +217,22 @@ class Outgoing:
             if module in self.queues:
                 modules.append(module)
         self.unanswered += sent_short
+        if pieces and self.batches:
+            self._time_acknowledgement(pieces, now)
         blocked = bool(self.queues) and not self._window_has_room(0)
         return [(piece, (blocked and piece is pieces[-1]) or piece.repeats > 0) for piece in pieces]
+
+    def _time_acknowledgement(self, sent: list[Piece], now: Instant) -> None:
+        """Let the acknowledgement of a lone chunk wait for the reply, which saves a packet."""
+        piece = sent[0]
+        is_lone = len(sent) == 1 and not self.queues and self.unanswered < MAX_UNANSWERED and not piece.repeats
+        if is_lone and self._is_short(piece.frame) and piece.frame.from_module not in URGENT:
+            piece.timed_from = now + LAZY_ACK_MS
+            self.lazy = [*self.lazy[-MAX_UNANSWERED:], piece]
+            return
+        for earlier in self.lazy:  # the peer will acknowledge them together with these chunks
+            earlier.timed_from = min(earlier.timed_from, now)
+        self.lazy = []
 
     def _may_send(self, module: str, now: Instant, budget: Budget | None) -> bool:
         """Return True if the module's next chunk may leave. A short frame may use a reserve to overtake long ones."""
@@ -248,12 +266,14 @@ class Outgoing:
             repeated = self._overdue(now)
         for piece in repeated:
             piece.repeats += 1
-            piece.sent_at = now
+            piece.timed_from = now
         return repeated
 
     def _overdue(self, now: Instant) -> list[Piece]:
         """Return the oldest and the newest chunk whose timeout has expired, and back off if there is one."""
-        overdue = list(itertools.takewhile(lambda piece: now >= piece.sent_at + self.repeat_ms, self.pieces.values()))
+        overdue = list(
+            itertools.takewhile(lambda piece: now >= piece.timed_from + self.repeat_ms, self.pieces.values())
+        )
         if overdue:
             # The timeout may exceed max_rexmit_delay if the peer's round trips are longer.
             self.repeat_ms = min(self.repeat_ms * 2, max(self.max_repeat_ms, 2 * self._repeat_base_ms()))
@@ -323,7 +343,7 @@ class Outgoing:
         """Return when the oldest chunk times out or the budget admits more, or None if neither is awaited."""
         if not self.pieces:
             return self.paced_until
-        timeout = next(iter(self.pieces.values())).sent_at + self.repeat_ms
+        timeout = next(iter(self.pieces.values())).timed_from + self.repeat_ms
         return timeout if self.paced_until is None else min(timeout, self.paced_until)
 
     def waiting(self) -> int:

@@ -5,7 +5,7 @@ Problem. heartbeat runs at real-time priority so that its keepalives are punctua
 thousands of packets, and sending them at full speed would starve the workers that have to process them.
 
 Rule. A node sends at most GRANT_PACKETS packets of long frames per GRANT_MS, after a burst of BURST_GRANTS such grants.
-That is about a fifth of a core. Associations get their grants in the order in which they ask. Keepalives,
+That is about a third of a core. Associations get their grants in the order in which they ask. Keepalives,
 acknowledgements, retransmissions and frames that fit into one packet never wait for the budget.
 
 Prior art: the generic cell rate algorithm, a token bucket that is stored as one instant.
@@ -16,7 +16,7 @@ from __future__ import annotations
 from ha.machine import Instant
 
 GRANT_PACKETS = 16
-GRANT_MS = 8
+GRANT_MS = 4
 BURST_GRANTS = 8
 BYTES_PER_PACKET = 16 * 1024
 """Compressing this many bytes is charged as one packet."""

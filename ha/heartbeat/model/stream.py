@@ -26,6 +26,7 @@ MAX_MISSING_RANGES = 64  # in one acknowledgement; later gaps are reported when 
 MAX_CHUNK_BYTES = 64 * 1024
 MAX_MODULE_NAME_LENGTH = 32
 MAX_CHUNKS_OF_FRAME = 1 << 20
+LAZY_ACK_MS = 60
 MAX_KNOWN_NAMES = 64  # cached validations: every chunk names two modules
 
 HELLO, DATA, ACK = "NS_ha_hello", "NS_ha_data", "NS_ha_ack"
@@ -58,7 +59,7 @@ class Hello(msgspec.Struct, frozen=True):
     """The sender understands frames of the kinds "batch" and "congested"."""
 
 
-class Chunk(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class Chunk(msgspec.Struct, frozen=True, array_like=True, gc=False, omit_defaults=True):
     """One packet's piece of a frame. The frames of one module never interleave."""
 
     session: Number
@@ -76,6 +77,8 @@ class Chunk(msgspec.Struct, frozen=True, array_like=True, gc=False):
     push: bool
     """Requests an immediate acknowledgement."""
     data: bytes
+    lazy: bool = False
+    """Permits the acknowledgement to wait LAZY_ACK_MS for a chunk in the other direction. Only in a packed chunk."""
 
 
 class Ack(msgspec.Struct, frozen=True, array_like=True, gc=False):
