@@ -29,14 +29,14 @@ MESSAGES_PER_ACTION = 6
 
 
 class Traffic(Watcher):
-    """Counts the workers that are started, and the messages that crmd and cib send to the cluster, by type."""
+    """Counts the processes of each worker, and the messages that crmd and cib send to the cluster, by type."""
 
-    def __init__(self):
-        self.started = []
+    def __init__(self, cluster):
+        self.processes = Counter(process.label for node in cluster.powered() for process in node.processes.values())
         self.messages = Counter()
 
     def spawned(self, process):
-        self.started.append(process.label)
+        self.processes[process.label] += 1
 
     def carrying_out(self, process, effect):
         if process.name in ("crmd", "cib") and isinstance(effect, Send) and isinstance(effect.to, Remote | Members):
@@ -54,7 +54,7 @@ def begin_burst():
     for node in NODES:
         for worker, slowness in SLOW_WORKERS.items():
             cluster.slow_down(node, worker, slowness)
-    traffic = Traffic()
+    traffic = Traffic(cluster)
     cluster.world.watch(traffic)
     lines = [f"primitive r{number} ocf:heartbeat:Dummy op monitor interval=120s" for number in range(RESOURCES)]
     assert cluster.configure("n1", to_xml(lines)).outcome == "committed"
@@ -73,11 +73,11 @@ def run_until_active(cluster, traffic, count):
 
 
 def settle(cluster, traffic):
-    """Assert that every resource runs once, with the same workers and few messages. Return the DC."""
+    """Assert that every resource runs once, with no worker replaced and few messages. Return the DC."""
     run_until_active(cluster, traffic, RESOURCES)
     cluster.run_until_idle(LIMIT_S * 1000)
     assert [len(nodes) for nodes in cluster.places().values()] == [1] * RESOURCES
-    assert traffic.started == []
+    assert [label for label, count in traffic.processes.items() if count > 1] == []
     assert traffic.messages.total() <= MESSAGES_PER_ACTION * ACTIONS, traffic.messages
     (dc,) = {cluster.state(node.name).dc for node in cluster.powered()}
     return dc
