@@ -99,7 +99,7 @@ class Subscribe(Message, frozen=True, kw_only=True):
     """
 
     but_status: bool = False
-    """Skip the versions that change only the status."""
+    """Skip the versions that change only the status, and leave the status empty in `Changed.whole`."""
 
 
 class Changed(Message, frozen=True, kw_only=True):

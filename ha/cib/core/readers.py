@@ -41,7 +41,7 @@ class _Publication(Struct, frozen=True):
     def diff(self) -> str:
         return self.entry.diff if self.entry is not None and self.follows else ""
 
-    def changed(self, generation: int) -> Changed:
+    def changed(self, generation: int, but_status: bool) -> Changed:
         """Return the notification for subscribers: with the diff if there is one, and with the whole CIB otherwise."""
         diff, snapshot = self.diff, self.snapshot
         return Changed(
@@ -49,7 +49,7 @@ class _Publication(Struct, frozen=True):
             version=snapshot.version,
             digest=snapshot.digest,
             diff=diff,
-            whole="" if diff else snapshot.to_bytes().decode(),
+            whole="" if diff else _whole(snapshot, but_status),
             sections=self.entry.sections if self.entry is not None and self.follows else ALL_SECTIONS,
             origin=self.entry.origin if self.entry is not None else "",
         )
@@ -141,16 +141,21 @@ class Readers:
         self._send_answers()
         self._drop_restricted_subscribers()
         for shown in done:
-            changed = shown.changed(self.generation)
-            skipped = self._but_status if STATUS_SECTIONS.issuperset(changed.sections) else ()
-            for subscriber in self._subscribers:
-                if subscriber not in skipped:
-                    self._context.answer(subscriber, changed)
+            self._notify(shown)
         joining, self._joining = self._joining, {}
         for caller, user in joining.items():
             self._join(caller, user, done[-1].snapshot)
         if self._waiting:
             self._begin()
+
+    def _notify(self, shown: _Publication) -> None:
+        """Send the subscribers a version that is now in shared memory."""
+        changed = {but_status: shown.changed(self.generation, but_status) for but_status in (False, True)}
+        is_status_only = STATUS_SECTIONS.issuperset(changed[False].sections)
+        for subscriber in self._subscribers:
+            but_status = subscriber in self._but_status
+            if not (but_status and is_status_only):
+                self._context.answer(subscriber, changed[but_status])
 
     def answer_when_published(self, caller: Caller, written: Written) -> None:
         """Send the answer to a write as soon as all versions committed so far are in shared memory."""
@@ -224,7 +229,7 @@ class Readers:
             generation=self.generation,
             version=shown.version,
             digest=shown.digest,
-            whole=shown.to_bytes().decode(),
+            whole=_whole(shown, caller in self._but_status),
             sections=ALL_SECTIONS,
         )
         self._context.answer(caller, changed)
@@ -270,6 +275,10 @@ class Readers:
         if self._tree is None or self._tree[0] != snapshot.digest:
             self._tree = (snapshot.digest, Document.from_bytes(snapshot.to_bytes()))
         return self._tree[1]
+
+
+def _whole(snapshot: Snapshot, but_status: bool) -> str:
+    return (snapshot.without_status() if but_status else snapshot.to_bytes()).decode()
 
 
 def _seen_by(root: etree._Element, user: User) -> etree._Element:

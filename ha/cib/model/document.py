@@ -26,6 +26,7 @@ FEATURE_SET = "3.16.2"
 """The feature set of the Pacemaker release whose tools we replace. Only crmsh and pcs use it; nodes check the schema.
 """
 SCHEMA_DEFAULT = "pacemaker-3.9"
+_STATUS_TAG = re.compile(rb'<status( [^>]*")?>')
 
 
 class Snapshot(NamedTuple):
@@ -41,6 +42,14 @@ class Snapshot(NamedTuple):
 
     def to_bytes(self) -> bytes:
         return b"".join(self.parts)
+
+    def without_status(self) -> bytes:
+        """Return the text of the document with an empty status section."""
+        if b"</status>" not in self.parts:
+            return self.to_bytes()
+        end = self.parts.index(b"</status>")
+        start = max(index for index in range(end) if _STATUS_TAG.fullmatch(self.parts[index]))
+        return b"".join(self.parts[: start + 1] + self.parts[end:])
 
     def section_bytes(self, tag: str) -> bytes | None:
         """Return the text of a section, <configuration> or <status> without parsing, or None unless there is exactly

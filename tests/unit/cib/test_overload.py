@@ -6,7 +6,8 @@ from collections import Counter
 import pytest
 from msgspec.structs import replace
 
-from ha.cib.msg import Collect, Fetch, Forward, Have, Propose, Whole
+from ha.cib.msg import Collect, Fetch, Forward, Have, Propose, Subscribe, Whole
+from ha.machine import Local
 from tests.unit.cib.world import Node, World
 
 
@@ -110,3 +111,15 @@ def test_a_forwarded_write_is_resent_less_and_less_often():
     assert world.queued(("n2", "n1"))[Forward] == 4
     world.recover()
     assert world.nodes["n2"].written(request).outcome == "committed"
+
+
+def test_a_subscriber_that_skips_the_status_is_not_sent_it_with_the_whole_cib():
+    world = SlowWorld()
+    world.form("n1", "n2", "n3")
+    world.node_state("n1", "online")
+    world.option("n1", "a", "1")
+    world.settle()
+    node = world.nodes["n2"]
+    node.receive(Local("stonithd"), Subscribe(but_status=True))
+    assert node.replies[-1].whole.endswith("</configuration><status></status></cib>")
+    assert 'name="a"' in node.replies[-1].whole
