@@ -14,8 +14,9 @@ from ha.heartbeat.core.association import Association
 from ha.heartbeat.core.incoming import Incoming, Violation
 from ha.heartbeat.core.outgoing import MAX_UNANSWERED, Outgoing
 from ha.heartbeat.model import batch
-from ha.heartbeat.model.stream import Chunk, Frame, Hello, from_fields, to_fields
+from ha.heartbeat.model.stream import LAZY_ACK_MS, Chunk, Frame, Hello, from_fields, to_fields
 from ha.heartbeat.model.wire import Fields
+from ha.heartbeat.msg import Backlog
 from tests.unit.heartbeat.wire_world import Weather, World
 
 MIB = 1024 * 1024
@@ -65,6 +66,27 @@ def test_requests_and_replies_are_not_delayed():
             assert len(world.hosts[there].bodies("cib", here)) == 2 * number
 
 
+def test_a_late_reply_carries_the_acknowledgement():
+    world = settled(config="keepalive 10\ndeadtime 60")
+    for _ in range(10):
+        for here, there in ("ab", "ba"):
+            world.transmit(here, there, b"x")
+            world.run(LAZY_ACK_MS - 5)
+    world.run(500)
+    assert world.packets == 20 + 1
+
+
+@pytest.mark.parametrize(("module", "within_ms"), [("ccm", 45), ("crmd", 45 + LAZY_ACK_MS)])
+def test_a_lost_message_is_resent_soon(module, within_ms):
+    world = settled()
+    world.transmit("a", "b", b"acknowledged lazily")
+    world.cut.add(("a", "b"))
+    world.transmit("a", "b", b"lost", module=module, to=module)
+    world.cut.clear()
+    world.run(within_ms)
+    assert world.hosts["b"].bodies(module, "a") == [b"lost"]
+
+
 def test_a_membership_message_overtakes_a_burst():
     world = settled()
     for number in range(100):
@@ -86,7 +108,7 @@ def test_a_long_message_is_compressed():
 
 def test_all_peers_share_one_budget_evenly_and_short_messages_pass():
     world = settled("abcd")
-    body = random.Random(1).randbytes(MIB // 2)
+    body = random.Random(1).randbytes(MIB)
     world.transmit("a", None, body)
     world.run(200)
     granted = (pacing.BURST_GRANTS + 200 // pacing.GRANT_MS) * pacing.GRANT_PACKETS
@@ -173,3 +195,40 @@ def plain(*parts):
 def test_a_malformed_batch_is_a_protocol_violation(body):
     with pytest.raises(Violation):
         Incoming().receive(Chunk(1, 1, 1, 1, 0, "batch", "cib", "", 0, False, body), 0)
+
+
+def report_backlog(world, congested):
+    world.say("b", "cib", Backlog(congested=congested))
+    world.run(5)
+
+
+@pytest.mark.parametrize("end", ["catches up", "is replaced"])
+def test_messages_for_a_congested_worker_wait_at_their_sender(end):
+    world = settled()
+    report_backlog(world, congested=True)
+    bodies = [result(1), bytes(MIB), result(2)]
+    for body in bodies:
+        world.transmit("a", "b", body)
+    world.transmit("a", "b", b"stop", module="crmd", to="crmd")
+    world.run(3_000)
+    assert [each.body for _, each in world.hosts["b"].delivered] == [b"stop"]
+    if end == "catches up":
+        report_backlog(world, congested=False)
+    else:
+        world.lose("b", "cib")
+        world.connect("b", "cib")
+    world.run(100)
+    assert world.hosts["b"].bodies("cib", "a") == bodies
+
+
+def test_a_restarted_peer_learns_of_a_congested_worker():
+    world = settled()
+    report_backlog(world, congested=True)
+    world.kill("a")
+    world.start("a")
+    world.run(500)
+    world.transmit("a", "b", b"later")
+    world.run(100)
+    assert world.hosts["b"].bodies("cib", "a") == []
+    report_backlog(world, congested=False)
+    assert world.hosts["b"].bodies("cib", "a") == [b"later"]
