@@ -41,6 +41,7 @@ from ha.heartbeat.model.tie_breaker import parse as parse_tie_breaker
 from ha.heartbeat.model.time import parse_boolean, parse_number, parse_time_ms
 from ha.heartbeat.model.wire import FRAMINGS
 
+_OCTAL = re.compile(r"(^|\.)0+[1-9][0-9]")
 DEFAULT_GROUP = "225.0.0.1"  # of mcast, in Heartbeat 3.0.6
 DEFAULT_BAUD = 19200
 BAUD_RATES = (9600, 19200, 38400, 57600, 115200, 230400, 460800)
@@ -119,7 +120,7 @@ def _one_of(word: str, choices: tuple[str, ...]) -> str:
 
 
 def _warn_of_octal(draft: Draft, word: str, address: str) -> None:
-    if ":" not in address and re.search(r"(^|\.)0+[1-9][0-9]", word) and not is_host_name(address):
+    if ":" not in address and _OCTAL.search(word) and not is_host_name(address):
         draft.warnings.append(f"{word} is read as {address}: a leading zero means octal")
 
 
