@@ -3,11 +3,10 @@
 
 from __future__ import annotations
 
-from xml.sax.saxutils import quoteattr
-
 from lxml import etree
 
 import ha
+from ha.cib.language.xml_text import quoteattr
 from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.triggers import Triggers

@@ -17,6 +17,7 @@ from ha.crm.model.history import counts_as_failure
 from ha.lrm.msg import OperationResult
 
 RETRY_MS = 500
+MAX_RETRY_MS = 8_000
 ANSWER_TIMEOUT_MS = 2_000
 """Scheduling continues after this time, because a cluster without fail counts is better than one that does nothing."""
 MAX_ANSWER_TIMEOUT_MS = 30_000
@@ -32,6 +33,7 @@ class FailCounts:
         self._pending: dict[str, Update] = {}
         self._has_timed_out = False
         self._uncounted = 0
+        self._retry_ms = RETRY_MS
 
     @property
     def delays_scheduling(self) -> bool:
@@ -76,6 +78,7 @@ class FailCounts:
             self._context.log("error", f"dropped an update: attrd does not respond, and {MAX_PENDING} are queued")
             return
         if not self._pending:
+            self._retry_ms = RETRY_MS
             self._context.arm_in("fail-counts/retry", RETRY_MS)
             self._context.arm_in("fail-counts/timeout", ANSWER_TIMEOUT_MS)
             self._has_timed_out = False
@@ -100,7 +103,8 @@ class FailCounts:
             return
         if timer == "fail-counts/retry":
             self.resend()
-            self._context.arm_in(timer, RETRY_MS)
+            self._retry_ms = min(2 * self._retry_ms, MAX_RETRY_MS)
+            self._context.arm_in(timer, self._retry_ms)
         else:
             self._has_timed_out = True
             self._context.log("error", "attrd does not respond; scheduling without the latest fail counts")
