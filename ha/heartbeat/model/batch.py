@@ -11,6 +11,7 @@ Only a peer whose hello has the field `batches` is sent any.
 from __future__ import annotations
 
 import zlib
+from functools import lru_cache
 from typing import Annotated
 
 import msgspec
@@ -21,6 +22,8 @@ from ha.heartbeat.model.wire import WireError
 MAX_DATA_BYTES = 64 * 1024  # of all parts together; compressing them takes 2 ms at worst
 MAX_PARTS = 256
 MAX_ENCODED_BYTES = MAX_DATA_BYTES + MAX_PARTS * 64  # a part's name and framing take less than 64 bytes
+
+RECENT = 8  # compressed batches that are cached, because the same one usually goes to every peer
 
 PLAIN, ZLIB = b"\0", b"\1"
 
@@ -41,10 +44,15 @@ def encode(parts: list[Part], compress_above_bytes: int) -> bytes:
     plain = _encoder.encode(parts)
     assert len(plain) <= MAX_ENCODED_BYTES
     if len(PLAIN) + len(plain) > compress_above_bytes:
-        compressed = zlib.compress(plain, zlib.Z_BEST_SPEED)
+        compressed = _compress(plain)
         if len(compressed) < len(plain):
             return ZLIB + compressed
     return PLAIN + plain
+
+
+@lru_cache(RECENT)
+def _compress(plain: bytes) -> bytes:
+    return zlib.compress(plain, zlib.Z_BEST_SPEED)
 
 
 def decode(body: bytes) -> list[Part]:
