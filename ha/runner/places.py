@@ -78,14 +78,14 @@ def find(directories: tuple[Path, ...], name: str, provider: str = "") -> Path |
     if not AGENT_NAME.fullmatch(name) or (provider and not AGENT_NAME.fullmatch(provider)):
         return None
     for directory in directories:
-        path = directory / provider / name
+        path = os.path.join(directory, provider, name)  # pathlib is slow, and this runs for every agent call
         try:
-            if stat.S_ISREG(path.stat().st_mode):
-                return path
+            if stat.S_ISREG(os.stat(path).st_mode):
+                return Path(path)
         except (FileNotFoundError, NotADirectoryError):
             continue
         except OSError:
-            return path
+            return Path(path)
     return None
 
 

@@ -65,7 +65,8 @@ class Spool:
         if known is not None and known.decode("ascii", "replace").startswith(kernel + " "):
             return known.decode("ascii").strip()
         fresh = f"{kernel} {uuid.uuid4()}"
-        for stale in [*self.directory.glob("*.*"), *self.records_directory.iterdir()]:
+        of_jobs = [path for path in self.directory.iterdir() if "." in path.name]
+        for stale in [*of_jobs, *self.records_directory.iterdir()]:
             stale.unlink(missing_ok=True)
         self._write(path, fresh.encode("ascii"))
         return fresh
@@ -86,7 +87,8 @@ class Spool:
         return job
 
     def jobs(self) -> list[str]:
-        return sorted(path.stem for path in self.directory.glob("*.job") if JOB_ID.fullmatch(path.stem))
+        names = (name.rpartition(".") for name in os.listdir(self.directory))
+        return sorted(job_id for job_id, _, suffix in names if suffix == "job" and JOB_ID.fullmatch(job_id))
 
     def claim(self, job_id: str, holder: Holder) -> bool:
         """Claim the job for `holder`, and return False if it is already claimed. link(2) makes this atomic."""
