@@ -14,7 +14,6 @@ import uuid
 from collections.abc import Sequence
 from pathlib import Path
 
-import daemon
 from setproctitle import setproctitle
 
 import ha
@@ -228,6 +227,9 @@ def _adopt(systemd: Systemd, error: AlreadyRunning) -> int:
 
 def _detach(root: Root, node: str, settings: Settings, systemd: Systemd, configuration: Path, lock: PidFile) -> int:
     """Run rmd as a daemon. The calling process returns an exit status once the workers are ready or have failed."""
+    # Imported here to keep it out of the image of an rmd in the foreground, as under systemd.
+    import daemon
+
     read, write = os.pipe()
     pid = os.fork()
     if pid != 0:

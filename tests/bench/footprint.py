@@ -3,7 +3,7 @@
 
 Starts a playground with one resource, waits until it is idle, and prints a line for each process of the DC. PSS divides
 each page among the processes that map it. "anonymous" is memory without a file, and "private" is memory that only this
-process maps. Wake-ups are voluntary context switches. "+1" and so on are the children of a worker.
+process maps. Wake-ups are voluntary context switches. "+1" and so on are runners.
 """
 
 from __future__ import annotations
@@ -17,8 +17,6 @@ from pathlib import Path
 from ha.playground.power import family
 from tests.real.support import cluster
 
-BUDGET_MB = 80
-BUDGET_PERCENT = 0.5
 REST_S = 20
 """The wait after the cluster has settled, so that start-up work can finish and toolsd can exit."""
 
@@ -70,7 +68,6 @@ def report(before: dict[str, Look], after: dict[str, Look], seconds: float) -> N
         show(name, *values)
         sums = [total + value for total, value in zip(sums, values, strict=True)]
     show("the node", *sums)
-    print(f"budget: {BUDGET_MB} MB, {BUDGET_PERCENT} %")
 
 
 def main() -> int:
