@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from tests.bench import false_alarms
-from tests.bench.burst import _Usage as Usage
+from tests.bench.burst import Usage
 from tests.bench.headline.section import Row, Run, Section, Sharing
 from tests.bench.loaded_clusters import Size, loaded_clusters
 from tests.bench.restart_latency import pause
