@@ -14,7 +14,7 @@ from msgspec import Struct
 from ha.ccm.msg import MembershipEvent, Multicast, NodesInForce, View, ViewId
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import Changed, Follow, Lead, Version
-from ha.crm.msg import JoinRelease
+from ha.crm.msg import Batch, JoinRelease
 from ha.heartbeat.msg import Deliver, Transmit
 from ha.ipc import cluster_layer, codec
 from ha.lrm.msg import RunOperation
@@ -192,6 +192,11 @@ class EqualCibs(Watcher):
             )
 
 
+def unbatched(send: Send) -> list[object]:
+    """Return the messages that an effect sends: the contents of a crmd's Batch, or else its one message."""
+    return [*send.message.messages] if isinstance(send.message, Batch) else [send.message]
+
+
 class NoStaleRequests(Watcher):
     """Checks single DC: no crmd sends a request for an outdated view, and no lrmd carries one out.
 
@@ -212,11 +217,10 @@ class NoStaleRequests(Watcher):
         if isinstance(event, Received) and isinstance(event.message, MembershipEvent) and event.message.view:
             self._newest_view[process] = event.message.view.id
         newest = self._newest_view.get(process)
-        for effect in effects:
-            view = getattr(effect.message, "view", None) if isinstance(effect, Send) else None
+        for message in (each for effect in effects if isinstance(effect, Send) for each in unbatched(effect)):
+            view = getattr(message, "view", None)
             if newest is not None and isinstance(view, ViewId) and view < newest:
-                assert isinstance(effect, Send)
-                kind = type(effect.message).__name__
+                kind = type(message).__name__
                 raise Violation("single DC", f"{process!r} sends {kind} of view {view}, after it received {newest}")
 
     def _lrmd(self, process: Process, order: RunOperation, effects: list[Effect]) -> None:

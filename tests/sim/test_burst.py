@@ -6,6 +6,7 @@ from collections import Counter
 from ha.machine import Members, Remote, Send
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
+from ha.sim.guarantees import unbatched
 from ha.sim.host import Slowness
 from ha.sim.stack import make_world
 from ha.sim.world import Watcher
@@ -29,7 +30,10 @@ MESSAGES_PER_ACTION = 6
 
 
 class Traffic(Watcher):
-    """Counts the processes of each worker, and the messages that crmd and cib send to the cluster, by type."""
+    """Counts the processes of each worker, and the messages that crmd and cib send to the cluster, by type.
+
+    Each message in a batch counts, so that batching cannot hide resends.
+    """
 
     def __init__(self, cluster):
         self.processes = Counter(process.label for node in cluster.powered() for process in node.processes.values())
@@ -40,7 +44,7 @@ class Traffic(Watcher):
 
     def carrying_out(self, process, effect):
         if process.name in ("crmd", "cib") and isinstance(effect, Send) and isinstance(effect.to, Remote | Members):
-            self.messages[f"{process.name} {type(effect.message).__name__}"] += 1
+            self.messages.update(f"{process.name} {type(message).__name__}" for message in unbatched(effect))
 
 
 def begin_burst():
