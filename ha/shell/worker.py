@@ -14,6 +14,7 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -44,7 +45,7 @@ from ha.shell.loop import Loop, boot_time_ms
 from ha.shell.recorder import Recorder
 
 SLOW_STEP_MS = 50
-"""A step that takes longer is logged with its event."""
+"""A step that takes more CPU time is logged with its event. Waiting for a CPU does not count."""
 
 GATHER_MS = 2
 """In a run of messages of one type, the output of this much time is written together, and wakes its receiver once."""
@@ -79,6 +80,7 @@ class Worker:
         self._board = Switchboard(loop, self._incarnation)
         self._effects = EffectQueue(loop, self._board, self._adapters, self._beater.progress)
         self._programs_lines = Moderation("results of programs' requests", MAX_LINES_FOR_PROGRAMS)
+        self._slow_steps = Moderation("slow steps")
         self._wall_ms: int | None = None
         self._wall_at: Instant = 0
         self._summary_at: Instant = 0
@@ -152,6 +154,7 @@ class Worker:
             if external >= 0:
                 self._beat(now)
             self._beater.progress.deciding(event, len(events))
+            cpu_before_ns = time.thread_time_ns()
             effects = self._machine.step(event, now)
             if self._recorder is not None:
                 self._recorder.step(now, event, effects)
@@ -160,13 +163,19 @@ class Worker:
             if took_ms > SLOW_STEP_MS:
                 if external >= 0:
                     self._beat(ended)
-                self._loop.note("warning", f"slow step: {took_ms} ms for {describe(event)}")
+                if (cpu_ms := (time.thread_time_ns() - cpu_before_ns) // 1_000_000) > SLOW_STEP_MS:
+                    self._log_slow_step(event, cpu_ms, ended)
             if isinstance(event, Received) and isinstance(event.sender, Client):
                 effects = self._limit_log_lines(effects, now)
             self._effects.submit(effects)
             if ended >= flush_at or not (events and _is_same_kind(event, events[0])):
                 self._board.flush()
                 flush_at = ended + GATHER_MS
+
+    def _log_slow_step(self, event: Event, cpu_ms: int, now: Instant) -> None:
+        self._log_suppressed(now)
+        if self._slow_steps.admits(now):
+            self._loop.note("warning", f"slow step: {cpu_ms} ms for {describe(event)}")
 
     def _limit_log_lines(self, effects: list[Effect], now: Instant) -> list[Effect]:
         """Return the effects without the log lines that exceed the rate limit for clients' requests."""
@@ -178,8 +187,9 @@ class Worker:
         ]
 
     def _log_suppressed(self, now: Instant) -> None:
-        if left_out := self._programs_lines.summary(now):
-            self._loop.note("warning", left_out)
+        for lines in (self._programs_lines, self._slow_steps):
+            if left_out := lines.summary(now):
+                self._loop.note("warning", left_out)
 
     def _shut_down(self) -> None:
         self._loop.post(Stopping())

@@ -121,6 +121,8 @@ class Deadlines:
                     self._declare_late(client)
                 case "starting" | "well" | "late" if self._rmd.is_rmd(client):
                     self._rmd.on_deadline(client)
+                case "starting" | "well" | "late" if client.kind == "worker" and client.expected:
+                    self._reporter.report(client, "NOHB", client.declare_overdue(self._outbox))
                 case "starting" | "well" | "late":
                     self._reporter.report(client, "NOHB", client.declare_hung(self._outbox))
                 case "hung":

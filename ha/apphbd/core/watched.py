@@ -67,6 +67,13 @@ class Watched(Struct):
         outbox.log("warning", text, WorkerFailed(self.module, self.pid))
         return silent_ms
 
+    def declare_overdue(self, outbox: Outbox) -> int:
+        """Like `declare_hung`, but log no failure: rmd may still find that the worker is only starved of CPU time."""
+        self.state = "hung"
+        silent_ms = outbox.now - self.since
+        outbox.log("notice", f"{self.label} has missed its deadline: no heartbeat for {silent_ms} ms")
+        return silent_ms
+
     @property
     def label(self) -> str:
         return f"{self.module} (pid {self.pid})"

@@ -41,6 +41,9 @@ APPHBD_START_MS = 10_000
 UNCONFIRMED_KILL_MS = 5_000
 """A killed worker that has not exited after this time is stuck in the kernel."""
 
+STACKS_INTERVAL_MS = 30_000
+"""A late worker that is running or waiting for a CPU dumps its stacks at most this often."""
+
 
 class Guard:
     """Kills workers that apphbd reports as hung, and apphbd itself if it is frozen.
@@ -70,6 +73,7 @@ class Guard:
         """Something other than a heartbeat has happened, so the loop must take a full turn."""
         self._kills: dict[int, tuple[str, Instant]] = {}
         self._starvation = Starvation()
+        self._next_stacks: dict[int, Instant] = {}
 
     # Starts and exits ------------------------------------------------------------------------------------------------
 
@@ -88,6 +92,7 @@ class Guard:
     def on_reaped(self, worker: Worker, pid: int) -> None:
         """Inform apphbd that a process has exited. If it was apphbd itself, close the channel."""
         self._kills.pop(pid, None)
+        self._next_stacks.pop(pid, None)
         self._starvation.forget(pid)
         if worker.name != APPHBD:
             self._channel.send(Gone(module=worker.name, pid=pid))
@@ -233,10 +238,7 @@ class Guard:
             case "HBWARN" if worker.function is None:
                 self._log.warn(f"{label} is late: no WATCHDOG=1 for {silent_ms} ms")
             case "HBWARN":
-                path = evidence.stacks_file(self._root, worker.name)
-                self._log.warn(f"{label}: no heartbeat for {silent_ms} ms; writing its stack traces to {path}")
-                evidence.ask_for_stacks(worker.pid)
-                self._starvation.late(worker.pid, silent_ms, usage_of(worker.pid), clock.now())
+                self._on_late(worker, silent_ms)
             case "NOHB" if worker.function is None and worker.killing:
                 self._log.info(f"{label}: no heartbeat for {silent_ms} ms while stopping; waiting for stopwaitsecs")
             case "NOHB":
@@ -249,6 +251,19 @@ class Guard:
                 worker.monitoring.notify.on_stopping()
             case "HUP" | "HBUNREG":
                 self._log.file_only.debug(f"{label}: {report.event}")
+
+    def _on_late(self, worker: Worker, silent_ms: int) -> None:
+        """Note a late worker's statistics and ask for its stacks, but rarely if it may only be starved."""
+        pid, now, usage = worker.pid, clock.now(), usage_of(worker.pid)
+        self._starvation.late(pid, silent_ms, usage, now)
+        if usage is not None and usage.is_runnable and now < self._next_stacks.get(pid, 0):
+            return
+        self._next_stacks[pid] = now + STACKS_INTERVAL_MS
+        path = evidence.stacks_file(self._root, worker.name)
+        self._log.warn(
+            f"{worker.name} (pid {pid}): no heartbeat for {silent_ms} ms; writing its stack traces to {path}"
+        )
+        evidence.ask_for_stacks(pid)
 
     def _on_missed_deadline(self, worker: Worker, silent_ms: int) -> None:
         """Kill a worker that has missed its deadline, unless it has resumed or is only waiting for CPU time.

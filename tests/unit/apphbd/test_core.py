@@ -498,3 +498,12 @@ def test_a_failed_replacement_is_retried() -> None:
     world.step(Finished("replace-rmd", "pid 100 did not end"))
     world.run_to(2_000)
     assert len(world.requests()) == 2
+
+
+def test_a_missed_deadline_is_reported_to_rmd_but_not_logged_as_a_failure():
+    world = World()
+    world.step(Received(RMD, Expect(module="cib", pid=7, deadline_ms=300)))
+    world.now = 300
+    effects = world.step(Fired("clients"))
+    assert [effect.message.event for effect in effects if isinstance(effect, Send)] == ["NOHB"]
+    assert [effect.event for effect in effects if isinstance(effect, Note)] == [None]
