@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A worker on a crowded processor survives a step that fits its deadline in CPU time; a spinning one does not."""
 
-import contextlib
 import os
 import subprocess
 import time
@@ -27,18 +26,24 @@ RIVALS = 15
 class Crowded:
     """Computes for WORK_MS of CPU time in one step, on one processor with RIVALS busy children."""
 
+    def __init__(self):
+        command = ["sh", "-c", f"read go; while kill -0 {os.getpid()}; do :; done"]
+        self.rivals = [subprocess.Popen(command, stdin=subprocess.PIPE) for _ in range(int(os.environ["RIVALS"]))]
+
     def step(self, event, now):
         if isinstance(event, Started):
             return [Arm("work", now + 100)]
         if isinstance(event, Fired):
             began, until = time.monotonic(), time.process_time() + int(os.environ["WORK_MS"]) / 1000
-            os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
-            with contextlib.ExitStack() as running:
-                for _ in range(int(os.environ["RIVALS"])):
-                    rival = subprocess.Popen(["sh", "-c", f"while kill -0 {os.getpid()}; do :; done"])
-                    running.callback(running.enter_context(rival).kill)
-                while time.process_time() < until:
-                    pass
+            processor = {max(os.sched_getaffinity(0))}
+            for pid in (*(rival.pid for rival in self.rivals), 0):
+                os.sched_setaffinity(pid, processor)
+            for rival in self.rivals:
+                rival.stdin.close()
+            while time.process_time() < until:
+                pass
+            for rival in self.rivals:
+                rival.kill()  # without waiting for it: a worker that blocks is hung
             print(f"done in {int((time.monotonic() - began) * 1000)} ms", flush=True)
         return []
 
