@@ -121,10 +121,12 @@ class Swarm:
     # Phases ----------------------------------------------------------------------------------------------------------
 
     def _begin(self) -> None:
-        chance = self.world.chance("begin")
+        chance, skews = self.world.chance("begin"), self.world.chance("skews")
         drifts = (*self.plan.drift_ppm, *(0 for _ in range(self.plan.newcomers)))
         for node, drift_ppm in zip(self.world.nodes.values(), drifts, strict=True):
             node.clock.drift_ppm = drift_ppm
+            # Keepalives follow the wall clock, so without a skew all nodes would always send in step.
+            node.clock.skew_ms = skews.choice((0, skews.randrange(1_000)))
             self.world.agenda.after(chance.randrange(1_000_000), node.power_on)
         self.world.run_for(2_000)
         self._settle(resources=False)
