@@ -7,6 +7,7 @@ import pytest
 
 from ha.ccm.msg import MembershipEvent
 from ha.crm import msg as crm
+from ha.crm.core.dc import fail_counts
 from ha.machine import Connected, Local, Lost
 from ha.stonith.msg import Fenced
 from tests.scenarios.crm.policy import decide
@@ -157,7 +158,7 @@ def test_failures_while_attrd_is_down_are_retried_with_backoff() -> None:
     world.run(1_000)
     assert world.fences == ["n3"], "fencing does not wait for fail counts"
     world.mute.discard("attrd")
-    world.run(2_000)
+    world.run(fail_counts.MAX_RETRY_MS)
     starts = [what for _, what in world.ran if what == "A_start_0"]
     assert len([name for name, _ in world.attributes if name == "fail-count-A#start_0"]) == len(starts)
 
