@@ -127,7 +127,8 @@ class Pacemaker(Stack):
         self.elects_early = elects_early
         self.totem = totem or {}
         self.crypto = crypto
-        self.properties = {"stonith-enabled": "false", **(properties or {})}
+        # All hosts share one load average, so each would throttle itself for the work of the others.
+        self.properties = {"stonith-enabled": "false", "load-threshold": "10000%", **(properties or {})}
 
     @classmethod
     def from_settings(cls, lab, settings):
