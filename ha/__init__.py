@@ -14,7 +14,7 @@
            ├─ crmd ────── elects the DC, and carries out the DC's actions    (package ha.crm)
            ├─ pengine ─── on the DC: computes a transition graph from the CIB (package ha.pe)
            ├─ tengine ─── on the DC: releases the graph's actions in order   (package ha.te)
-           ├─ toolsd ──── forks commands from a preloaded image
+           ├─ toolsd ──── forks commands from a preloaded image; started on demand
            └─ mgmtd ───── serves the HTTP API and the web console; off by default
 
 With `crm off` and a haresources file, the worker `haresources` replaces those from ccm to tengine.
