@@ -17,6 +17,7 @@
            ├─ toolsd ──── forks commands from a preloaded image; started on demand
            └─ mgmtd ───── serves the HTTP API and the web console; off by default
 
+With `cluster_layer corosync`, the workers heartbeat and ccm run the code of ha.corosync.
 With `crm off` and a haresources file, the worker `haresources` replaces those from ccm to tengine.
 
 `ha.ipc.links` lists which worker connects to which on a node. Messages between nodes go through heartbeat, to the
@@ -46,7 +47,7 @@ Every worker's package has the same five parts, each a file or a folder:
 Imports point down and form no cycle:
 
     toolsd > cli > mgmtd > playground > client > config > sim
-        > crm > pe | te | lrm | stonith | attrd > cib > ccm > heartbeat | logd
+        > crm > pe | te | lrm | stonith | attrd > cib > corosync > ccm > heartbeat | logd
         > shell > rmd > apphbd > runner > ipc > every worker's msg > whole_file > sbd
         > directives | machine | root > escaping | log_events | saved_text | system_calls
 """

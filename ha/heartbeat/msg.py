@@ -164,10 +164,13 @@ class NodeLine(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.Nod
     state: NodeState
     links: dict[str, bool]
     long_silence: LongSilence | None = None
+    node_id: int = 0
+    """The node's id in corosync, or 0 on the built-in cluster layer."""
 
 
 class Nodes(Message, frozen=True, kw_only=True):
     nodes: list[NodeLine]
+    cluster_layer: Literal["heartbeat", "corosync"] = "heartbeat"
 
 
 class GetAccusations(Message, frozen=True, kw_only=True):
