@@ -84,6 +84,14 @@ class Root:
         return self.config_dir / "authkeys"
 
     @property
+    def corosync_conf(self) -> Path:
+        return self.path("/etc/corosync/corosync.conf")
+
+    @property
+    def corosync_authkey(self) -> Path:
+        return self.path("/etc/corosync/authkey")
+
+    @property
     def supervisor_dir(self) -> Path:
         """The directory of the workers' stanzas. If it does not exist, rmd uses those shipped with the package."""
         return self.config_dir / "supervisor.d"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The crmd process. It reads the nodes and timeouts from ha.cf, and runs the controller."""
+"""The crmd process. It reads the nodes and timeouts of its cluster layer, and runs the controller."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ import sys
 from typing import Any
 
 from ha.crm.core import build
-from ha.heartbeat.io import load_as_member
 from ha.heartbeat.model import HaCfError
+from ha.node_config import load_as_member
 from ha.root import Root
 from ha.shell import PROFILE_BEATS, run_worker
 
 EXIT_CONFIG = 78
-"""The exit code for an unusable ha.cf (EX_CONFIG in sysexits.h)."""
+"""The exit code for an unusable ha.cf or corosync.conf (EX_CONFIG in sysexits.h)."""
 
 
 def main(root: Root) -> int:
-    """Run until SIGTERM. Returns EXIT_CONFIG, with the reason on stderr, when ha.cf cannot be used."""
+    """Run until SIGTERM. Returns EXIT_CONFIG, with the reason on stderr, for an unusable configuration."""
     try:
         ha_cf = load_as_member(root)
     except HaCfError as error:
@@ -28,7 +28,7 @@ def main(root: Root) -> int:
         "nodes": ha_cf.nodes,
         "deadtime_ms": ha_cf.deadtime_ms,
         "initdead_ms": ha_cf.initdead_ms,
-        "has_tie_breaker": ha_cf.tie_breaker is not None,
+        "has_tie_breaker": ha_cf.has_tie_breaker,
         "tie_breaker_wait_ms": ha_cf.tie_breaker_wait_ms,
         "least_deadtime_ms": ha_cf.times.least_deadtime_ms,
     }

@@ -27,8 +27,9 @@ from ha.rmd.io.announcement import announce
 from ha.rmd.io.config_check import refused, verify
 from ha.rmd.io.configuration import read_settings
 from ha.rmd.io.directories import KEPT_STANZAS, DirectoryError, keep_stanzas, prepare, stanzas
+from ha.rmd.io.layer import forget_layer, record_layer
 from ha.rmd.io.loop import RootSupervisor
-from ha.rmd.io.mode import haresources_mode
+from ha.rmd.io.mode import cluster_layer, haresources_mode, node_name_at_start
 from ha.rmd.io.options import CLIENT_CONFIGURATION, CONFIGURATION, RootOptions, write_configuration
 from ha.rmd.io.pacemaker import running_pacemaker
 from ha.rmd.io.pidfile import AlreadyRunning, PidFile
@@ -129,7 +130,7 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
             "systemctl disable --now pacemaker corosync", file=sys.stderr,
         )  # fmt: skip
         return EXIT_CONFIG  # systemd does not retry, so the node does not start unasked once Pacemaker has stopped
-    node = root.node_name(anew=takeover is None and former is None)
+    node = _node_name(root, is_fresh=takeover is None and former is None)
     try:
         prepare(root, takeover=takeover is not None)
     except DirectoryError as error:
@@ -170,6 +171,14 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
     return _detach(root, node, settings, systemd, configuration, lock)
 
 
+def _node_name(root: Root, *, is_fresh: bool) -> str:
+    """Return the node's name. A fresh start takes the name and the cluster layer from the configuration."""
+    if not is_fresh or pidfile.holder(root.run_dir / "rmd.pid") is not None:
+        return root.node_name()
+    forget_layer(root)
+    return node_name_at_start(root)
+
+
 def _competing_pacemaker(root: Root) -> int | None:
     """Return the pid of a Pacemaker that forbids a start. A node with its own root directory does not compete."""
     if root.prefix or pidfile.holder(root.run_dir / "rmd.pid") is not None:
@@ -183,9 +192,11 @@ def _is_refused(root: Root, *, has_watchdog: bool) -> bool:
     A worker that cannot start resets a node without a CRM, or one whose watchdog cannot be stopped (nowayout). A typing
     error would then do so at every boot. Other nodes skip the check and start faster, because their workers report the
     error. So does a second rmd, which starts nothing.
+
+    On corosync the check also admits the workers' user to corosync, which only root can do.
     """
-    resets = has_watchdog or haresources_mode(root)
-    return resets and pidfile.holder(root.run_dir / "rmd.pid") is None and refused(root)
+    is_needed = has_watchdog or haresources_mode(root) or cluster_layer(root) == "corosync"
+    return is_needed and pidfile.holder(root.run_dir / "rmd.pid") is None and refused(root)
 
 
 def _read_stanzas(root: Root, *, foreground: bool, takeover: bool) -> Path:
@@ -276,6 +287,7 @@ def _serve(
     if takeover is None:
         with contextlib.suppress(OSError):  # a full /run: then the host's name must not change
             whole_file.replace(root.run_dir / NAME_IN_USE, f"{node}\n".encode(), mode=0o644, durable=False)
+            record_layer(root)
     # After a takeover, standard error already leads to the log.
     options = RootOptions(root, foreground=ready_pipe is None and takeover is None)
     options.realize(["-c", str(configuration)], doc="rmd", progname="rmd")
@@ -289,6 +301,7 @@ def _serve(
     image.preload()
     ended = supervisor.run() if ready_pipe is None else supervisor.run(lambda: _report_start(ready_pipe, "ready"))
     if ended == "stopped":
+        forget_layer(root)
         for name in (STOP_ASKED, NAME_IN_USE):
             (root.run_dir / name).unlink(missing_ok=True)
     notice = stop_notice.load(root) if ended == "stopped" else None

@@ -87,7 +87,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("runner.secrets.MAX_SECRET_BYTES", "bytes", "a secret of cibsecret", REFUSED),
         ("ipc.limits.MAX_PERSISTED_BYTES", "bytes", "a file of a worker's state", "the worker does not start"),
         ("cib.io.files.MAX_JOURNAL_FILE_BYTES", "bytes", "the CIB's journal", "the node has no CIB, and says why"),
-        ("config.convert.corosync_conf.MAX_COROSYNC_CONF_BYTES", "bytes", "corosync.conf", REFUSED),
+        ("corosync.model.conf.MAX_COROSYNC_CONF_BYTES", "bytes", "corosync.conf", REFUSED),
         ("client.rehearsal.run.MAX_LOSSES", "cases", "sets of lost nodes in a rehearsal", REFUSED),
         ("client.setup.invitation.MAX_TEXT_BYTES", "bytes", "an invitation", REFUSED),
         ("client.setup.invitation.MAX_CONTENT_BYTES", "bytes", "an invitation, unpacked", REFUSED),

@@ -7,21 +7,20 @@ deadtime. Pacemaker's CIB is converted separately.
 
 from __future__ import annotations
 
-import ipaddress
 import re
 from collections.abc import Callable, Mapping
 
 from msgspec import Struct, field
 
 from ha.cib.language.node_names import node_key
-from ha.config.convert.corosync_conf import Section, Setting, parse
 from ha.config.convert.model import Conversion, ConversionError, Remarks
+from ha.corosync.model.conf import CorosyncConfError, Section, Setting, parse
+from ha.corosync.model.keys import DEFAULT_COEFFICIENT_MS, DEFAULT_TOKEN_MS, is_address, token_in_effect_ms
 from ha.escaping import printable
 from ha.heartbeat.model.directives import is_node_name
 from ha.heartbeat.model.ha_cf import MAX_NAME_LENGTH, MAX_NODES, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse as parse_ha_cf
 
-DEFAULT_TOKEN_MS, DEFAULT_COEFFICIENT_MS = 3_000, 650  # of corosync 3.1
 DEFAULT_PORT = 5405
 MAX_RINGS = 8
 MAX_DIGITS = 8
@@ -66,7 +65,10 @@ class _Node(Struct, frozen=True):
 def convert(corosync_conf: tuple[str, str], surroundings: Surroundings | None = None) -> Conversion:
     """Convert corosync.conf, given as (file name, text), to ha.cf. Raises ConversionError if it is invalid."""
     filename, text = corosync_conf
-    converter = _Converter(parse(text, filename), filename, surroundings or Surroundings())
+    try:
+        converter = _Converter(parse(text, filename), filename, surroundings or Surroundings())
+    except CorosyncConfError as error:
+        raise ConversionError(error.problems) from error
     made = converter.ha_cf()
     if converter.problems:
         raise ConversionError(converter.problems)
@@ -161,7 +163,7 @@ class _Converter:
         name = section.get("name")
         if not name:
             name = section.get("ring0_addr")
-            if not name or _is_address(name):
+            if not name or is_address(name):
                 self.problems.append(f"{self.where(section.line)}: a node without a name: add `name: NAME` (uname -n)")
                 return _Node("", 1, {}, section.line)
             self.remarks.changed(self.where(section.line), f"this node has no name: using {name}",
@@ -184,7 +186,7 @@ class _Converter:
         return _Node(node_key(name), int(votes), addresses, line)
 
     def _address(self, word: str, where: str) -> str | None:
-        if _is_address(word):
+        if is_address(word):
             return word
         found = self.surroundings.resolve(word)
         if found is None:
@@ -269,7 +271,7 @@ class _Converter:
     def _times(self, nodes: int) -> list[str]:
         token = self._milliseconds("token", DEFAULT_TOKEN_MS)
         coefficient = self._milliseconds("token_coefficient", DEFAULT_COEFFICIENT_MS)
-        deadtime_ms = token + max(0, nodes - 2) * coefficient
+        deadtime_ms = token_in_effect_ms(token, coefficient, nodes)
         keepalive_ms = max(1, deadtime_ms // 5)
         self.remarks.changed(
             self.where(self.totem.line_of("token")),
@@ -368,14 +370,6 @@ def _changes_nothing(section: Section, key: str) -> bool:
     """Return True if dropping this setting does not change the cluster's behaviour."""
     values = _HARMLESS_SETTINGS.get(f"{section.name}.{key}")
     return values is not None and (not values or section.get(key).lower() in values)
-
-
-def _is_address(word: str) -> bool:
-    try:
-        ipaddress.ip_address(word)
-    except ValueError:
-        return False
-    return True
 
 
 def _number(word: str) -> int:

@@ -27,7 +27,18 @@ from ha.whole_file import read_text
 
 
 def load(root: Root) -> HaCf:
-    """Read and validate the node's ha.cf. Raises HaCfError with file and line, also if the file is missing."""
+    """Read the ha.cf of a node on heartbeat. Raises HaCfError with file and line, also if the file is missing.
+
+    `ha.node_config.load` works on both cluster layers.
+    """
+    ha_cf = read(root)
+    if ha_cf.cluster_layer != "heartbeat":
+        raise HaCfError((f"{root.ha_cf}: this needs the cluster layer heartbeat, but the file selects corosync",))
+    return ha_cf
+
+
+def read(root: Root) -> HaCf:
+    """Read and validate ha.cf, whichever cluster layer it selects. Raises HaCfError."""
     path = root.ha_cf
     try:
         return parse(read_text(path, MAX_HA_CF_BYTES), str(path))

@@ -30,6 +30,7 @@ from ha.heartbeat.model.ha_cf import (
     MAX_NODES,
     ApiAuth,
     Autojoin,
+    ClusterLayer,
     CrmMode,
     PingNode,
     Profile,
@@ -415,6 +416,9 @@ def _numbered(least: int, most: int) -> Callable[[str], int]:
 _BOOLEAN = _checked(parse_boolean)
 
 DIRECTIVES: dict[str, Directive] = {
+    "cluster_layer": Directive(
+        _setting("cluster_layer", lambda word: _one_of(word, get_args(ClusterLayer))), once=True, words="exact"
+    ),
     "node": Directive(_read_node, most=None),
     "node_weight": Directive(_read_node_weight, 2, 2, words="exact"),
     "tie_breaker": Directive(_read_tie_breaker, 2, None, once=True, words="exact"),
@@ -485,3 +489,18 @@ DIRECTIVES: dict[str, Directive] = {
     "record_pengine_inputs": Directive(_BOOLEAN, acted_on=False),
     "enable_config_writes": Directive(_BOOLEAN, acted_on=False),
 }
+
+REPLACED_ON_COROSYNC: dict[str, str] = {
+    name: instead
+    for names, instead in {
+        "node node_weight autojoin": "the nodelist in corosync.conf names the nodes and their votes",
+        "keepalive warntime deadtime detector": "token and consensus in corosync.conf set the timings",
+        "bcast udp mcast mcast6 ucast ucast6 serial baud udpport bindaddr": "corosync.conf names the networks",
+        "ping ping6 ping_group deadping": "use an ocf:pacemaker:ping resource",
+        "cluster": "cluster_name in corosync.conf names the cluster",
+        "compression compression_threshold traditional_compression msgfmt hopfudge max_rexmit_delay fragment_size "
+        "log_badpack realtime rtprio": "corosync carries the messages",
+    }.items()
+    for name in names.split()
+}
+"""The directives that have no effect with `cluster_layer corosync`, each with what takes its place."""

@@ -12,6 +12,7 @@ Syntax and meaning are Heartbeat's, with these extensions:
 * `unfenced_takeover TIME`, without a CRM, starts a lost node's resources after that time even without fencing.
 * `bindaddr ADDRESS[:PORT]` sets the local address of the media below it.
 * `fragment_size BYTES` sets how much of a large message one packet carries.
+* `cluster_layer corosync` runs the node on corosync, whose own file then has the nodes, the networks and the timings.
 * A ucast line may give a port, as `ADDRESS:PORT`.
 
 A directive that is accepted but has no effect is listed in `HaCf.warnings`.
@@ -35,6 +36,7 @@ MAX_HA_CF_BYTES = 1024 * 1024
 DEFAULT_PORT = 694  # ha-cluster/udp, registered with IANA
 
 Autojoin: TypeAlias = Literal["none", "other", "any"]
+ClusterLayer: TypeAlias = Literal["heartbeat", "corosync"]
 CrmMode: TypeAlias = Literal["off", "on", "respawn", "minimal", "manual", "ccm-only", "valgrind"]
 Profile: TypeAlias = Literal["default", "fast", "vm"]
 
@@ -146,6 +148,15 @@ class HaCf(Struct, frozen=True):
     environment: Mapping[str, str] = {}
     parameters: Mapping[str, str] = {}
     warnings: tuple[str, ...] = ()
+    cluster_layer: ClusterLayer = "heartbeat"
+    """With "corosync", `ha.node_config` fills in the nodes, their weights, the timings and the fields below."""
+    node_ids: Mapping[str, int] = {}
+    quorum_device_wait_ms: int | None = None
+    """How long a partition may wait for the vote of corosync's quorum device. None without such a device."""
+
+    @property
+    def has_tie_breaker(self) -> bool:
+        return self.tie_breaker is not None or self.quorum_device_wait_ms is not None
 
     @property
     def tie_breaker_wait_ms(self) -> int:
@@ -153,6 +164,8 @@ class HaCf(Struct, frozen=True):
 
         For a ping node, this is how much later than a lost peer it would be found dead.
         """
+        if self.quorum_device_wait_ms is not None:
+            return self.quorum_device_wait_ms
         if self.tie_breaker is None or self.tie_breaker.kind != "ping":
             return 0 if self.tie_breaker is None else self.tie_breaker.timeout_ms
         return max(self.deadping_ms - self.deadtime_ms, 0) + 3 * self.keepalive_ms

@@ -4,10 +4,11 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from ha.heartbeat.model.directives import DIRECTIVES, Directive, Draft
+from ha.heartbeat.model.directives import DIRECTIVES, REPLACED_ON_COROSYNC, Directive, Draft
 from ha.heartbeat.model.ha_cf import MAX_HA_CF_BYTES, PROFILES, HaCf, HaCfError, Times
 
 SAFE_INITDEAD_MS = 10_000  # below this a node that is slow to boot may be taken for dead
@@ -28,11 +29,12 @@ def parse(text: str, filename: str) -> HaCf:
     lines: dict[str, int] = {}
     values: dict[str, list[str]] = {}
     passive: list[tuple[str, str]] = []
-    for number, line in enumerate(text.split("\n"), start=1):
-        words = line.split("#", 1)[0].split()
-        if not words:
-            continue
+    is_corosync = names_corosync(text)
+    for number, words in _lines(text):
         name, where = words[0], f"{filename}:{number}"
+        if is_corosync and name in REPLACED_ON_COROSYNC:
+            warnings.append(f"{where}: {name} has no effect on corosync: {REPLACED_ON_COROSYNC[name]}")
+            continue
         try:
             words = _read_line(draft, name, words[1:], lines)
         except ValueError as error:
@@ -49,11 +51,13 @@ def parse(text: str, filename: str) -> HaCf:
         else:
             values.setdefault(name, []).extend(words)
         passive += [(name, where)] if DIRECTIVES[name].acted_on is not True else []
+    if is_corosync:
+        draft.settings.setdefault("crm", "on")
     warnings += _passive(passive, has_crm=draft.settings.get("crm", "off") != "off")
     warnings += _adjust_times(draft, filename, lines)
     times = _times(draft)
     problems += _check_times(times, draft, filename, lines)
-    problems += _check_whole(draft, filename, lines)
+    problems += (_check_for_corosync if is_corosync else _check_whole)(draft, filename, lines)
     if problems:
         raise HaCfError(tuple(problems))
     if times.initdead_ms < SAFE_INITDEAD_MS:
@@ -75,6 +79,18 @@ def parse(text: str, filename: str) -> HaCf:
         warnings=tuple(warnings),
         **draft.settings,
     )
+
+
+def names_corosync(text: str) -> bool:
+    """Return True if this ha.cf selects corosync, whatever mistakes it has."""
+    return any(words[0] == "cluster_layer" and " ".join(words[1:]).lower() == "corosync" for _, words in _lines(text))
+
+
+def _lines(text: str) -> Iterator[tuple[int, list[str]]]:
+    """Yield the number and the words of each line that has any."""
+    for number, line in enumerate(text.split("\n"), start=1):
+        if words := line.split("#", 1)[0].split():
+            yield number, words
 
 
 def _passive(found: list[tuple[str, str]], has_crm: bool) -> list[str]:
@@ -200,6 +216,21 @@ def _check_times(times: Times, draft: Draft, filename: str, lines: dict[str, int
     deadping_ms = draft.times.get("deadping_ms")
     if deadping_ms is not None and deadping_ms <= 2 * times.keepalive_ms:
         problems.append(f"{where('deadping')}: deadping ({deadping_ms} ms) must be more than twice keepalive")
+    return problems
+
+
+def _check_for_corosync(draft: Draft, filename: str, lines: dict[str, int]) -> list[str]:
+    problems = []
+    if draft.settings["crm"] == "off":
+        problems.append(
+            f"{filename}:{lines.get('crm') or lines['pacemaker']}: corosync needs the CRM, and cannot run haresources "
+            "mode: remove this line, or the cluster_layer line"
+        )
+    if "tie_breaker" in lines:
+        problems.append(
+            f"{filename}:{lines['tie_breaker']}: tie_breaker does not work on corosync: remove this line, and use a "
+            "quorum device (corosync-qdevice)"
+        )
     return problems
 
 

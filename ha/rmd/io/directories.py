@@ -13,7 +13,7 @@ import stat
 from pathlib import Path
 
 from ha.ipc.credentials import CLUSTER_GROUP, CLUSTER_USER
-from ha.rmd.io.mode import ha_cf_directives, haresources_mode
+from ha.rmd.io.mode import cluster_layer, ha_cf_directives, haresources_mode
 from ha.root import Root, shipped
 
 KEPT_STANZAS = "stanzas"
@@ -104,12 +104,13 @@ def _change_owner(folder: Path, uid: int, gid: int, *, whole: bool) -> None:
 
 
 def check_readable(root: Root, uid: int, gid: int) -> None:
-    """Raise DirectoryError if workers with this uid and gid cannot read ha.cf, as happens with a strict umask."""
-    for path, wanted in ((root.config_dir, stat.S_IXOTH), (root.ha_cf, stat.S_IROTH)):
+    """Raise DirectoryError if workers with this uid and gid cannot read ha.cf or corosync.conf."""
+    files = (root.ha_cf, root.corosync_conf) if cluster_layer(root) == "corosync" else (root.ha_cf,)
+    for path, wanted in (each for file in files for each in ((file.parent, stat.S_IXOTH), (file, stat.S_IROTH))):
         try:
             found = path.stat()
         except OSError:
-            return  # the worker that reads it reports the error
+            continue  # the worker that reads it reports the error
         shift = 6 if found.st_uid == uid else 3 if found.st_gid == gid else 0
         if not found.st_mode & (wanted << shift):
             raise DirectoryError(
@@ -169,6 +170,12 @@ def stanzas(root: Root) -> Path:
     raise DirectoryError(f"no supervisor.d found: looked in {', '.join(map(str, candidates))}")
 
 
+def stanza_folders(root: Root, folder: Path) -> list[Path]:
+    """Return `folder`, and for the shipped stanzas on corosync also the folder with the two that it overrides."""
+    is_replaced = folder == shipped("supervisor.d") and cluster_layer(root) == "corosync"
+    return [folder, folder / "corosync"] if is_replaced else [folder]
+
+
 def keep_stanzas(root: Root) -> None:
     """Copy the stanzas into the run directory, for a takeover that happens while they are being edited.
 
@@ -177,5 +184,9 @@ def keep_stanzas(root: Root) -> None:
     kept = root.run_dir / KEPT_STANZAS
     shutil.rmtree(kept, ignore_errors=True)
     kept.mkdir()
-    for stanza in glob.glob(f"{glob.escape(str(stanzas(root)))}/*.conf"):
+    folders = stanza_folders(root, stanzas(root))
+    found = {
+        os.path.basename(path): path for folder in folders for path in glob.glob(f"{glob.escape(str(folder))}/*.conf")
+    }
+    for stanza in found.values():
         shutil.copy(stanza, kept)

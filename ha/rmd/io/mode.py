@@ -1,13 +1,58 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Finds out whether a node runs with a CRM or in haresources mode."""
+"""Finds out how a node runs: on which cluster layer, and with a CRM or in haresources mode."""
 
 from __future__ import annotations
 
 import os
+from typing import Literal, TypeAlias
 
 from ha.directives import FALSE_WORDS, Directive, directives
 from ha.root import Root
 from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
+
+ClusterLayer: TypeAlias = Literal["heartbeat", "corosync"]
+
+LAYER_IN_USE = "cluster_layer"
+"""The file in the run directory that names the cluster layer while rmd runs."""
+
+
+def cluster_layer(root: Root) -> ClusterLayer:
+    """Return the node's cluster layer. A running node keeps the one that it started on, even if its files change."""
+    return layer_in_use(root) or configured_layer(root)
+
+
+def layer_in_use(root: Root) -> ClusterLayer | None:
+    """Return the cluster layer that the running node started on, or None if that is not recorded."""
+    try:
+        with open(f"{root.prefix}/run/heartbeat/{LAYER_IN_USE}", "rb") as file:
+            return "corosync" if file.readline().strip() == b"corosync" else "heartbeat"
+    except OSError:
+        return None
+
+
+def configured_layer(root: Root) -> ClusterLayer:
+    """Return the cluster layer of the node's next start.
+
+    ha.cf decides. Without one, a corosync.conf selects corosync, unless it is Debian's unedited example or the node has
+    stanzas of its own. An invalid corosync.conf selects it too, so that its mistakes are reported.
+    """
+    if os.path.lexists(f"{root.prefix}/etc/ha.d/ha.cf"):
+        named = [line.value.lower() for line in ha_cf_directives(root) if line.name == "cluster_layer"]
+        return "corosync" if "corosync" in named else "heartbeat"
+    if os.path.isdir(root.supervisor_dir) or not os.path.exists(root.corosync_conf):
+        return "heartbeat"
+    from ha.corosync.io.conf import is_example  # a node on heartbeat does not load ha.corosync
+
+    return "heartbeat" if is_example(root) else "corosync"
+
+
+def node_name_at_start(root: Root) -> str:
+    """Return the name with which the node starts. Raises RootError, and ConfigError if corosync.conf lacks the node."""
+    if configured_layer(root) == "heartbeat":
+        return root.node_name(anew=True)
+    from ha.corosync.io.conf import own_name
+
+    return own_name(root)
 
 
 def haresources_mode(root: Root) -> bool:
@@ -17,6 +62,8 @@ def haresources_mode(root: Root) -> bool:
     """
     folder = f"{root.prefix}/etc/ha.d"
     if not os.path.isfile(f"{folder}/haresources") or not os.path.isfile(f"{folder}/ha.cf"):
+        return False
+    if cluster_layer(root) == "corosync":
         return False
     modes = [line.value.split()[0].lower() for line in ha_cf_directives(root) if line.name in ("crm", "pacemaker")]
     return not modes or modes[0] in FALSE_WORDS

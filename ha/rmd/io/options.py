@@ -31,6 +31,8 @@ from ha import whole_file
 from ha.apphbd.io.stderr import to_stderr
 from ha.directives import ConfigError
 from ha.rmd.io import child, mgmtd
+from ha.rmd.io.directories import stanza_folders
+from ha.rmd.io.layer import check_entry_points
 from ha.rmd.io.notify import owner_of
 from ha.rmd.io.respawn import respawn_stanzas
 from ha.rmd.model import recovery, worker_function
@@ -46,7 +48,7 @@ LOG = "rmd.log"
 MAX_STANZAS = 200
 
 _SERVER = """\
-; Written by rmd at its start: changes here are lost. Stanzas are in {stanzas}
+; Written by rmd at its start: changes here are lost. The stanzas are {stanzas}
 [supervisord]
 logfile={log}
 logfile_maxbytes=10MB
@@ -67,7 +69,7 @@ chmod=0700
 supervisor.rpcinterface_factory=ha.rmd.io.rpc:RootInterface
 
 [include]
-files={stanzas}/*.conf
+files={stanzas}
 """
 
 _CLIENT = """\
@@ -99,7 +101,7 @@ def write_configuration(root: Root, stanzas: Path, folder: Path | None = None, l
         "log_dir": log_dir,
         "log": log_dir / LOG,
         "socket": folder / root.socket(SOCKET).name,
-        "stanzas": glob.escape(str(stanzas)),
+        "stanzas": " ".join(f"{glob.escape(str(each))}/*.conf" for each in stanza_folders(root, stanzas)),
     }
     server = _SERVER.format(**names) + respawn_stanzas(root)
     texts = {CONFIGURATION: server, CLIENT_CONFIGURATION: _CLIENT.format(**names)}
@@ -262,6 +264,7 @@ class RootOptions(ServerOptions):
             parser.read_dict({mgmtd.SECTION: mgmtd.stanza(self.root)})
         groups: list[Any] = super().process_groups_from_parser(parser)
         configs = [config for group in groups for config in group.process_configs]
+        check_entry_points(self.root, {config.name: config.command for config in configs})
         names = {config.name for config in configs}
         for config in configs:
             unknown = recovery(config.environment or {}, config.name).restart_with - names

@@ -98,6 +98,7 @@ def test_weights_must_fit_the_nodes(line: str, says: str) -> None:
 
 
 EXAMPLES = {
+    "cluster_layer": "heartbeat",
     "node": "c d", "node_weight": "a 2", "tie_breaker": "lease /srv/shared 3",
     "autojoin": "other", "profile": "fast", "keepalive": "100ms", "deadtime": "5",
     "detector": "adaptive 0.7", "warntime": "0.9",

@@ -7,17 +7,25 @@ Source: the manual page corosync.conf(5) of corosync 3.1.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
-from ha.config.convert.model import ConversionError
+from ha.saved_text import ConfigError
 
 MAX_COROSYNC_CONF_BYTES = 1024 * 1024
 MAX_DEPTH = 8
 MAX_LINE_LENGTH = 2000
 _NAME = re.compile(r"[A-Za-z0-9_.-]+", re.ASCII)
 _TRAILING_COMMENT = re.compile(r"\s#.*", re.DOTALL)
+
+
+class CorosyncConfError(ConfigError):
+    """corosync.conf cannot be used. `problems` lists every mistake as "FILE:LINE: TEXT"."""
+
+    def __init__(self, problems: Iterable[str]) -> None:
+        self.problems = tuple(problems)
+        super().__init__("\n".join(self.problems))
 
 
 class Setting(Struct, frozen=True):
@@ -52,9 +60,9 @@ class Section(Struct):
 
 
 def parse(text: str, filename: str) -> Section:
-    """Parse the file into a root section without a name. Raises ConversionError, which lists every mistake."""
+    """Parse the file into a root section without a name. Raises CorosyncConfError, which lists every mistake."""
     if len(text) > MAX_COROSYNC_CONF_BYTES:
-        raise ConversionError((f"{filename}: longer than {MAX_COROSYNC_CONF_BYTES} bytes",))
+        raise CorosyncConfError((f"{filename}: longer than {MAX_COROSYNC_CONF_BYTES} bytes",))
     problems: list[str] = []
     open_sections = [Section("", 1)]
     for number, line in enumerate(text.split("\n"), start=1):
@@ -65,8 +73,20 @@ def parse(text: str, filename: str) -> Section:
     for section in open_sections[1:]:
         problems.append(f"{filename}:{section.line}: section {section.name} is not closed")
     if problems:
-        raise ConversionError(problems)
+        raise CorosyncConfError(problems)
     return open_sections[0]
+
+
+def cmap_keys(section: Section, prefix: str = "") -> dict[str, Setting]:
+    """Return the settings by their names in corosync's database, such as `totem.token` and `nodelist.node.0.name`."""
+    keys = {prefix + key: setting for key, setting in section.settings.items()}
+    for name in dict.fromkeys(inner.name for inner in section.sections):
+        if prefix + name == "nodelist.node":
+            for position, node in enumerate(section.all(name)):
+                keys |= cmap_keys(node, f"nodelist.node.{position}.")
+        else:
+            keys |= cmap_keys(section.merged(name), f"{prefix}{name}.")
+    return keys
 
 
 def _read(line: str, number: int, open_sections: list[Section]) -> None:

@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A node's members, votes and timings on either cluster layer, as one HaCf.
+
+On heartbeat that is ha.cf. On corosync, ha.cf is optional and corosync.conf fills in the rest: deadtime is
+token + consensus, and a quorum device counts as a tie-breaker that may take its sync_timeout.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from ha.heartbeat.io import config
+from ha.heartbeat.model.ha_cf import HaCf, HaCfError, Times
+from ha.heartbeat.model.ha_cf_parser import parse
+from ha.rmd.io.mode import cluster_layer, layer_in_use, node_name_at_start
+from ha.root import Root
+from ha.saved_text import ConfigError
+
+if TYPE_CHECKING:
+    from ha.corosync.model.settings import Settings
+
+COROSYNC_HA_CF = "cluster_layer corosync\n"
+"""What a missing ha.cf stands for on corosync."""
+
+
+def load(root: Root) -> HaCf:
+    """Read and validate the node's configuration. Raises HaCfError with file and line."""
+    if cluster_layer(root) == "heartbeat":
+        return config.load(root)
+    ha_cf = config.read(root) if os.path.lexists(root.ha_cf) else parse(COROSYNC_HA_CF, str(root.ha_cf))
+    from ha.corosync.io import conf  # a node on heartbeat does not load ha.corosync
+
+    try:
+        return on_corosync(ha_cf, conf.load(root))
+    except ConfigError as error:
+        raise HaCfError(tuple(str(error).split("\n"))) from error
+
+
+def load_as_member(root: Root) -> HaCf:
+    """Like `load`, and check that the configuration names this node or lets it join."""
+    ha_cf = load(root)
+    check_membership(root, ha_cf)
+    return ha_cf
+
+
+def check_membership(root: Root, ha_cf: HaCf) -> None:
+    """Raise HaCfError unless the configuration names this node or lets it join."""
+    if ha_cf.cluster_layer == "heartbeat":
+        config.check_membership(root, ha_cf)
+    elif (node := node_name(root)) not in ha_cf.nodes:
+        raise HaCfError((f"{root.corosync_conf}: this node, {node!r}, is no longer in the node list: add it again",))
+
+
+def node_name(root: Root) -> str:
+    """Return the node's name, whether or not it runs. Raises RootError, and HaCfError if corosync.conf lacks it."""
+    if layer_in_use(root) is not None or cluster_layer(root) == "heartbeat":
+        return root.node_name()
+    try:
+        return node_name_at_start(root)
+    except ConfigError as error:
+        raise HaCfError(tuple(str(error).split("\n"))) from error
+
+
+def on_corosync(ha_cf: HaCf, settings: Settings) -> HaCf:
+    """Return `ha_cf` with corosync's nodes and timings."""
+    times = Times(
+        keepalive_ms=max(1, settings.token_ms // 5),
+        warntime_ms=settings.token_ms * 3 // 4,  # corosync's token_warning
+        deadtime_ms=settings.deadtime_ms,
+        initdead_ms=max(ha_cf.initdead_ms, settings.deadtime_ms),
+    )
+    return replace(
+        ha_cf,
+        cluster_layer="corosync",
+        cluster=settings.cluster or ha_cf.cluster,
+        nodes=tuple(settings.votes()),
+        weights={name: votes for name, votes in settings.votes().items() if votes != 1},
+        node_ids={name: node_id for node_id, name in settings.names().items()},
+        times=times,
+        tie_breaker=None,
+        quorum_device_wait_ms=None if settings.device is None else settings.device_wait_ms,
+    )

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Keeps a running node on the cluster layer that it started on, and checks that its configuration fits that layer."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping
+
+from ha import whole_file
+from ha.directives import ConfigError
+from ha.rmd.io.mode import LAYER_IN_USE, cluster_layer, configured_layer, layer_in_use, node_name_at_start
+from ha.rmd.io.pidfile import holder
+from ha.rmd.model import worker_function
+from ha.root import Root, shipped
+
+_PACKAGES = {"heartbeat": ("ha.heartbeat.", "ha.ccm."), "corosync": ("ha.corosync.",)}
+"""The packages with the entry points of each cluster layer."""
+
+
+def record_layer(root: Root) -> None:
+    """Record the node's cluster layer until `forget_layer`. Raises OSError."""
+    whole_file.replace(root.run_dir / LAYER_IN_USE, f"{cluster_layer(root)}\n".encode(), mode=0o644, durable=False)
+
+
+def forget_layer(root: Root) -> None:
+    with contextlib.suppress(OSError):  # preparing the run directory reports why it is unusable
+        (root.run_dir / LAYER_IN_USE).unlink()
+
+
+def check_layer(root: Root) -> None:
+    """Raise ConfigError if the files name another layer than the running node uses, or corosync.conf lacks the node."""
+    configured = configured_layer(root)
+    if holder(root.run_dir / "rmd.pid") is None:
+        if configured == "corosync":
+            node_name_at_start(root)
+        return
+    running = layer_in_use(root) or "heartbeat"  # release 0.1.0 records none
+    if configured != running:
+        raise ConfigError(
+            f"{root.ha_cf}: this node runs on {running}, and a reload cannot move it to {configured}: restore the "
+            "file, or stop every node and then start them again"
+        )
+
+
+def check_entry_points(root: Root, commands: Mapping[str, str]) -> None:
+    """Raise ConfigError if a stanza, given by its name and command, starts a worker of the other cluster layer."""
+    layer = cluster_layer(root)
+    other = "heartbeat" if layer == "corosync" else "corosync"
+    for name, command in commands.items():
+        function = worker_function(command)
+        if function is not None and function.module.startswith(_PACKAGES[other]):
+            source = shipped("supervisor.d") / ("corosync" if layer == "corosync" else "")
+            raise ConfigError(
+                f"{root.supervisor_dir}: the stanza {name} runs {command}, but this node's cluster layer is {layer}: "
+                f"copy 030-heartbeat.conf and 040-ccm.conf from {source}, or write `cluster_layer {other}` in ha.cf"
+            )
