@@ -13,7 +13,7 @@ The simulated world, from the bottom up:
 What runs in it:
 
   stack, adapters        the production cores, and fakes of their I/O adapters
-  rings                  a second cluster layer below the same cores (docs/internals/cluster-layer.md)
+  rings                  a simulated corosync, below the production cores of `ha.corosync`
   guarantees             checkers of the guarantees
   constraints            checkers of ordering and colocation constraints
 
@@ -22,12 +22,12 @@ What drives it:
   cluster                an operator's actions: power off, partition, configure, wait until idle
   scenario               scripted tests with recorded traces; `configuration` reads their crm shell syntax
   swarm, plan            random clusters under random faults, by seed
-  faults, administrators, closed_ports, disaster, targeted_faults    the swarm's fault injectors
+  faults, administrators, closed_ports, corosync_faults, disaster, targeted_faults    the swarm's fault injectors
   replay                 replays recordings of real workers
 
 Rules:
 
-* Nothing here makes decisions for the cluster, except `rings` about membership.
+* Nothing here makes decisions for the cluster, except `rings`, which decides what corosync does.
 * There are no real clocks, threads or sockets, and all random numbers come from `Environment.chance`.
 * Each fake states which real component it replaces, and what it omits.
 """

@@ -20,7 +20,7 @@ from pathlib import Path
 from ha.recording import RecordingError, read
 from ha.sim.replay import replay
 from ha.sim.scenario import Scenario, ScenarioError, printed
-from ha.sim.stack import CLUSTER_LAYERS, build_recorded, make_world, swarm_configuration
+from ha.sim.stack import CLUSTER_LAYERS, build_recorded, make_world, make_world_on, swarm_configuration
 from ha.sim.swarm import Result, Swarm
 
 EXIT_OK = 0
@@ -114,23 +114,28 @@ def replay_seed(options: argparse.Namespace) -> int:
 
 
 def scenario(options: argparse.Namespace) -> int:
+    """Run scenario files. On another cluster layer than their own, only expectations and guarantees are checked."""
     status = EXIT_OK
     for path in options.files:
+        run = Scenario(partial(make_world_on, options.layer) if options.layer else make_world, path.parent)
         try:
-            outcome = Scenario(make_world, path.parent).run(path.read_text(encoding="utf-8"))
+            outcome = run.run(path.read_text(encoding="utf-8"))
         except OSError as error:
             print(f"{path}: {error.strerror}", file=sys.stderr)
             return EXIT_NO_INPUT
         except ScenarioError as error:
+            if options.show:
+                print(*run.trace, sep="\n")
             print(f"{path}: {error}", file=sys.stderr)
             return EXIT_DATA
+        differences = [] if options.update or options.layer else outcome.differences
         if options.update:
             path.write_text(printed(outcome.blocks), encoding="utf-8")
-        elif outcome.differences:
+        elif differences:
             status = EXIT_BROKEN
         if options.show:
             print(printed(outcome.blocks))
-        for difference in [] if options.update else outcome.differences:
+        for difference in differences:
             print(f"{path}: {difference}")
     return status
 
@@ -174,7 +179,9 @@ def parser() -> argparse.ArgumentParser:
     command.set_defaults(run=replay_seed)
     command = commands.add_parser("scenario", help="run scenario files, and compare their traces")
     command.add_argument("files", type=Path, nargs="+", metavar="FILE")
-    command.add_argument("--update", action="store_true", help="rewrite the trace in the file")
+    mode = command.add_mutually_exclusive_group()
+    mode.add_argument("--update", action="store_true", help="rewrite the trace in the file")
+    mode.add_argument("--ground", dest="layer", choices=CLUSTER_LAYERS, help="use this cluster layer; ignore the trace")
     command.add_argument("--show", action="store_true", help="print the file with the trace as it is now")
     command.set_defaults(run=scenario)
     command = commands.add_parser("recording", help="replay recordings of real workers (HA_RECORD)")

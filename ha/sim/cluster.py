@@ -72,10 +72,10 @@ class Cluster:
 
     # Faults ----------------------------------------------------------------------------------------------------------
 
-    def start(self, names: Iterable[str]) -> None:
+    def start(self, names: Iterable[str], *, starts_workers: bool = True) -> None:
         for name in names:
             self.node(name).is_held_off = False
-            self.node(name).power_on()
+            self.node(name).power_on(starts_workers=starts_workers)
 
     def start_workers(self, name: str) -> None:
         """Start the cluster software on a machine that is on, like `systemctl start`."""

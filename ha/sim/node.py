@@ -18,6 +18,9 @@ BOOT_US = 20_000_000
 
 
 class NodeHooks(ProcessHooks, Protocol):
+    def powered_on(self, name: str) -> None:
+        """Report that the node of this name has booted, before its workers start."""
+
     def powered_off(self, name: str) -> None:
         """Report that the node of this name has lost power."""
 
@@ -50,7 +53,7 @@ class Node:
     def _new_supervisor(self) -> Supervisor:
         return Supervisor(self._env, self.host, self._table, self._installation, self.power_cycle)
 
-    def power_on(self) -> None:
+    def power_on(self, *, starts_workers: bool = True) -> None:
         """Switch the machine on and start the cluster software, without the delay of a boot."""
         if self.powered or self.is_held_off:
             return
@@ -59,7 +62,9 @@ class Node:
         self.clock.booted_us = self._env.agenda.now_us
         self.supervisor = self._new_supervisor()
         self._env.log(self.name, "power", "on")
-        self.supervisor.start()
+        self._hooks.powered_on(self.name)
+        if starts_workers:
+            self.supervisor.start()
 
     def power_off(self, why: str) -> None:
         """Cut the power: processes, resources, memory and unsynced data are lost in the same instant."""

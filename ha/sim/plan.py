@@ -11,7 +11,7 @@ from random import Random
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.sim import closed_ports, targeted_faults
+from ha.sim import closed_ports, corosync_faults, targeted_faults
 from ha.sim.administrators import ADMINISTRATORS, RESTARTS, WITH_FENCING, fail_during_migration
 from ha.sim.faults import (
     EVERYTHING,
@@ -167,15 +167,24 @@ class Plan(Struct, frozen=True):
 
     layer: str = "heartbeat"
 
+    qdevice: bool = False
+    """On corosync: the cluster has a quorum device."""
+
     @property
     def injectors(self) -> tuple[FaultInjector, ...]:
-        return self._of_its_kind() + RESTARTS * 3 * self.restarts + self._with_closed_ports() * self.ucast
+        more = RESTARTS * 3 * self.restarts + self._with_closed_ports() * self.ucast
+        return self._of_its_kind() + more + self._of_corosync()
 
     @property
     def partitioner(self) -> FaultInjector:
         if self.blocking:
             return targeted_faults.partition_during_blocking_failure
         return targeted_faults.partition_dc_during_change if self.unconfirmed else targeted_faults.begin_long_partition
+
+    def _of_corosync(self) -> tuple[FaultInjector, ...]:
+        if self.layer == "heartbeat" or self.profile == "workers":
+            return ()
+        return corosync_faults.DAEMONS * 2 + (corosync_faults.QDEVICE + TIE_BREAKERS["register"]) * self.qdevice
 
     def _with_closed_ports(self) -> tuple[FaultInjector, ...]:
         if self.profile == "workers":
@@ -206,6 +215,7 @@ class Plan(Struct, frozen=True):
         return {
             "media": str(self.media), "profile": self.times, "older": f"n{self.older}",
             "tie_breaker": self.tie_breaker, "detector": self.detector, "ground": self.layer,
+            **({"qdevice": "yes"} if self.qdevice else {}),
             **({"watchdog": str(self.watchdog_ms)} if self.watchdog_ms else {}),
             **({"medium": "ucast"} if self.ucast else {}),
             **({"disks": "lazy"} if self.long_partition else {}),
@@ -214,11 +224,14 @@ class Plan(Struct, frozen=True):
 
 
 def plan(seed: int, layer: str = "heartbeat") -> Plan:
-    """Return the plan of this seed. For another cluster layer than the default, unsupported features are removed."""
+    """Return the plan of this seed. On corosync it lacks heartbeat's features, and a qdevice is the tie-breaker."""
     drawn = _drawn(seed)
     if layer == drawn.layer:
         return drawn
-    return replace(drawn, layer=layer, tie_breaker="", newcomers=0, disaster=False, detector="fixed", ucast=False)
+    return replace(
+        drawn, layer=layer, qdevice=bool(drawn.tie_breaker), tie_breaker="", newcomers=0, disaster=False,
+        detector="fixed", ucast=False,
+    )  # fmt: skip
 
 
 def _drawn(seed: int) -> Plan:

@@ -14,6 +14,7 @@ Rules:
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from typing import Any, Protocol
 
 from ha.heartbeat.msg import Deliver
@@ -104,6 +105,8 @@ class Process:
         self.steps = 0
         self.crash_after: int | None = None
         """If set, the process dies after it has carried out this many more effects."""
+        self.at_exit: list[Callable[[], None]] = []
+        """Called when the process dies. Fake adapters close their connections with it."""
         self.connections: dict[str, Connection] = {}
         self.programs: dict[Client, ConnectedProgram] = {}
         self.unsent: dict[str, deque[bytes]] = {}
@@ -138,6 +141,8 @@ class Process:
         for program in self.programs.values():
             program.lose()
         self.programs.clear()
+        for close in self.at_exit:
+            close()
 
     def freeze(self) -> None:
         """Suspend the process, like SIGSTOP."""

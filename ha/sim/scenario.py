@@ -38,6 +38,7 @@ from ha.sim.host import Slowness
 from ha.sim.power import SwitchFault
 from ha.sim.programs import Program
 from ha.sim.register import Register
+from ha.sim.rings.service import corosync_of
 from ha.sim.world import Stack, Violation, World
 
 DIVIDER = "----"
@@ -154,6 +155,11 @@ class Scenario:
     def world(self) -> World:
         return self.cluster.world
 
+    @property
+    def trace(self) -> list[str]:
+        """The whole trace so far, with its info and debug lines."""
+        return [str(line) for line in self.world.trace] if self._cluster else []
+
     def run(self, text: str) -> Outcome:
         blocks = parse(text)
         for block in blocks:
@@ -228,7 +234,7 @@ def _cluster(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario._cluster = Cluster(scenario.make_world(names, options, seed))
 
 
-@verb(r"start (?P<nodes>[\w ]+)")
+@verb(r"start (?!.* corosync$)(?P<nodes>[\w ]+)")
 def _start(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.start(_names(match["nodes"]))
 
@@ -373,7 +379,7 @@ def _loss(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.world.network.quality.loss = float(match["share"]) / 100
 
 
-@verb(r"(?P<what>kill|restart|freeze|thaw) (?P<node>\w+) (?P<worker>\w+)")
+@verb(r"(?P<what>kill|restart|freeze|thaw) (?P<node>\w+) (?!corosync$)(?P<worker>\w+)")
 def _signal(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     getattr(scenario.cluster, match["what"])(match["node"], match["worker"])
 
@@ -397,6 +403,32 @@ def _crash(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 @verb(r"clock of (?P<node>\w+) is off by (?P<skew>-?\d+) s")
 def _skew(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.node(match["node"]).set_clock(int(match["skew"]) * 1000)
+
+
+# Corosync ------------------------------------------------------------------------------------------------------------
+
+
+@verb(r"(?P<what>kill|stop|start|restart|freeze|thaw|ask to stop) (?P<node>\w+) corosync")
+def _signal_corosync(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    for action in ("stop", "start") if match["what"] == "restart" else (match["what"].replace(" ", "_"),):
+        getattr(corosync_of(scenario.world), action)(match["node"])
+
+
+@verb(r"boot (?P<nodes>[\w ]+) without workers")
+def _boot_without_workers(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    scenario.cluster.start(_names(match["nodes"]), starts_workers=False)
+
+
+@verb(r"qnetd is (?:reachable|unreachable for (?P<nodes>[\w ]+))")
+def _cut_off_qnetd(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    scenario.world.register.unreachable = {scenario.cluster.node(name).name for name in _names(match["nodes"] or "")}
+
+
+@verb(r"expect corosync (?P<verdict>with|without) quorum on (?P<nodes>[\w ]+)")
+def _expect_corosync_quorum(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    for name in _names(match["nodes"]):
+        if corosync_of(scenario.world).is_quorate(name) != (match["verdict"] == "with"):
+            raise ScenarioError(f"corosync on {name} is not {match['verdict']} quorum")
 
 
 # Agents and fence devices --------------------------------------------------------------------------------------------

@@ -16,19 +16,20 @@ import ha.pe.core
 import ha.stonith.core
 import ha.te.core
 from ha.ccm.msg import MembershipEvent, Synchronized, View
+from ha.corosync.model import settings as corosync_conf
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat import core as heartbeat_core
 from ha.heartbeat.model import AuthKeys, HaCf, parse, parse_authkeys
 from ha.heartbeat.model.api import ApiHangUp, ApiSend
 from ha.machine import Client, Effect, Event, Instant, Local, Machine, Members, Outbox, Received
 from ha.recording import Header, RecordingError
-from ha.sim import rings
 from ha.sim.adapters import cib, lrm, pe, register, stonith
 from ha.sim.administrators import LIVE
 from ha.sim.configuration import ConfigurationError
 from ha.sim.guarantees import all_checkers
 from ha.sim.network import PING_ADDRESS, ucast_lines
 from ha.sim.plan import REPLICA, Plan
+from ha.sim.rings import service as corosync
 from ha.sim.workers import Setup, WorkerKind, Wrap
 from ha.sim.world import Service, Stack, World
 
@@ -39,8 +40,14 @@ KEYS = f"auth 1\n1 chacha20-poly1305 {bytes(range(32)).hex()}\n"
 MEDIA = ("bcast eth0", "bcast eth1")
 """Two redundant media, as the manual recommends."""
 
-CLUSTER_LAYERS = ("heartbeat", "rings")
-"""The available cluster layers: the production heartbeat and ccm, or `ha.sim.rings`."""
+CLUSTER_LAYERS = ("heartbeat", "corosync", "rings")
+"""The values of the option `ground`. "rings" is an older name for corosync."""
+
+SYNC_TIMEOUT_MS = 8_000
+"""The simulated quorum device's `sync_timeout`."""
+
+HEARTBEAT_OPTIONS = ("tie_breaker", "listed")
+"""The options that a cluster on corosync refuses."""
 
 TIE_BREAKERS = {
     "": (),
@@ -87,11 +94,38 @@ def _ha_cf_of(nodes: tuple[str, ...], options: dict[str, str], *more: str) -> Ha
     )  # fmt: skip
 
 
+def is_on_corosync(options: dict[str, str]) -> bool:
+    return options.get("ground", CLUSTER_LAYERS[0]) != CLUSTER_LAYERS[0]
+
+
+def corosync_settings(nodes: tuple[str, ...], options: dict[str, str]) -> corosync_conf.Settings:
+    """Return corosync's settings, with token + consensus equal to the deadtime that the options give heartbeat.
+
+    `qdevice=yes` adds a quorum device. Without one, two nodes with one vote each have `two_node`, as pcs sets it.
+    """
+    config = _ha_cf_of(nodes, options)
+    listed = tuple(corosync_conf.Node(name, at, config.weights.get(name, 1)) for at, name in enumerate(nodes, start=1))
+    device = corosync_conf.Device(sync_timeout_ms=SYNC_TIMEOUT_MS) if options.get("qdevice") == "yes" else None
+    token_ms = config.deadtime_ms * 5 // 11  # consensus is 1.2 tokens
+    return corosync_conf.Settings(
+        cluster="sim", nodes=listed, token_ms=token_ms, consensus_ms=config.deadtime_ms - token_ms,
+        two_node=device is None and [node.votes for node in listed] == [1, 1], device=device,
+    )  # fmt: skip
+
+
 def _heartbeat(setup: Setup) -> Machine:
+    if is_on_corosync(setup.options):
+        from ha.corosync.core import transport
+
+        return transport.build(node=setup.node, boot_id=setup.boot_id)
     return heartbeat_core.build(node=setup.node, ha_cf=settings(setup), keys=keys(), boot_id=setup.boot_id)
 
 
 def _ccm(setup: Setup) -> Machine:
+    if is_on_corosync(setup.options):
+        from ha.corosync.core import membership
+
+        return membership.build(node=setup.node, boot_id=setup.boot_id)
     times = settings(setup)
     return ha.ccm.core.build(
         node=setup.node, nodes=times.nodes, keepalive_ms=times.keepalive_ms, deadtime_ms=times.deadtime_ms,
@@ -118,9 +152,16 @@ def _attrd(setup: Setup) -> Machine:
 
 def _crmd(setup: Setup) -> Machine:
     times = settings(setup)
+    feature_set = OLDER_FEATURE_SET if setup.options.get("older") == setup.node else FEATURE_SET
+    if is_on_corosync(setup.options):
+        conf = corosync_settings(setup.nodes, setup.options)
+        return ha.crm.core.build(
+            node=setup.node, nodes=times.nodes, deadtime_ms=conf.deadtime_ms, initdead_ms=times.initdead_ms,
+            feature_set=feature_set, has_tie_breaker=conf.device is not None, tie_breaker_wait_ms=conf.device_wait_ms,
+        )  # fmt: skip
     return ha.crm.core.build(
         node=setup.node, nodes=times.nodes, deadtime_ms=times.deadtime_ms, initdead_ms=times.initdead_ms,
-        feature_set=OLDER_FEATURE_SET if setup.options.get("older") == setup.node else FEATURE_SET,
+        feature_set=feature_set,
         has_tie_breaker=times.tie_breaker is not None, tie_breaker_wait_ms=times.tie_breaker_wait_ms,
         least_deadtime_ms=times.times.least_deadtime_ms,
     )  # fmt: skip
@@ -195,19 +236,19 @@ def make_world(names: list[str], options: dict[str, str], seed: int, wrap: Wrap 
     layer = options.get("ground", CLUSTER_LAYERS[0])
     if layer not in CLUSTER_LAYERS:
         raise ConfigurationError(f"unknown cluster layer {layer}: expected one of {', '.join(CLUSTER_LAYERS)}")
-    if layer == "rings":
-        _put_on_rings(world)
+    if is_on_corosync(options):
+        if lacking := [name for name in HEARTBEAT_OPTIONS if options.get(name)]:
+            raise ConfigurationError(f"the cluster layer corosync does not support {lacking[0]}")
+        corosync.install(world, corosync_settings(tuple(names), options), MEDIA[: int(options.get("media", "1"))])
+    elif options.get("qdevice"):
+        raise ConfigurationError("the cluster layer heartbeat does not support qdevice")
     world.watch(*all_checkers(world))
     return world
 
 
-def _put_on_rings(world: World) -> None:
-    options = world.options
-    if lacking := [name for name in ("tie_breaker", "listed") if options.get(name)]:
-        raise ConfigurationError(f"the cluster layer rings does not support {lacking[0]}")
-    config = _ha_cf_of(tuple(world.nodes), options)
-    votes = {node: config.weights.get(node, 1) for node in config.nodes}
-    rings.install(world, votes=votes, media=MEDIA[: int(options.get("media", "1"))], deadtime_ms=config.deadtime_ms)
+def make_world_on(layer: str, names: list[str], options: dict[str, str], seed: int) -> World:
+    """Build a world on this cluster layer, whichever the options name."""
+    return make_world(names, {**options, "ground": layer}, seed)
 
 
 def swarm_configuration(plan: Plan) -> list[str]:

@@ -38,6 +38,7 @@ from ha.sim.faults import (
 from ha.sim.guarantees import AgreedViews, NoRestarts, OneQuorum
 from ha.sim.plan import REPLICA, Plan, plan
 from ha.sim.programs import Program
+from ha.sim.rings.service import corosync_of
 from ha.sim.world import Violation, World
 from ha.stonith.msg import ConfirmFenced, Fenced
 
@@ -243,6 +244,8 @@ class Swarm:
             if node.powered and not node.supervisor.wanted:
                 node.power_off("it had left the cluster")
             node.power_on()
+        if self.plan.layer != "heartbeat":
+            corosync_of(self.world).repair()
 
     def _take_nodes_back(self) -> None:
         """Take all nodes out of standby and maintenance, and revert the other injected changes."""

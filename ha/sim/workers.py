@@ -6,7 +6,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from ha.machine import Machine
 from ha.sim.host import Host
@@ -49,10 +48,6 @@ class Installation:
         self.options = options
         self._nodes = nodes
         self._wrap = wrap
-
-    def replace_core(self, name: str, build: Callable[[Setup], Machine]) -> None:
-        """Build the core of this worker with another function from now on."""
-        self.kinds[name] = replace(self.kinds[name], build=build)
 
     def deadline_ms(self, name: str) -> int:
         """Return how long this worker, or rmd, may be frozen before it is killed."""

@@ -56,6 +56,7 @@ class Watcher:
     def carrying_out(self, process: Process, effect: Effect) -> None: ...
     def agent_begins(self, node: Node, call: AgentCall) -> None: ...
     def agent_ended(self, node: Node, call: AgentCall, outcome: AgentOutcome) -> None: ...
+    def powered_on(self, node: Node) -> None: ...
     def powered_off(self, node: Node) -> None: ...
 
 
@@ -74,7 +75,7 @@ class World:
         self.options = dict(options or {})
         self.misbehaviours: list[Misbehaviour] = []
         self.installation = Installation(stack.workers, names, self.options, wrap)
-        self._services = stack.services
+        self.services = dict(stack.services)
         self.nodes = {name: Node(env, self._new_host(name), self.installation, self) for name in names}
         self.network = Network(env, self.nodes)
         self.switch = PowerSwitch(env, self.nodes)
@@ -119,12 +120,16 @@ class World:
             watch(process, effect)
 
     def execute(self, process: Process, operation: str, request: object) -> None:
-        service = self._services.get(type(request))
+        service = self.services.get(type(request))
         assert service is not None, f"{process!r}: nothing serves {type(request).__qualname__}"
         service(self, process, operation, request)
 
     def transmit(self, process: Process, wire: Wire, data: bytes) -> None:
         self.network.send(self.nodes[process.host.name], wire, data)
+
+    def powered_on(self, name: str) -> None:
+        for watcher in self.watchers:
+            watcher.powered_on(self.nodes[name])
 
     def powered_off(self, name: str) -> None:
         for watcher in self.watchers:

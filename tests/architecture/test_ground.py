@@ -16,8 +16,6 @@ from tests.architecture.test_house import HOUSE
 
 ABOVE = ("cib", "attrd", "stonith", "lrm", "crm", "pe", "te")
 GROUND = {module.__name__: module for module in (ccm_msg, heartbeat_msg)}
-CARRIERS = {"Transmit", "Multicast", "Deliver"}
-"""What `ha.ipc.cluster_layer` makes of a module's Send: a ground serves them, the modules above never see them."""
 
 
 def documented() -> set[str]:
@@ -45,13 +43,11 @@ def messages_used(source: str) -> Iterator[str]:
                     yield name
 
 
-@pytest.mark.parametrize("module", [*ABOVE, "sim/rings"])
-def test_the_page_names_every_message_that_is_used_above_the_ground_or_by_the_second_one(module: str) -> None:
+@pytest.mark.parametrize("module", ABOVE)
+def test_the_page_names_every_message_that_is_used_above_the_ground(module: str) -> None:
     paths = sorted((HOUSE / "ha" / module).rglob("*.py"))
     assert paths
     used = {name for path in paths for name in messages_used(path.read_text(encoding="utf-8"))}
-    if module not in ABOVE:
-        used -= CARRIERS
     assert used - documented() == set(), "add it to the table of docs/internals/cluster-layer.md, or do without"
 
 
