@@ -108,6 +108,9 @@ class Ours(stacks.Pacemaker):
         lines.append("node " + " ".join(h.name for h in self.lab))
         host.write("/etc/ha.d/ha.cf", "\n".join(lines) + "\n")
         host.write("/etc/ha.d/authkeys", KEYS, 0o600)
+        self.install_tools(host)
+
+    def install_tools(self, host: Any) -> None:
         host.write("/usr/sbin/fence_lab", FENCE_AGENT, 0o755)
         for tool in TOOLS:
             link = host.path(f"/usr/local/sbin/{tool}")

@@ -1,0 +1,159 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The adapter that serves ha.corosync.model.api with the local corosync.
+
+Every call that waits for corosync runs in one thread of the adapter's own, in order. A frozen corosync therefore holds
+up neither the loop nor the worker's durable writes, and a connection is closed before the next is opened.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from ha.corosync.io.connection import Connection
+from ha.corosync.io.libraries import NOT_RUNNING
+from ha.corosync.model.api import (
+    Accepted,
+    AnswerShutdown,
+    Attached,
+    Callback,
+    Connect,
+    Disconnected,
+    Listen,
+    ReadLinks,
+    ReadVotes,
+    SendPieces,
+    SettingsChanged,
+    Unavailable,
+)
+from ha.corosync.model.settings import Settings
+from ha.shell import Loop
+from ha.shell.threads import Threads
+
+CLOSE_TIMEOUT_S = 0.3
+"""How long an exiting worker waits for corosync to read its last messages."""
+
+
+class Corosync:
+    requests: tuple[type, ...] = (Connect, Listen, SendPieces, ReadVotes, ReadLinks, AnswerShutdown)
+
+    def __init__(self) -> None:
+        self._attachment: Attachment | None = None
+
+    def open(self, loop: Loop) -> None:
+        self._loop = loop
+        self._thread = Threads(f"{loop.worker}-corosync", 1, loop.call_threadsafe)
+
+    def execute(self, operation: str, request: object) -> None:
+        finish = partial(self._finish, operation)
+        attachment = self._attachment
+        if isinstance(request, Connect):
+            assert attachment is None or not attachment.is_open, "already connected to corosync"
+            self._thread.run(partial(Connection, self._loop.node, request), partial(self._on_connected, operation))
+        elif attachment is None or not attachment.is_open:
+            finish(_outcome_without_corosync(request))
+        else:
+            attachment.serve(request, finish)
+
+    def close(self) -> None:
+        if self._attachment is not None and self._attachment.is_open:
+            self._attachment.close()
+        self._thread.close(CLOSE_TIMEOUT_S)
+
+    def _on_connected(self, operation: str, outcome: object) -> None:
+        if isinstance(outcome, Connection):
+            self._attachment = Attachment(self._loop, self._thread, outcome)
+            outcome = Attached(outcome.process, outcome.first_settings)
+        self._finish(operation, outcome)
+
+    def _finish(self, operation: str, outcome: object) -> None:
+        self._loop.finish(operation, Unavailable(str(outcome)) if isinstance(outcome, OSError) else outcome)
+
+
+def _outcome_without_corosync(request: object) -> object:
+    """Return the outcome of a request that the core has made before it received Disconnected."""
+    match request:
+        case Listen():
+            return (Disconnected(NOT_RUNNING),)
+        case SendPieces():
+            return Accepted(0)
+        case AnswerShutdown():
+            return None
+    return Unavailable(NOT_RUNNING)
+
+
+class Attachment:
+    """Serves the requests on one connection. It reads callbacks only for a Listen, so corosync keeps the backlog."""
+
+    def __init__(self, loop: Loop, thread: Threads, connection: Connection) -> None:
+        self.is_open = True
+        self._loop = loop
+        self._thread = thread
+        self._connection = connection
+        self._settings = connection.first_settings
+        self._is_reading_settings = False
+        self._listener: Callable[[object], None] | None = None
+        self._callbacks: list[Callback] = []
+
+    def serve(self, request: object, finish: Callable[[object], None]) -> None:
+        connection = self._connection
+        match request:
+            case Listen():
+                assert self._listener is None, "a Listen is already pending"
+                self._listener = finish
+                self._loop.watch(connection.fileno(), self._on_readable)
+                self._deliver()
+            case SendPieces(pieces):
+                refused = (count for count, piece in enumerate(pieces) if not connection.send(piece))
+                finish(Accepted(next(refused, len(pieces))))
+            case ReadVotes():
+                self._thread.run(connection.read_votes, finish)
+            case ReadLinks():
+                self._thread.run(partial(connection.read_links, self._settings), finish)
+            case AnswerShutdown(allow):
+                self._thread.run(partial(connection.answer_shutdown, allow), finish)
+            case _:
+                raise AssertionError(f"not a request to corosync: {request!r}")
+
+    def close(self) -> None:
+        self.is_open = False
+        self._loop.unwatch(self._connection.fileno())
+        self._thread.run(self._connection.close, self._on_closed)
+
+    def _on_closed(self, outcome: object) -> None:
+        assert outcome is None, outcome
+
+    def _on_readable(self) -> None:
+        if self._listener is None:
+            self._loop.unwatch(self._connection.fileno())
+            return
+        self._callbacks += self._connection.receive()
+        if self._callbacks and isinstance(self._callbacks[-1], Disconnected):
+            self.close()
+        else:
+            self._read_changed_settings()
+        self._deliver()
+
+    def _deliver(self) -> None:
+        if self._listener is not None and self._callbacks:
+            finish, self._listener = self._listener, None
+            finish(tuple(self._callbacks))
+            self._callbacks.clear()
+
+    def _read_changed_settings(self) -> None:
+        inbox = self._connection.inbox
+        if inbox.has_changed_keys and not self._is_reading_settings:
+            inbox.has_changed_keys, self._is_reading_settings = False, True
+            self._thread.run(self._connection.read_settings, self._on_settings)
+
+    def _on_settings(self, outcome: object) -> None:
+        self._is_reading_settings = False
+        if not self.is_open:
+            return
+        if not isinstance(outcome, Settings):
+            self._loop.note("error", f"keeping the previous settings after corosync's reload: {outcome}")
+        elif outcome != self._settings:
+            self._settings = outcome
+            self._callbacks.append(SettingsChanged(outcome))
+            self._deliver()
+        self._read_changed_settings()

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Checks the running corosync before a node starts, and has it admit the user of the workers.
+
+corosync admits only root and the users in its `uidgid` keys. The running corosync gets the key through cmap. A later
+one reads it from a file in uidgid.d, so the workers can reconnect without root.
+
+Source: corosync.conf(5), cmap_keys(7).
+"""
+
+from __future__ import annotations
+
+import os
+import pwd
+import sys
+from contextlib import closing
+from ctypes import byref
+from queue import Empty, SimpleQueue
+from threading import Thread
+
+from ha import whole_file
+from ha.corosync.io.cmap import Cmap, local_node_id
+from ha.corosync.io.connection import require_own_name
+from ha.corosync.io.libraries import CFG, CorosyncError, Handle
+from ha.corosync.io.structures import CfgCallbacks
+from ha.root import Root
+
+WORKERS_USER = "hacluster"
+
+ANSWER_TIMEOUT_S = 35
+"""corosync answers nothing while it waits for a quorum device, which takes up to 30 s by default."""
+
+
+def prepare(root: Root, node: str) -> None:
+    """Raise CorosyncError unless corosync runs and names this host `node`. As root, also admit the workers' user."""
+    uid = _uid_to_admit()
+    outcomes: SimpleQueue[Exception | None] = SimpleQueue()
+
+    def ask() -> None:
+        try:
+            _check_and_admit(node, uid)
+        except Exception as error:
+            outcomes.put(error)
+        else:
+            outcomes.put(None)
+
+    Thread(target=ask, daemon=True).start()
+    try:
+        error = outcomes.get(timeout=ANSWER_TIMEOUT_S)
+    except Empty:
+        raise CorosyncError(
+            f"corosync has not answered within {ANSWER_TIMEOUT_S} s, so this node cannot join the cluster. "
+            "Restart it: systemctl restart corosync"
+        ) from None
+    if error is not None:
+        raise error
+    if uid is not None:
+        _admit_after_restarts(root, uid)
+
+
+def _uid_to_admit() -> int | None:
+    """Return None without root, and without the user: the workers then run as the caller."""
+    try:
+        return pwd.getpwnam(WORKERS_USER).pw_uid if os.geteuid() == 0 else None
+    except KeyError:
+        return None
+
+
+def _check_and_admit(node: str, uid: int | None) -> None:
+    with closing(Cmap()) as cmap, closing(Handle(CFG, "initialize", byref(CfgCallbacks()))) as cfg:
+        require_own_name(node, local_node_id(cfg), cmap.settings())
+        if uid is not None:
+            cmap.admit(uid)
+
+
+def _admit_after_restarts(root: Root, uid: int) -> None:
+    """Write the file in uidgid.d. It has the user's number, because an unknown name keeps corosync from starting."""
+    path = root.corosync_conf.parent / "uidgid.d" / "heartbeat"
+    content = f"# Written by Heartbeat, whose workers run as {WORKERS_USER}.\nuidgid {{\n    uid: {uid}\n}}\n".encode()
+    try:
+        if not whole_file.exists(path) or path.read_bytes() != content:
+            path.parent.mkdir(exist_ok=True)
+            whole_file.replace(path, content, mode=0o644)
+    except OSError as error:
+        print(
+            f"cannot write {path}: {error.strerror}; after a restart of corosync, restart Heartbeat too",
+            file=sys.stderr,
+        )
