@@ -153,11 +153,15 @@ class Session:
         """Drop the waiting messages that have this address."""
         self._queue.discard(to)
 
+    def pause(self, to: int, streams: frozenset[str]) -> None:
+        """Keep the messages of these streams for one node, and resume its other streams."""
+        self._queue.pause(to, streams)
+
     def flush(self) -> None:
         """Offer corosync the next pieces."""
         if self._is_offering or self._is_backing_off:
             return
-        while self._queue and self._in_flight() < MAX_PIECES_IN_FLIGHT:
+        while self._in_flight() < MAX_PIECES_IN_FLIGHT and self._queue.has_chunks:
             self._serial = (self._serial + 1) % SERIALS
             self._unaccepted.append(encode_piece(self._serial, self._queue.take(MAX_PIECE_BYTES - PIECE_HEADER.size)))
         if self._unaccepted:

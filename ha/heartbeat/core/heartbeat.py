@@ -91,7 +91,7 @@ class Heartbeat:
         self.notifier = notifier = Notifier(context, self.api)
         self.pings = Pings(context, ping_nodes, notifier.ping_changed)
         reports = FailureReports()
-        self.inquiries = Inquiries(context, peers, sender, reports)
+        self.inquiries = Inquiries(context, node, reports, sender.send_to_heartbeat)
         self.liveness = liveness = Liveness(context, peers, sender, notifier, self.punctuality, self.probes, reports)
         self.node_list = NodeList(context, peers, liveness, notifier)
         self.own_node = OwnNode(context, peers, notifier, self.probes, self.run_records)
@@ -276,7 +276,9 @@ class Heartbeat:
             strangers = Strangers(unopened=self.reception.recent_auth_failures(), deleted=deleted)
             self.context.reply(client, strangers)
         elif isinstance(message, GetAccusations):
-            self.inquiries.ask(client, message.node, {line.node: line.state for line in self._node_lines()})
+            known = {line.node: line.state for line in self._node_lines()}
+            peers = [peer.name for peer in self.peers.nodes.values() if peer.alive and peer.ours]
+            self.inquiries.ask(client, message.node, known, peers, self.context.transmitter.wall_offset_ms)
         elif isinstance(message, ApiFrame) and self.began:
             self.api.on_message(client, message.data)
         else:

@@ -7,18 +7,15 @@ can learn afterwards why it was declared dead.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from msgspec import Struct
 
-from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.failure_reports import FailureReports
-from ha.heartbeat.core.modules import HEARTBEAT
-from ha.heartbeat.core.nodes import Node
-from ha.heartbeat.core.peers import Peers
-from ha.heartbeat.core.sender import Sender
-from ha.heartbeat.model.stream import Frame
+from ha.heartbeat.core.throttle import Throttle
 from ha.heartbeat.msg import AccusationLine, Accusations, Inquiry, InquiryAnswer, NodeState
 from ha.ipc.codec import CodecError, decode, encode
-from ha.machine import Client
+from ha.machine import Client, Outbox
 
 TIMER = "inquiry"
 ANSWER_TIMEOUT_MS = 1_000
@@ -37,49 +34,46 @@ class PendingInquiry(Struct):
 
 
 class Inquiries:
-    def __init__(self, context: Context, peers: Peers, sender: Sender, failure_reports: FailureReports) -> None:
-        self.context = context
-        self.peers = peers
-        self.sender = sender
-        self.failure_reports = failure_reports
+    def __init__(self, outbox: Outbox, own: str, reports: FailureReports, send: Callable[[str, bytes], None]) -> None:
+        """`send` passes an encoded message to the heartbeat worker of the named node."""
+        self.outbox = outbox
+        self.throttle = Throttle(outbox)
+        self.own = own
+        self.failure_reports = reports
+        self.send = send
         self.open: dict[int, PendingInquiry] = {}
         self.serial = 0
 
-    def ask(self, client: Client, node: str, known: dict[str, NodeState]) -> None:
+    def ask(
+        self, client: Client, node: str, known: dict[str, NodeState], peers: list[str], wall_offset_ms: int
+    ) -> None:
         """Request the peers' failure reports about `node`. The client gets its reply when all have answered or time is
         up.
         """
-        lines = self.failure_reports.about(node, self.context.transmitter.wall_offset_ms)
-        others = [peer for peer in self.peers.nodes.values() if peer.alive and peer.ours]
+        lines = self.failure_reports.about(node, wall_offset_ms)
         self.serial += 1
-        self.open[self.serial] = PendingInquiry(client, node, {peer.name for peer in others}, lines, known)
+        self.open[self.serial] = PendingInquiry(client, node, set(peers), lines, known)
         body = encode(Inquiry(serial=self.serial, node=node))
-        for peer in others:
-            self.sender.submit(peer, Frame("message", HEARTBEAT, HEARTBEAT, body))
-        self.context.wake_by(f"{TIMER}:{self.serial}", self.context.now + ANSWER_TIMEOUT_MS)
+        for peer in peers:
+            self.send(peer, body)
+        self.outbox.arm_in(f"{TIMER}:{self.serial}", ANSWER_TIMEOUT_MS)
         self._conclude(self.serial)
         while len(self.open) > MAX_INQUIRIES:
             self.finish(next(iter(self.open)))
 
-    def on_frame(self, node: Node, frame: Frame) -> None:
+    def on_message(self, peer: str, body: bytes, wall_offset_ms: int) -> None:
         """Handle a peer heartbeat's request for failure reports, or its answer to ours."""
         try:
-            message = decode(frame.body)
+            message = decode(body)
         except CodecError as error:
-            self.context.log_throttled(
-                f"inquiry {node.name}", "warning", f"invalid message from the heartbeat of {node.name}: {error}"
-            )
+            self.throttle.log(peer, "warning", f"invalid message from the heartbeat of {peer}: {error}")
             return
         if isinstance(message, Inquiry):
-            lines = self._own_about(message.node)
-            body = encode(InquiryAnswer(serial=message.serial, lines=lines))
-            self.sender.submit(node, Frame("message", HEARTBEAT, HEARTBEAT, body))
+            lines = self.failure_reports.about(message.node, wall_offset_ms)
+            own = [line for line in lines if line.accuser == self.own][-MAX_LINES:]
+            self.send(peer, encode(InquiryAnswer(serial=message.serial, lines=own)))
         elif isinstance(message, InquiryAnswer) and message.serial in self.open:
-            self._on_answer(node.name, message)
-
-    def _own_about(self, node: str) -> list[AccusationLine]:
-        lines = self.failure_reports.about(node, self.context.transmitter.wall_offset_ms)
-        return [line for line in lines if line.accuser == self.context.node][-MAX_LINES:]
+            self._on_answer(peer, message)
 
     def _on_answer(self, accuser: str, answer: InquiryAnswer) -> None:
         """Add a peer's detailed reports to the pending request, replacing those derived from its status packets."""
@@ -97,8 +91,7 @@ class Inquiries:
     def finish(self, serial: int) -> None:
         """Reply to the client with the reports collected so far, and name the nodes that have not answered."""
         inquiry = self.open.pop(serial, None)
-        self.context.fired(f"{TIMER}:{serial}")
         if inquiry is not None:
             lines = sorted(inquiry.lines, key=lambda line: line.at_ms)
             answer = Accusations(lines=lines, known=inquiry.known, silent=sorted(inquiry.awaited))
-            self.context.reply(inquiry.client, answer)
+            self.outbox.reply(inquiry.client, answer)

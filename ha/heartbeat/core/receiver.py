@@ -77,7 +77,7 @@ class Receiver:
             self.api.deliver(frame)  # never held: unlike a worker, a program may never come
         elif frame.kind == "message" and frame.to_module == HEARTBEAT:
             if frame.from_module == HEARTBEAT:  # remote workers may not address heartbeat itself
-                self.inquiries.on_frame(node, frame)
+                self.inquiries.on_message(node.name, frame.body, context.transmitter.wall_offset_ms)
         elif frame.kind == "message":
             message = Deliver(from_node=node.name, from_module=frame.from_module, body=frame.body)
             context.modules.deliver(frame.to_module, message)

@@ -30,6 +30,9 @@ class Sender:
         if not node.association.outgoing.holds_back(frame.from_module):
             self.flush(node)
 
+    def send_to_heartbeat(self, name: str, body: bytes) -> None:
+        self.submit(self.peers.nodes[name], Frame("message", HEARTBEAT, HEARTBEAT, body))
+
     def submit_to_all(self, frame: Frame) -> None:
         """Queue a frame for every peer whose association is established or being established."""
         for node in self.peers.nodes.values():
