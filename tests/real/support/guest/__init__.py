@@ -4,6 +4,7 @@
     machine      finds what is needed (HA_TEST_KERNEL: an unpacked linux-image package), runs it, records its output
     initramfs    what its kernel starts from: a script over the host's files, read-only or under a layer of memory, with
                  a network or with systemd as pid 1
+    pair         two guests with a shared disk, a network between them and a power switch
     limits       tests that run inside        patient_rmd    rmd for a guest that has to be slow
 
 Needs no privileges. Uses KVM where that works, else emulation, which is at least ten times slower than the host.

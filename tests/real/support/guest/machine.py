@@ -182,6 +182,11 @@ class Guest:
         """Return True if the guest powered itself off. A watchdog reset prints no message."""
         return any("reboot: Power down" in line for line in self.console)
 
+    def cut_power(self) -> None:
+        """End the guest without any shutdown, and return when it can no longer write."""
+        self._qemu.terminate()  # `timeout` forwards the signal
+        self.await_end()
+
     def await_end(self) -> float:
         """Wait until the guest powers off or its watchdog resets it."""
         self._reader.join()
@@ -223,8 +228,7 @@ def running(folder: Path, script: str, plan: Plan) -> Iterator[Guest]:
         try:
             yield guest
         finally:
-            qemu.terminate()  # `timeout` forwards the signal
-            guest.await_end()
+            guest.cut_power()
 
 
 def run(folder: Path, script: str, plan: Plan) -> Guest:
