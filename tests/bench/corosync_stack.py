@@ -62,6 +62,12 @@ class OursOnCorosync(lab_stack.Ours):
         self.start_corosync(host)
         self.start_manager(host)
 
+    def start_corosync(self, host: Any) -> None:
+        """Start corosync and wait until it answers, as its unit does."""
+        super().start_corosync(host)
+        ask = ["corosync-cmapctl", "-g", "totem.version"]
+        wait_until(lambda: host.run(ask, check=False).returncode == 0, 60, every=0.1, what="corosync answers")
+
     def start_manager(self, host: Any) -> None:
         super().start(host)
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 import os
 import pwd
 import sys
+import time
 from contextlib import closing
 from ctypes import byref
 from queue import Empty, SimpleQueue
@@ -20,11 +21,15 @@ from threading import Thread
 from ha import whole_file
 from ha.corosync.io.cmap import Cmap, local_node_id
 from ha.corosync.io.connection import require_own_name
-from ha.corosync.io.libraries import CFG, CorosyncError, Handle
+from ha.corosync.io.libraries import CFG, CorosyncError, Handle, NotRunning
 from ha.corosync.io.structures import CfgCallbacks
 from ha.root import Root
 
 WORKERS_USER = "hacluster"
+
+START_TIMEOUT_S = 5
+START_RETRY_S = 0.05
+"""Outside systemd, the command `corosync` returns before the daemon accepts connections."""
 
 ANSWER_TIMEOUT_S = 35
 """corosync answers nothing while it waits for a quorum device, which takes up to 30 s by default."""
@@ -65,8 +70,19 @@ def _uid_to_admit() -> int | None:
         return None
 
 
+def _wait_for_cmap() -> Cmap:
+    deadline = time.monotonic() + START_TIMEOUT_S
+    while True:
+        try:
+            return Cmap()
+        except NotRunning:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(START_RETRY_S)
+
+
 def _check_and_admit(node: str, uid: int | None) -> None:
-    with closing(Cmap()) as cmap, closing(Handle(CFG, "initialize", byref(CfgCallbacks()))) as cfg:
+    with closing(_wait_for_cmap()) as cmap, closing(Handle(CFG, "initialize", byref(CfgCallbacks()))) as cfg:
         require_own_name(node, local_node_id(cfg), cmap.settings())
         if uid is not None:
             cmap.admit(uid)

@@ -34,6 +34,11 @@ class CorosyncError(OSError):
     """corosync cannot be used. The text has the cause and the remedy."""
 
 
+class NotRunning(CorosyncError):
+    def __init__(self) -> None:
+        super().__init__(NOT_RUNNING)
+
+
 class Service(Struct, frozen=True):
     """One of corosync's services, and its client library."""
 
@@ -75,7 +80,7 @@ def require(services: tuple[Service, ...] = SERVICES) -> None:
 def error_for(function: str, result: int) -> CorosyncError:
     """Return the error for a function's result other than OK."""
     if result == GONE:
-        return CorosyncError(NOT_RUNNING)
+        return NotRunning()
     if result == NO_ACCESS:
         return CorosyncError(
             f"corosync denies access to user id {os.geteuid()}, so this node cannot be in the cluster. "
