@@ -196,14 +196,14 @@ def test_a_worker_reconnects_to_a_restarted_corosync_without_root_and_leaks_noth
 @pytest.mark.parametrize("allow", [False, True])
 def test_the_answer_decides_whether_corosync_shuts_down(n1, client, allow):
     member = client(n1).join(follows_quorum=True)
-    n1.spawn(["sh", "-c", "corosync-cfgtool -H; echo $? > /run/new; mv /run/new /run/status"])
+    n1.spawn(["sh", "-c", "corosync-cfgtool -H > /run/new 2>&1; mv /run/new /run/status"])
     member.any(ShutdownRequested)
     assert member.ask(AnswerShutdown(allow)) is None
     wait_for(n1.path("/run/status").exists, "corosync-cfgtool ends")
     if allow:
         member.any(Disconnected)
     else:
-        assert n1.read("/run/status") != "0\n"
+        assert "Could not shutdown" in n1.read("/run/status")
         assert member.ask(ReadVotes()).total == 1
 
 

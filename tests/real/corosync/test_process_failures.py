@@ -19,7 +19,20 @@ pytestmark = [
 ]
 
 RESOURCE = "service"
-WORKERS = ("heartbeat", "ccm", "cib", "stonithd", "lrmd", "attrd", "crmd", "pengine", "tengine", "logd", "apphbd", "rmd")
+WORKERS = (
+    "heartbeat",
+    "ccm",
+    "cib",
+    "stonithd",
+    "lrmd",
+    "attrd",
+    "crmd",
+    "pengine",
+    "tengine",
+    "logd",
+    "apphbd",
+    "rmd",
+)
 
 
 class Cluster:
@@ -95,7 +108,7 @@ def test_a_failed_worker_changes_no_membership_and_restarts_no_resource(cluster,
 def test_corosync_does_not_shut_down_under_a_running_resource(cluster):
     home = cluster.settle("other")
     since = now()
-    assert home.run("corosync-cfgtool -H", check=False).returncode != 0
+    assert "Could not shutdown" in home.run("corosync-cfgtool -H 2>&1", check=False).stdout
     cluster.stack.wait_ready()
     assert home.processes("corosync")
     assert cluster.lab.events(since) == []
