@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -19,9 +20,10 @@ from ha.cli.render.terminal import warn
 from ha.client import configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.setup import plan
+from ha.client.setup import corosync, plan
 from ha.client.setup.invitation import (
     MAX_TEXT_BYTES,
+    Content,
     Invitation,
     InvitationError,
     invite,
@@ -30,27 +32,35 @@ from ha.client.setup.invitation import (
 )
 from ha.client.setup.keys import HEADER, new_keys
 from ha.client.setup.own import adapt, adapt_to_newcomer, interface_of
-from ha.client.setup.placing import NewFile, PlacingError, in_the_way, place
+from ha.client.setup.placing import NewFile, PlacingError, in_the_way, place, place_instead
 from ha.client.setup.plan import Node, PlanError
 from ha.client.setup.virtualization import virtual_platform
 from ha.config.cluster_findings import fences
+from ha.corosync.io import conf as corosync_conf
 from ha.heartbeat.io import cut_keys, host_names
-from ha.heartbeat.io.config import load, load_authkeys
+from ha.heartbeat.io.config import load_authkeys
 from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.authkeys import AuthKeysError, render
 from ha.heartbeat.model.ha_cf import PROFILES, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
+from ha.node_config import COROSYNC_HA_CF, load
 from ha.pe.view import view_of
 from ha.rmd.io.directories import DirectoryError, cluster_owner, prepare
+from ha.rmd.io.pidfile import holder
 from ha.root import Root, RootError
 from ha.saved_text import ConfigError, decoded
 from ha.whole_file import read_text
 
 SSH_TIMEOUT_S = 60
+START = "ha config check && systemctl enable --now heartbeat"
+START_ON_COROSYNC = f"systemctl enable corosync && systemctl restart corosync && {START}"
+"""Debian starts corosync with its example file at installation, so it needs a restart."""
+_ADD_TO_COROSYNC = "list a new node in corosync.conf on every node, run `corosync-cfgtool -R`, and then join"
 
 _root = click.option("--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own).")
 _self = click.option("--self", "self_name", metavar="NAME", help="This node's name (default: `uname -n`).")
 _dry = click.option("--dry-run", is_flag=True, help="Show the files, write nothing.")
+_force = click.option("--force", is_flag=True, help="On corosync: replace this node's files, keeping them as NAME.old.")
 
 
 class Failed(Exception):
@@ -84,7 +94,8 @@ def cluster() -> None:
         on the others:      ha cluster join invitation              (shows a fingerprint to compare)
     On every node:          systemctl enable --now heartbeat
 
-    init and join never overwrite a file.
+    For a cluster on corosync, add --layer corosync to init. Without --force, init and join replace no file but
+    Debian's example corosync.conf.
     """
 
 
@@ -95,13 +106,16 @@ cluster.add_command(stop)
 @cluster.command(epilog=examples(
     "ha cluster init web --node alpha=192.0.2.11 --node beta=192.0.2.12",
     "ha cluster init web --node alpha=192.0.2.11 --node beta=192.0.2.12 --profile vm --cib cluster.yaml",
+    "ha cluster init web --node alpha=192.0.2.11 --node beta=192.0.2.12 --layer corosync",
 ))  # fmt: skip
 @click.argument("name")
 @click.option("--node", "nodes", multiple=True, required=True, metavar="NAME=ADDRESS[,ADDRESS...]",
               help="Each node, this one too, with its address on each network (or ADDRESS:PORT).")  # fmt: skip
+@click.option("--layer", type=click.Choice(["heartbeat", "corosync"]), default="heartbeat", show_default=True,
+              help="The cluster layer. corosync must be installed on every node.")  # fmt: skip
 @click.option("--profile", type=click.Choice(list(PROFILES)),
               help="How soon a silent node is declared dead: default 1 s, fast 150 ms, vm 15 s (for virtual "
-              "machines and clouds).")  # fmt: skip
+              "machines and clouds). On corosync it sets token: 3 s, 1 s, 15 s.")  # fmt: skip
 @click.option("--directive", "directives", multiple=True, metavar="LINE",
               help="A further line of ha.cf, such as 'bcast eth1' or 'deadtime 3'.")  # fmt: skip
 @click.option("--cib", "cib_file", type=click.Path(path_type=Path, exists=True, dir_okay=False),
@@ -109,9 +123,10 @@ cluster.add_command(stop)
 @_self
 @_root
 @_dry
+@_force
 def init(
-    name: str, nodes: Sequence[str], profile: str | None, directives: Sequence[str], cib_file: Path | None,
-    self_name: str | None, prefix: str | None, dry_run: bool,
+    name: str, nodes: Sequence[str], layer: str, profile: str | None, directives: Sequence[str], cib_file: Path | None,
+    self_name: str | None, prefix: str | None, dry_run: bool, force: bool,
 ) -> None:  # fmt: skip
     """Create the first node of cluster NAME: ha.cf, new keys, the first configuration, and the directories."""
     try:
@@ -121,37 +136,37 @@ def init(
         members = tuple(plan.read_node(text) for text in nodes)
         plan.check_nodes(members)
         own = _own_node(members, self_name or root.node_name())
-        ha_cf = plan.render_ha_cf(members, own, interface_of, name, profile or "default", directives)
+        if layer == "corosync":
+            ha_cf = corosync.render_ha_cf(name, profile or "default", directives)
+            conf = corosync.render_corosync_conf(members, name, profile or "default")
+            files = _corosync_files(root, conf, corosync.new_key())
+        else:
+            ha_cf = plan.render_ha_cf(members, own, interface_of, name, profile or "default", directives)
+            files = [_authkeys_file(root, HEADER + render(new_keys()))]
         initial = _read(root, cib_file, members)
         cib = plan.first_cib(name, initial.xml.decode(), load_schema(), members)
     except (PlanError, RootError) as error:
         raise Failed(str(error), Exit.USAGE) from error
     for warning in initial.warnings:
         warn(warning)
-    keys = HEADER + render(new_keys())
-    owner = cluster_owner(root)
-    data = cib + b"\n"
-    signature = hashlib.sha256(data).hexdigest() + "\n"
-    _write(root, [
-        NewFile(root.cib_dir / "cib.xml.sig", signature.encode(), 0o600, owner),
-        NewFile(root.cib_dir / "cib.xml", data, 0o600, owner),
-        *_node_files(root, own.name, ha_cf, keys),
-    ], dry_run)  # fmt: skip
+    keeps_cib = force and cib_file is None and os.path.exists(root.cib_dir / "cib.xml")
+    files = [*([] if keeps_cib else _cib_files(root, cib)), *files, *_node_files(root, own.name, ha_cf)]
+    _write(root, files, dry_run, force)
     if not dry_run:
         if initial.secrets:
             configuration.store_secrets(root, initial.secrets, None)
-        click.echo(f"{own.name} is the first node of cluster {name}. Next:")
+        click.echo(f"{own.name} is the first node of cluster {name}{', and keeps its CIB' if keeps_cib else ''}. Next:")
         others = ", ".join(node.name for node in members if node != own)
         if others:
             click.echo(f"  on {others}:  ha cluster join --from {own.name}   (or: see ha cluster --help)")
-        click.echo("  on every node:  ha config check && systemctl enable --now heartbeat")
+        click.echo(f"  on every node:  {START_ON_COROSYNC if layer == 'corosync' else START}")
         if others and initial.secrets:
             click.echo("  here, when they have joined:  cibsecret sync")
         configured = view_of(cib, 0)
-        if configured.fencing_enabled and not fences(configured):
+        if not keeps_cib and configured.fencing_enabled and not fences(configured):
             click.echo("  then configure fencing: until that is done no resource is started")
         click.echo(f"fingerprint of the invitation: {_invitation(root).fingerprint}")
-    if profile is None and "deadtime" not in parse(ha_cf, "ha.cf").parameters:
+    if layer == "heartbeat" and profile is None and "deadtime" not in parse(ha_cf, "ha.cf").parameters:
         _suggest_vm_profile(root, dry_run)
 
 
@@ -216,12 +231,23 @@ def invite_command(prefix: str | None, output: Path | None) -> None:
 
 def _invitation(root: Root) -> Invitation:
     try:
-        ha_cf, keys = load(root), load_authkeys(root)
-        return invite(ha_cf.cluster, read_text(root.ha_cf), HEADER + render(keys))
+        ha_cf = load(root)
+        if ha_cf.cluster_layer == "corosync":
+            return _corosync_invitation(root, ha_cf.cluster)
+        return invite(ha_cf.cluster, read_text(root.ha_cf), HEADER + render(load_authkeys(root)))
     except HaCfError as error:
         raise Failed("\n".join(error.problems), Exit.CONFIGURATION) from error
     except (AuthKeysError, ConfigError, InvitationError, OSError) as error:
         raise Failed(str(error), Exit.CONFIGURATION) from error
+
+
+def _corosync_invitation(root: Root, name: str) -> Invitation:
+    conf = corosync_conf.read(root)
+    keyfile = conf.values.get("totem.keyfile", "")
+    if keyfile and root.corosync_authkey not in (Path(keyfile), Path(root.prefix + keyfile)):
+        raise InvitationError(f"corosync's key is in {keyfile}: copy that file, corosync.conf and ha.cf to the node")
+    key = root.corosync_authkey.read_bytes() if os.path.lexists(root.corosync_authkey) else b""
+    return invite(name, read_text(root.ha_cf) if root.ha_cf.exists() else COROSYNC_HA_CF, "", conf.text, key)
 
 
 @cluster.command(epilog=examples("ha cluster join --from alpha", "ha cluster join invitation"))
@@ -233,9 +259,10 @@ def _invitation(root: Root) -> Invitation:
 @_self
 @_root
 @_dry
+@_force
 def join(
     file: str | None, host: str | None, fingerprint: str | None, bind: str | None, is_new: bool,
-    self_name: str | None, prefix: str | None, dry_run: bool,
+    self_name: str | None, prefix: str | None, dry_run: bool, force: bool,
 ) -> None:  # fmt: skip
     """Make this machine a node, with the invitation in FILE (- is standard input) or from a node.
 
@@ -250,6 +277,11 @@ def join(
         _verify_fingerprint(invitation, fingerprint, by_ssh=host is not None, has_stdin=file != "-")
         content = invitation.content
         ha_cf = parse(content.ha_cf, "the invitation's ha.cf")
+        if ha_cf.cluster_layer == "corosync":
+            if is_new or bind:
+                raise PlanError(f"--new and --bind do not apply on corosync: {_ADD_TO_COROSYNC}")
+            _join_corosync(root, content, self_name, dry_run, force)
+            return
         name = node_key(self_name or root.node_name())
         if (name in ha_cf.nodes) == is_new:
             raise PlanError(f"this node is {name!r} and the cluster's nodes are {' '.join(ha_cf.nodes)}: add --self "
@@ -263,11 +295,26 @@ def join(
         raise Failed(str(error), Exit.CONFIGURATION) from error
     except (PlanError, RootError) as error:
         raise Failed(str(error), Exit.USAGE) from error
-    _write(root, _node_files(root, name, text, content.authkeys), dry_run)
+    _write(root, [_authkeys_file(root, content.authkeys), *_node_files(root, name, text)], dry_run, force)
     if not dry_run:
         steps = f"`ha node add {name}` on a node of the cluster, then here: " if is_new else ""
         click.echo(f"{name} {'can become' if is_new else 'is'} a node of cluster {content.cluster}. Next: {steps}"
-                   "ha config check && systemctl enable --now heartbeat")  # fmt: skip
+                   f"{START}")  # fmt: skip
+
+
+def _join_corosync(root: Root, content: Content, self_name: str | None, dry_run: bool, force: bool) -> None:
+    conf, host = content.read_corosync_conf(), node_key(self_name or root.node_name())
+    name = conf.find_node(host, is_exact=self_name is not None)
+    if name is None:
+        known = " ".join(conf.settings().votes())
+        raise PlanError(f"this node is {host!r} and the cluster's nodes are {known}: add --self NAME, or "
+                        f"{_ADD_TO_COROSYNC}")  # fmt: skip
+    files = _corosync_files(root, content.corosync_conf, content.corosync_key)
+    _write(root, [*files, *_node_files(root, name, content.ha_cf)], dry_run, force)
+    if not dry_run:
+        click.echo(f"{name} is a node of cluster {content.cluster}. Next: {START_ON_COROSYNC}")
+        if (root.cib_dir / "cib.xml").exists():
+            warn(f"this node keeps its CIB, which replaces the cluster's if it is newer: {root.cib_dir}")
 
 
 def _read_invitation_file(file: str) -> str:
@@ -311,9 +358,27 @@ def _verify_fingerprint(invitation: Invitation, given: str | None, *, by_ssh: bo
         raise Failed("nothing was written", Exit.DIGEST)
 
 
-def _node_files(root: Root, name: str, ha_cf: str, keys: str) -> list[NewFile]:
+def _cib_files(root: Root, cib: bytes) -> list[NewFile]:
+    owner, data = cluster_owner(root), cib + b"\n"
+    signature = hashlib.sha256(data).hexdigest() + "\n"
+    return [
+        NewFile(root.cib_dir / "cib.xml.sig", signature.encode(), 0o600, owner),
+        NewFile(root.cib_dir / "cib.xml", data, 0o600, owner),
+    ]
+
+
+def _authkeys_file(root: Root, keys: str) -> NewFile:
+    return NewFile(root.authkeys, keys.encode(), 0o600, is_secret=True)
+
+
+def _corosync_files(root: Root, conf: str, key: bytes) -> list[NewFile]:
+    keys = [NewFile(root.corosync_authkey, key, 0o400, is_secret=True)] if key else []
+    return [*keys, NewFile(root.corosync_conf, conf.encode(), 0o644)]
+
+
+def _node_files(root: Root, name: str, ha_cf: str) -> list[NewFile]:
     """Return the files that every node needs. ha.cf comes last, so its presence means that all were written."""
-    files = [NewFile(root.authkeys, keys.encode(), 0o600, is_secret=True)]
+    files = []
     try:
         is_known = root.node_name() == name
     except RootError:
@@ -323,16 +388,34 @@ def _node_files(root: Root, name: str, ha_cf: str, keys: str) -> list[NewFile]:
     return [*files, NewFile(root.ha_cf, ha_cf.encode(), 0o644)]
 
 
-def _write(root: Root, files: list[NewFile], dry_run: bool) -> None:
-    # An old CIB with a higher version would replace the cluster's.
+def _replaced(root: Root, files: list[NewFile], force: bool) -> list[Path]:
+    """Return the existing files that give way to `files`. Raises Failed if another is in the way, and OSError."""
+    is_corosync = any(file.path == root.corosync_conf for file in files)
+    if force and not is_corosync:
+        raise Failed("--force works only for a cluster on corosync", Exit.USAGE)
+    if force and holder(root.run_dir / "rmd.pid") is not None:
+        raise Failed("this node is running; nothing was written. Stop it first: ha cluster stop", Exit.EXISTS)
+    existing = in_the_way(files)
+    cib = [path for path in [root.cib_dir / "cib.xml"] if path.exists()]
+    if force:
+        replaced = [path for path in existing if path.parent != root.cib_dir]
+        taken = set(existing) - set(replaced)
+    else:
+        replaced = [root.corosync_conf] if is_corosync and corosync_conf.is_example(root) else []
+        taken = {*existing, *cib} - set(replaced)  # an old CIB with a higher version would replace the cluster's
+    if taken:
+        remedy = "add --force, which keeps the CIB" if is_corosync and not force else "move these files away first"
+        raise Failed(f"there is a cluster here already: {', '.join(map(str, sorted(taken)))}; nothing was written. "
+                     f"To replace it, {remedy}", Exit.EXISTS)  # fmt: skip
+    return replaced
+
+
+def _write(root: Root, files: list[NewFile], dry_run: bool, force: bool) -> None:
     try:
-        taken = sorted({*in_the_way(files), *(path for path in [root.cib_dir / "cib.xml"] if path.exists())})
+        replaced = _replaced(root, files, force)
     except OSError as error:
         raise Failed(f"{error.filename}: {error.strerror}: run as root, or give --root a directory of your own",
                      Exit.CANNOT_CREATE) from error  # fmt: skip
-    if taken:
-        raise Failed(f"there is a cluster here already: {', '.join(map(str, taken))}; nothing was written. "
-                     "To replace it, move these files away first", Exit.EXISTS)  # fmt: skip
     if dry_run:
         for file in files:
             click.echo(f"--- {file.path} (mode {file.mode:04o})")
@@ -340,11 +423,12 @@ def _write(root: Root, files: list[NewFile], dry_run: bool) -> None:
         return
     try:
         prepare(root)
-        cut_keys.forget(root)
-        place(files)
+        if any(file.path == root.authkeys for file in files):
+            cut_keys.forget(root)
+        kept = place_instead(files, replaced)
     except (DirectoryError, PlacingError) as error:
         raise Failed(str(error), Exit.CANNOT_CREATE) from error
     except OSError as error:
         raise Failed(f"{error.filename}: {error.strerror}; nothing was written", Exit.CANNOT_CREATE) from error
     for file in files:
-        click.echo(f"wrote {file.path}")
+        click.echo(f"wrote {file.path}" + (f"; the former file is {kept[file.path]}" if file.path in kept else ""))

@@ -3,6 +3,8 @@
 
     ha-cluster-1.BASE64URL        zlib of JSON: {"cluster", "ha_cf", "authkeys"}, then the first 8 bytes of its SHA-256
 
+On corosync the JSON also has "corosync_conf" and "corosync_key" (base64), and "authkeys" is empty.
+
 The fingerprint is a hash of the same JSON. It changes only with ha.cf or the keys, and does not reveal them. Operators
 compare it to verify that the invitation was not altered in transit.
 """
@@ -16,6 +18,8 @@ import zlib
 
 import msgspec
 
+from ha.corosync.io.conf import Conf
+from ha.corosync.model.conf import CorosyncConfError
 from ha.heartbeat.model.authkeys import AuthKeysError
 from ha.heartbeat.model.authkeys import parse as parse_authkeys
 from ha.heartbeat.model.ha_cf import HaCfError
@@ -32,10 +36,16 @@ class InvitationError(ValueError):
     """The text is not a valid invitation. The message never quotes it."""
 
 
-class Content(msgspec.Struct, frozen=True, kw_only=True):
+class Content(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     cluster: str
     ha_cf: str
     authkeys: str
+    corosync_conf: str = ""
+    corosync_key: bytes = b""
+    """Empty if corosync.conf needs no key file."""
+
+    def read_corosync_conf(self) -> Conf:
+        return Conf(self.corosync_conf, "the invitation's corosync.conf")
 
 
 class Invitation(msgspec.Struct, frozen=True):
@@ -49,9 +59,11 @@ class Invitation(msgspec.Struct, frozen=True):
         return PREFIX + base64.urlsafe_b64encode(zlib.compress(data, 9) + check).decode()
 
 
-def invite(cluster: str, ha_cf: str, authkeys: str) -> Invitation:
+def invite(cluster: str, ha_cf: str, authkeys: str, corosync_conf: str = "", corosync_key: bytes = b"") -> Invitation:
     """Build the invitation for these files. Raises InvitationError if they are too long or not UTF-8."""
-    content = Content(cluster=cluster, ha_cf=ha_cf, authkeys=authkeys)
+    content = Content(
+        cluster=cluster, ha_cf=ha_cf, authkeys=authkeys, corosync_conf=corosync_conf, corosync_key=corosync_key
+    )
     try:
         data = msgspec.json.encode(content)
     except UnicodeEncodeError as error:
@@ -75,11 +87,13 @@ def read_invitation(text: str) -> Invitation:
         if not whole or hashlib.sha256(data).digest()[:CHECK_BYTES] != packed[-CHECK_BYTES:]:
             raise InvitationError("the invitation is not whole: copy all of it, to its last character")
         content = msgspec.json.decode(data, type=Content)
-        parse_ha_cf(content.ha_cf, "the invitation's ha.cf")
-        parse_authkeys(content.authkeys, "the invitation's authkeys")
+        if parse_ha_cf(content.ha_cf, "the invitation's ha.cf").cluster_layer == "corosync":
+            content.read_corosync_conf().settings()
+        else:
+            parse_authkeys(content.authkeys, "the invitation's authkeys")
     except (binascii.Error, UnicodeError, zlib.error, msgspec.DecodeError, RecursionError) as error:
         raise InvitationError("the invitation is damaged: copy all of it, to its last character") from error
-    except HaCfError as error:
+    except (HaCfError, CorosyncConfError) as error:
         raise InvitationError("; ".join(error.problems)) from error
     except AuthKeysError as error:
         raise InvitationError(str(error)) from error

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from itertools import count
 from pathlib import Path
 
 from msgspec import Struct
@@ -51,6 +52,24 @@ def place(files: Sequence[NewFile]) -> None:
             path.unlink(missing_ok=True)
         where = files[len(written)].path if len(written) < len(files) else files[-1].path
         raise PlacingError(f"{where}: {error.strerror}; nothing was written") from error
+
+
+def place_instead(files: Sequence[NewFile], replaced: Sequence[Path]) -> dict[Path, Path]:
+    """Like `place`, but first rename the `replaced` files to NAME.old, or NAME.old.N. Returns their new paths.
+
+    On failure they get their names back.
+    """
+    kept: dict[Path, Path] = {}
+    try:
+        for path in replaced:
+            names = (path.with_name(f"{path.name}.old{f'.{number}' if number else ''}") for number in count())
+            kept[path] = path.rename(next(name for name in names if not os.path.lexists(name)))
+        place(files)
+    except OSError:
+        for path, old in kept.items():
+            old.rename(path)
+        raise
+    return kept
 
 
 def _write(file: NewFile) -> None:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Mapping
 
 from ha import whole_file
@@ -29,13 +30,14 @@ def forget_layer(root: Root) -> None:
 
 def check_layer(root: Root) -> None:
     """Raise ConfigError if the files name another layer than the running node uses, or corosync.conf lacks the node."""
-    configured = configured_layer(root)
-    if holder(root.run_dir / "rmd.pid") is None:
-        if configured == "corosync":
+    configured, running = configured_layer(root), layer_in_use(root)
+    pid_file = root.run_dir / "rmd.pid"
+    if running is None and configured == "corosync":
+        if os.access(pid_file, os.W_OK) and holder(pid_file) is not None:
+            running = "heartbeat"  # release 0.1.0 records no layer
+        else:
             node_name_at_start(root)
-        return
-    running = layer_in_use(root) or "heartbeat"  # release 0.1.0 records none
-    if configured != running:
+    if running not in (None, configured):
         raise ConfigError(
             f"{root.ha_cf}: this node runs on {running}, and a reload cannot move it to {configured}: restore the "
             "file, or stop every node and then start them again"
