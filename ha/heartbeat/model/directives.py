@@ -499,7 +499,7 @@ REPLACED_ON_COROSYNC: dict[str, str] = {
         "ping ping6 ping_group deadping": "use an ocf:pacemaker:ping resource",
         "cluster": "cluster_name in corosync.conf names the cluster",
         "compression compression_threshold traditional_compression msgfmt hopfudge max_rexmit_delay fragment_size "
-        "log_badpack realtime rtprio": "corosync carries the messages",
+        "log_badpack rtprio": "corosync carries the messages",
     }.items()
     for name in names.split()
 }

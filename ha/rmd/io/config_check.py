@@ -49,8 +49,9 @@ def problems(root: Root, known: Iterable[str] = (), *, is_starting: bool = False
     """Return every reason why rmd or a worker could not start, each once and except those already `known`.
 
     This loads the code of all workers, so call it in a process that ends soon. A worker's module may have a function
-    `check(root)`, which reads its files as the worker does and raises ValueError. If the node `is_starting`, an
-    unusable watchdog is left for apphbd to report.
+    `check(root)`, which reads its files as the worker does and raises ValueError. If the node `is_starting`, a
+    function `check_start(root)` takes its place and may change the machine, and an unusable watchdog is left for apphbd
+    to report.
     """
     seen, found = set(map(_subject, known)), []
     for name, text in _failures(root, is_starting):
@@ -77,7 +78,8 @@ def _failures(root: Root, is_starting: bool) -> Iterator[tuple[str, str]]:
     if not is_starting:
         checks.append(("", check_watchdog))
     try:
-        checks += [(name, partial(_check_worker, function)) for name, function in _workers(root)]
+        checked: set[str] = set()
+        checks += [(name, partial(_check_worker, function, checked, is_starting)) for name, function in _workers(root)]
     except (ConfigError, DirectoryError) as error:
         yield "", str(error)
     for name, check in checks:
@@ -93,9 +95,14 @@ def _check_apphbd(root: Root) -> None:
         check_device(running.settings, settings)
 
 
-def _check_worker(function: WorkerFunction, root: Root) -> None:
+def _check_worker(function: WorkerFunction, checked: set[str], is_starting: bool, root: Root) -> None:
+    """Load a worker, and run its module's check unless the module is in `checked`. A check may wait for corosync."""
     load(function)
-    check = getattr(sys.modules[function.module], "check", None)
+    if function.module in checked:
+        return
+    checked.add(function.module)
+    module = sys.modules[function.module]
+    check = (getattr(module, "check_start", None) if is_starting else None) or getattr(module, "check", None)
     if check is not None:
         check(root)
 
