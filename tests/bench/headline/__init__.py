@@ -12,7 +12,7 @@ and words; the measurement itself belongs to a benchmark in `tests.bench`.
 """
 
 SECTIONS = (
-    "failover", "dc_loss", "service_gaps", "idle", "burst", "burst_power_off", "large_cluster", "workers", "scheduler",
-    "commands",
+    "failover", "on_corosync", "dc_loss", "service_gaps", "idle", "burst", "burst_power_off", "large_cluster",
+    "workers", "scheduler", "commands",
 )  # fmt: skip
 """The sections' module names, in the order of the page."""

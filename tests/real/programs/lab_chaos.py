@@ -2,6 +2,7 @@
 """Injects random kills, freezes, partitions, packet loss, power cuts and disk faults into lab hosts with fencing.
 
     python -m tests.real.programs.lab_chaos [--minutes 30] [--seed 1] [--hosts 5] [--resources 20] [--profile default]
+        [--layer corosync]
 
 Needs root. Each round injects one to three faults, repairs them and powers fenced hosts on. Then every host must be a
 member and every resource must run once. The resources' processes and the agents' log are checked for overlapping
@@ -29,6 +30,7 @@ from typing import Any
 
 from ha.ipc.links import WORKERS
 from tests.bench import lab_stack
+from tests.bench.corosync_stack import OursOnCorosync
 from tests.lab.hosts import Lab
 from tests.real.support.waiting import wait_for
 
@@ -37,6 +39,8 @@ LOOK_EVERY_S = 0.05
 DATA = "/var/lib/heartbeat"
 TINY_FILE_BYTES = 1024
 ACKNOWLEDGED = "acknowledged"
+TOTEM = {"token": 1000, "token_coefficient": 0}
+"""corosync's timeouts. With its defaults, most faults would be repaired before it noticed them."""
 
 
 BELIEFS = {
@@ -67,6 +71,19 @@ class Rack(lab_stack.Power):
                 host.run(f"while mountpoint -q {DATA}; do umount -l {DATA}; done")  # a repeated fault mounts twice
                 for process in host.processes("ha-cib " + host.name):
                     limit_files(process.pid, "unlimited")
+                if self.is_on_corosync:
+                    self._revive_corosync(host)
+
+    @property
+    def is_on_corosync(self) -> bool:
+        return isinstance(self.stack, OursOnCorosync)
+
+    def _revive_corosync(self, host: Any) -> None:
+        processes = host.processes("corosync")
+        for process in processes:
+            process.signal(signal.SIGCONT)
+        if not processes:
+            self.stack.start_corosync(host)
 
     def switch_on(self) -> list[str]:
         started = []
@@ -162,6 +179,8 @@ class Chaos:
             (2, self.full_disk),
             (2, self.read_only_disk),
         ]
+        if rack.is_on_corosync:
+            self.troubles += [(3, self.kill_corosync), (3, self.freeze_corosync)]
         if only:
             self.troubles = [(weight, call) for weight, call in self.troubles if call.__name__ in only]
             assert self.troubles, f"no trouble is named {' or '.join(only)}"
@@ -190,6 +209,19 @@ class Chaos:
 
     def crash_worker(self) -> str:
         return self.signal_worker(signal.SIGSEGV)
+
+    def signal_corosync(self, number: signal.Signals) -> str:
+        host = self.host()
+        with self.rack.lock:
+            for process in host.processes("corosync") if host.is_on else []:
+                process.signal(number)
+        return f"{number.name} corosync on {host}"
+
+    def kill_corosync(self) -> str:
+        return self.signal_corosync(signal.SIGKILL)
+
+    def freeze_corosync(self) -> str:
+        return self.signal_corosync(signal.SIGSTOP)
 
     def power_off(self) -> str:
         host = self.host()
@@ -300,9 +332,12 @@ class Chaos:
 
 
 @contextlib.contextmanager
-def rack(hosts: int, resources: list[str], profile: str) -> Iterator[Rack]:
+def rack(hosts: int, resources: list[str], profile: str, layer: str = "heartbeat") -> Iterator[Rack]:
     with Lab(hosts) as lab:
-        found = Rack(lab, lab_stack.Ours.from_settings(lab, {"profile": profile, "fencing": "yes"}))
+        if layer == "corosync":
+            found = Rack(lab, OursOnCorosync(lab, profile, fencing="yes", totem=TOTEM))
+        else:
+            found = Rack(lab, lab_stack.Ours(lab, profile, fencing="yes"))
         found.stack.start_all()
         found.stack.wait_ready()
         found.stack.configure()
@@ -336,13 +371,14 @@ def main() -> int:
     parser.add_argument("--resources", type=int, default=20)
     parser.add_argument("--trouble", action="append", help="only this one, as the method is named; may be repeated")
     parser.add_argument("--profile", default="default", choices=["default", "fast"])
+    parser.add_argument("--layer", default="heartbeat", choices=["heartbeat", "corosync"], help="the cluster layer")
     options = parser.parse_args()
     if not lab_stack.prepare():
         return 0
     print(f"seed {options.seed}", flush=True)
     resources = [f"r{number}" for number in range(options.resources)]
     running, back = [], []
-    with rack(options.hosts, resources, options.profile) as built:
+    with rack(options.hosts, resources, options.profile, options.layer) as built:
         chaos = Chaos(built, Judge(built, resources), options.seed, options.trouble or ())
         end = time.monotonic() + options.minutes * 60
         while time.monotonic() < end:
