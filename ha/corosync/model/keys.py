@@ -12,6 +12,8 @@ from collections.abc import Mapping
 from typing import TypeAlias
 
 from ha.corosync.model.settings import Device, Node, Settings
+from ha.heartbeat.model.directives import is_node_name
+from ha.heartbeat.model.ha_cf import MAX_NODES
 
 DEFAULT_TOKEN_MS, DEFAULT_COEFFICIENT_MS = 3_000, 650
 DEFAULT_SYNC_TIMEOUT_MS = 30_000
@@ -78,6 +80,10 @@ def _nodes(keys: Keys) -> tuple[Node, ...]:
     ids: dict[int, str] = {}
     for prefix in node_prefixes(keys):
         name = _name(keys, prefix)
+        if not is_node_name(name):
+            raise InvalidKey(f"{prefix}name", f"invalid node name {name!r}: expected what `uname -n` prints")
+        if len(nodes) == MAX_NODES:
+            raise InvalidKey(f"{prefix}name", f"more than {MAX_NODES} nodes")
         node = Node(name, _node_id(keys, prefix, name), _number(keys, f"{prefix}quorum_votes", 1))
         if name in nodes:
             raise InvalidKey(f"{prefix}name", f"node {name} is listed twice")

@@ -9,7 +9,14 @@ from collections.abc import Mapping
 
 from ha import whole_file
 from ha.directives import ConfigError
-from ha.rmd.io.mode import LAYER_IN_USE, cluster_layer, configured_layer, layer_in_use, node_name_at_start
+from ha.rmd.io.mode import (
+    LAYER_IN_USE,
+    asks_for_haresources,
+    cluster_layer,
+    configured_layer,
+    layer_in_use,
+    node_name_at_start,
+)
 from ha.rmd.io.pidfile import holder
 from ha.rmd.model import worker_function
 from ha.root import Root, shipped
@@ -29,19 +36,29 @@ def forget_layer(root: Root) -> None:
 
 
 def check_layer(root: Root) -> None:
-    """Raise ConfigError if the files name another layer than the running node uses, or corosync.conf lacks the node."""
+    """Raise ConfigError if the node cannot start on its configured layer, or runs on the other one. Raises RootError.
+
+    The record of a node that was killed is removed.
+    """
     configured, running = configured_layer(root), layer_in_use(root)
     pid_file = root.run_dir / "rmd.pid"
-    if running is None and configured == "corosync":
-        if os.access(pid_file, os.W_OK) and holder(pid_file) is not None:
-            running = "heartbeat"  # release 0.1.0 records no layer
-        else:
-            node_name_at_start(root)
+    if os.access(pid_file, os.W_OK) and holder(pid_file) is not None:
+        running = running or "heartbeat"  # release 0.1.0 records no layer
+    elif os.access(root.run_dir, os.W_OK):
+        forget_layer(root)
+        running = None
     if running not in (None, configured):
         raise ConfigError(
             f"{root.ha_cf}: this node runs on {running}, and a reload cannot move it to {configured}: restore the "
             "file, or stop every node and then start them again"
         )
+    if configured == "corosync" and asks_for_haresources(root):
+        raise ConfigError(
+            f"{root.config_dir / 'haresources'}: haresources mode does not work on corosync: convert the file with "
+            "`ha config convert` and write `crm on` in ha.cf, or remove the cluster_layer line"
+        )
+    if configured == "corosync" and running is None:
+        node_name_at_start(root)
 
 
 def check_entry_points(root: Root, commands: Mapping[str, str]) -> None:

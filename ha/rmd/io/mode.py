@@ -56,14 +56,17 @@ def node_name_at_start(root: Root) -> str:
 
 
 def haresources_mode(root: Root) -> bool:
-    """Return True if the node has no CRM: haresources exists, and ha.cf does not enable the CRM, as in Heartbeat 3.0.6.
+    """Return True if the node has no CRM. On corosync it always has one."""
+    return asks_for_haresources(root) and cluster_layer(root) == "heartbeat"
+
+
+def asks_for_haresources(root: Root) -> bool:
+    """Return True if haresources exists, and ha.cf does not enable the CRM, as in Heartbeat 3.0.6.
 
     Errors in ha.cf are ignored here, because the heartbeat worker reports them.
     """
     folder = f"{root.prefix}/etc/ha.d"
     if not os.path.isfile(f"{folder}/haresources") or not os.path.isfile(f"{folder}/ha.cf"):
-        return False
-    if cluster_layer(root) == "corosync":
         return False
     modes = [line.value.split()[0].lower() for line in ha_cf_directives(root) if line.name in ("crm", "pacemaker")]
     return not modes or modes[0] in FALSE_WORDS
