@@ -119,6 +119,16 @@ def test_a_full_queue_is_dropped_and_reported_on_both_nodes(monkeypatch):
     assert n3.seen("n1") == ["up", LONG]
 
 
+def test_a_disconnection_is_reported_although_its_frame_is_dropped_with_a_full_queue(monkeypatch):
+    monkeypatch.setattr(send_queue, "MAX_QUEUED_BYTES", 3_000_000)
+    n1, n2 = world = World(2)
+    n1.transmit("n2", LONG)
+    n1.step(Lost(Local("cib")))
+    n1.transmit("n2", LONG, "crmd")
+    world.run()
+    assert n2.seen("n1") == ["up", "down"]
+
+
 def test_incomplete_messages_have_a_limit():
     partial = pieces.Reassembly()
     for number in range(pieces.MAX_PARTIAL_MESSAGES):

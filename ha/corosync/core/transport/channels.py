@@ -36,8 +36,8 @@ class Channels:
         self._modules = modules
         self._boot_id = boot_id
         self._epoch = 0
-        self._connected_in: dict[str, int] = {}
-        """The epoch in which each connected worker of this node has connected."""
+        self._connected_in: dict[str, int | None] = {}
+        """The epoch in which each worker of this node has connected, or None if it has disconnected since."""
         self._due_resets: set[int] = set()
         self._deadtime_ms = 0
         self.nothing_runs = False
@@ -107,7 +107,7 @@ class Channels:
         for process in self._session.members:
             peer = self._nodes.by_id.get(process.node_id)
             if peer is not None and peer.process is None:
-                peer.process = process
+                peer.process, peer.nothing_runs = process, False
                 self._outbox.disarm(f"{MISSING_TIMER}:{peer.node_id}")
                 if not peer.is_alive:
                     self._nodes.set_state(peer, "up", "it has joined corosync's process group")
@@ -151,10 +151,10 @@ class Channels:
     def announce_connected(self, module: str) -> None:
         self._connected_in[module] = self._next_epoch()
         for peer in self._nodes.reachable():
-            self._send_module_up(peer, module)
+            self._send_module_state(peer, module)
 
     def announce_disconnected(self, module: str) -> None:
-        del self._connected_in[module]
+        self._connected_in[module] = None
         self.send(None, ModuleDown(module))
 
     def _hello(self, *, asks: bool) -> Hello:
@@ -163,10 +163,11 @@ class Channels:
     def _greet(self, peer: Peer, *, asks: bool) -> None:
         self.send(peer, self._hello(asks=asks))
         for module in self._connected_in:
-            self._send_module_up(peer, module)
+            self._send_module_state(peer, module)
 
-    def _send_module_up(self, peer: Peer, module: str) -> None:
-        self.send(peer, ModuleUp(module, max(peer.epoch, self._connected_in[module])))
+    def _send_module_state(self, peer: Peer, module: str) -> None:
+        epoch = self._connected_in[module]
+        self.send(peer, ModuleDown(module) if epoch is None else ModuleUp(module, max(peer.epoch, epoch)))
 
     def send(self, peer: Peer | None, header: Header, body: bytes = b"") -> None:
         """Queue a frame for one reachable peer, or for all. A full queue is dropped, which resets its channel."""

@@ -31,7 +31,7 @@ class Hello(Struct, frozen=True, tag="hello"):
     congested: Annotated[tuple[str, ...], Meta(max_length=MAX_MODULES)] = ()
     """The workers that have fallen behind. The recipient keeps the messages for them."""
     asks: bool = False
-    """The recipient must answer with a Hello, and a ModuleUp for each of its workers."""
+    """The recipient must answer with a Hello, and a ModuleUp or ModuleDown for each of its workers."""
 
 
 class ModuleUp(Struct, frozen=True, tag="up"):
