@@ -18,6 +18,7 @@ from ha.cib.core.replica import Replica
 from ha.cib.core.users import Request, Users
 from ha.cib.core.writer import Phase, Writer
 from ha.cib.model.acl import User
+from ha.cib.model.document import Document
 from ha.cib.model.schema import Schema
 from ha.cib.model.store import KeepDropped, LoadCib, LoadedCib, Promise
 from ha.cib.msg import (
@@ -193,6 +194,7 @@ class Cib:
         rebuilt = yield from rebuild(self._replica, loaded)
         self._is_loaded = True
         self._readers.resume(loaded.generation, is_published=bool(loaded.published))
+        is_taken_over = self._take_over_if_newer(loaded.offered)
         head = self._replica.head
         self._context.log("info", f"loaded CIB {head.version} ({sum(map(len, head.parts))} bytes)")
         self._context.log_if_too_new(head)
@@ -201,7 +203,9 @@ class Cib:
             self._context.save_discarded(rebuilt.discarded)
         if rebuilt.unfit:
             self._save_unfit(rebuilt.unfit)
-        if not rebuilt.is_stored:
+        if is_taken_over:
+            self._journal.request_checkpoint()
+        elif not rebuilt.is_stored:
             self._context.log("warning", f"CIB {head.version} differs from the copy on disk; writing it now")
             self._journal.request_checkpoint()
         elif self._replica.promised is not None:
@@ -210,6 +214,24 @@ class Cib:
         self._journal.flush()
         while self._early:
             self._on_received(self._early.popleft())
+
+    def _take_over_if_newer(self, offered: bytes) -> bool:
+        """Make Pacemaker's CIB the head if its configuration has a higher version, and return True then.
+
+        The ballots stay. So a node that missed Pacemaker's changes does not outrank the nodes that have them.
+        """
+        if not offered:
+            return False
+        document, own = Document.from_bytes(offered), self._replica.head
+        if document.version <= own.version:
+            self._context.log("info", f"ignoring Pacemaker's CIB {document.version}: this node has {own.version}")
+            return False
+        self._context.log("notice", f"taking over Pacemaker's CIB {document.version}; this node had {own.version}")
+        if own.version.admin_epoch or own.version.epoch:
+            self._context.save_discarded(own)
+        self._replica.reset(document)
+        self._replica.begin()
+        return True
 
     def _save_unfit(self, entries: tuple[Entry, ...]) -> None:
         """Save journal entries that do not apply to the loaded CIB in a file, as diffs, for an operator to inspect."""

@@ -5,17 +5,23 @@ from __future__ import annotations
 
 from functools import partial
 
-from ha.cib.io import history
+from ha.cib.io import history, pacemaker_folder
+from ha.cib.io.copier import Copier
 from ha.cib.io.files import CibFiles
+from ha.cib.io.pacemaker_folder import PacemakerFolder
 from ha.cib.io.publisher import Publisher
 from ha.cib.io.users import find_user
+from ha.cib.model.document import Document
 from ha.cib.model.store import AppendRecords, CheckpointCib, FindUser, KeepDropped, LoadCib, LoadedCib, PublishCib
+from ha.cib.msg import Version
 from ha.root import Root
 from ha.shell import Loop
 from ha.shell.threads import Threads
 
 LAST_WRITE_S = 0.3
 """How long a stopping worker waits for a write in flight. The journal stays consistent without that write."""
+LAST_COPY_S = 0.5
+"""How long a stopping worker waits for the copy in Pacemaker's folder."""
 MAX_WAITING_CONFIGURATIONS = 8
 """While the disk hangs, further configurations are left out of the history."""
 
@@ -23,13 +29,18 @@ MAX_WAITING_CONFIGURATIONS = 8
 class StoreAdapter:
     """Executes the cib's I/O requests.
 
-    Synced writes run in a thread, so that a slow disk cannot block the event loop.
+    Synced writes run in a thread, so that a slow disk cannot block the event loop. `pacemaker` is given on
+    the corosync layer.
     """
 
     requests: tuple[type, ...] = (LoadCib, AppendRecords, CheckpointCib, PublishCib, KeepDropped, FindUser)
 
-    def __init__(self, root: Root) -> None:
+    def __init__(self, root: Root, pacemaker: PacemakerFolder | None = None) -> None:
         self._root = root
+        self._pacemaker = pacemaker
+        self._copier: Copier | None = None
+        self._is_publishing_from_disk = False
+        self._version_from_disk: Version | None = None
         self._files = CibFiles(root.cib_dir)
         self._publisher: Publisher | None = None
         self._epoch_in_history: tuple[int, int] | None = None
@@ -39,6 +50,8 @@ class StoreAdapter:
     def open(self, loop: Loop) -> None:
         self._loop = loop
         self._disk = Threads("cib-store", 1, loop.call_threadsafe)
+        if self._pacemaker is not None:
+            self._copier = Copier(self._pacemaker, loop)
 
     def execute(self, operation: str, request: object) -> None:
         finish = partial(self._loop.finish, operation)
@@ -53,6 +66,7 @@ class StoreAdapter:
                 self._disk.run(partial(self._files.checkpoint, request), finish)
             case PublishCib():
                 self._add_to_history(request)
+                self._copy_for_pacemaker(request)
                 finish(self._try_publish(request))
             case FindUser():
                 self._loop.in_thread(operation, find_user, request)  # a directory service may be slow
@@ -63,14 +77,43 @@ class StoreAdapter:
 
     def _load(self) -> LoadedCib:
         self._root.run_dir.mkdir(parents=True, exist_ok=True)
+        if self._publisher is None:
+            self._publisher = Publisher(self._root)
+        remarks = self._discard_if_destroyed(self._publisher)
         xml, records, notes = self._files.load()
-        self._publisher = Publisher(self._root)
+        offered = b""
+        try:
+            if self._pacemaker is None:
+                pacemaker_folder.forget(self._root)
+            else:
+                offered = self._pacemaker.offered_cib()
+        except OSError as error:
+            if not xml and not records:
+                raise  # an empty CIB would hide the cluster's configuration
+            remarks.append(f"{error}; using this node's own CIB")
         shown = self._publisher.last()
+        self._is_publishing_from_disk = shown is None
         return LoadedCib(
-            xml=xml, records=records, generation=self._publisher.generation, notes=notes,
+            xml=xml, records=records, generation=self._publisher.generation, notes=(*remarks, *notes),
             published=shown.xml if shown is not None else b"", term=shown.term if shown is not None else 0,
-            requests=self._publisher.last_requests() if shown is not None else b"",
+            requests=self._publisher.last_requests() if shown is not None else b"", offered=offered,
         )  # fmt: skip
+
+    def _discard_if_destroyed(self, publisher: Publisher) -> list[str]:
+        """Remove the CIB of a destroyed cluster from shared memory and from the disk. Return a warning if so."""
+        if self._pacemaker is None or not self._pacemaker.was_destroyed():
+            return []
+        empty = Document.empty().snapshot()
+        publisher.publish_next(lambda generation: PublishCib(generation, empty.version, empty.digest, empty.parts, ()))
+        kept = self._pacemaker.set_own_cib_aside()
+        return [f"the cluster was destroyed and set up again, so its old CIB is not used; it is saved in {kept}"]
+
+    def _copy_for_pacemaker(self, request: PublishCib) -> None:
+        """Copy a committed CIB. The one that is published right after loading may be older than Pacemaker's."""
+        if self._is_publishing_from_disk:
+            self._is_publishing_from_disk, self._version_from_disk = False, request.version
+        if self._copier is not None and request.version != self._version_from_disk:
+            self._copier.on_published(request)
 
     def _try_append(self, records: tuple[bytes, ...]) -> OSError | None:
         try:
@@ -103,6 +146,8 @@ class StoreAdapter:
 
     def close(self) -> None:
         self._disk.close(LAST_WRITE_S)
+        if self._copier is not None:
+            self._copier.close(LAST_COPY_S)
         self._files.close()
         if self._publisher is not None:
             self._publisher.close()

@@ -87,6 +87,8 @@ class LoadedCib(msgspec.Struct, frozen=True, kw_only=True):
     requests: bytes = b""
     notes: tuple[str, ...] = ()
     """Warnings about damaged files, and about what was used instead."""
+    offered: bytes = b""
+    """A CIB that Pacemaker or pcs has written since this node last ran. It replaces the node's own if it is newer."""
 
 
 class AppendRecords(msgspec.Struct, frozen=True):
