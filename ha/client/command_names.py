@@ -7,7 +7,7 @@ Heartbeat 3's packages own those paths, and a running Pacemaker needs its own co
 Rule. A switch keeps each original under a name with `.before-ha`, and replaces it atomically by a link that leads
 through ANCHOR to the installation. Where there is dpkg, each path is also diverted, so that installing or upgrading the
 other package writes to the kept name. The links and diversions are the only state, so an interrupted run can be
-repeated or undone.
+repeated or undone. The unit pacemaker.service is switched too (`pacemaker_unit`).
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from typing import Literal
 
 from msgspec import Struct
 
+from ha.client import pacemaker_unit
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.rmd.io.pacemaker import running_pacemaker
@@ -93,13 +94,14 @@ def switch(installation: Installation, *, dry_run: bool = False) -> list[str]:
         raise ClientError(
             Exit.ERROR,
             f"Pacemaker is running (pid {pid}), and its agents need its own commands. "
-            "Stop it first: systemctl disable --now pacemaker corosync",
+            "Stop it first: systemctl stop pacemaker",
         )
     with _reported():
         targets, diversions = _targets(installation), _Diversions(root)
         diversions.refuse_conflicts(list(targets))
         is_anchored = _link_text(root.path(ANCHOR)) == installation.home
         changing = [path for path in targets if not is_anchored or _provider(root, path) != "heartbeat"]
+        changing += [pacemaker_unit.UNIT] if pacemaker_unit.is_due(root, installation.program) else []
         if dry_run:
             return changing
         if not is_anchored:
@@ -111,6 +113,8 @@ def switch(installation: Installation, *, dry_run: bool = False) -> list[str]:
                 os.link(root.path(path), root.path(_kept(path)), follow_symlinks=False)
             if _provider(root, path) != "heartbeat":
                 _link(root.path(path), f"{ANCHOR}/{target}")
+        if pacemaker_unit.UNIT in changing:
+            pacemaker_unit.install(root, installation.program)
     return changing
 
 
@@ -123,8 +127,15 @@ def restore(installation: Installation, *, dry_run: bool = False) -> list[str]:
         paths = sorted({*_linked(root), *diversions.own, *replaced})
         diversions.refuse_conflicts([path for path in paths if path in diversions.own])
         early = _early_names(installation)
+        unit = [pacemaker_unit.UNIT] if pacemaker_unit.has_traces(root) else []
+        if pacemaker_unit.is_active(root):
+            raise ClientError(
+                Exit.ERROR, "pacemaker.service is running Heartbeat. Stop it first: systemctl stop pacemaker"
+            )
         if dry_run:
-            return [*paths, *early]
+            return [*unit, *paths, *early]
+        if unit:
+            pacemaker_unit.remove(root)
         for path in paths:
             place, kept = root.path(path), root.path(_kept(path))
             if _provider(root, path) == "other":
@@ -138,7 +149,7 @@ def restore(installation: Installation, *, dry_run: bool = False) -> list[str]:
             root.path(path).unlink(missing_ok=True)
         if paths and root.path(DAEMON_FOLDER).is_dir() and not any(root.path(DAEMON_FOLDER).iterdir()):
             root.path(DAEMON_FOLDER).rmdir()
-    return [*paths, *early]
+    return [*unit, *paths, *early]
 
 
 def after_installation(installation: Installation, *, is_upgrade: bool) -> bool:

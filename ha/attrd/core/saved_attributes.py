@@ -22,7 +22,7 @@ STORAGE_KEY = "kept"
 """The name under which the attributes are stored on disk."""
 
 
-class _Saved(msgspec.Struct):
+class Saved(msgspec.Struct):
     """The stored form: this node's public attributes that agents had set, and the boot in which they were saved."""
 
     boot_id: str = ""
@@ -36,13 +36,13 @@ class SavedAttributes:
         self._context = context
         self._table = table
         self._boot_id = boot_id
-        self._saved = _Saved()
+        self._saved = Saved()
 
     def load(self, persisted: Mapping[str, bytes]) -> None:
         """Read the attributes that an earlier attrd saved. Damaged data is logged and ignored."""
         data = persisted.get(STORAGE_KEY, b"")
         try:
-            self._saved = msgspec.json.decode(data, type=_Saved) if data else _Saved()
+            self._saved = msgspec.json.decode(data, type=Saved) if data else Saved()
         except msgspec.MsgspecError as error:
             self._context.log("error", f"cannot read the attributes that were saved before this node left: {error}")
 
@@ -55,11 +55,11 @@ class SavedAttributes:
             and model.is_of_agents(key[1])
             and (message.all or model.is_promotion_of(key[1], message.resources))
         ]
-        self._context.emit(Persist(STORAGE_KEY, msgspec.json.encode(_Saved(self._boot_id, entries))))
+        self._context.emit(Persist(STORAGE_KEY, msgspec.json.encode(Saved(self._boot_id, entries))))
 
     def restore(self) -> None:
         """Set the saved attributes again unless the node has rebooted, and delete the saved copy in either case."""
-        saved, self._saved = self._saved, _Saved()
+        saved, self._saved = self._saved, Saved()
         if not saved.entries:
             return
         self._context.emit(Persist(STORAGE_KEY, b""))

@@ -16,7 +16,8 @@ from ha.cib.model.document import FEATURE_SET, Document
 from ha.cib.model.operations import schema_number
 
 _OF_THE_RUNNING_CLUSTER = ("have-quorum", "dc-uuid")
-_OLDER_NAMES = {option.name: option.older_name for option in OPTIONS.values() if option.older_name}
+OLDER_NAMES = {option.name: option.older_name for option in OPTIONS.values() if option.older_name}
+"""Options that newer releases of Pacemaker renamed; 2.1 knows the older names."""
 
 
 def from_pacemaker(data: bytes) -> bytes:
@@ -62,8 +63,8 @@ def _rewrite_options(options: etree._Element) -> None:
         name = pair.get("name", "")
         if name == "cluster-infrastructure" and pair.get("value") != "corosync":
             options.remove(pair)
-        elif name in _OLDER_NAMES and _OLDER_NAMES[name] not in names:
-            pair.set("name", _OLDER_NAMES[name])
+        elif name in OLDER_NAMES and OLDER_NAMES[name] not in names:
+            pair.set("name", OLDER_NAMES[name])
 
 
 def _renumber(nodes: list[etree._Element], node_ids: Mapping[str, int]) -> None:

@@ -7,7 +7,7 @@ import click
 
 from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.render import terminal
-from ha.client import command_names
+from ha.client import command_names, swap_attributes
 from ha.client.command_names import Installation
 from ha.client.errors import ClientError
 from ha.root import Root
@@ -28,7 +28,7 @@ def switch(root: Root, dry_run: bool) -> None:
     """Point the names in /usr/sbin and /usr/lib/pacemaker, and their man pages, at Heartbeat.
 
     pcs, crmsh, DRBD's fence handler and agents then use Heartbeat. The originals are kept as NAME.before-ha.
-    Pacemaker must be stopped.
+    pacemaker.service then runs Heartbeat on corosync. Pacemaker must be stopped.
     """
     changed = command_names.switch(Installation.running(root), dry_run=dry_run)
     if dry_run:
@@ -45,7 +45,8 @@ def switch(root: Root, dry_run: bool) -> None:
 def restore(root: Root, dry_run: bool) -> None:
     """Give the names back to Pacemaker or Heartbeat 3.
 
-    The agents of a running Heartbeat node still find its commands, unless they call them by a fixed path.
+    The agents of a running Heartbeat node still find its commands, unless they call them by a fixed path. A node
+    that pacemaker.service runs must be stopped first.
     """
     changed = command_names.restore(Installation.running(root), dry_run=dry_run)
     if dry_run:
@@ -79,6 +80,22 @@ def setup(root: Root, is_upgrade: bool) -> None:
         return
     if not has_names and not is_upgrade:
         terminal.line("crm_mon and the other commands stay with Pacemaker or Heartbeat 3 until: ha commands switch")
+
+
+@commands.command("keep-attributes", hidden=True, epilog=examples("ha commands keep-attributes"))
+@root_option
+def keep_attributes(root: Root) -> None:
+    """Save this node's transient attributes if Pacemaker is in maintenance mode. Its unit runs this before a stop."""
+    if count := swap_attributes.keep(root):
+        terminal.line(f"Saved {count} transient attributes for the next cluster manager.")
+
+
+@commands.command("resume-attributes", hidden=True, epilog=examples("ha commands resume-attributes"))
+@root_option
+def resume_attributes(root: Root) -> None:
+    """Give the saved transient attributes to Pacemaker. Its unit runs this after a start."""
+    if count := swap_attributes.resume(root):
+        terminal.line(f"Restored {count} transient attributes.")
 
 
 def _print_plan(verb: str, paths: list[str]) -> None:

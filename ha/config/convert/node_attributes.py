@@ -26,12 +26,12 @@ def convert(cib: tuple[str, bytes]) -> Conversion:
     """Return the script for a CIB with its status, given as (file name, bytes). Raises ConversionError."""
     lines = [
         shlex.join(["attrd_updater", "--node", node, "--name", name, f"--update={value}"]) + "\n"
-        for node, name, value in _agent_attributes(read(cib))
+        for node, name, value in agent_attributes(read(cib))
     ]
     return Conversion({SCRIPT: HEAD + "".join(lines)})
 
 
-def _agent_attributes(root: etree._Element) -> Iterator[tuple[str, str, str]]:
+def agent_attributes(root: etree._Element) -> Iterator[tuple[str, str, str]]:
     """Yield (node, name, value) for each transient attribute that an agent has set."""
     for state in root.iterfind("status/node_state"):
         for pair in state.iterfind("transient_attributes/instance_attributes//nvpair"):
@@ -42,7 +42,7 @@ def _agent_attributes(root: etree._Element) -> Iterator[tuple[str, str, str]]:
 
 def remark_on(root: etree._Element, remarks: Remarks) -> None:
     """Add a remark that lists the transient attributes which are lost when the status section is dropped."""
-    names = sorted({name for _, name, _ in _agent_attributes(root)})
+    names = sorted({name for _, name, _ in agent_attributes(root)})
     if names:
         remarks.changed(root.findall("status")[0], f"transient node attributes are not copied: {', '.join(names)}",
                         "if resources keep running during the move, save the attributes with `ha config convert "

@@ -13,20 +13,13 @@ from lxml import etree
 from ha.cib.language.node_names import find_node_name
 from ha.cib.model.edit import PASSING_ATTRIBUTES
 from ha.cib.model.operations import schema_number
+from ha.cib.model.pacemaker_copy import OLDER_NAMES
 from ha.cib.model.version import COUNTERS
 from ha.config.convert.cib_text import check_valid, parent_of, read, remove, supersede, take, text_of
 from ha.config.convert.model import Conversion, Remarks
 from ha.config.convert.node_attributes import remark_on
 
 TARGET_SCHEMA = "pacemaker-3.9"
-OLDER_NAMES = {
-    "cancel-removed-actions": "stop-orphan-actions",
-    "fencing-action": "stonith-action",
-    "fencing-enabled": "stonith-enabled",
-    "fencing-timeout": "stonith-timeout",
-    "stop-removed-resources": "stop-orphan-resources",
-}
-"""Options that newer releases renamed; 2.1 knows the older names."""
 OUR_OPTIONS = {
     "takeover-grace": "without fencing, Pacemaker recovers at once and risks split brain: configure fencing",
     "fencing-mass-limit": "Pacemaker does not limit how many nodes it fences at once",

@@ -44,7 +44,7 @@ def drop_in(unit: str) -> str:
     """
     text = (
         f"# Written by Heartbeat while it manages {unit}; removed when it stops the unit.\n"
-        f"[Unit]\nDescription=Cluster Controlled {unit}\nBefore=heartbeat.service\n"
+        f"[Unit]\nDescription=Cluster Controlled {unit}\nBefore=heartbeat.service pacemaker.service\n"
     )
     return text + ("\n[Service]\nRestart=no\nRestartForceExitStatus=\n" if unit.endswith(".service") else "")
 

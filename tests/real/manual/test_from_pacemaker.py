@@ -1,19 +1,23 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Follows docs/howto/from-pacemaker.md: three nodes of Pacemaker move to Heartbeat, and back. In between
-all nodes are stopped and started in maintenance mode.
+"""Follows docs/howto/from-pacemaker.md: three nodes of Pacemaker move to Heartbeat, and back, on each
+cluster layer.
 
 The page's commands run verbatim. The test fakes only `make install` (with links to this tree's commands, because lab
-hosts reach no package index), `systemctl` (they have no systemd) and ssh.
+hosts reach no package index), `systemctl` (they have no systemd, so the test runs the commands of the unit's drop-in)
+and ssh.
 """
 
 from __future__ import annotations
 
+import re
 import shlex
 import shutil
+import signal
 from typing import Any
 
 import pytest
 
+from ha.client.command_names import ANCHOR
 from tests.bench import lab_stack
 from tests.documents import REPOSITORY, steps
 from tests.lab.hosts import Lab
@@ -22,6 +26,7 @@ from tests.real.support.legacy_lab import why_no_lab
 from tests.real.support.waiting import wait_for
 
 PAGE = REPOSITORY / "docs" / "howto" / "from-pacemaker.md"
+DROP_IN = REPOSITORY / "init" / "pacemaker.service.d" / "heartbeat.conf"
 WHY_NOT = why_no_lab() or (
     "" if shutil.which("pacemakerd", path="/usr/sbin") else "Debian's pacemaker is not installed"
 )
@@ -103,8 +108,8 @@ class Move:
                     done = host.run(f"cd /root && {command}", timeout=PATIENCE_S)
                     print(done.stdout, done.stderr, sep="", end="")
                     said += done.stdout
-            if "enable" in command:
-                (self.ours if "heartbeat" in command else self.pacemaker).wait_ready(timeout=PATIENCE_S)
+            if starts(shlex.split(command)):
+                self.pacemaker.wait_ready(timeout=PATIENCE_S)
         assert said
         return said
 
@@ -119,13 +124,32 @@ class Move:
 
     def stand_in(self, host: Any, words: list[str]) -> None:
         if words[0] == "make":
-            host.run(["ln", "-sf", lab_stack.COMMANDS / "ha", lab_stack.COMMANDS / "rmd", "/usr/local/sbin"])
+            host.run(["ln", "-sf", lab_stack.COMMANDS / "ha", lab_stack.COMMANDS / "rmd", "/usr/sbin"])
         elif "join" in words:
             for name, mode in (("ha.cf", 0o644), ("authkeys", 0o600)):
                 host.write(f"/etc/ha.d/{name}", self.lab[ALPHA].read(f"/etc/ha.d/{name}"), mode)
+        elif starts(words):
+            if "corosync" in words:
+                self.pacemaker.start_corosync(host)
+            (self.ours.start if self.is_switched(host) else self.pacemaker.start_pacemaker)(host)
+            self.run_drop_in(host, "ExecStartPost")
+        elif self.is_switched(host):
+            self.ours.stop(host)
         else:
-            stack = self.ours if "heartbeat" in words else self.pacemaker
-            (stack.start if "enable" in words else stack.stop)(host)
+            self.run_drop_in(host, "ExecStop")
+            for daemon in ("pacemakerd", "corosync") if "corosync" in words else ("pacemakerd",):
+                host.processes(daemon)[0].signal(signal.SIGTERM)
+                wait_for(lambda daemon=daemon: not host.processes(daemon), f"{daemon} ends", PATIENCE_S)
+
+    def is_switched(self, host: Any) -> bool:
+        return host.run(["test", "-e", ANCHOR], check=False).returncode == 0
+
+    def run_drop_in(self, host: Any, setting: str) -> None:
+        (line,) = re.findall(f"^{setting}=-(.*)", DROP_IN.read_text(), re.MULTILINE)
+        print(host.run(line, timeout=PATIENCE_S).stdout, end="")
+
+    def corosync_pids(self) -> list[str]:
+        return [host.read("/run/corosync.pid") for host in self.lab]
 
     def state(self) -> dict[str, list[str]]:
         """Return where the resources actually run."""
@@ -141,18 +165,48 @@ class Move:
         }
 
 
-def test_a_running_cluster_migrates_and_back_without_stopping_resources() -> None:
+def starts(words: list[str]) -> bool:
+    return words[0] == "systemctl" and words[1] in ("start", "enable")
+
+
+def test_a_running_cluster_swaps_its_manager_and_back_without_stopping_resources() -> None:
+    with Lab(3) as lab:
+        move, alpha = Move(lab), lab[ALPHA]
+        idle = next(host.name for host in lab if host.name not in move.state()["promoted"])
+        alpha.run(f"crm_standby --node {idle} --update on && crm_resource --wait")
+        before, happened, corosyncs = move.state(), len(lab.events()), move.corosync_pids()
+        assert before["address"] == before["page"] == before["promoted"] != [] and idle not in before["databases"]
+        said = move.follow("The steps")
+        assert "database" not in said.partition("The cluster would do")[2], "the plan leaves it alone"
+        move.ours.wait_idle()
+        assert "maintenance" not in alpha.run("ha status").stdout
+        assert (move.state(), lab.events()[happened:]) == (before, [])
+        alpha.run("crm_attribute --node n2 --name rack --update seven")
+        move.follow("The way back")
+        move.pacemaker.wait_idle()
+        assert "heartbeat" not in alpha.run("crm_attribute --name dc-version --query").stdout
+        assert alpha.run("crm_attribute --node n2 --name rack --query --quiet").stdout == "seven\n"
+        assert (move.state(), lab.events()[happened:]) == (before, [])
+        alpha.run("crm_attribute --node n2 --name rack --update eight")
+        move.follow("The steps")
+        move.ours.wait_idle()
+        assert alpha.run("crm_attribute --node n2 --name rack --query --quiet").stdout == "eight\n"
+        assert (move.state(), lab.events()[happened:], move.corosync_pids()) == (before, [], corosyncs)
+
+
+def test_a_running_cluster_moves_to_the_built_in_layer_and_back_without_stopping_resources() -> None:
     with Lab(3) as lab:
         move = Move(lab)
         before, happened = move.state(), len(lab.events())
         assert before["address"] == before["page"] == before["promoted"] != []
-        said = move.follow("The steps")
-        assert "database" not in said.partition("The cluster would do")[2], "the plan leaves it alone"
+        for host in lab:
+            move.stand_in(host, ["make", "install"])
+        move.follow("To the built-in layer instead")
         move.ours.wait_idle()
         assert "maintenance" not in lab[ALPHA].run("ha status").stdout
         assert (move.state(), lab.events()[happened:]) == (before, [])
         move.restart_in_maintenance()
         assert (move.state(), lab.events()[happened:]) == (before, [])
-        move.follow("The way back")
+        move.follow("Back from the built-in layer")
         move.pacemaker.wait_idle()
         assert (move.state(), lab.events()[happened:]) == (before, [])

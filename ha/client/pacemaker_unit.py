@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Heartbeat's pacemaker.service, by which pcs starts and stops a node. It is part of the switch of command names.
+
+The unit is a copy in /etc, where it hides that of Pacemaker's package. A link would not do, because systemd treats a
+linked unit differently when it is enabled or disabled. An operator's own unit there is kept aside, and a mask stays.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+from ha import whole_file
+from ha.root import Root
+
+UNIT = "/etc/systemd/system/pacemaker.service"
+SOURCE = "share/pacemaker.service"
+"""Below the program's directory. init/pacemaker-unit writes it."""
+PACKAGED = ("/lib/systemd/system/pacemaker.service", "/usr/lib/systemd/system/pacemaker.service")
+_KEPT = f"{UNIT}.before-ha"
+_MARK = b"# Installed by `ha commands switch`"
+
+
+def is_installed(root: Root) -> bool:
+    place = root.path(UNIT)
+    return place.is_file() and place.read_bytes().startswith(_MARK)
+
+
+def is_due(root: Root, program: Path) -> bool:
+    """Return True if `install` would change the unit."""
+    place, source = root.path(UNIT), program / SOURCE
+    if not source.exists() or (place.is_symlink() and os.readlink(place) == os.devnull):
+        return False
+    return not place.is_file() or place.read_bytes() != source.read_bytes()
+
+
+def install(root: Root, program: Path) -> None:
+    """Put the unit in place. Raises OSError."""
+    place = root.path(UNIT)
+    place.parent.mkdir(parents=True, exist_ok=True)
+    if os.path.lexists(place) and not is_installed(root):
+        place.replace(root.path(_KEPT))
+    whole_file.replace(place, (program / SOURCE).read_bytes(), mode=0o644)
+    _reload(root)
+
+
+def has_traces(root: Root) -> bool:
+    """Return True if `remove` has work to do, also after an interrupted `install`."""
+    return is_installed(root) or (os.path.lexists(root.path(_KEPT)) and not os.path.lexists(root.path(UNIT)))
+
+
+def remove(root: Root) -> None:
+    """Bring back the previous unit, which stays enabled if this one was. Raises OSError."""
+    place = root.path(UNIT)
+    if os.path.lexists(root.path(_KEPT)):
+        root.path(_KEPT).replace(place)
+    else:
+        packaged = next((path for path in PACKAGED if root.path(path).exists()), None)
+        for link in place.parent.glob(f"*.wants/{place.name}"):
+            link.unlink()
+            if packaged is not None:
+                link.symlink_to(packaged)
+        place.unlink()
+    _reload(root)
+
+
+def is_active(root: Root) -> bool:
+    """Return True if this unit runs the node."""
+    return _has_systemd(root) and is_installed(root) and _systemctl("is-active", "pacemaker.service").returncode == 0
+
+
+def _reload(root: Root) -> None:
+    if _has_systemd(root) and (done := _systemctl("daemon-reload")).returncode:
+        raise OSError(0, f"systemctl daemon-reload failed: {done.stderr.strip()}", UNIT)
+
+
+def _has_systemd(root: Root) -> bool:
+    return not root.prefix and os.path.isdir("/run/systemd/system")
+
+
+def _systemctl(*arguments: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(["systemctl", *arguments], capture_output=True, text=True, errors="replace", check=False)
