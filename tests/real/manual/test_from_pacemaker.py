@@ -87,6 +87,7 @@ class Move:
         self.ours = lab_stack.Ours(lab, fencing="yes")
         self.pacemaker.start_all()
         for host in lab:
+            host.run(lab_stack.BOOT_ANEW)
             host.write("/usr/sbin/fence_lab", lab_stack.FENCE_AGENT, 0o755)
             host.write("/usr/lib/ocf/resource.d/lab/database", DATABASE, 0o755)
         self.pacemaker.wait_ready()
