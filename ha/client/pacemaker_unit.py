@@ -57,7 +57,7 @@ def remove(root: Root) -> None:
         root.path(_KEPT).replace(place)
     else:
         packaged = next((path for path in PACKAGED if root.path(path).exists()), None)
-        for link in place.parent.glob(f"*.wants/{place.name}"):
+        for link in filter(os.path.lexists, (folder / place.name for folder in place.parent.glob("*.wants"))):
             link.unlink()
             if packaged is not None:
                 link.symlink_to(packaged)

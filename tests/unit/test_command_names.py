@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from ha.cli.manuals.content import commands
-from ha.client import command_names
+from ha.client import command_names, pacemaker_unit
 from ha.client.command_names import DAEMONS, TOOLS, Installation, after_installation, restore, switch
 from ha.client.errors import ClientError
 from ha.rmd.io.pacemaker import running_pacemaker
@@ -148,3 +148,41 @@ def test_detecting_pacemaker(tmp_path: Path, name: str, command: str, pids: str,
     for file, text in (("comm", f"{name}\n"), ("cmdline", command), ("status", f"NSpid:\t{pids}\n")):
         write(tmp_path / "7" / file, text)
     assert running_pacemaker(tmp_path) == expected
+
+
+@pytest.fixture
+def unit(ours: Installation) -> Path:
+    script = Path(__file__).parents[2] / "init/pacemaker-unit"
+    write(ours.program / pacemaker_unit.SOURCE, subprocess.check_output(["sh", script], text=True))
+    return ours.root.path(pacemaker_unit.UNIT)
+
+
+@pytest.mark.parametrize("has_package", [False, True])
+def test_the_unit_is_switched_and_stays_enabled(ours: Installation, unit: Path, has_package: bool) -> None:
+    if has_package:
+        write(ours.root.path(pacemaker_unit.PACKAGED[0]))
+    assert pacemaker_unit.UNIT in switch(ours) and switch(ours) == []
+    lines = unit.read_text().splitlines()
+    assert {"Requires=corosync.service", "ExecStart=/usr/sbin/rmd --foreground"} <= set(lines)
+    assert "After=pacemaker.service" not in lines and any(line.startswith("After=corosync.service") for line in lines)
+    enabled = unit.parent / "multi-user.target.wants" / unit.name
+    enabled.parent.mkdir()
+    enabled.symlink_to(pacemaker_unit.UNIT)
+    assert pacemaker_unit.UNIT in restore(ours) and restore(ours) == [] and not unit.exists()
+    assert list(map(os.readlink, enabled.parent.iterdir())) == [pacemaker_unit.PACKAGED[0]] * has_package
+
+
+def test_an_operators_own_unit_comes_back_after_an_upgrade(ours: Installation, unit: Path) -> None:
+    write(unit, "own")
+    switch(ours)
+    source = ours.program / pacemaker_unit.SOURCE
+    source.write_text(source.read_text() + "# newer\n")
+    assert switch(ours) == [pacemaker_unit.UNIT] and unit.read_text().endswith("# newer\n")
+    restore(ours)
+    assert list(unit.parent.iterdir()) == [unit] and unit.read_text() == "own"
+
+
+def test_a_masked_unit_stays_masked(ours: Installation, unit: Path) -> None:
+    unit.parent.mkdir(parents=True)
+    unit.symlink_to(os.devnull)
+    assert pacemaker_unit.UNIT not in (*switch(ours), *restore(ours)) and os.readlink(unit) == os.devnull
