@@ -54,7 +54,7 @@ while read -r number command </dev/ttyS0; do
     say "$number $status"
 done
 """
-SETUP = "pcs cluster setup one alpha addr=127.0.0.1 --request-timeout 300 totem token=10000"
+SETUP = "pcs cluster setup one alpha addr=127.0.0.1 totem token=10000"
 START = "pcs cluster start --wait=400"
 
 
