@@ -11,7 +11,7 @@ from collections.abc import Callable
 from functools import partial
 
 from ha.corosync.io.connection import Connection
-from ha.corosync.io.libraries import NOT_RUNNING
+from ha.corosync.io.libraries import NOT_RUNNING, NotRunning
 from ha.corosync.model.api import (
     Accepted,
     AnswerShutdown,
@@ -148,8 +148,8 @@ class Attachment:
 
     def _on_settings(self, outcome: object) -> None:
         self._is_reading_settings = False
-        if not self.is_open:
-            return
+        if not self.is_open or isinstance(outcome, NotRunning):
+            return  # Disconnected reports it
         if not isinstance(outcome, Settings):
             self._loop.note("error", f"keeping the previous settings after corosync's reload: {outcome}")
         elif outcome != self._settings:
