@@ -9,7 +9,11 @@ from ha import node_config
 from ha.apphbd.io.realtime import become_ordinary
 from ha.corosync.core.membership import build as build_membership
 from ha.corosync.core.transport import build as build_transport
-from ha.corosync.io import admission, libraries
+from ha.corosync.io import (
+    admission,
+    conf,  # noqa: F401 (node_config imports it late, and a worker must find it in rmd's image)
+    libraries,
+)
 from ha.corosync.io.adapter import Corosync
 from ha.corosync.io.libraries import CorosyncError
 from ha.heartbeat.model.ha_cf import HaCfError
@@ -31,22 +35,19 @@ def membership(root: Root) -> int:
     return _run("ccm", build_membership, root)
 
 
-def check_installation(root: Root) -> None:
-    """Raise a ValueError if the configuration is unusable or libraries are missing. corosync need not run."""
+def check(root: Root, *, admit: bool = False) -> None:
+    """Raise a ValueError with the reason why the workers could not join the cluster."""
     node_config.load_as_member(root)
     try:
         libraries.require()
+        admission.check(root, node_config.node_name(root), admit=admit)
     except CorosyncError as error:
         raise ConfigError(str(error)) from error
 
 
-def check(root: Root) -> None:
-    """Raise a ValueError with the reason why the workers could not join. As root, also have corosync admit them."""
-    check_installation(root)
-    try:
-        admission.prepare(root, node_config.node_name(root))
-    except CorosyncError as error:
-        raise ConfigError(str(error)) from error
+def check_start(root: Root) -> None:
+    """Like `check`. As root, also have corosync admit the workers."""
+    check(root, admit=True)
 
 
 def _run(worker: str, build: Callable[..., Machine], root: Root) -> int:

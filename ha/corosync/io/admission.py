@@ -35,9 +35,9 @@ ANSWER_TIMEOUT_S = 35
 """corosync answers nothing while it waits for a quorum device, which takes up to 30 s by default."""
 
 
-def prepare(root: Root, node: str) -> None:
-    """Raise CorosyncError unless corosync runs and names this host `node`. As root, also admit the workers' user."""
-    uid = _uid_to_admit()
+def check(root: Root, node: str, *, admit: bool) -> None:
+    """Raise CorosyncError unless corosync runs and names this host `node`. With `admit`, root admits the workers."""
+    uid = _uid_to_admit() if admit else None
     outcomes: SimpleQueue[Exception | None] = SimpleQueue()
 
     def ask() -> None:

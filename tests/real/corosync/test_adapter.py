@@ -43,10 +43,10 @@ pytestmark = [
 CONF = "/etc/corosync/corosync.conf"
 CHECK = """
 import sys
-from ha.corosync.daemon import check
+from ha.corosync.daemon import check_start
 from ha.root import Root
 try:
-    check(Root(""))
+    check_start(Root(""))
 except ValueError as error:
     sys.exit(str(error))
 """
