@@ -104,6 +104,9 @@ class MembershipEvent(Message, frozen=True, kw_only=True):
     view: View | None
 
 
+NO_SUBSCRIBERS = frozenset({"heartbeat", "rmd", "apphbd", "logd"})
+"""Workers that may connect to ccm but receive no membership events."""
+
 MAX_MULTICAST_BYTES = 320 * 1024
 """The largest multicast body, enough for the longest attribute value. A larger one is dropped and logged."""
 
@@ -121,6 +124,28 @@ class Multicast(Message, frozen=True, kw_only=True):
 
 class GetMembership(Message, frozen=True, kw_only=True):
     """A client's request for the latest MembershipEvent."""
+
+
+class GetRing(Message, frozen=True, kw_only=True):
+    """A client's request for a RingStatus. Only ccm on corosync answers it."""
+
+
+class RingStatus(Message, frozen=True, kw_only=True):
+    """What corosync itself reports. The votes are 0 until they are known."""
+
+    unavailable: str = ""
+    """Why there is no connection to corosync. The other fields are then empty."""
+    ring_id: str = ""
+    """As corosync-quorumtool prints it."""
+    nodes: tuple[str, ...] = ()
+    """The nodes whose corosync is in the ring."""
+    quorate: bool = False
+    expected_votes: int = 0
+    total_votes: int = 0
+    quorum: int = 0
+    has_device_vote: bool = False
+    withheld: str = ""
+    """Why this node is in no view with quorum although corosync has quorum, as a clause for the operator."""
 
 
 class GoOnWithout(Message, frozen=True, kw_only=True):

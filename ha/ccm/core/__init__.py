@@ -6,6 +6,7 @@
     review          the order in which the parts below act, and the retry timers
     agreement       proposing, accepting and installing views
     multicast       view-synchronous messages between workers
+    multicast_queue the multicasts that wait to be sent
     reporter        publishing this node's report
     context         the shared state and the outbox
     connectivity    which nodes receive from which, according to heartbeat and the reports

@@ -22,7 +22,7 @@ from ha.ccm.core.multicast import Multicaster, lacking
 from ha.ccm.core.reporter import Reporter
 from ha.ccm.core.tie_breaker import TieBreaker
 from ha.ccm.core.view_status import ViewStatus
-from ha.ccm.msg import Accept, Delivered, EventName, Flush, Propose, View, ViewId, lives
+from ha.ccm.msg import Accept, Delivered, Flush, Propose, ViewId, lives
 from ha.log_events import Evicted, ViewAgreed, ViewInDoubt, ViewProposed
 from ha.machine import Remote
 
@@ -143,7 +143,7 @@ class Agreement:
             return False
         self.context.is_installed = True
         self.context.log("notice", f"resumed view {view.id.instance}: {', '.join(view.names())} still hold it")
-        self.context.send_event(_event_name(view), view)
+        self.context.send_event(next_view.event_name(view), view)
         return True
 
     def _ask_tie_breaker(self) -> bool:
@@ -355,11 +355,11 @@ class Agreement:
             evicted=False,
             last_man=self.context.state.last_man and agreed.quorate and len(agreed.members) == 1,
         )
-        self.context.log("notice", _describe_change(before, view), ViewAgreed(view.id.instance, tuple(view.names())))
+        self.context.log("notice", next_view.describe_change(before, view), ViewAgreed(view.id.instance, view.names()))
         if before is not None and self.context.last_event is None:
             # The previous worker may have died before delivering this view, to which `joined` and `lost` refer.
-            self.context.send_event(_event_name(before), before)
-        self.context.send_event(_event_name(view), view)
+            self.context.send_event(next_view.event_name(before), before)
+        self.context.send_event(next_view.event_name(view), view)
 
     def become_evicted(self, reason: str) -> None:
         self.context.log("warning", f"member => evicted: {reason}", Evicted())
@@ -408,15 +408,3 @@ class Agreement:
         assert self.proposal is None or self.proposal.agreed == state.promise
         assert not state.last_man or len(self.context.nodes) == 2
         assert state.change is None or state.change.nodes.version > self.context.node_list.version
-
-
-def _event_name(view: View) -> EventName:
-    return "NEW_MEMBERSHIP" if view.quorate else "INVALID"
-
-
-def _describe_change(before: View | None, view: View) -> str:
-    """Return the log line for a change of view, with the reason for each lost node."""
-    old = "no view" if before is None else f"view {before.id.instance} ({', '.join(before.names())})"
-    lost = "".join(f"; lost {node}: {view.evidence.get(node, '?')}" for node in view.lost)
-    kind = "with quorum" if view.quorate else "WITHOUT quorum"
-    return f"{old} => view {view.id.instance} ({', '.join(view.names())}) {kind}{lost}"

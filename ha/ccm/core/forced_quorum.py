@@ -36,6 +36,11 @@ merge.
 """
 
 
+def next_era(known: int, position: int) -> int:
+    """Return the first number of the era after `known`, for the node at `position` in the sorted node list."""
+    return (known // ERA + 1) * ERA + ERA_OFFSET_PER_NODE * position
+
+
 class ForcedQuorum:
     def __init__(self, context: Context, node_changes: NodeChanges, view_status: ViewStatus) -> None:
         self.context = context
@@ -132,7 +137,7 @@ class ForcedQuorum:
     def _next_era(self) -> int:
         reports = self.context.links.reports().values()
         known = max(*(each.version for each in self._lists()), *(report.promised for report in reports))
-        return (known // ERA + 1) * ERA + ERA_OFFSET_PER_NODE * self.context.nodes.index(self.context.node)
+        return next_era(known, self.context.nodes.index(self.context.node))
 
     def _go_on_alone(self, other: str) -> None:
         context = self.context

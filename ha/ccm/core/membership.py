@@ -18,6 +18,7 @@ from ha.ccm.core.review import PUBLISH, REVIEW, Reviewer
 from ha.ccm.core.tie_breaker import DEADLINE, RETRY, TieBreaker
 from ha.ccm.core.view_status import ViewStatus
 from ha.ccm.msg import (
+    NO_SUBSCRIBERS,
     Accept,
     Casts,
     CastsTaken,
@@ -63,9 +64,6 @@ BATCHABLE = frozenset({Reach, NodeStatus, ModuleStatus, Accept})
 """Messages after which the review may be delayed a little, to cover several of them."""
 TRAFFIC = frozenset({Multicast, Casts, CastsTaken, LinkStatus})
 """Messages that cannot change the membership, and so trigger no review."""
-
-NO_SUBSCRIBERS = frozenset({"heartbeat", "rmd", "apphbd", "logd"})
-"""Workers that may connect to ccm but receive no membership events."""
 
 
 class Ccm:

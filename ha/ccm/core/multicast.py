@@ -32,6 +32,7 @@ from collections.abc import Iterable, Mapping
 from msgspec import Struct, field
 
 from ha.ccm.core.context import Context
+from ha.ccm.core.multicast_queue import MulticastQueue
 from ha.ccm.msg import MAX_MULTICAST_BYTES, WINDOW, Cast, Casts, CastsTaken, Delivered, Multicast, View
 from ha.heartbeat.msg import Deliver, Transmit
 from ha.machine import Local, Remote
@@ -46,9 +47,6 @@ WINDOW_BYTES = MAX_MULTICAST_BYTES
 An Accept carries those of all members, 40 MB in the largest cluster. If it exceeded heartbeat's size limit, no view
 could be agreed.
 """
-
-MAX_WAITING, MAX_WAITING_BYTES = 10_000, 32 * 1024 * 1024
-"""Limits for messages that wait for a view or for the window. Further messages are dropped and logged."""
 
 MAX_STREAMS = 4_096
 """The most streams kept in one view; each start of a ccm adds one. Beyond it the oldest is forgotten."""
@@ -73,9 +71,7 @@ class Stream(Struct):
 class Multicaster:
     def __init__(self, context: Context) -> None:
         self.context = context
-        self._waiting: deque[tuple[str, Multicast]] = deque()
-        self._waiting_bytes = 0
-        self._is_dropping = False
+        self._waiting = MulticastQueue(context)
         self._begin(None)
 
     def _begin(self, view: View | None) -> None:
@@ -107,17 +103,7 @@ class Multicaster:
     # Sending ---------------------------------------------------------------------------------------------------------
 
     def submit(self, from_module: str, message: Multicast) -> None:
-        if len(message.body) > MAX_MULTICAST_BYTES:
-            size = f"{len(message.body)} bytes, the limit is {MAX_MULTICAST_BYTES}"
-            self.context.log("error", f"dropped a multicast of {from_module}: it has {size}")
-            return
-        is_full = len(self._waiting) >= MAX_WAITING or self._waiting_bytes + len(message.body) > MAX_WAITING_BYTES
-        if not is_full:
-            self._waiting.append((from_module, message))
-            self._waiting_bytes += len(message.body)
-        elif not self._is_dropping:
-            self.context.log("error", f"the multicast queue is full; dropping messages of {from_module}")
-        self._is_dropping = is_full
+        self._waiting.submit(from_module, message)
 
     def advance(self) -> None:
         """Send waiting messages, as far as the view and the send window allow."""
@@ -133,9 +119,8 @@ class Multicaster:
         context, own = self.context, self._stream(self.context.incarnation)
         room_bytes = WINDOW_BYTES - sum(len(cast.body) for cast in own.kept)
         casts = []
-        while self._waiting and len(self._waiting[0][1].body) <= room_bytes and len(own.kept) < WINDOW:
-            from_module, message = self._waiting.popleft()
-            self._waiting_bytes -= len(message.body)
+        while len(own.kept) < WINDOW and (taken := self._waiting.take(room_bytes)):
+            from_module, message = taken
             room_bytes -= len(message.body)
             casts.append(
                 Cast(context.node, context.incarnation, own.last + 1, from_module, message.to_module, message.body)

@@ -3,10 +3,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+
+from msgspec.structs import replace
 
 from ha.ccm.core.connectivity import Connectivity
-from ha.ccm.msg import Ended, Member, Propose, Report, View, lives
+from ha.ccm.msg import Ended, EventName, Member, Propose, Report, View, lives
 
 
 def build_members(
@@ -43,6 +45,15 @@ def build_view(
     previous: View | None, agreed: Propose, node: str, links: Connectivity, votes: Mapping[str, int]
 ) -> View:
     """Return the View for an agreed proposal, with `joined` and `lost` relative to this node's previous view."""
+    view = View(agreed.id, agreed.members, agreed.quorate, votes=dict(votes), node_list=agreed.node_list)
+    after = lives(agreed.members)
+    return as_seen(view, previous, node, links.ended, lambda n: agreed.evidence.get(n) or links.why_lost(n, after))
+
+
+def as_seen(
+    agreed: View, previous: View | None, node: str, ended: Mapping[str, Ended], why_lost: Callable[[str], str]
+) -> View:
+    """Return the view with its changes since `previous`, the last view of `node`."""
     before = {} if previous is None else lives(previous.members)
     after = lives(agreed.members)
     gone = {name: life for name, life in before.items() if after.get(name) != life and name != node}
@@ -52,18 +63,26 @@ def build_view(
         open = set(previous.lost) - set(previous.left) - before.keys() - after.keys()
         away = {name: previous.evidence.get(name, "") for name in open}
     lost = tuple(sorted({*gone, *away}))
-    return View(
-        id=agreed.id,
-        members=agreed.members,
-        quorate=agreed.quorate,
+    return replace(
+        agreed,
         joined=tuple(sorted(name for name, life in after.items() if before.get(name) != life)),
         lost=lost,
-        left=tuple(name for name in lost if name in gone and _left(links.ended.get(name), gone[name])),
-        evidence={name: away.get(name) or agreed.evidence.get(name) or links.why_lost(name, after) for name in lost},
-        votes=dict(votes),
-        node_list=agreed.node_list,
+        left=tuple(name for name in lost if name in gone and _left(ended.get(name), gone[name])),
+        evidence={name: away.get(name) or why_lost(name) for name in lost},
     )
 
 
 def _left(ended: Ended | None, life: str) -> bool:
     return ended is not None and ended.how == "left" and ended.life == life
+
+
+def event_name(view: View) -> EventName:
+    return "NEW_MEMBERSHIP" if view.quorate else "INVALID"
+
+
+def describe_change(before: View | None, view: View) -> str:
+    """Return the log line for a change of view, with the reason for each lost node."""
+    old = "no view" if before is None else f"view {before.id.instance} ({', '.join(before.names())})"
+    lost = "".join(f"; lost {node}: {view.evidence.get(node, '?')}" for node in view.lost)
+    kind = "with quorum" if view.quorate else "WITHOUT quorum"
+    return f"{old} => view {view.id.instance} ({', '.join(view.names())}) {kind}{lost}"

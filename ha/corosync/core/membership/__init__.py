@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The worker ccm on corosync: views, quorum and multicast. docs/internals/corosync.md has the rules.
+
+    machine     the Machine: dispatches events and messages
+    context     the outbox, with the durable state and this node's incarnation
+    state       what is kept on disk
+    wire        the messages between the workers of different nodes
+    ring        what corosync reports: the ring, the group and its verdict on quorum
+    absences    how long a round waits for a worker that is missing or silent
+    agreement   the rounds in which the members report, accept and install a view
+    proposal    the next view, as a function of the reports
+    quorum      the quorum rules
+    views       installing a view, eviction, and the events for this node's workers
+    doubt       whether the installed view may be out of date
+    endings     incarnations that have left or were fenced
+    multicast   view-synchronous messages between workers
+    operators   the requests of an operator's commands
+
+corosync delivers messages and changes of the group in one order, so all members run the same round on the same input:
+
+1. After any change, each member multicasts its Report.
+2. When no report waits for another, each member computes the same Proposal, saves it and multicasts Accept.
+3. When all members have accepted, each installs the view. Any change or further report begins a new round instead.
+
+If the reports show that everybody holds the right view already, the round ends after the first step. So the restart of
+a worker changes no view.
+"""
+
+from __future__ import annotations
+
+from ha.corosync.core.membership.context import Context
+from ha.corosync.core.membership.machine import Membership
+from ha.machine import Machine
+
+INITDEAD_MS = 10_000
+"""How long nodes that start without a cluster wait for the others, which they would otherwise fence."""
+
+
+def build(*, node: str, boot_id: str, initdead_ms: int = INITDEAD_MS) -> Machine:
+    """Create the ccm of `node`. It takes the node list and all other times from corosync."""
+    return Membership(Context(node, boot_id), initdead_ms)

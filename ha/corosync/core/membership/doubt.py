@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Whether this node's knowledge of the ring is recent.
+
+Problem. corosync reports nothing between a failure and the next ring. After a pause of the host it even claims its old
+quorum for seconds, although the others have gone on.
+
+Rule. A message that comes back from corosync shows that the ring worked when it was sent. If that was longer ago than
+the others need to exclude this node, the view is in doubt. The time runs from the sending, so this covers both a
+missing echo and a pause.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+
+from ha.corosync.core.membership import wire
+from ha.corosync.core.membership.context import Context
+from ha.corosync.core.membership.ring import Ring
+from ha.corosync.core.session import Session
+from ha.machine import Instant
+
+ECHO, OVERDUE = "echo", "echo-overdue"
+
+
+def is_stale(confirmed_at: Instant, now: Instant, limit_ms: int) -> bool:
+    """Return True if the latest message that came back was sent too long ago to vouch for the ring."""
+    return now - confirmed_at >= limit_ms
+
+
+class Echoes:
+    """Sends all messages of one connection, and times their return."""
+
+    def __init__(self, context: Context, session: Session, ring: Ring) -> None:
+        self._context, self._session, self._ring = context, session, ring
+        self._sent_at: deque[Instant] = deque()
+        self._confirmed_at = context.now
+        self._last_sent_at = context.now
+
+    @property
+    def _limit_ms(self) -> int:
+        return self._ring.settings.token_ms * 3 // 4
+
+    def is_overdue(self) -> bool:
+        return is_stale(self._confirmed_at, self._context.now, self._limit_ms)
+
+    def send(self, message: wire.GroupMessage) -> None:
+        is_queued = self._session.send(wire.encode(message))
+        assert is_queued, "the windows of this worker are far below the limit of the queue"
+        self._sent_at.append(self._context.now)
+        self._last_sent_at = self._context.now
+
+    def on_returned(self) -> None:
+        if self._sent_at:
+            self._confirmed_at = self._sent_at.popleft()
+
+    def review(self) -> None:
+        """Send an echo if nothing has been sent for a fifth of the token timeout, and nothing is in flight."""
+        due = self._last_sent_at + max(self._ring.settings.token_ms // 5, 1)
+        if not self._sent_at and self._context.now >= due:
+            self.send(wire.Echo())
+        elif not self._sent_at:
+            self._context.wake_at(ECHO, due)
+        self._context.wake_at(OVERDUE, self._confirmed_at + self._limit_ms)
