@@ -16,23 +16,24 @@ from ha.corosync.io import (
 )
 from ha.corosync.io.adapter import Corosync
 from ha.corosync.io.libraries import CorosyncError
-from ha.heartbeat.model.ha_cf import HaCfError
-from ha.ipc.journal import Journal
+from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.machine import Machine
 from ha.root import Root
 from ha.saved_text import ConfigError
 from ha.shell import PROFILE_BEATS, run_worker
-from ha.shell.loop import boot_time_ms
 
 
 def transport(root: Root) -> int:
     """Run the worker heartbeat until SIGTERM."""
-    return _run("heartbeat", build_transport, root)
+    ha_cf, warnings = _load(root)
+    return _run("heartbeat", build_transport, root, ha_cf, Corosync(warnings))
 
 
 def membership(root: Root) -> int:
     """Run the worker ccm until SIGTERM."""
-    return _run("ccm", build_membership, root)
+    ha_cf, _ = _load(root)
+    return _run("ccm", build_membership, root, ha_cf, Corosync(), initdead_ms=ha_cf.initdead_ms)
 
 
 def check(root: Root, *, admit: bool = False) -> None:
@@ -50,24 +51,23 @@ def check_start(root: Root) -> None:
     check(root, admit=True)
 
 
-def _run(worker: str, build: Callable[..., Machine], root: Root) -> int:
-    """Run a core on corosync. Its settings come from cmap, so files that are being edited do not keep it from
-    restarting.
+def _load(root: Root) -> tuple[HaCf, tuple[str, ...]]:
+    """Return the node's configuration and its warnings.
+
+    If the files are unusable, return the defaults: the nodes and timings come from cmap, so a worker can still restart
+    while an operator edits them.
     """
-    node, profile = root.node_name(), "default"
     try:
         ha_cf = node_config.load(root)
     except HaCfError as error:
-        warnings: tuple[str, ...] = (f"{error}; running with corosync's active settings and the default profile",)
-    else:
-        profile, warnings = ha_cf.profile, tuple(ha_cf.warnings)
-        if not ha_cf.realtime:
-            become_ordinary()  # its stanza has asked rmd for real-time priority
-    if worker == "heartbeat" and warnings:
-        journal = Journal(worker, node, root)
-        for warning in warnings:
-            journal.write("warning", warning, boot_time_ms())
-        journal.flush()
-    settings = {"node": node, "boot_id": root.boot_id()}
-    beat = PROFILE_BEATS[profile]
-    return run_worker(worker, build(**settings), root=root, adapters=[Corosync()], beat=beat, settings=settings)
+        warning = f"{error}; running with corosync's active settings and the defaults of ha.cf"
+        return parse(node_config.COROSYNC_HA_CF, str(root.ha_cf)), (warning,)
+    return ha_cf, tuple(ha_cf.warnings)
+
+
+def _run(worker: str, build: Callable[..., Machine], root: Root, ha_cf: HaCf, adapter: Corosync, **options: int) -> int:
+    if not ha_cf.realtime:
+        become_ordinary()  # its stanza has asked rmd for real-time priority
+    settings = {"node": root.node_name(), "boot_id": root.boot_id(), **options}
+    beat = PROFILE_BEATS[ha_cf.profile]
+    return run_worker(worker, build(**settings), root=root, adapters=[adapter], beat=beat, settings=settings)

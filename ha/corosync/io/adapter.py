@@ -37,12 +37,16 @@ CLOSE_TIMEOUT_S = 0.3
 class Corosync:
     requests: tuple[type, ...] = (Connect, Listen, SendPieces, ReadVotes, ReadLinks, AnswerShutdown)
 
-    def __init__(self) -> None:
+    def __init__(self, warnings: tuple[str, ...] = ()) -> None:
+        """`warnings` about the configuration go to the loop's log, which keeps them until logd runs."""
+        self._warnings = warnings
         self._attachment: Attachment | None = None
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
         self._thread = Threads(f"{loop.worker}-corosync", 1, loop.call_threadsafe)
+        for warning in self._warnings:
+            loop.note("warning", warning)
 
     def execute(self, operation: str, request: object) -> None:
         finish = partial(self._finish, operation)

@@ -19,6 +19,7 @@ pytestmark = [
 ]
 
 RESOURCE = "service"
+VIEW = '"name":"view-agreed"'
 WORKERS = (
     "heartbeat",
     "ccm",
@@ -73,9 +74,6 @@ class Cluster:
         return [line for host in self.lab for line in host.read(self.stack.log).splitlines() if VIEW in line]
 
 
-VIEW = "view "
-
-
 @pytest.fixture(scope="module")
 def cluster():
     with Lab(3) as lab:
@@ -91,11 +89,11 @@ def test_a_failed_worker_changes_no_membership_and_restarts_no_resource(cluster,
     for worker in WORKERS:
         if place != "dc" and worker in ("pengine", "tengine"):
             continue
-        old = wait_for(lambda worker=worker: home.processes(f"ha-{worker}"), f"{worker} runs")
+        old = wait_for(lambda worker=worker: home.processes(f"ha-{worker} *"), f"{worker} runs")
         for process in old:
             process.signal(number)
         wait_for(lambda old=old: not any(process.alive() for process in old), f"{worker} ends", 60)
-        wait_for(lambda worker=worker: home.processes(f"ha-{worker}"), f"{worker} is replaced")
+        wait_for(lambda worker=worker: home.processes(f"ha-{worker} *"), f"{worker} is replaced")
         cluster.stack.wait_ready()
         home.run(["crm_attribute", "-n", "last-failed", "-v", worker])
         assert [death for death in cluster.power.deaths if death[0] > since] == [], worker
