@@ -155,6 +155,8 @@ class Pacemaker(Stack):
             "totem {\n" + "".join(f"{k}: {v}\n" for k, v in totem.items()) + "}\n"
             f"nodelist {{\n{nodes}}}\n"
             f"quorum {{\nprovider: corosync_votequorum\n{two}}}\n"
+            # The hosts share their processors, where several busy real-time corosyncs would starve everything else.
+            "system {\nsched_rr: no\npriority: max\n}\n"
             "logging {\nto_stderr: no\nto_syslog: no\nto_logfile: yes\n"
             f"logfile: {self.corosync_log}\ntimestamp: hires\n}}\n"
         )
