@@ -9,6 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha import whole_file
+from ha.client.cluster_layer import CHANGING_KEYS, refuse_on_corosync
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.setup.keys import HEADER, new_key
@@ -74,6 +75,7 @@ def write(path: Path, keys: AuthKeys) -> None:
 
 
 def _load(root: Root, required: int | None = None) -> AuthKeys:
+    refuse_on_corosync(root, CHANGING_KEYS)
     try:
         known = load_authkeys(root)
     except AuthKeysError as error:

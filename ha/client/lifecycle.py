@@ -15,6 +15,7 @@ from ha.cib.language.ids import derive_id
 from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import quoteattr
 from ha.client import nodes
+from ha.client.cluster_layer import node_settings
 from ha.client.editing.editor import Editor
 from ha.client.editing.transient import set_transient
 from ha.client.errors import ClientError
@@ -25,8 +26,6 @@ from ha.client.proposals import Goal, Proposal, Proposer, Result, TransientValue
 from ha.client.remote_shell import run_on
 from ha.client.source.cib import connect
 from ha.client.workers import ask, require_running_cluster
-from ha.heartbeat.io.config import load
-from ha.heartbeat.model.ha_cf import HaCfError
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import NotConnected, listens
 from ha.pe.view import is_there
@@ -73,13 +72,10 @@ def is_running(root: Root) -> bool:
 
 
 def configured_nodes(root: Root) -> list[str]:
-    """Return the nodes of the running cluster, or those in ha.cf while this node is stopped."""
+    """Return the nodes of the running cluster, or those in ha.cf or corosync.conf while this node is stopped."""
     if listens(root.socket_address("ccm")) and (view := nodes.current_view(root)) is not None:
         return sorted(view.votes)
-    try:
-        return list(dict.fromkeys([*load(root).nodes, root.node_name()]))
-    except HaCfError as error:
-        raise ClientError(Exit.CONFIGURATION, "\n".join(error.problems)) from error
+    return list(dict.fromkeys([*node_settings(root).nodes, root.node_name()]))
 
 
 def start(

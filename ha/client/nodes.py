@@ -14,6 +14,7 @@ from msgspec import Struct
 from ha.ccm.msg import GetMembership, MembershipEvent, View
 from ha.cib.language.node_names import node_key
 from ha.cib.language.values import is_true
+from ha.client import cluster_layer
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
@@ -33,6 +34,8 @@ class Member(Struct, frozen=True):
     name: str
     votes: int
     member: bool
+    node_id: int | None = None
+    """Its id in corosync."""
 
 
 class NodeList(Struct, frozen=True):
@@ -41,6 +44,7 @@ class NodeList(Struct, frozen=True):
     nodes: tuple[Member, ...]
     quorum: bool
     revision: int
+    cluster_layer: str = "heartbeat"
 
 
 class Attribute(Struct, frozen=True):
@@ -139,16 +143,29 @@ def current_view(root: Root) -> View | None:
 
 def node_list(root: Root) -> NodeList:
     """Return the nodes that count for quorum."""
-    view = current_view(root)
+    view, is_corosync = current_view(root), cluster_layer.is_corosync(root)
     if view is None:
-        raise ClientError(Exit.NOT_CONNECTED, "this node is not a member of a cluster now")
-    members = view.names()
-    nodes = tuple(Member(name, votes, name in members) for name, votes in sorted(view.votes.items()))
-    return NodeList(nodes, view.quorate, view.node_list)
+        cause = cluster_layer.read_ring(root).unavailable if is_corosync else ""
+        raise ClientError(Exit.NOT_CONNECTED, f"this node is not a member of a cluster now{cause and ': '}{cause}")
+    members, ids = view.names(), cluster_layer.node_ids(root) if is_corosync else {}
+    nodes = tuple(Member(name, votes, name in members, ids.get(name)) for name, votes in sorted(view.votes.items()))
+    return NodeList(nodes, view.quorate, view.node_list, "corosync" if is_corosync else "heartbeat")
+
+
+def check_addition(root: Root, name: str) -> None:
+    """Fail if nodes cannot be added by this program: on corosync, the error gives the steps."""
+    cluster_layer.refuse_on_corosync(root, cluster_layer.adding_node(node_key(name)))
+
+
+def check_deletion(root: Root, name: str) -> None:
+    """Fail if corosync still lists the node. The error gives the steps."""
+    if cluster_layer.is_corosync(root) and node_key(name) in cluster_layer.node_ids(root):
+        raise ClientError(Exit.ERROR, cluster_layer.deleting_node(node_key(name)))
 
 
 def add(root: Root, name: str, votes: int = 1) -> str:
     """Add a node to the running cluster, where it counts for quorum at once. Returns the DC's remark."""
+    check_addition(root, name)
     done = _change(root, lambda number: AddNode(request_id=number, node=node_key(name), votes=votes))
     _expect(name, done)
     return done.reason
@@ -156,6 +173,7 @@ def add(root: Root, name: str, votes: int = 1) -> str:
 
 def delete(root: Root, name: str, *, retried: Collection[int] = ()) -> None:
     """Delete a node that is down, with its history and attributes. Refusals with a `retried` code are retried."""
+    check_deletion(root, name)
     _expect(name, _change(root, lambda number: RemoveNode(request_id=number, node=node_key(name)), retried))
 
 

@@ -10,13 +10,18 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Callable
-from typing import NoReturn
+from contextlib import AbstractContextManager, nullcontext
+from typing import NoReturn, TypeAlias
 
+from ha.cli.compat.cl_status_corosync import CorosyncNodes
+from ha.client.cluster_layer import is_corosync
 from ha.heartbeat.io.api_client import ApiClient, ApiError, ApiTimeout, NotRunning, Refused
 from ha.root import Root, RootError
 
 GOOD, FAILURE, BAD_PARAMETER, TIMEOUT, UNKNOWN = 0, 1, 11, 12, 13
 DEFAULT_TIMEOUT_MS = 5_000
+
+Source: TypeAlias = ApiClient | CorosyncNodes
 
 
 class Answer:
@@ -73,7 +78,7 @@ def main(argv: list[str] | None = None) -> int:
     options = parser().parse_args(argv)
     try:
         root = Root.choose(options.root)
-        with ApiClient(root, timeout_ms=getattr(options, "timeout_ms", DEFAULT_TIMEOUT_MS)) as heartbeat:
+        with _open(root, getattr(options, "timeout_ms", DEFAULT_TIMEOUT_MS)) as heartbeat:
             answer = COMMANDS[options.command](heartbeat, options)
     except NotRunning as error:
         if options.command == "hbstatus":
@@ -96,20 +101,26 @@ def main(argv: list[str] | None = None) -> int:
     return answer.status
 
 
-def _hbstatus(_heartbeat: ApiClient, _options: argparse.Namespace) -> Answer:
+def _open(root: Root, timeout_ms: int) -> AbstractContextManager[Source]:
+    if is_corosync(root):
+        return nullcontext(CorosyncNodes(root, timeout_ms))
+    return ApiClient(root, timeout_ms=timeout_ms)
+
+
+def _hbstatus(_heartbeat: Source, _options: argparse.Namespace) -> Answer:
     sentence = "Heartbeat is running on this machine."
     return Answer(sentence, sentence)
 
 
-def _listnodes(heartbeat: ApiClient, options: argparse.Namespace) -> Answer:
+def _listnodes(heartbeat: Source, options: argparse.Namespace) -> Answer:
     nodes = [
         answer.text("node") for answer in heartbeat.ask("nodelist") if options.kind in (None, answer.text("nodetype"))
     ]
     return Answer("\n".join(nodes), "\n".join(f"The cluster has the node {node}" for node in nodes))
 
 
-def _about_node(reqtype: str, field: str, sentence: str) -> Callable[[ApiClient, argparse.Namespace], Answer]:
-    def ask(heartbeat: ApiClient, options: argparse.Namespace) -> Answer:
+def _about_node(reqtype: str, field: str, sentence: str) -> Callable[[Source, argparse.Namespace], Answer]:
+    def ask(heartbeat: Source, options: argparse.Namespace) -> Answer:
         value = heartbeat.ask(reqtype, node=options.node)[0].text(field)
         status = FAILURE if reqtype == "nodestatus" and value == "dead" else GOOD
         return Answer(value, sentence.format(node=options.node, value=value), status)
@@ -117,35 +128,35 @@ def _about_node(reqtype: str, field: str, sentence: str) -> Callable[[ApiClient,
     return ask
 
 
-def _listhblinks(heartbeat: ApiClient, options: argparse.Namespace) -> Answer:
+def _listhblinks(heartbeat: Source, options: argparse.Namespace) -> Answer:
     # Heartbeat 3.0.6 names an interface once for each of its ucast lines.
     links = dict.fromkeys(answer.text("ifname") for answer in heartbeat.ask("iflist", node=options.node))
     return Answer("\n".join(f"\t{link}" for link in links), "\n".join(f"\t{link}" for link in links))
 
 
-def _hblinkstatus(heartbeat: ApiClient, options: argparse.Namespace) -> Answer:
+def _hblinkstatus(heartbeat: Source, options: argparse.Namespace) -> Answer:
     state = heartbeat.ask("ifstatus", node=options.node, ifname=options.link)[0].text("st")
     sentence = f"The heartbeat link {options.link} of node {options.node} is {state}"
     return Answer(state, sentence, GOOD if state == "up" else FAILURE)
 
 
-def _clientstatus(heartbeat: ApiClient, options: argparse.Namespace) -> Answer:
+def _clientstatus(heartbeat: Source, options: argparse.Namespace) -> Answer:
     state = heartbeat.ask("clientstatus", node=options.node, cn=options.client)[0].text("cs")
     sentence = f"The client {options.client} on node {options.node} is {state}"
     return Answer(state, sentence, GOOD if state == "online" else FAILURE)
 
 
-def _rscstatus(heartbeat: ApiClient, _options: argparse.Namespace) -> Answer:
+def _rscstatus(heartbeat: Source, _options: argparse.Namespace) -> Answer:
     held = heartbeat.ask("getrsc")[0].text("rsc_hold")
     return Answer(held, f"This node holds these haresources groups: {held}")
 
 
-def _hbparameter(heartbeat: ApiClient, options: argparse.Namespace) -> Answer:
+def _hbparameter(heartbeat: Source, options: argparse.Namespace) -> Answer:
     value = heartbeat.ask("getparm", pname=options.name)[0].text("pvalue")
     return Answer(value, f"The parameter {options.name} is {value}")
 
 
-COMMANDS: dict[str, Callable[[ApiClient, argparse.Namespace], Answer]] = {
+COMMANDS: dict[str, Callable[[Source, argparse.Namespace], Answer]] = {
     "hbstatus": _hbstatus,
     "listnodes": _listnodes,
     "nodestatus": _about_node("nodestatus", "st", "The cluster node {node} is {value}"),

@@ -2,13 +2,15 @@
 """`crm_node`: show this node's name and id, the cluster's members and quorum, or remove a node.
 
 Options and output are those of Pacemaker 2.1. crmsh parses `-l` as `ID NAME STATE` with a numeric ID, so a node whose
-configured id is not a number is shown with the lowest unused number.
+configured id is not a number is shown with the lowest unused number. On corosync the ids are corosync's, and nodes are
+listed by name.
 """
 
 from __future__ import annotations
 
 import argparse
 import os
+import re
 import sys
 from collections.abc import Sequence
 
@@ -17,7 +19,8 @@ from ha.ccm.msg import GetMembership, MembershipEvent
 from ha.cib.language.node_names import node_key
 from ha.cib.language.values import is_true
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
-from ha.client.errors import SourceError
+from ha.client import cluster_layer
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import open_cib
 from ha.client.source.nodes import node_entries, query_elements
@@ -59,7 +62,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         return _run(Root.choose(options.root), options)
     except RootError as error:
         return _fail(Exit.USAGE, str(error))
-    except SourceError as error:
+    except ClientError as error:
         return _fail(error.code, str(error))
     except TimedOut as error:
         return _fail(Exit.TIMEOUT, str(error))
@@ -69,7 +72,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _run(root: Root, options: argparse.Namespace) -> int:
     if options.command == "remove":
-        return _remove(root, node_key(options.operand), options.force)
+        return _remove(root, _removable(root, node_key(options.operand)), options.force)
     if options.command == "name" and (in_agent := os.environ.get("OCF_RESKEY_CRM_meta_on_node")):
         print(in_agent)
         return Exit.OK
@@ -80,7 +83,7 @@ def _run(root: Root, options: argparse.Namespace) -> int:
         print(int(is_quorate))
         return Exit.OK if is_quorate else Exit.QUORUM
     elif options.command == "partition":
-        print(" ".join(members))
+        print(" ".join(sorted(members, key=_by_name) if cluster_layer.is_corosync(root) else members))
     else:
         return _numbered(root, options, name, members)
     return Exit.OK
@@ -89,8 +92,9 @@ def _run(root: Root, options: argparse.Namespace) -> int:
 def _numbered(root: Root, options: argparse.Namespace, name: str, members: Sequence[str]) -> int:
     numbers = _numbers(root, members)
     if options.command == "list":
-        for node, number in sorted(numbers.items(), key=lambda pair: (int(pair[1]), pair[0])):
-            print(f"{number} {node} {'member' if node in members else 'lost'}")
+        by_number = sorted(numbers, key=lambda node: (int(numbers[node]), node))
+        for node in sorted(numbers, key=_by_name) if cluster_layer.is_corosync(root) else by_number:
+            print(f"{numbers[node]} {node} {'member' if node in members else 'lost'}")
         return Exit.OK
     if options.command == "id":
         found = numbers.get(name)
@@ -102,6 +106,11 @@ def _numbered(root: Root, options: argparse.Namespace, name: str, members: Seque
         return _fail(Exit.NO_SUCH_OBJECT if options.command == "id" else Exit.NO_HOST, wanted)
     print(found)
     return Exit.OK
+
+
+def _by_name(name: str) -> list[str | int]:
+    """Return a sort key by which n2 comes before n10, as in Pacemaker."""
+    return [int(part) if index % 2 else part for index, part in enumerate(re.split(r"([0-9]+)", name))]
 
 
 def _membership(root: Root) -> tuple[str, list[str], bool]:
@@ -129,12 +138,33 @@ def _planned_membership(root: Root) -> tuple[str, list[str], bool]:
 
 def _numbers(root: Root, members: Sequence[str]) -> dict[str, str]:
     """Return each node's numeric id by name. A node without one gets the lowest unused number."""
+    if cluster_layer.is_corosync(root):
+        return {node: str(number) for node, number in _corosync_ids(root).items()}
     ids = {node_key(node.name): node.id for node in node_entries(open_cib(root, PROGRAM)) if node.kind == "cluster"}
     for node in members:
         ids.setdefault(node, "")
     taken = {number for number in ids.values() if number.isdecimal()}
     free = (str(n) for n in range(1, 2 * len(ids) + 1) if str(n) not in taken)
     return {node: number if number.isdecimal() else next(free) for node, number in ids.items()}
+
+
+def _corosync_ids(root: Root) -> dict[str, int]:
+    if READ_ONLY_VARIABLE in os.environ:  # under `ha plan`, heartbeat is not reachable
+        return dict(cluster_layer.node_settings(root).node_ids)
+    return cluster_layer.node_ids(root, PROGRAM)
+
+
+def _removable(root: Root, given: str) -> str:
+    """Return the name of the node to remove. On corosync it may be given by id, and must have left the node list."""
+    if not cluster_layer.is_corosync(root):
+        return given
+    listed = _corosync_ids(root)
+    entries = {node.id: node_key(node.name) for node in node_entries(open_cib(root, PROGRAM)) if node.kind == "cluster"}
+    by_id = entries | {str(number): node for node, number in listed.items()}
+    name = given if given in (*listed, *entries.values()) else by_id.get(given, given)
+    if name in listed:
+        raise ClientError(Exit.ERROR, cluster_layer.deleting_node(name))
+    return name
 
 
 def _remove(root: Root, node: str, force: bool) -> int:

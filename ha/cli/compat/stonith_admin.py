@@ -25,6 +25,7 @@ from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import as_xml
 from ha.cli.compat.tool_options import ToolParser
 from ha.cli.render.xml_result import XmlResult
+from ha.client.cluster_layer import is_corosync, node_ids
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
 from ha.client.fencing.history import append_events, moment
@@ -182,13 +183,13 @@ class _Command:
         for name in ("fence", "reboot", "unfence"):
             target = getattr(options, name)
             if target is not None:
-                return self._fence(target, ACTIONS[name])
+                return self._fence(self._node(target), ACTIONS[name])
         if options.confirm is not None:
-            return self._confirm(options.confirm)
+            return self._confirm(self._node(options.confirm))
         if options.list_registered:
             return self._list("")
         if options.list is not None:
-            return self._list(options.list)
+            return self._list(self._node(options.list))
         if options.list_installed:
             return self._installed()
         if options.list_targets is not None:
@@ -196,7 +197,7 @@ class _Command:
         if options.query is not None:
             return self._query(options.query)
         if options.history is not None:
-            return self._history(options.history)
+            return self._history(self._node(options.history))
         if options.last is not None:
             return self._last(options.last)
         if options.metadata or options.validate:
@@ -380,7 +381,7 @@ class _Command:
         return Exit.OK
 
     def _last(self, target: str) -> int:
-        name = self._name_for_id(target) if self.options.as_node_id else target
+        name = self._name_for_id(target) if self.options.as_node_id else self._node(target)
         done = [event for event in self._events(name) if event.state == "success" and event.action != "on"]
         if not done:
             self.print_line(printable(f"Node {target} has never been fenced"))
@@ -390,8 +391,18 @@ class _Command:
             etree.SubElement(self.xml.root, "last-fenced", target=target, when=moment(done[-1].at_s))
         return Exit.OK
 
+    def _node(self, given: str) -> str:
+        """Return the node's name. On corosync, a number that is no node's name is a node id."""
+        if not given.isdecimal() or not is_corosync(self.root):
+            return given
+        is_name = not self.options.as_node_id and given in node_ids(self.root, self.program)
+        return given if is_name else self._name_for_id(given)
+
     def _name_for_id(self, node_id: str) -> str:
-        names = {node.id: node.name for node in node_entries(open_cib(self.root, PROGRAM))}
+        if is_corosync(self.root):
+            names = {str(number): name for name, number in node_ids(self.root, self.program).items()}
+        else:
+            names = {node.id: node.name for node in node_entries(open_cib(self.root, PROGRAM))}
         if node_id not in names:
             raise ClientError(Exit.NO_SUCH_OBJECT, f"no node has the id {node_id} (crm_node -l lists them)")
         return names[node_id]

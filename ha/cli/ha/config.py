@@ -33,7 +33,7 @@ def check(root: Root, as_json: bool) -> None:
     """Check the node's files and the CIB for mistakes. Exits with 78 if there are errors.
 
     It compares the resources with their agents' metadata, tests the tie-breaker, and checks that the deadlines of
-    ha.cf, the watchdog and the cluster options fit together.
+    ha.cf or corosync.conf, the watchdog and the cluster options fit together.
     """
     findings = list(examine(root))
     errors = sum(each.weight == "error" for each in findings)

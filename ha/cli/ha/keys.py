@@ -10,6 +10,7 @@ import click
 from ha.cli.ha.conventions import Verbs, examples, output_option, root_option
 from ha.cli.render import terminal
 from ha.client import keys as key_file
+from ha.client.cluster_layer import CHANGING_KEYS, refuse_on_corosync
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.setup.keys import GENERATED, HEADER, new_keys
@@ -33,7 +34,7 @@ def keys() -> None:
       2. ha keys use NUMBER      on every node, when all have the new key
       3. ha keys remove NUMBER   on every node, to refuse the old key
 
-    A running node notices the changed file within two seconds.
+    A running node notices the changed file within two seconds. A cluster on corosync uses corosync's key instead.
     """
 
 
@@ -48,6 +49,8 @@ def generate(method: Method, output: str | None, force: bool, dry_run: bool, roo
     if output == "-":
         click.echo(HEADER + render(new_keys(method)), nl=False)
         return
+    if not output and root.ha_cf.exists():  # without ha.cf, the node may be being set up for the built-in layer
+        refuse_on_corosync(root, CHANGING_KEYS)
     path = Path(output) if output else root.authkeys
     if path.exists() and not force:
         raise ClientError(Exit.EXISTS, f"{path} exists already: `ha keys add` adds a key to it, --force replaces it")

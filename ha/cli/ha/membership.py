@@ -59,6 +59,8 @@ def go_on_without(names: tuple[str, ...], mode: Mode, root: Root) -> None:
 
     In a cluster of two nodes without a tie-breaker, the lost node stays listed and joins when it is started. Otherwise
     each NODE is deleted, and a repaired or new machine comes in by `ha node add`.
+
+    On corosync, the nodes stay listed. If corosync itself has no quorum, the command names the step that gives it.
     """
     lost = members.check_going_on(root, names)
     named = ", ".join(lost)

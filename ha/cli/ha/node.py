@@ -40,8 +40,13 @@ def list_nodes(root: Root, as_json: bool) -> None:
         return
     states = {True: Styled("member", "good"), False: Styled("away", "bad")}
     votes = ["1 vote" if each.votes == 1 else f"{each.votes} votes" for each in found.nodes]
-    terminal.table((), ((each.name, text, states[each.member]) for each, text in zip(found.nodes, votes, strict=True)))
-    source = f"node list {found.revision}, agreed while the cluster ran" if found.revision else "as in ha.cf"
+    rows = [(each.name, text, states[each.member]) for each, text in zip(found.nodes, votes, strict=True)]
+    if found.cluster_layer == "corosync":
+        terminal.table((), ((*row, f"id {each.node_id}") for row, each in zip(rows, found.nodes, strict=True)))
+        source = "as in corosync's node list"
+    else:
+        terminal.table((), rows)
+        source = f"node list {found.revision}, agreed while the cluster ran" if found.revision else "as in ha.cf"
     terminal.line(f"{source}; ", "with quorum" if found.quorum else Styled("WITHOUT quorum", "bad"))
 
 
@@ -143,10 +148,11 @@ def add(names: tuple[str, ...], votes: int, mode: Mode, root: Root) -> None:
 
     A node counts for quorum at once, even before it is started. It needs the cluster's authkeys, and an ha.cf with the
     line `autojoin any`: `ha cluster join --new` writes both. The command returns when the members have agreed, also
-    with --no-wait.
+    with --no-wait. On corosync, nodes are added in corosync.conf instead.
     """
     for name in map(node_key, names):
         if mode.dry_run:
+            nodes.check_addition(root, name)
             others = sum(each.votes for each in nodes.node_list(root).nodes if each.name != name)
             terminal.line(f"{name} would be a node of the cluster, with {votes} of {others + votes} votes")
             continue
@@ -162,17 +168,23 @@ def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
     """Delete nodes, with their history and attributes.
 
     A node must be stopped or fenced first. It can come back only by `ha node add`. The command returns when the
-    members have agreed, also with --no-wait.
+    members have agreed, also with --no-wait. On corosync, remove the node from corosync.conf first.
     """
     for name in map(node_key, names):
         if mode.dry_run:
-            _show_deletion(nodes.node_list(root), name)
+            _show_deletion(root, name)
             continue
         nodes.delete(root, name)
         terminal.line(f"{name} is deleted")
 
 
-def _show_deletion(listed: nodes.NodeList, name: str) -> None:
+def _show_deletion(root: Root, name: str) -> None:
+    nodes.check_deletion(root, name)
+    listed = nodes.node_list(root)
+    if listed.cluster_layer == "corosync":
+        nodes.attributes(root, name)  # fails for a node that the CIB does not have
+        terminal.line(f"{name} would be deleted, with its history and attributes")
+        return
     found = next((each for each in listed.nodes if each.name == name), None)
     if found is None:
         raise unknown_name("node", name, (each.name for each in listed.nodes))

@@ -40,7 +40,8 @@ def waiting_lines(waits: Sequence[str], screen: Screen) -> Iterator[str]:
 
 def _summary(status: Status) -> Iterator[Part]:
     online = sum(node.state in ("online", "standby", "maintenance") for node in status.nodes)
-    yield Styled(f"Cluster {status.cluster}:" if status.cluster else "Cluster:", "bold")
+    layer = " on corosync" if status.cluster_layer == "corosync" else ""
+    yield Styled(f"Cluster {status.cluster}{layer}:" if status.cluster else f"Cluster{layer}:", "bold")
     yield f"{online} of {len(status.nodes)} {'node' if len(status.nodes) == 1 else 'nodes'} online,"
     if status.mode == "haresources":
         yield "without a CRM (haresources)"

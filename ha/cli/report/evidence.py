@@ -14,14 +14,24 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
+from msgspec.structs import asdict
+
 from ha import __version__
 from ha.cli.render.monitor.sections import ALL, Sections
 from ha.cli.render.monitor.text_report import report
 from ha.cli.render.screen import Screen
 from ha.cli.render.status import status_lines
 from ha.cli.render.status_style import Style
-from ha.cli.report.masking import mask_cib, masked_ha_cf, masked_keys, secrets_of, secrets_of_stanza
+from ha.cli.report.masking import (
+    mask_cib,
+    masked_corosync_conf,
+    masked_ha_cf,
+    masked_keys,
+    secrets_of,
+    secrets_of_stanza,
+)
 from ha.client.check import examine
+from ha.client.cluster_layer import is_corosync, read_ring
 from ha.client.errors import ClientError, SourceError
 from ha.client.masking import MASK, mask_text
 from ha.client.source.cib import connect
@@ -42,6 +52,8 @@ MAX_INPUTS = 20
 """How many of the newest scheduler inputs are included. `crm_simulate` can replay them."""
 MAX_FILE_BYTES = 64 * 1024 * 1024
 CONFIGURATION = ("nodeinfo", "apphbd.cf", "rmd.cf", "logd.cf", "recoverymgrd.conf")
+RING_TIMEOUT_MS = 500
+COROSYNC_LOG = "/var/log/corosync/corosync.log"
 
 
 def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: Sequence[Path] = ()) -> Evidence:
@@ -55,7 +67,11 @@ def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: S
     except RootError:
         name = "unknown"
     found = Evidence(name)
-    secrets = _keys(root, found) | _ha_cf(root, found) | _cib(root, found, shown=not logs_only)
+    on_corosync = is_corosync(root)
+    secrets = _keys(root, found) if not on_corosync or os.path.lexists(root.authkeys) else set()
+    secrets |= _ha_cf(root, found) if not on_corosync or os.path.lexists(root.ha_cf) else set()
+    secrets |= _corosync_conf(root, found) if on_corosync else set()
+    secrets |= _cib(root, found, shown=not logs_only)
     secrets |= _cibsecret_values(root, found) | _secrets_of_stanzas(root, found)
     if logs_only:
         found.files = {}  # they were read for their secrets
@@ -72,6 +88,10 @@ def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: S
     for file, produce in (("status.txt", _status), ("crm_mon.txt", _crm_mon), ("config-check.txt", _check),
                        ("machine.txt", _machine)):  # fmt: skip
         _add_output(found, file, root, produce, secrets)
+    if on_corosync:
+        _add_output(found, "corosync.txt", root, _ring, secrets)
+        if _written_since(log := root.path(COROSYNC_LOG), since_s):
+            _text(found, log, "logs/extra/corosync.log", secrets)
     return found
 
 
@@ -123,6 +143,17 @@ def _ha_cf(root: Root, found: Evidence) -> set[str]:
         found.remarks.append(f"configuration/ha.cf: {_reason(error)}")
         return set()
     found.add("configuration/ha.cf", text.encode())
+    return secrets
+
+
+def _corosync_conf(root: Root, found: Evidence) -> set[str]:
+    """Add corosync.conf, masked, and return its secrets. The key file is never read."""
+    try:
+        text, secrets = masked_corosync_conf(_decoded(root.corosync_conf))
+    except (OSError, ConfigError) as error:
+        found.remarks.append(f"configuration/corosync.conf: {_reason(error)}")
+        return set()
+    found.add("configuration/corosync.conf", text.encode())
     return secrets
 
 
@@ -240,6 +271,10 @@ def _status(root: Root) -> Iterator[str]:
 def _crm_mon(root: Root) -> Iterator[str]:
     everything = Sections(ALL, Style(detail=True), timing=True)
     yield from report(view_of(connect(root, "report", 500).read(), int(time.time())), everything)
+
+
+def _ring(root: Root) -> Iterator[str]:
+    yield from (f"{name}: {value}" for name, value in asdict(read_ring(root, RING_TIMEOUT_MS)).items())
 
 
 def _check(root: Root) -> Iterator[str]:

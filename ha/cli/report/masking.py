@@ -24,6 +24,7 @@ from ha.heartbeat.model.tie_breaker import OPTIONS
 
 ADDRESS = re.compile(r"[0-9.]+|[0-9a-fA-F:]*:[0-9a-fA-F:]*")
 DEVICE = re.compile(r"(?P<head>[#\s]*stonith_host\s+\S+\s+\S+)(?P<given>.*)", re.IGNORECASE)
+COROSYNC_KEY = re.compile(r"^(?P<head>[# \t]*(?:totem\.)?key[ \t]*:[ \t]*)(?P<key>\S.*?)[ \t\r]*$", re.MULTILINE)
 
 
 def secrets_of(cib: bytes, names: re.Pattern[str] = SECRET_NAME) -> set[str]:
@@ -107,6 +108,12 @@ def _misplaced_credentials(line: str) -> set[str]:
         for name, _, value in options
         if value and (name.lower() not in valid or (name.lower() == "credentials" and not value.startswith("/")))
     }
+
+
+def masked_corosync_conf(text: str) -> tuple[str, set[str]]:
+    """Return (masked corosync.conf, its secrets). `key` in totem holds the key itself, also in a comment."""
+    secrets = {match["key"] for match in COROSYNC_KEY.finditer(text)}
+    return COROSYNC_KEY.sub(lambda match: match["head"] + MASK, text), secrets
 
 
 def masked_keys(authkeys: str) -> tuple[str, set[str]]:

@@ -11,8 +11,10 @@ import os
 import time
 from collections.abc import Iterator
 
+from ha import node_config
 from ha.client.check import cib, last_result, node_files, timing
 from ha.client.check.finding import Finding
+from ha.client.cluster_layer import is_corosync
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.sbd_check import sbd_findings
@@ -20,7 +22,6 @@ from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.disks import disk_findings
 from ha.client.tie_breaker_check import tie_breaker_errors
 from ha.config.watchdog_findings import watchdog_concerns
-from ha.heartbeat.io.config import load
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
@@ -88,12 +89,15 @@ def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = N
 
 def _may_read_node_files(root: Root) -> bool:
     """Return False for a user who may see the status but not the keys: that is not a fault of the node."""
+    if is_corosync(root):
+        conf = root.corosync_conf
+        return os.access(conf, os.R_OK) or (os.access(conf.parent, os.X_OK) and not conf.exists())
     return os.access(root.authkeys, os.R_OK) or (os.access(root.config_dir, os.X_OK) and not root.authkeys.exists())
 
 
 def _ha_cf(root: Root) -> tuple[HaCf | None, list[Finding]]:
     try:
-        return load(root), []
+        return node_config.load(root), []
     except HaCfError as error:
         return None, [Finding("error", problem) for problem in error.problems]
 

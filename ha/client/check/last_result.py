@@ -12,6 +12,7 @@ import msgspec
 
 from ha import whole_file
 from ha.client.check.finding import Finding
+from ha.client.cluster_layer import is_corosync
 from ha.root import Root
 
 
@@ -24,7 +25,9 @@ class LastResult(msgspec.Struct, frozen=True):
 def files_stamp(root: Root) -> str:
     """Return a digest that changes when one of the node's configuration files does."""
     digest = hashlib.sha256()
-    paths = (*root.config_dir.glob("*"), *root.supervisor_dir.glob("*"))
+    paths = [*root.config_dir.glob("*"), *root.supervisor_dir.glob("*")]
+    if is_corosync(root):
+        paths.append(root.corosync_conf)
     for path in sorted(paths):
         with contextlib.suppress(OSError):  # a dangling link, or deleted meanwhile
             status = path.stat()

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The checks of a node's own files: ha.cf, authkeys and haresources."""
+"""The checks of a node's own files: ha.cf, authkeys and haresources, or corosync.conf."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.client.check.corosync_conf import corosync_findings
 from ha.client.check.finding import Finding
+from ha.client.cluster_layer import is_corosync
 from ha.heartbeat.io.config import check_membership, load_key_file
 from ha.heartbeat.model import hostcache
 from ha.heartbeat.model.authkeys import LEGACY, AuthKeys, AuthKeysError
@@ -19,8 +21,10 @@ from ha.root import Root
 def file_findings(root: Root, ha_cf: HaCf | None) -> Iterator[Finding]:
     """Yield the findings about the node's files. `ha_cf` is None if it is invalid."""
     if ha_cf is not None:
-        yield from _ha_cf(root, ha_cf)
+        yield from corosync_findings(root, ha_cf) if is_corosync(root) else _ha_cf(root, ha_cf)
         yield from _unreadable_for_workers(root)
+    if is_corosync(root):
+        return
     try:
         key_file = load_key_file(root)
     except AuthKeysError as error:

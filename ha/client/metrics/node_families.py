@@ -13,7 +13,7 @@ from typing import TypeVar
 
 from ha.apphbd.msg import ClientLine, Clients, GetClients
 from ha.ccm.core import quorum
-from ha.ccm.msg import GetMembership, MembershipEvent, View
+from ha.ccm.msg import GetMembership, MembershipEvent, RingStatus, View
 from ha.cib.msg import GetStorage, Storage
 from ha.client.metrics import group_families
 from ha.client.metrics.family import Family, duration_families
@@ -74,19 +74,24 @@ def _ask(root: Root, worker: str, timeout_ms: int) -> tuple[bool, Message | None
 
 
 def families_of(
-    answers: dict[str, Message | None], sources: dict[str, bool], asked: Sequence[str] = ASKED
-) -> Iterator[Family]:
-    """Yield ha_up and the metrics in the workers' answers. `sources` maps each other source to whether it was read."""
+    answers: dict[str, Message | None], sources: dict[str, bool], asked: Sequence[str] = ASKED,
+    *, ring: RingStatus | None = None,
+) -> Iterator[Family]:  # fmt: skip
+    """Yield ha_up and the metrics in the workers' answers. `sources` maps each other source to whether it was read.
+
+    On corosync, `sources` has "corosync", and its quorum and votes come from `ring`.
+    """
     up = Family("ha_up", "Whether a worker of this node answers, or a source of these metrics could be read.")
     for worker in asked:
         up.add(worker in answers, module=worker)
     for source, was_read in sources.items():
         up.add(was_read, module=source)
     yield up
-    if (membership := _of(answers, "ccm", MembershipEvent)) is not None:
-        yield from _membership(membership)
-    if (nodes := _of(answers, "heartbeat", Nodes)) is not None:
-        yield _ring_errors(nodes)
+    membership, nodes = _of(answers, "ccm", MembershipEvent), _of(answers, "heartbeat", Nodes)
+    if "corosync" in sources:
+        yield from _on_corosync(membership, nodes, ring)
+    else:
+        yield from _on_heartbeat(membership, nodes)
     if (state := _of(answers, "crmd", State)) is not None:
         yield from _crmd(state)
     if (holding := _of(answers, "haresources", Holding)) is not None:
@@ -122,12 +127,48 @@ def _of(answers: dict[str, Message | None], worker: str, kind: type[M]) -> M | N
     return answer if isinstance(answer, kind) else None
 
 
+def _on_heartbeat(event: MembershipEvent | None, nodes: Nodes | None) -> Iterator[Family]:
+    """Yield the membership, and the ha_cluster_corosync families as corosync would have them."""
+    if event is not None:
+        yield _quorate("ha_membership_quorate", event)
+        yield _quorate("ha_cluster_corosync_quorate", event)
+        yield from _membership(event)
+        if event.view is not None and event.view.votes:
+            yield _votes_of_view(event.view)
+    if nodes is not None:
+        yield _ring_errors(nodes)
+
+
+def _on_corosync(event: MembershipEvent | None, nodes: Nodes | None, ring: RingStatus | None) -> Iterator[Family]:
+    """Yield the membership, and the ha_cluster_corosync families from corosync's own figures."""
+    if event is not None:
+        yield _quorate("ha_membership_quorate", event)
+        yield from _membership(event)
+    if ring is None:
+        return
+    quorate = Family("ha_cluster_corosync_quorate", "Whether this node's corosync has quorum.")
+    quorate.add(ring.quorate)
+    yield quorate
+    if ring.expected_votes:
+        yield _quorum_votes(ring.expected_votes, ring.total_votes, ring.quorum)
+    if nodes is None or ring.unavailable:
+        return
+    yield _ring_errors(nodes)
+    members = Family("ha_cluster_corosync_member_votes", "The votes of each node in corosync's ring.")
+    votes = {} if event is None or event.view is None else event.view.votes
+    for line in nodes.nodes:
+        if line.node in ring.nodes and line.node in votes:
+            members.add(votes[line.node], node=line.node, node_id=str(line.node_id))
+    yield members
+
+
+def _quorate(name: str, event: MembershipEvent) -> Family:
+    family = Family(name, "Whether this node is in a view with quorum.")
+    family.add(event.view is not None and event.view.quorate)
+    return family
+
+
 def _membership(event: MembershipEvent) -> Iterator[Family]:
-    quorate = event.view is not None and event.view.quorate
-    for name in ("ha_membership_quorate", "ha_cluster_corosync_quorate"):
-        family = Family(name, "Whether this node is in a view with quorum.")
-        family.add(quorate)
-        yield family
     doubt = Family(
         "ha_membership_in_doubt", "Whether a member of the current view is silent, which delays new actions."
     )
@@ -143,20 +184,23 @@ def _membership(event: MembershipEvent) -> Iterator[Family]:
     count.add(len(member.samples))
     yield count
     yield member
-    if event.view is not None and event.view.votes:
-        yield _quorum_votes(event.view)
 
 
-def _quorum_votes(view: View) -> Family:
+def _votes_of_view(view: View) -> Family:
     """Return the votes as corosync-quorumtool counts them, which gives two equal nodes a quorum of 1."""
     expected = sum(view.votes.values())
+    needed = 1 if isinstance(quorum.choose(view.votes), quorum.TwoNode) else expected // 2 + 1
+    return _quorum_votes(expected, sum(view.votes.get(name, 0) for name in view.names()), needed)
+
+
+def _quorum_votes(expected: int, total: int, needed: int) -> Family:
     family = Family(
         "ha_cluster_corosync_quorum_votes", "The votes of all nodes, of the members, and needed for quorum."
     )
     family.add(expected, type="expected_votes")
     family.add(expected, type="highest_expected")
-    family.add(sum(view.votes.get(name, 0) for name in view.names()), type="total_votes")
-    family.add(1 if isinstance(quorum.choose(view.votes), quorum.TwoNode) else expected // 2 + 1, type="quorum")
+    family.add(total, type="total_votes")
+    family.add(needed, type="quorum")
     return family
 
 

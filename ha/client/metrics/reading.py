@@ -11,6 +11,8 @@ from msgspec import Struct
 from ha import __version__
 from ha.cib.io.reader import CibReader, SharedMemoryError
 from ha.cib.msg import CibCopy
+from ha.client.cluster_layer import is_corosync, read_ring
+from ha.client.errors import ClientError
 from ha.client.metrics import cluster_families, failover_families, node_families, status_families
 from ha.client.metrics.family import Family
 from ha.client.status.from_cib import status_of
@@ -54,7 +56,15 @@ def read_metrics(root: Root, *, keep_stale: bool = False) -> Metrics:
         recovery = _read_recovery(root)
     except (OSError, ConfigError) as error:
         warnings.append(f"skipping the metrics of the log: {error}")
-    node = node_families.families_of(answers, {"cib-in-memory": cluster is not None, "log": recovery is not None})
+    sources = {"cib-in-memory": cluster is not None, "log": recovery is not None}
+    ring = None
+    if is_corosync(root):
+        try:
+            ring = read_ring(root, node_families.ANSWER_TIMEOUT_MS) if "ccm" in answers else None
+        except ClientError as error:
+            warnings.append(f"skipping the metrics of corosync: {error}")
+        sources["corosync"] = ring is not None and not ring.unavailable
+    node = node_families.families_of(answers, sources, ring=ring)
     state = _state_families(cluster, is_current=node_families.is_cib_current(answers), keep_stale=keep_stale)
     return Metrics((build, *node, *(recovery or ()), *state), tuple(warnings))
 

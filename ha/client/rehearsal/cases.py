@@ -18,6 +18,7 @@ from ha.client.rehearsal.fencing import Fence, Fencer
 from ha.client.rehearsal.losses import Membership
 from ha.client.rehearsal.model import DOWN, Case, Outcome, Reason
 from ha.client.rehearsal.outcomes import Census, compare, instances_by_id, reasons_of
+from ha.client.rehearsal.source import Settings
 from ha.crm.model.configuration import read_configuration
 from ha.pe.core.engine import schedule
 from ha.pe.explain.recorded_run import Judgement, judge
@@ -139,9 +140,9 @@ class Stage:
         if not any(each.result in DOWN or each.is_problem for each in outcomes):
             return outcomes
         judged = judge(cib.root, self._baseline.now_s)
-        instances = instances_by_id(judged.cluster)
+        instances, settings = instances_by_id(judged.cluster), self._baseline.settings
         return [
-            replace(each, reasons=_reasons(judged, instances[each.resource], each, lost, obstacles))
+            replace(each, reasons=_reasons(judged, instances[each.resource], each, lost, obstacles, settings))
             if each.result in DOWN or each.is_problem
             else each
             for each in outcomes
@@ -161,13 +162,15 @@ class Stage:
 
 
 def _reasons(
-    judged: Judgement, parts: Sequence[Resource], outcome: Outcome, lost: Collection[str], obstacles: Sequence[Reason]
-) -> tuple[Reason, ...]:
+    judged: Judgement, parts: Sequence[Resource], outcome: Outcome, lost: Collection[str], obstacles: Sequence[Reason],
+    settings: Settings,
+) -> tuple[Reason, ...]:  # fmt: skip
     """Return why a primitive is down. The scheduler knows that a node is unclean; `obstacles` say why it stays so."""
     cluster = judged.cluster
     if not cluster.quorate and cluster.no_quorum_policy != "ignore":
         text = f"the remaining nodes have no quorum (no-quorum-policy is {cluster.no_quorum_policy})"
-        return (*obstacles, Reason(text, "add a node, or a tie_breaker to ha.cf if half of the votes are left"))
+        arbiter = "a tie_breaker to ha.cf" if settings.corosync is None else "a quorum device to corosync.conf"
+        return (*obstacles, Reason(text, f"add a node, or {arbiter} if half of the votes are left"))
     if outcome.result == "blocked" and obstacles:
         return tuple(obstacles)
     if reasons := reasons_of(judged, parts, lost):

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Writes the loss of nodes into a CIB, as ccm and the controller would before the scheduler sees it.
 
-The rules are those of `ha.ccm.core.quorum`, `ha.crm.core.dc.fencing` and `ha.crm.core.takeover.verdict`.
+The rules are those of `ha.ccm.core.quorum`, `ha.crm.core.dc.fencing` and `ha.crm.core.takeover.verdict`. On corosync,
+two nodes follow the two-node rule only with `two_node`, and only corosync's options break a tie.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.ccm.core.quorum import Facts, TwoNode, choose
+from ha.ccm.core.quorum import Facts, Majority, TwoNode, choose
 from ha.cib.language.node_names import node_key
 from ha.cib.language.values import is_true
 from ha.client.rehearsal.fencing import Fence, Fencer
@@ -47,6 +48,8 @@ class Membership:
         self._configuration = configuration
         self._fencer = fencer
         self._quorum = choose(settings.votes, has_tie_breaker=settings.has_tie_breaker)
+        if settings.corosync is not None and not settings.corosync.two_node:
+            self._quorum = Majority(settings.votes)
 
     def lose(self, cib: EditedCib, lost: Sequence[str], survivors: Sequence[str]) -> Loss:
         """Mark the nodes as lost, and set the survivors' quorum and DC."""
@@ -73,9 +76,13 @@ class Membership:
         is_tie_broken = self._settings.has_tie_breaker and self._quorum.tied(members)
         is_duel = isinstance(self._quorum, TwoNode) and not is_tie_broken and len(lost) == 1
         has_fenced = False
-        if is_tie_broken:
+        if is_tie_broken or self._settings.corosync is not None:  # each new ring waits for a quorum device
             loss.detection_ms += self._settings.timing.tie_breaker_wait_ms
-            loss.notes.append("half of the votes are left: the tie-breaker grants quorum")
+        if is_tie_broken:
+            loss.notes.append(f"half of the votes are left: {self._settings.arbiter} grants quorum")
+        elif self._quorum.tied(members) and self._tie_winner([*survivors, *lost]) in members:
+            is_tie_broken = True
+            loss.notes.append("half of the votes are left: auto_tie_breaker grants quorum")
         elif is_duel and configuration.stonith_enabled and not configuration.maintenance_mode:
             has_fenced = self._fence_peer(cib, lost[0], survivors, loss)
         facts = Facts(complete=True, last_man=False, others_ended=has_fenced)
@@ -84,6 +91,11 @@ class Membership:
             votes = self._quorum.votes
             left = f"{sum(votes[name] for name in members)} of {sum(votes.values())} votes left"
             loss.notes.append(f"quorum is lost with {left}; no-quorum-policy is {configuration.no_quorum_policy}")
+
+    def _tie_winner(self, online: Sequence[str]) -> str | None:
+        """Return the node whose half gets quorum from corosync's `auto_tie_breaker`, if that is on."""
+        winners = () if self._settings.corosync is None else self._settings.corosync.tie_winners
+        return next((name for name in winners if name in map(node_key, online)), None)
 
     def _fence_peer(self, cib: EditedCib, peer: str, survivors: Sequence[str], loss: Loss) -> bool:
         """Simulate the survivor of two nodes fencing its peer, which it must do to gain quorum."""

@@ -7,6 +7,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
+from ha import node_config
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.cib.language.node_names import node_key
 from ha.cib.model.document import Document
@@ -17,9 +18,9 @@ from ha.client.source.cib import read_cib
 from ha.config.form.reading import Form
 from ha.config.form.vocabulary import Expectation
 from ha.config.timing_conditions import Timing
+from ha.corosync.io import conf
 from ha.directives import ConfigError
-from ha.heartbeat.io.config import load as load_ha_cf
-from ha.heartbeat.model.ha_cf import HaCfError
+from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.ipc.client import listens
 from ha.pe.model import commitments
 from ha.pe.model.document import CibError, lxml_tree
@@ -27,13 +28,27 @@ from ha.pe.simulate.edited_cib import EditedCib
 from ha.root import Root
 
 
+class VoteQuorum(Struct, frozen=True):
+    """The options of corosync's quorum, other than a quorum device, which counts as a tie-breaker."""
+
+    two_node: bool = False
+    tie_winners: tuple[str, ...] = ()
+    """With `auto_tie_breaker`: the half that has the first of these nodes wins a tie."""
+
+
 class Settings(Struct, frozen=True):
-    """What ha.cf and apphbd.cf add to the CIB."""
+    """What ha.cf or corosync.conf, and apphbd.cf, add to the CIB."""
 
     votes: dict[str, int]
     """By `node_key`."""
     timing: Timing
     has_tie_breaker: bool = False
+    corosync: VoteQuorum | None = None
+    """None on the built-in cluster layer."""
+
+    @property
+    def arbiter(self) -> str:
+        return "the tie-breaker" if self.corosync is None else "the quorum device"
 
 
 class Source(Struct, frozen=True):
@@ -74,7 +89,7 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
         remedy = "list them in the file, in YAML as `nodes: {alpha: {}, beta: {}}`"
         raise ClientError(Exit.CONFIGURATION, f"the configuration has no nodes to rehearse on: {remedy}")
     assumptions = _bring_up(edited, nodes, is_live=is_live, is_form=isinstance(content, Form))
-    settings, assumed = _settings(root if is_live else None, nodes)
+    settings, assumed = read_settings(root if is_live else None, nodes)
     kinds = ("primitive", "group", "clone", "master", "bundle")
     ids = tuple(each.get("id", "") for part in cib.iterfind("configuration/resources") for each in part.iter(*kinds))
     return Source(edited.text(), settings, nodes, ids, expectations, (*assumptions, *assumed), warnings)
@@ -123,14 +138,15 @@ def _bring_up(cib: EditedCib, nodes: tuple[str, ...], *, is_live: bool, is_form:
     return ["all nodes are online, and the cluster has started from nothing"]
 
 
-def _settings(root: Root | None, nodes: tuple[str, ...]) -> tuple[Settings, list[str]]:
+def read_settings(root: Root | None, nodes: tuple[str, ...]) -> tuple[Settings, list[str]]:
     """Return the settings of the node `root`, or the defaults, and the assumptions."""
     votes = dict.fromkeys(map(node_key, nodes), 1)
     if root is None:
         text = f"ha.cf has its defaults: one vote for each node, no tie-breaker, deadtime {Timing().deadtime_ms} ms"
         return Settings(votes, Timing()), [text]
     try:
-        ha_cf, apphbd = load_ha_cf(root), read_apphbd_settings(root)
+        ha_cf, apphbd = node_config.load(root), read_apphbd_settings(root)
+        corosync = _vote_quorum(root, ha_cf) if ha_cf.cluster_layer == "corosync" else None
     except (HaCfError, ConfigError) as error:
         raise ClientError(Exit.CONFIGURATION, f"cannot read this node's votes and times: {error}") from error
     timing = Timing(
@@ -139,5 +155,16 @@ def _settings(root: Root | None, nodes: tuple[str, ...]) -> tuple[Settings, list
         watchdog_timeout_ms=apphbd.watchdog_timeout_ms,
     )
     votes = {name: ha_cf.weights.get(name, 1) for name in (*ha_cf.nodes, *votes)}
-    has_tie_breaker = ha_cf.tie_breaker is not None
-    return Settings(votes, timing, has_tie_breaker), ["the tie-breaker is reachable"] if has_tie_breaker else []
+    settings = Settings(votes, timing, ha_cf.has_tie_breaker, corosync)
+    return settings, [f"{settings.arbiter} is reachable"] if settings.has_tie_breaker else []
+
+
+def _vote_quorum(root: Root, ha_cf: HaCf) -> VoteQuorum:
+    """Return the options in corosync.conf. Raises ConfigError. As in corosync, `auto_tie_breaker` ends `two_node`."""
+    keys = conf.keys(root)
+    if ha_cf.has_tie_breaker or keys.get("quorum.auto_tie_breaker", "0") == "0":
+        return VoteQuorum(two_node=conf.load(root).two_node)
+    names = {str(node_id): name for name, node_id in sorted(ha_cf.node_ids.items(), key=lambda pair: pair[1])}
+    rule = keys.get("quorum.auto_tie_breaker_node", "lowest")
+    ids = {"lowest": list(names)[:1], "highest": list(names)[-1:]}.get(rule) or rule.split()
+    return VoteQuorum(tie_winners=tuple(names[node_id] for node_id in ids if node_id in names))

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.client.fencing.arming import disarmed_for_s
+from ha.client.status.corosync import Corosync, missing_quorum
 from ha.client.status.model import Problem, error, warning
 from ha.config.cluster_findings import fences
 from ha.pe.model.cluster import Cluster
@@ -14,7 +15,7 @@ from ha.pe.view import is_there
 ADD_FENCE_DEVICE = "ha fencing add NAME AGENT KEY=VALUE..."
 
 
-def cluster_problems(cluster: Cluster) -> Iterator[Problem]:
+def cluster_problems(cluster: Cluster, corosync: Corosync | None = None) -> Iterator[Problem]:
     """Yield the problems that concern every resource."""
     if cluster.dc is None:
         yield error(
@@ -22,8 +23,8 @@ def cluster_problems(cluster: Cluster) -> Iterator[Problem]:
             "an election takes a few seconds; if it takes longer, see: ha membership",
         )
     if not cluster.quorate:
-        yield _no_quorum(cluster)
-    yield from _fencing_problems(cluster)
+        yield _no_quorum(cluster, corosync)
+    yield from _fencing_problems(cluster, "a tie_breaker" if corosync is None else "a quorum device")
     if cluster.in_maintenance:
         yield warning(
             "the cluster is in maintenance mode: it does not start, stop or monitor resources",
@@ -48,33 +49,41 @@ def _missing_members(cluster: Cluster) -> list[str]:
     return [node.name for node in cluster.nodes if not node.is_remote_kind and not is_there(node)]
 
 
-def _no_quorum(cluster: Cluster) -> Problem:
-    if peer := awaited_peer(cluster):
-        if cluster.in_maintenance and cluster.fencing_enabled:
-            return error(
-                f"there is no quorum: {peer} is not fenced in maintenance mode, which cannot be ended without quorum",
-                f"start {peer} or repair the network; or fence it: ha fencing fence {peer}",
-            )
+def _no_quorum(cluster: Cluster, corosync: Corosync | None) -> Problem:
+    peer = awaited_peer(cluster)
+    corosync_objects = corosync is not None and corosync.ring is not None and not corosync.ring.quorate
+    if peer and cluster.in_maintenance and cluster.fencing_enabled and not corosync_objects:
+        return error(
+            f"there is no quorum: {peer} is not fenced in maintenance mode, which cannot be ended without quorum",
+            f"start {peer} or repair the network; or fence it: ha fencing fence {peer}",
+        )
+    if corosync is not None:
+        return _by_policy(cluster, *missing_quorum(corosync))
+    if peer:
         return error(
             f"there is no quorum: this node waits for {peer}, or for proof that it is powered off",
             f"start {peer} or repair the network; if it is off and cannot return: ha membership go-on-without {peer}",
         )
     missing = " ".join(_missing_members(cluster))
     last_resort = f"; if they are permanently off: ha membership go-on-without {missing}" if missing else ""
-    remedy = f"start the missing nodes or repair the network{last_resort}"
+    return _by_policy(cluster, "", f"start the missing nodes or repair the network{last_resort}")
+
+
+def _by_policy(cluster: Cluster, cause: str, remedy: str) -> Problem:
+    because = f": {cause}" if cause else ""
     if cluster.no_quorum_policy == "ignore":
         return warning(
-            "this partition has no quorum and runs resources anyway (no-quorum-policy is ignore); "
+            f"this partition has no quorum and runs resources anyway (no-quorum-policy is ignore){because}; "
             "if only the network has failed, the other nodes may be running them too",
             remedy,
         )
-    return error(f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy})", remedy)
+    return error(f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy}){because}", remedy)
 
 
-def _fencing_problems(cluster: Cluster) -> Iterator[Problem]:
+def _fencing_problems(cluster: Cluster, arbiter: str) -> Iterator[Problem]:
     if not cluster.fencing_enabled:
         if _member_count(cluster) == 2 and cluster.no_quorum_policy != "ignore":
-            consequence = "if one of the two nodes is lost, the other takes nothing over without a tie_breaker"
+            consequence = f"if one of the two nodes is lost, the other takes nothing over without {arbiter}"
         else:
             consequence = "a lost node's resources are recovered without proof that it is off"
         yield warning(

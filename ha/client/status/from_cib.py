@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ha.client.status.cluster import awaited_peer, cluster_problems
+from ha.client.status.corosync import Corosync, membership_problems
 from ha.client.status.model import Status
 from ha.client.status.nodes import node_problems, node_statuses
 from ha.client.status.resources import resource_problems, resource_statuses
@@ -13,14 +14,18 @@ from ha.pe.model.cluster import Cluster
 from ha.stonith.msg import FenceEvent
 
 
-def status_of(cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None) -> Status:
+def status_of(
+    cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None, corosync: Corosync | None = None
+) -> Status:
     """Return the status of a cluster that `ha.pe.view.view_of` has read.
 
-    `fences` has the last confirmed fencing of each offline node. Causes are listed before their consequences.
+    `fences` has the last confirmed fencing of each offline node. `corosync` is None on the built-in cluster layer.
+    Causes are listed before their consequences.
     """
     nodes, resources = node_statuses(cluster), resource_statuses(cluster)
     problems = (
-        *cluster_problems(cluster),
+        *(membership_problems(corosync) if corosync else ()),
+        *cluster_problems(cluster, corosync),
         *node_problems(cluster, fences or {}, skip=awaited_peer(cluster)),
         *resource_problems(cluster, resources),
     )
@@ -31,4 +36,5 @@ def status_of(cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None) 
         nodes=nodes,
         resources=resources,
         problems=tuple(dict.fromkeys(problems)),
+        cluster_layer="heartbeat" if corosync is None else "corosync",
     )

@@ -96,6 +96,7 @@ class Status(Struct, frozen=True):
     restarting: tuple[Restarting, ...] = ()
     waiting: tuple[str, ...] = ()
     """What keeps the DC from being idle."""
+    cluster_layer: Literal["heartbeat", "corosync"] = "heartbeat"
 
     @property
     def passes_check(self) -> bool:
@@ -114,7 +115,7 @@ class Peer(Struct, frozen=True):
     kind: Literal["normal", "ping"]
     state: str
     links: dict[str, bool]
-    """For each heartbeat medium, whether packets arrive."""
+    """For each heartbeat medium or corosync link, whether packets arrive."""
 
 
 class Links(Struct, frozen=True):

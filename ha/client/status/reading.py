@@ -11,7 +11,9 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from ha.apphbd.msg import Clients, GetClients
+from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus
 from ha.client.check import current_findings
+from ha.client.cluster_layer import is_corosync, node_settings
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import history
@@ -20,6 +22,7 @@ from ha.client.source.disks import disk_findings
 from ha.client.source.tie_breaker import tie_breaker_findings
 from ha.client.source.unknown_nodes import unknown_node_findings
 from ha.client.status import local
+from ha.client.status.corosync import Corosync, link_problems, membership_problems
 from ha.client.status.from_cib import status_of
 from ha.client.status.haresources import status_of_pair
 from ha.client.status.model import Links, Peer, Problem, Pulse, Restarting, Status, error, warning
@@ -50,7 +53,8 @@ def read_status(root: Root) -> Status:
     if chosen_file() is not None:
         cib = read_cib(root, "ha")
         cluster = _view(cib)
-        return _with_problems(status_of(cluster), [], _check_problems(root, cib, cluster))
+        corosync = Corosync() if cluster.options.get("cluster-infrastructure") == "corosync" else None
+        return _with_problems(status_of(cluster, None, corosync), [], _check_problems(root, cib, cluster))
     try:
         return _pair_status(root) if haresources_mode(root) else live_status(root, read_cib(root, "ha"))
     except (SourceError, NotConnected) as failure:
@@ -75,7 +79,8 @@ def read_pulse(root: Root) -> Pulse:
     elif state := _ask(root, "crmd", GetState(request_id="pulse", node="dc"), State, DC_TIMEOUT_MS):
         manager = (state.dc, state.waits, [(loop.resource_id, loop.restarts) for loop in state.restart_loops])
     peers = tuple(Peer(line.node, line.kind, line.state, line.links) for line in lines)
-    return Pulse(Links(root.node_name(), peers), (down, manager, [line.long_silence is None for line in lines]))
+    silences = [line.long_silence is None for line in lines]
+    return Pulse(Links(root.node_name(), peers), (down, manager, silences, _corosync(root, down, PULSE_TIMEOUT_MS)))
 
 
 def live_status(root: Root, cib: bytes) -> Status:
@@ -83,14 +88,18 @@ def live_status(root: Root, cib: bytes) -> Status:
     cluster = _view(cib)
     is_dc = cluster.dc is not None and cluster.dc is cluster.node(root.node_name())
     down = _down_workers(root, is_dc=is_dc)
-    status = status_of(cluster, {} if "stonithd" in down else _last_fences(root, cluster))
+    corosync = _corosync(root, down)
+    status = status_of(cluster, {} if "stonithd" in down else _last_fences(root, cluster), corosync)
+    if corosync is not None and corosync.ring is not None and corosync.view is None:
+        status = replace(status, quorum=False)  # the CIB is the last one that this node received as a member
     first = list(local.worker_problems(root, down))
-    last = [error(*found) for found in tie_breaker_findings(root)]
+    last = [] if corosync else [error(*found) for found in tie_breaker_findings(root)]
     if "cib" not in down:
         last += (error(*found) for found in disk_findings(root))
     if "heartbeat" not in down:
-        last += _silences(root)
-        if not cluster.quorate or not all(map(is_there, cluster.nodes)):  # else the packets are another cluster's
+        last += _peer_problems(root)
+        is_whole = cluster.quorate and all(map(is_there, cluster.nodes))  # then the packets are another cluster's
+        if corosync is None and not is_whole:
             last += (warning(*found) for found in unknown_node_findings(root))
     if "crmd" not in down and cluster.dc is not None:
         question = GetState(request_id=f"status-{os.urandom(8).hex()}", node="dc")
@@ -111,7 +120,7 @@ def _pair_status(root: Root) -> Status:
         holding = worker.ask(GetHolding(), ANSWER_TIMEOUT_MS)
     assert isinstance(holding, Holding), holding
     down = _down_workers(root, is_dc=False)
-    last = (*(() if "heartbeat" in down else _silences(root)), *_check_problems(root, None, None))
+    last = (*(() if "heartbeat" in down else _peer_problems(root)), *_check_problems(root, None, None))
     return _with_problems(status_of_pair(holding, _cluster_name(root)), local.worker_problems(root, down), last)
 
 
@@ -167,10 +176,21 @@ def _down_workers(root: Root, *, is_dc: bool) -> dict[str, str]:
     return (local.down_workers((), clients.clients, is_dc=is_dc) if clients else {"apphbd": "not answering"}) | down
 
 
-def _silences(root: Root) -> Iterator[Problem]:
+def _corosync(root: Root, down: dict[str, str], timeout_ms: int = ANSWER_TIMEOUT_MS) -> Corosync | None:
+    """Return what ccm knows about corosync, or None on the built-in cluster layer."""
+    if not is_corosync(root):
+        return None
+    ring = None if "ccm" in down else _ask(root, "ccm", GetRing(), RingStatus, timeout_ms)
+    membership = None if ring is None else _ask(root, "ccm", GetMembership(), MembershipEvent, timeout_ms)
+    return Corosync() if membership is None else Corosync(ring, membership.view)
+
+
+def _peer_problems(root: Root) -> Iterator[Problem]:
     nodes = _ask(root, "heartbeat", GetNodes(), Nodes)
     if nodes is None:
         return local.worker_problems(root, {"heartbeat": "not answering"})
+    if nodes.cluster_layer == "corosync":
+        return link_problems(nodes.nodes)
     return local.silence_problems(root, nodes.nodes)
 
 
@@ -186,6 +206,11 @@ def _last_fences(root: Root, cluster: Cluster) -> dict[str, FenceEvent]:
 
 
 def _cluster_name(root: Root) -> str:
+    if is_corosync(root):
+        try:
+            return node_settings(root).cluster
+        except ClientError:
+            return ""  # the configuration check reports the file's mistake
     return next((line.value for line in ha_cf_directives(root) if line.name == "cluster"), DEFAULT_CLUSTER_NAME)
 
 
@@ -196,4 +221,6 @@ def _hint(root: Root, code: int, text: str) -> str:
     workers = _ask(root, "rmd", GetWorkers(), Workers)
     if workers is not None and (down := local.down_workers(workers.workers, (), is_dc=False)):
         return "".join(f"\n  {problem.text}; {problem.remedy}" for problem in local.worker_problems(root, down))
+    if workers is not None and (corosync := _corosync(root, {})) and (found := list(membership_problems(corosync))):
+        return "".join(f"\n  {problem.text}; {problem.remedy}" for problem in found)
     return f"\n  to start this node: ha cluster start; if it should be running, see {root.log_dir}/rmd.log"

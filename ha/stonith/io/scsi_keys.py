@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Reservation keys for fence_scsi without Corosync.
+"""Reservation keys for fence_scsi on the built-in cluster layer. On corosync the agent needs no help.
 
 fence_scsi builds a node's key from the cluster name and the node's position in the node list, and asks
 corosync-cmapctl for both. We point it to resource.d/lib/cmapctl instead, which answers from its environment.
@@ -17,6 +17,7 @@ from collections.abc import Mapping
 
 from ha.heartbeat.io.config import load
 from ha.heartbeat.model.ha_cf import HaCfError
+from ha.rmd.io.mode import cluster_layer
 from ha.root import Root, shipped
 
 FENCE_SCSI = "fence_scsi"
@@ -40,11 +41,12 @@ def key_source(
 ) -> tuple[dict[str, str], dict[str, str]]:
     """Return the options and environment variables that let fence_scsi build the target's key.
 
-    Both are empty for other agents, and for a device with its own key or program. Raises ClusterNameError.
+    Both are empty for other agents, for a device with its own key or program, and on corosync, where the keys must be
+    those that the agent has registered under Pacemaker. Raises ClusterNameError.
     """
     given = {name.replace("-", "_"): value for name, value in options.items() if value}
     has_own_source = "key" in given or given.get("corosync_cmap_path", COROSYNC_CMAPCTL) != COROSYNC_CMAPCTL
-    if agent != FENCE_SCSI or not target or has_own_source:
+    if agent != FENCE_SCSI or not target or has_own_source or cluster_layer(root) == "corosync":
         return {}, {}
     variables = {
         "HA_SCSI_CLUSTER": _cluster_name(root) if given.get("key_value") == "hash" else FIXED_CLUSTER_NAME,

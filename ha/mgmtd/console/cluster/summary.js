@@ -26,14 +26,14 @@ function figure(label, tone, value, remark) {
 }
 
 export function figures(status) {
-  const { nodes, resources, quorum, dc, mode } = status;
+  const { nodes, resources, quorum, dc, mode, cluster_layer: layer } = status;
   const online = nodes.filter((node) => node.state === "online").length;
   const nodeTone = nodes.some((node) => node.lost) ? "error" : online < nodes.length ? "warning" : "ok";
   const wanted = resources.filter((resource) => resource.wanted > 0);
   const running = wanted.filter((resource) => !isMissing(resource)).length;
   return h("dl", { class: "vitals" },
     mode === "crm" && [
-      figure("Quorum", quorum ? "ok" : "error", quorum ? "Yes" : "No"),
+      figure("Quorum", quorum ? "ok" : "error", quorum ? "Yes" : "No", layer === "corosync" && "on corosync"),
       figure("Coordinator (DC)", dc ? "ok" : "warning", dc ?? "None"),
     ],
     figure("Nodes online", nodeTone, online, `of ${nodes.length}`),

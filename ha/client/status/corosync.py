@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Why a node on corosync has no membership or no quorum, and which links are down. Pure functions.
+
+corosync counts the votes of its own daemons. The cluster has quorum only if corosync has, and enough of those nodes
+also run the cluster manager. So the cause is found by comparing corosync's ring with the view.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+
+from ha.ccm.msg import RingStatus, View
+from ha.client.status.model import Problem, error, warning
+from ha.client.status.nodes import START
+from ha.heartbeat.msg import NodeLine
+
+
+class Corosync(Struct, frozen=True):
+    """What this node's ccm knows. It is empty for a CIB file, and while ccm does not answer."""
+
+    ring: RingStatus | None = None
+    view: View | None = None
+
+
+def membership_problems(corosync: Corosync) -> Iterator[Problem]:
+    """Yield an error if this node is in no view."""
+    ring = corosync.ring
+    if ring is None:
+        return
+    stale = "this node is not a member, so this status may be out of date"
+    if ring.unavailable:
+        yield error(f"{stale}: {ring.unavailable}", "systemctl start corosync; if it fails: journalctl -u corosync")
+    elif corosync.view is None:
+        cause = ring.withheld or "corosync runs, and the nodes have not agreed on a membership yet"
+        yield error(f"{stale}: {cause}", "wait a few seconds; if it persists, see: corosync-quorumtool -s")
+
+
+def missing_quorum(corosync: Corosync) -> tuple[str, str]:
+    """Return the cause of the missing quorum, or "" if it is unknown, and the remedy."""
+    ring, view = corosync.ring, corosync.view
+    if ring is None or view is None or ring.unavailable:
+        return "", "start the missing nodes or repair the network; `corosync-quorumtool -s` shows the votes"
+    absent = [name for name in view.votes if name not in view.names()]
+    if ring.quorate and (idle := [name for name in absent if name in ring.nodes]):
+        names = ", ".join(idle)
+        return f"corosync has quorum, but the cluster manager does not run on {names}", f"on {names}: {START}"
+    remedy = f"start {', '.join(absent)} or repair the network" if absent else "see: corosync-quorumtool -s"
+    if ring.quorate and ring.withheld:
+        return f"corosync has quorum, but {ring.withheld}", remedy
+    if ring.quorate or not absent:
+        return "" if ring.quorate else _votes(ring), remedy
+    unblock = f"corosync-quorumtool -e {ring.total_votes}" if ring.total_votes < ring.quorum else "pcs quorum unblock"
+    last_resort = f"{unblock}, then: ha membership go-on-without {' '.join(absent)}"
+    return _votes(ring), f"{remedy}; if the missing nodes are permanently off: {last_resort}"
+
+
+def _votes(ring: RingStatus) -> str:
+    if not ring.expected_votes:
+        return "corosync has not reported quorum"
+    counted = f"corosync has {ring.total_votes} of {ring.expected_votes} votes"
+    if ring.total_votes < ring.quorum:
+        return f"{counted} and needs {ring.quorum}"
+    return f"{counted}, but waits until it has seen all nodes (wait_for_all)"
+
+
+def link_problems(nodes: Sequence[NodeLine]) -> Iterator[Problem]:
+    """Yield one warning for each link that does not reach a node which is alive."""
+    unreached: dict[str, list[str]] = {}
+    for line in nodes:
+        if line.state in ("up", "active") and any(line.links.values()):
+            for link in (link for link, is_up in line.links.items() if not is_up):
+                unreached.setdefault(link, []).append(line.node)
+    for link, names in sorted(unreached.items()):
+        text = f"corosync's link {link} does not reach {', '.join(names)}"
+        yield warning(text, "repair that network; `corosync-cfgtool -n` shows the addresses")
