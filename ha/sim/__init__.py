@@ -14,7 +14,7 @@ What runs in it:
 
   stack, adapters        the production cores, and fakes of their I/O adapters
   rings                  a simulated corosync, below the production cores of `ha.corosync`
-  guarantees             checkers of the guarantees
+  guarantees             checkers of the guarantees; `corosync_guarantees` adds those for corosync
   constraints            checkers of ordering and colocation constraints
 
 What drives it:

@@ -33,6 +33,7 @@ from ha.cib.msg import Write
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster, NotIdle, OperatorError
 from ha.sim.configuration import ConfigurationError, to_xml
+from ha.sim.corosync_guarantees import NoOutdatedQuorum
 from ha.sim.guarantees import EqualCibs, OneQuorum, SingleInstance
 from ha.sim.host import Slowness
 from ha.sim.power import SwitchFault
@@ -370,7 +371,7 @@ def _replace_register(scenario: Scenario, match: re.Match[str], more: list[str])
 @verb(r"(?P<what>allow|forbid) split brain")
 def _allow_split_brain(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     for watcher in scenario.world.watchers:
-        if isinstance(watcher, (SingleInstance, OneQuorum, EqualCibs)):
+        if isinstance(watcher, (SingleInstance, OneQuorum, EqualCibs, NoOutdatedQuorum)):
             watcher.armed = match["what"] == "forbid"
 
 

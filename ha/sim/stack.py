@@ -16,16 +16,19 @@ import ha.pe.core
 import ha.stonith.core
 import ha.te.core
 from ha.ccm.msg import MembershipEvent, Synchronized, View
+from ha.corosync.core import membership, transport
 from ha.corosync.model import settings as corosync_conf
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat import core as heartbeat_core
 from ha.heartbeat.model import AuthKeys, HaCf, parse, parse_authkeys
 from ha.heartbeat.model.api import ApiHangUp, ApiSend
 from ha.machine import Client, Effect, Event, Instant, Local, Machine, Members, Outbox, Received
+from ha.node_config import on_corosync
 from ha.recording import Header, RecordingError
 from ha.sim.adapters import cib, lrm, pe, register, stonith
 from ha.sim.administrators import LIVE
 from ha.sim.configuration import ConfigurationError
+from ha.sim.corosync_guarantees import MembersHaveTheVotes, NoOutdatedQuorum
 from ha.sim.guarantees import all_checkers
 from ha.sim.network import PING_ADDRESS, ucast_lines
 from ha.sim.plan import REPLICA, Plan
@@ -77,6 +80,8 @@ def settings(setup: Setup) -> HaCf:
     * `listed`: how many of the nodes ha.cf names. The other nodes have the same file with `autojoin any`.
     * `weights`: votes, such as `n1:3,n2:0`.
     """
+    if is_on_corosync(setup.options):
+        return on_corosync(_ha_cf_of(setup.nodes, setup.options), corosync_settings(setup.nodes, setup.options))
     listed = setup.nodes[: int(setup.options.get("listed", len(setup.nodes)))]
     options = setup.options if setup.node in listed else {**setup.options, "autojoin": "any"}
     if options.get("medium") == "ucast":
@@ -115,16 +120,12 @@ def corosync_settings(nodes: tuple[str, ...], options: dict[str, str]) -> corosy
 
 def _heartbeat(setup: Setup) -> Machine:
     if is_on_corosync(setup.options):
-        from ha.corosync.core import transport
-
         return transport.build(node=setup.node, boot_id=setup.boot_id)
     return heartbeat_core.build(node=setup.node, ha_cf=settings(setup), keys=keys(), boot_id=setup.boot_id)
 
 
 def _ccm(setup: Setup) -> Machine:
     if is_on_corosync(setup.options):
-        from ha.corosync.core import membership
-
         return membership.build(node=setup.node, boot_id=setup.boot_id)
     times = settings(setup)
     return ha.ccm.core.build(
@@ -152,17 +153,10 @@ def _attrd(setup: Setup) -> Machine:
 
 def _crmd(setup: Setup) -> Machine:
     times = settings(setup)
-    feature_set = OLDER_FEATURE_SET if setup.options.get("older") == setup.node else FEATURE_SET
-    if is_on_corosync(setup.options):
-        conf = corosync_settings(setup.nodes, setup.options)
-        return ha.crm.core.build(
-            node=setup.node, nodes=times.nodes, deadtime_ms=conf.deadtime_ms, initdead_ms=times.initdead_ms,
-            feature_set=feature_set, has_tie_breaker=conf.device is not None, tie_breaker_wait_ms=conf.device_wait_ms,
-        )  # fmt: skip
     return ha.crm.core.build(
         node=setup.node, nodes=times.nodes, deadtime_ms=times.deadtime_ms, initdead_ms=times.initdead_ms,
-        feature_set=feature_set,
-        has_tie_breaker=times.tie_breaker is not None, tie_breaker_wait_ms=times.tie_breaker_wait_ms,
+        feature_set=OLDER_FEATURE_SET if setup.options.get("older") == setup.node else FEATURE_SET,
+        has_tie_breaker=times.has_tie_breaker, tie_breaker_wait_ms=times.tie_breaker_wait_ms,
         least_deadtime_ms=times.times.least_deadtime_ms,
     )  # fmt: skip
 
@@ -239,7 +233,9 @@ def make_world(names: list[str], options: dict[str, str], seed: int, wrap: Wrap 
     if is_on_corosync(options):
         if lacking := [name for name in HEARTBEAT_OPTIONS if options.get(name)]:
             raise ConfigurationError(f"the cluster layer corosync does not support {lacking[0]}")
-        corosync.install(world, corosync_settings(tuple(names), options), MEDIA[: int(options.get("media", "1"))])
+        conf = corosync_settings(tuple(names), options)
+        corosync.install(world, conf, MEDIA[: int(options.get("media", "1"))])
+        world.watch(MembersHaveTheVotes(conf), NoOutdatedQuorum(world.agenda, conf))
     elif options.get("qdevice"):
         raise ConfigurationError("the cluster layer heartbeat does not support qdevice")
     world.watch(*all_checkers(world))
@@ -298,10 +294,15 @@ BUILDERS: dict[str, Callable[..., Machine]] = {
     "tengine": ha.te.core.build,
 }
 
+COROSYNC_BUILDERS: dict[str, Callable[..., Machine]] = {"heartbeat": transport.build, "ccm": membership.build}
+"""These workers have the same names on both cluster layers. Their recorded settings tell them apart."""
+
 
 def build_recorded(header: Header) -> Machine:
     """Build the core of a recorded worker from the settings in the recording's header. Raises RecordingError."""
-    builder = BUILDERS.get(header.worker)
+    builder = COROSYNC_BUILDERS.get(header.worker)
+    if builder is None or not {"boot_id"} <= set(header.settings) <= set(inspect.signature(builder).parameters):
+        builder = BUILDERS.get(header.worker)
     if builder is None:
         raise RecordingError(f"no core of {header.worker!r} is known here; there are {', '.join(BUILDERS)}")
     wanted = inspect.signature(builder).parameters

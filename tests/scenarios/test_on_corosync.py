@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The scenarios that do not depend on heartbeat itself also pass on corosync, by their expectations and guarantees."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+
+import pytest
+
+from ha.sim.scenario import Scenario
+from ha.sim.stack import make_world_on
+from tests.scenarios.test_scenarios import FILES
+
+EXCLUDED = {
+    r"^cluster .*\bground=": "it runs on corosync already",
+    r"^cluster .*\btie_breaker=": "ccm's tie-breakers do not exist on corosync, which has qdevice",
+    r"^cluster .*\blisted=|^(add|delete) node |^go on without ": "the node list belongs to corosync.conf",
+    r"^# The one that was the cluster alone has booted": "wait_for_all denies quorum to one of two nodes after a boot",
+}
+"""A scenario is left out if one of its lines matches."""
+
+
+def runs_on_corosync(path):
+    text = path.read_text(encoding="utf-8")
+    return not any(re.search(pattern, text, re.MULTILINE) for pattern in EXCLUDED)
+
+
+PORTABLE = list(filter(runs_on_corosync, FILES))
+
+
+def test_few_scenarios_are_left_out():
+    assert len(PORTABLE) > 0.85 * len(FILES)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("path", PORTABLE, ids=lambda path: path.stem)
+def test_scenario(path):
+    text = path.read_text(encoding="utf-8")
+    scenario = Scenario(partial(make_world_on, "corosync"), path.parent)
+    scenario.run(text)
+    assert [line for line in scenario.trace if ": not idle after" in line] == [] or ": not idle after" in text
