@@ -28,6 +28,11 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("heartbeat.core.incoming.MAX_WAITING_BYTES", "bytes", "unfinished messages of one node", BROKEN_OFF),
         ("heartbeat.core.outgoing.MAX_QUEUED_BYTES", "bytes", "data queued for a node", BROKEN_OFF),
     ),
+    "Messages through corosync": (
+        ("corosync.core.send_queue.MAX_QUEUED_BYTES", "bytes", "data queued for a node", BROKEN_OFF),
+        ("corosync.core.pieces.MAX_PARTIAL_BYTES", "bytes", "unfinished messages of all nodes", BROKEN_OFF),
+        ("corosync.core.pieces.MAX_PARTIAL_MESSAGES", "messages", "unfinished messages of one node", BROKEN_OFF),
+    ),
     "The workers' sockets": (
         ("ipc.limits.MAX_HELLO_BYTES", "bytes", "the first message", CLOSED),
         ("ipc.limits.HELLO_TIMEOUT_MS", "ms", "the wait for the first message", CLOSED),
