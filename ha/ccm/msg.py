@@ -126,6 +126,17 @@ class GetMembership(Message, frozen=True, kw_only=True):
     """A client's request for the latest MembershipEvent."""
 
 
+class LayerSettings(Message, frozen=True, kw_only=True):
+    """The settings that corosync runs with, sent to the crmd before any view and after each reload."""
+
+    layer: str
+    cluster: str
+    node_ids: dict[str, int]
+    deadtime_ms: int
+    has_tie_breaker: bool
+    tie_breaker_wait_ms: int
+
+
 class GetRing(Message, frozen=True, kw_only=True):
     """A client's request for a RingStatus. Only ccm on corosync answers it."""
 

@@ -13,6 +13,9 @@ from ha.ccm.msg import Change, Ended, NodeList, Propose, View, ViewId
 STATE_NAME = "membership"
 """The name under which the state is persisted."""
 
+COROSYNC_STATE_NAME = "corosync-membership"
+"""The state of ccm on corosync. Each layer continues the view numbers of the other, by which the CIB is ranked."""
+
 STATE_LIMIT_BYTES = 1 << 20
 """A larger record is rejected as invalid. 256 members with evidence need about 150 KB."""
 
@@ -79,15 +82,26 @@ def decode(data: bytes) -> State:
     return state
 
 
+class _Numbered(msgspec.Struct):
+    promised: int = 0
+
+
+def _promised_on_corosync(persisted: Mapping[str, bytes]) -> int:
+    try:
+        return msgspec.json.decode(persisted.get(COROSYNC_STATE_NAME, b"{}"), type=_Numbered).promised
+    except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+        raise StateError(f"{COROSYNC_STATE_NAME}: {error}") from error
+
+
 def load(persisted: Mapping[str, bytes]) -> State:
     """Return the state that an earlier run persisted, or a new one if there is none.
 
     Raises StateError like `decode`.
     """
     data = persisted.get(STATE_NAME)
-    if data is None:
-        return State()
-    state = decode(data)
+    state = State() if data is None else decode(data)
+    if (promised := _promised_on_corosync(persisted)) > state.promised:
+        return State(starts=state.starts, promised=promised, nodes=state.nodes)
     if state.base is None and state.view is not None and state.view.quorate:
         return replace(state, base=state.view)  # saved by a release without tie-breakers
     return state

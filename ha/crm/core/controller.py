@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ha.attrd.msg import Updated
-from ha.ccm.msg import MembershipEvent, NodesChanged, View
+from ha.ccm.msg import LayerSettings, MembershipEvent, NodesChanged, View
 from ha.cib.msg import Answer, Changed, Leading, Written
 from ha.crm import msg
 from ha.crm.core.dc.dc import TIMERS as DC_TIMERS
@@ -403,6 +403,7 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ("heartbeat", ModuleStatus): Member.on_peer_status,
     ("heartbeat", NodeStatus): lambda member, m: None,  # heartbeat sends these two to every worker
     ("heartbeat", LinkStatus): lambda member, m: None,
+    ("ccm", LayerSettings): lambda member, m: member.context.on_layer_settings(m),
     ("lrmd", OperationResult): lambda member, m: member.executor.on_result(m),
     ("lrmd", Cancelled): lambda member, m: member.executor.on_request_done(m.user_data),
     ("lrmd", Forgotten): lambda member, m: member.executor.on_forgotten(m),

@@ -58,6 +58,8 @@ class Agreement:
         """An own report has not come back yet. One at a time keeps rounds from overtaking each other for ever."""
         self._separated: set[str] = set()
         self._booting_until = context.now + initdead_ms
+        self._reviewed: object = None
+        """What the last review of a settled round depended on. An idle node repeats it only after a change."""
         self.withheld = ""
         """Why the result of the latest round has no quorum."""
 
@@ -136,9 +138,11 @@ class Agreement:
         if not current.accepted >= current.reports.keys():
             return
         current.phase = Phase.OVER
-        is_same_life = lives(accept.proposal.members).get(self._context.node) == self._context.state.life
+        state = self._context.state
+        is_same_life = lives(accept.proposal.members).get(self._context.node) == state.life
+        is_promised = current.has_promised and is_same_life and state.promised == accept.proposal.id.instance
         # After a pause, what corosync has kept for this worker may be history.
-        if current.has_promised and is_same_life and not self._echoes.is_overdue():
+        if is_promised and not self._echoes.is_overdue():
             self._finish()
             self._views.install(accept.proposal, self._why_lost, self.withheld)
 
@@ -162,6 +166,11 @@ class Agreement:
 
     def review(self) -> None:
         """Send a report if one is due, and raise or end the doubt about the view."""
+        views, ring = self._views, self._ring
+        inputs = (self._context.state, self._round, ring.quorum, ring.settings, views.forced, views.is_current)
+        if self.is_settled and not views.is_in_doubt and inputs == self._reviewed:
+            return
+        self._reviewed = inputs if self.is_settled else None
         if self._echoes.is_overdue():
             self._absences.review(set())  # nobody's answer can arrive
         else:

@@ -6,7 +6,7 @@ quorum for seconds, although the others have gone on.
 
 Rule. A message that comes back from corosync shows that the ring worked when it was sent. If that was longer ago than
 the others need to exclude this node, the view is in doubt. The time runs from the sending, so this covers both a
-missing echo and a pause.
+missing echo and a pause. If nothing comes back for much longer than a new ring takes, corosync counts as hung.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from ha.corosync.core.session import Session
 from ha.machine import Instant
 
 ECHO, OVERDUE = "echo", "echo-overdue"
+HUNG_DEADTIMES = 2
 
 
 def is_stale(confirmed_at: Instant, now: Instant, limit_ms: int) -> bool:
@@ -35,6 +36,8 @@ class Echoes:
         self._sent_at: deque[Instant] = deque()
         self._confirmed_at = context.now
         self._last_sent_at = context.now
+        self._running_since = context.now
+        """The end of this worker's last pause."""
 
     @property
     def _limit_ms(self) -> int:
@@ -42,6 +45,14 @@ class Echoes:
 
     def is_overdue(self) -> bool:
         return is_stale(self._confirmed_at, self._context.now, self._limit_ms)
+
+    def is_hung(self) -> bool:
+        """Return True if nothing has come back, while this worker ran, in the time that the others wait for it."""
+        settings, since = self._ring.settings, max(self._confirmed_at, self._running_since)
+        return self._context.now - since >= HUNG_DEADTIMES * settings.deadtime_ms + settings.device_wait_ms
+
+    def on_pause(self) -> None:
+        self._running_since = self._context.now
 
     def send(self, message: wire.GroupMessage) -> None:
         is_queued = self._session.send(wire.encode(message))
@@ -54,10 +65,11 @@ class Echoes:
             self._confirmed_at = self._sent_at.popleft()
 
     def review(self) -> None:
-        """Send an echo if nothing has been sent for a fifth of the token timeout, and nothing is in flight."""
-        due = self._last_sent_at + max(self._ring.settings.token_ms // 5, 1)
-        if not self._sent_at and self._context.now >= due:
+        """Send an echo every fifth of the token timeout. The timer never stops, so a longer gap is a pause."""
+        context, interval_ms = self._context, max(self._ring.settings.token_ms // 5, 1)
+        if not self._sent_at and context.now >= self._last_sent_at + interval_ms:
             self.send(wire.Echo())
-        elif not self._sent_at:
-            self._context.wake_at(ECHO, due)
-        self._context.wake_at(OVERDUE, self._confirmed_at + self._limit_ms)
+        due = self._last_sent_at + interval_ms
+        context.wake_at(ECHO, due if due > context.now else context.now + interval_ms)
+        if self._confirmed_at + self._limit_ms <= context.now + interval_ms:
+            context.wake_at(OVERDUE, self._confirmed_at + self._limit_ms)

@@ -43,8 +43,9 @@ from ha.machine import (
     Started,
 )
 
-HEARTBEAT = Local("heartbeat")
+HEARTBEAT, CRMD = Local("heartbeat"), Local("crmd")
 ALONE, VOTES, SHUTDOWN = "alone", "votes", "shutdown"
+STOPPED, HUNG = "corosync does not run on this node", "corosync has stopped delivering messages on this node"
 ALONE_AFTER_MS = 1_000
 """The wait of a node without corosync for its return, if corosync's own deadtime is not known."""
 
@@ -56,6 +57,8 @@ class Connection:
         self.ring, self.echoes, self.agreement = ring, echoes, agreement
         self.votes: api.Votes | None = None
         self.wants_votes = False
+        self.is_hung = False
+        """corosync delivers nothing, and this node has a view of its own."""
 
 
 class Membership:
@@ -83,7 +86,9 @@ class Membership:
         if connection is not None and connection.echoes.is_overdue():
             if paused_ms >= connection.ring.settings.deadtime_ms:
                 self.views.on_gap()
-            connection.agreement.review_doubt()
+                connection.echoes.on_pause()
+            if not connection.is_hung:
+                connection.agreement.review_doubt()
         self._dispatch(event)
         self._review()
         self._session.flush()
@@ -105,6 +110,8 @@ class Membership:
             case Connected(peer) if peer.module not in NO_SUBSCRIBERS:
                 if peer not in context.subscribers:
                     context.subscribers.append(peer)
+                if peer == CRMD:
+                    self._send_settings()
                 if self.views.last_event is not None:
                     context.send(peer, self.views.last_event)
             case Lost(Local() as peer) if peer in context.subscribers:
@@ -127,10 +134,17 @@ class Membership:
         if connection is None:
             self._review_without_corosync()
             return
-        connection.agreement.review()
-        view = self.views.announced
-        if view is not None and connection.agreement.is_settled:
-            self._multicaster.advance(view.id, connection.echoes.send)
+        if not connection.is_hung and connection.echoes.is_hung():
+            connection.is_hung = True
+            self.views.evict(HUNG)
+            if self.context.state.evicted:
+                self.views.install_alone(self._votes, HUNG)
+        if connection.is_hung:
+            self._deliver_locally()
+        else:
+            connection.agreement.review()
+            if connection.agreement.is_settled and (view := self.views.announced) is not None:
+                self._multicaster.advance(view.id, connection.echoes.send)
         connection.echoes.review()
         if connection.wants_votes and not self._is_reading_votes:
             connection.wants_votes, self._is_reading_votes = False, True
@@ -146,6 +160,7 @@ class Membership:
                 agreement = Agreement(self.context, ring, echoes, self.views, self._endings, self._initdead_ms)
                 self._connection, self._votes = Connection(ring, echoes, agreement), settings.votes()
                 self._alone_at = None
+                self._send_settings()
             case api.Unavailable(reason) | api.Disconnected(reason):
                 self._on_corosync_lost(reason, was_connected=isinstance(news, api.Disconnected))
             case _:
@@ -164,6 +179,7 @@ class Membership:
                 connection.ring.quorum, connection.wants_votes = news, True
             case api.SettingsChanged(settings):
                 connection.ring.settings, self._votes, connection.wants_votes = settings, settings.votes(), True
+                self._send_settings()
             case api.ShutdownRequested():
                 self._answer_shutdown()
             case Missed(sender):
@@ -174,6 +190,9 @@ class Membership:
         is_own = sender == connection.ring.process
         if is_own:
             connection.echoes.on_returned()
+            if connection.is_hung:
+                connection.is_hung = False
+                connection.echoes.on_pause()
         try:
             message = wire.decode(data)
         except wire.WireError as error:
@@ -190,6 +209,10 @@ class Membership:
             case wire.Cast():
                 self._multicaster.on_cast(message, is_own=is_own)
 
+    def _send_settings(self) -> None:
+        if (settings := self._session.settings) is not None and CRMD in self.context.subscribers:
+            self.context.send(CRMD, operators.layer_settings(settings))
+
     def _answer_shutdown(self) -> None:
         allow = self.context.state.is_leaving
         if not allow:
@@ -204,7 +227,7 @@ class Membership:
         self._connection, self._unavailable = None, reason
         self._multicaster.on_disconnected()
         if was_connected or self.views.announced is None:
-            self.views.evict("corosync does not run on this node")
+            self.views.evict(STOPPED)
         if self.context.state.evicted and self._alone_at is None:
             settings = self._session.settings
             self._alone_at = self.context.now + (ALONE_AFTER_MS if settings is None else settings.deadtime_ms)
@@ -213,11 +236,14 @@ class Membership:
         """Give a node that has lost corosync a view without quorum, so that it stops what the others will take over."""
         if self._alone_at is not None and self.context.now >= self._alone_at:
             self._alone_at = None
-            self.views.install_alone(self._votes)
+            self.views.install_alone(self._votes, STOPPED)
         elif self._alone_at is not None:
             self.context.wake_at(ALONE, self._alone_at)
+        self._deliver_locally()
+
+    def _deliver_locally(self) -> None:
         if (view := self.views.announced) is not None:
-            self._multicaster.advance(view.id, self._multicaster.on_cast)
+            self._multicaster.deliver_locally(view.id)
 
     # This node's workers and clients ---------------------------------------------------------------------------------
 

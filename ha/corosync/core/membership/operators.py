@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Set
 from msgspec.structs import replace
 
 from ha.ccm.core.forced_quorum import next_era
-from ha.ccm.msg import ChangeNodes, GoingOn, GoOnWithout, NodesChanged, RingStatus
+from ha.ccm.msg import ChangeNodes, GoingOn, GoOnWithout, LayerSettings, NodesChanged, RingStatus
 from ha.corosync.core.membership import quorum
 from ha.corosync.core.membership.agreement import Agreement
 from ha.corosync.core.membership.context import Context
@@ -16,6 +16,7 @@ from ha.corosync.core.membership.ring import Ring
 from ha.corosync.core.membership.views import Views
 from ha.corosync.core.membership.wire import Standing
 from ha.corosync.model.api import Votes
+from ha.corosync.model.settings import Settings
 
 
 def change_nodes(request: ChangeNodes, votes: Mapping[str, int]) -> NodesChanged:
@@ -28,6 +29,17 @@ def change_nodes(request: ChangeNodes, votes: Mapping[str, int]) -> NodesChanged
         f"or run: pcs cluster node {verb} {request.node}"
     )
     return NodesChanged(request_id=request.request_id, refused=refused)
+
+
+def layer_settings(settings: Settings) -> LayerSettings:
+    return LayerSettings(
+        layer="corosync",
+        cluster=settings.cluster,
+        node_ids={node.name: node.node_id for node in settings.nodes},
+        deadtime_ms=settings.deadtime_ms,
+        has_tie_breaker=settings.device is not None,
+        tie_breaker_wait_ms=settings.device_wait_ms,
+    )
 
 
 def ring_status(ring: Ring, votes: Votes | None, withheld: str) -> RingStatus:

@@ -7,11 +7,11 @@ from collections.abc import Mapping
 
 import msgspec
 
-from ha.ccm import model as default_layer
 from ha.ccm.model import StateError
+from ha.ccm.model import state as default_layer
 from ha.ccm.msg import Ended, View
 
-STATE_NAME = "corosync-membership"
+STATE_NAME = default_layer.COROSYNC_STATE_NAME
 
 
 class State(msgspec.Struct, frozen=True, kw_only=True):
@@ -54,5 +54,6 @@ def load(persisted: Mapping[str, bytes]) -> State:
         raise StateError(str(error)) from error
     if state.format != 1:
         raise StateError(f"unsupported format {state.format}: expected 1")
-    # The CIB ranks its copies by view, so the numbers must go on from those of the default layer.
-    return msgspec.structs.replace(state, promised=max(state.promised, default_layer.load(persisted).promised))
+    # The CIB ranks its copies by view, so the numbers go on from those of the default layer if that has run since.
+    promised = default_layer.load(persisted).promised
+    return State(promised=promised) if promised > state.promised else state

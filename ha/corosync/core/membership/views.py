@@ -21,7 +21,7 @@ class Views:
         self.forced: tuple[str, ...] = ()
         """The nodes that an operator has declared to be off since the last view."""
         self._synchronized: ViewId | None = None
-        self._is_current = False
+        self.is_current = False
         """See `Standing.is_current`. It is not saved, because a restart may hide a gap."""
 
     @property
@@ -44,7 +44,7 @@ class Views:
             votes=settings.votes(),
             has_verdict=has_verdict,
             two_node=settings.two_node,
-            is_current=self._is_current and not state.is_leaving,
+            is_current=self.is_current and not state.is_leaving,
             complete=state.complete and not state.is_leaving,
             last_quorum=state.last_quorum,
             down=tuple(sorted(node for node, ended in state.ended.items() if ended.life == state.known.get(node, ""))),
@@ -60,13 +60,13 @@ class Views:
     def _apply_synchronized(self) -> None:
         view = self.announced
         if view is not None and view.id == self._synchronized and view.quorate:
-            self._is_current = True
+            self.is_current = True
             if len(view.members) == len(view.votes) == 2:
                 self._context.save(complete=True)
 
     def on_gap(self) -> None:
         """Record that the others may have gone on without this node."""
-        self._is_current, self._synchronized = False, None
+        self.is_current, self._synchronized = False, None
 
     # Changes ---------------------------------------------------------------------------------------------------------
 
@@ -94,8 +94,7 @@ class Views:
         context.save(view=view, evicted=False, without=agreed.without, last_quorum=last_quorum)
         if not view.quorate:
             self.on_gap()
-        if view.quorate:
-            self.forced = ()
+        self.forced = ()
         text = describe_change(before, view) + (f"; {withheld}" if withheld else "")
         context.log("notice", text, ViewAgreed(view.id.instance, view.names()))
         if before is not None and self.last_event is None:
@@ -103,7 +102,7 @@ class Views:
             self._send(event_name(before), before)
         self._send(event_name(view), view)
 
-    def install_alone(self, votes: dict[str, int]) -> None:
+    def install_alone(self, votes: dict[str, int], reason: str) -> None:
         """Install a view of this node without quorum, in which its crmd applies no-quorum-policy."""
         context = self._context
         instance = context.state.promised + 1
@@ -111,7 +110,7 @@ class Views:
             ViewId(instance, context.run), (Member(context.node, instance, context.state.life),), False, votes
         )
         self.promise(alone, is_newest=False)
-        self.install(alone, lambda node: "corosync does not run on this node", "corosync does not run")
+        self.install(alone, lambda node: reason, reason)
 
     def confirm(self) -> None:
         """Resume the held view after a restart, or end the doubt about it."""

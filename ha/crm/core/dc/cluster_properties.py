@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Writes what the DC maintains outside the status: quorum, the DC's id, the node list and three cluster options."""
+"""Writes what the DC maintains outside the status: quorum, the DC's id, the node list and some cluster options."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.triggers import Triggers
 from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.model import COMPATIBLE_WITH
@@ -20,10 +21,10 @@ DC_VERSION = f"{COMPATIBLE_WITH}-heartbeat{ha.__version__}"
 
 class ClusterProperties:
     def __init__(
-        self, node: str, membership: Membership, configuration: KnownConfiguration, lease: WatchdogLease,
+        self, context: Context, membership: Membership, configuration: KnownConfiguration, lease: WatchdogLease,
         cib: CibSession, status: StatusWriter, triggers: Triggers,
     ) -> None:  # fmt: skip
-        self._node, self._membership, self._configuration, self._lease = node, membership, configuration, lease
+        self._context, self._membership, self._configuration, self._lease = context, membership, configuration, lease
         self._cib, self._status, self._triggers = cib, status, triggers
         self._root_attributes: dict[str, str] = {}
 
@@ -33,7 +34,7 @@ class ClusterProperties:
     def write(self) -> None:
         """Write the values that differ from the CIB. Without quorum the configuration cannot be changed."""
         view = self._membership.required_view()
-        wanted = {"have-quorum": "1" if view.quorate else "0", "dc-uuid": self._status.node_id(self._node)}
+        wanted = {"have-quorum": "1" if view.quorate else "0", "dc-uuid": self._status.node_id(self._context.node)}
         if wanted != self._root_attributes:
             self._root_attributes = wanted
             text = "".join(f" {name}={quoteattr(value)}" for name, value in wanted.items())
@@ -50,9 +51,12 @@ class ClusterProperties:
             self._cib.write("modify", scope="nodes", xml=f"<nodes>{nodes}</nodes>")
 
     def _write_options(self) -> None:
-        """Write dc-version and cluster-infrastructure for clients, and have-watchdog for the scheduler."""
+        """Write dc-version, cluster-infrastructure and cluster-name for clients, and have-watchdog for the scheduler."""
         options, uses_watchdog = self._configuration.current.options, self._lease.is_used_in_cluster
-        wanted = {"dc-version": DC_VERSION, "cluster-infrastructure": "heartbeat"}
+        settings = self._context.settings
+        wanted = {"dc-version": DC_VERSION, "cluster-infrastructure": settings.layer}
+        if settings.cluster and "cluster-name" not in options:
+            wanted["cluster-name"] = settings.cluster
         if uses_watchdog or (uses_watchdog is False and "have-watchdog" in options):
             wanted["have-watchdog"] = "true" if uses_watchdog else "false"
         pairs = "".join(

@@ -75,7 +75,7 @@ class Dc:
         self.fail_counts = FailCounts(m.context, m.configuration)
         self.commitments = Commitments(m.context, m.membership, m.configuration, self.cib, self.status, self.nodes)
         self.properties = ClusterProperties(
-            m.context.node, m.membership, m.configuration, m.lease, self.cib, self.status, self.triggers
+            m.context, m.membership, m.configuration, m.lease, self.cib, self.status, self.triggers
         )
 
     def _create_action_parts(self, m: Member) -> None:

@@ -84,10 +84,12 @@ class StatusWriter:
         """Give ids to `node` and to all members without one, by name, so that the order of calls does not matter."""
         configured = self._configuration.current.node_ids
         taken = {*configured.values(), *(record.id for record in self.copy.nodes.values())}
+        given = {name: str(n) for name, n in self._context.settings.node_ids.items() if str(n) not in taken}
+        taken.update(given.values())
         numbers = (str(n) for n in itertools.count(1) if str(n) not in taken)
         for name in sorted({*self._membership.members, node}):
             if name not in configured and name not in self.copy.nodes:
-                self.copy.node(name, next(numbers))
+                self.copy.node(name, given.get(name) or next(numbers))
 
     def node_name(self, node_id: str) -> str:
         """Return the name of the node with this id, or the id itself if no configured node has it."""

@@ -6,8 +6,9 @@ from __future__ import annotations
 import hashlib
 from collections import deque
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
+from ha.ccm.msg import LayerSettings
 from ha.crm.core.member.batches import Batches
 from ha.crm.model import FEATURE_SET
 from ha.crm.msg import Batchable
@@ -19,7 +20,7 @@ MAX_RETRY_MS = 2_000
 
 
 class Settings(Struct, frozen=True):
-    """What the crmd takes from ha.cf."""
+    """What the crmd takes from ha.cf, or from corosync."""
 
     node: str
     nodes: tuple[str, ...]
@@ -33,6 +34,11 @@ class Settings(Struct, frozen=True):
     """The longest time that the tie-breaker may take to decide."""
     least_deadtime_ms: int = 0
     """The shortest deadtime that an adaptive failure detector may use."""
+    layer: str = "heartbeat"
+    cluster: str = ""
+    """The cluster's name, if the cluster layer dictates it."""
+    node_ids: dict[str, int] = {}
+    """The ids of the nodes, if the cluster layer dictates them."""
 
 
 class Context(Outbox):
@@ -57,6 +63,9 @@ class Context(Outbox):
         self.incarnation, self.started_at = incarnation, self.now
         text = hashlib.sha256(incarnation.encode()).hexdigest()
         self.te_uuid = f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:32]}"
+
+    def on_layer_settings(self, message: LayerSettings) -> None:
+        self.settings = structs.replace(self.settings, **structs.asdict(message))
 
     def on_wall_clock(self, offset_ms: int) -> None:
         self._wall_offset_ms = offset_ms
