@@ -104,9 +104,11 @@ class Agreement:
         self._round.reports[sender] = report
         for ended in report.ended:
             self._endings.on_reported(ended)
-        own = self._report()
-        if own is not None and (reason := proposal.why_left_behind(own, report)):
-            self._views.evict(reason)
+        reports = self._round.reports
+        if (own := reports.get(ring.process)) is not None and own.held == self._views.held():
+            reasons = (proposal.why_left_behind(own, other) for other in reports.values())
+            if reason := next(filter(None, reasons), ""):
+                self._views.evict(reason)
         if proposal.is_complete(self._round.reports):
             self._decide()
 

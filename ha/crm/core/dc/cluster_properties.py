@@ -51,7 +51,7 @@ class ClusterProperties:
             self._cib.write("modify", scope="nodes", xml=f"<nodes>{nodes}</nodes>")
 
     def _write_options(self) -> None:
-        """Write dc-version, cluster-infrastructure and cluster-name for clients, and have-watchdog for the scheduler."""
+        """Write the options that describe the cluster to clients, and have-watchdog for the scheduler."""
         options, uses_watchdog = self._configuration.current.options, self._lease.is_used_in_cluster
         settings = self._context.settings
         wanted = {"dc-version": DC_VERSION, "cluster-infrastructure": settings.layer}
