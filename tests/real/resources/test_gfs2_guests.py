@@ -30,7 +30,7 @@ NEEDED = {
     "/usr/lib/ocf/resource.d/heartbeat/Filesystem": "resource-agents",
 }
 """Each program with its Debian package."""
-TOKEN_MS = 15_000
+TOKEN_MS = 20_000
 """Long, because an emulated guest stalls for seconds on a busy host."""
 
 # A guest has no udev, which would make the links in /dev/misc. The host's own configuration and state are hidden.
@@ -85,6 +85,7 @@ fencing:
       params: {{pcmk_host_list: n1 n2, pcmk_delay_base: "n1:45s;n2:15s"}}
 """
 """n1 wins a fence race. Both delays are long enough for a request from DLM to overtake them, if it made one."""
+SHOW_LOGS = "tail -n 100 /run/rmd.log /run/corosync.log /var/log/heartbeat/ha-log; dlm_tool dump; true"
 HA = f"{COMMANDS}/ha"
 
 
@@ -101,7 +102,12 @@ def guests_on_corosync(folder: Path) -> Iterator[pair.Pair]:
     compileall.compile_dir(REPOSITORY / "ha", quiet=1)  # a guest would need minutes for it
     with pair.running(folder, disk, ("crc32c_generic", "dlm", "gfs2"), memory_mb=1024) as guests:
         guests.run_on_both(PREPARE)
-        yield guests
+        try:
+            yield guests
+        except AssertionError as error:
+            for node in (node for node, guest in guests.guests.items() if not guest.ended_at):
+                error.add_note(f"{node}:\n{guests.run(node, SHOW_LOGS)}")
+            raise
 
 
 def mount_on_both(guests: pair.Pair) -> None:

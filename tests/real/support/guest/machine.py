@@ -167,10 +167,10 @@ class Guest:
         self.await_condition(lambda: self.said(mark), f"the guest says {mark!r}")
         return self.at(mark)
 
-    def await_condition(self, condition: Callable[[], object], what: str) -> None:
+    def await_condition(self, condition: Callable[[], object], what: str, timeout_s: int = TIMEOUT_S) -> None:
         """Wait for the condition. Raises AssertionError, with the console output, on a timeout or if the guest ends."""
         try:
-            wait_for(lambda: self.ended_at or condition(), what, TIMEOUT_S)
+            wait_for(lambda: self.ended_at or condition(), what, timeout_s)
             assert condition(), f"the guest ended before {what}"
         except AssertionError as error:
             raise AssertionError(f"{error}:\n" + self.last_words()) from None

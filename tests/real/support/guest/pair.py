@@ -21,6 +21,7 @@ from tests.real.support.guest import machine
 ADDRESSES = {"n1": "10.0.3.1", "n2": "10.0.3.2"}
 FENCE_AGENT = "fence_guest"
 TIMEOUT_S = 3_600
+COMMAND_TIMEOUT_S = 600
 POLL_S = 0.1
 
 SCRIPT = """\
@@ -73,7 +74,9 @@ class Pair:
         """Wait for a command, and return its output. Raises AssertionError if it fails."""
         guest, ended, prefix = self.guests[node], f"ended {number} ", f"OUTPUT {number} "
         guest.await_condition(
-            lambda: any(mark.startswith(ended) for _, mark in guest.marks), f"command {number} ends on {node}"
+            lambda: any(mark.startswith(ended) for _, mark in guest.marks),
+            f"command {number} ends on {node}",
+            COMMAND_TIMEOUT_S,
         )
         output = "\n".join(line.removeprefix(prefix) for line in guest.console if line.startswith(prefix))
         assert guest.said(f"{ended}0"), f"a command failed on {node}:\n{output}"
