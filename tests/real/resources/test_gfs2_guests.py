@@ -113,6 +113,7 @@ def guests_on_corosync(folder: Path) -> Iterator[pair.Pair]:
 def mount_on_both(guests: pair.Pair) -> None:
     example = (REPOSITORY / "docs/examples/gfs2.yaml").read_text().replace("/dev/disk/by-label/shop:shared", "/dev/vda")
     guests.run_on_both(START)
+    guests.run_on_both("until [ -S /run/heartbeat/crmd.sock ]; do sleep 2; done")
     guests.run("n1", f'until [ "$({COMMANDS}/crm_node -q)" = 1 ]; do sleep 5; done')
     guests.run("n1", f"cat >/run/gfs2.yaml <<'END'\n{example}{FENCING}END")
     guests.run("n1", f"{HA} apply /run/gfs2.yaml")
