@@ -185,8 +185,9 @@ def test_a_worker_reconnects_to_a_restarted_corosync_without_root_and_leaks_noth
         signal_all(n1, "corosync", signal.SIGSTOP)
         member.start(ReadVotes())
         kill_corosync(n1)
-        assert member.ask(SendPieces((b"x",))) == Accepted(0)
+        member.ask(SendPieces((b"x",)))  # accepted or not, depending on how far corosync's exit has got
         member.next(Disconnected)
+        assert member.ask(SendPieces((b"x",))) == Accepted(0)
         assert isinstance(member.outcome(ReadVotes), Unavailable)
         assert "systemctl start corosync" in member.ask(Connect("test")).reason
         stack.start_corosync(n1)

@@ -144,3 +144,21 @@ def test_a_restart_of_corosync_leaves_one_instance(cluster, place):
     cluster.stack.start_corosync(home)
     cluster.wait_for_failover(home, since)
     assert {name for at, name in cluster.power.deaths if at > since} <= {home.name}
+
+
+def test_workers_log_the_warnings_of_ha_cf_and_restart_while_corosync_conf_is_invalid():
+    with Lab(1) as lab:
+        stack, host = OursOnCorosync(lab, directives=["deadtime 5"]), lab[1]
+        stack.start_all()
+        stack.wait_ready()
+        stack.configure()
+        stack.put_resource(RESOURCE)
+        assert host.read(stack.log).count("deadtime has no effect on corosync") == 1
+        since = now()
+        host.write("/etc/corosync/corosync.conf", "totem {\n")
+        signal_all(host, "ha-ccm *", signal.SIGKILL)
+        signal_all(host, "ha-heartbeat *", signal.SIGKILL)
+        wait_for(lambda: host.read(stack.log).count("is connected to corosync") == 2, "heartbeat reconnects")
+        assert "running with corosync's active settings" in host.read(stack.log)
+        host.run(["crm_attribute", "-n", "still", "-v", "writable"])
+        assert lab.events(since) == []
