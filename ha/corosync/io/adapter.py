@@ -11,7 +11,7 @@ from collections.abc import Callable
 from functools import partial
 
 from ha.corosync.io.connection import Connection
-from ha.corosync.io.libraries import NOT_RUNNING, NotRunning
+from ha.corosync.io.libraries import ENDED, NOT_RUNNING, NotRunning
 from ha.corosync.model.api import (
     Accepted,
     AnswerShutdown,
@@ -78,7 +78,7 @@ def _outcome_without_corosync(request: object) -> object:
     """Return the outcome of a request that the core has made before it received Disconnected."""
     match request:
         case Listen():
-            return (Disconnected(NOT_RUNNING),)
+            return (Disconnected(ENDED),)
         case SendPieces():
             return Accepted(0)
         case AnswerShutdown():

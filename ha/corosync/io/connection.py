@@ -100,7 +100,8 @@ class Connection:
                     if not handle.dispatch_one() or self.inbox.size >= MAX_BYTES_PER_TURN:
                         break
             except CorosyncError as error:
-                return [*callbacks, *self.inbox.take(), Disconnected(str(error))]
+                reason = libraries.ENDED if isinstance(error, libraries.NotRunning) else str(error)
+                return [*callbacks, *self.inbox.take(), Disconnected(reason)]
             callbacks += self.inbox.take()
         return callbacks
 

@@ -27,6 +27,7 @@ DISPATCH_ONE_NONBLOCKING = 4
 RETRY_S = 0.01
 """The delay before a request is repeated after "try again", which corosync answers while it forms a ring."""
 
+ENDED = "the daemon has exited or closed the connection"
 NOT_RUNNING = "corosync is not running, so this node cannot be in the cluster. Start it: systemctl start corosync"
 
 

@@ -186,7 +186,7 @@ def test_a_worker_reconnects_to_a_restarted_corosync_without_root_and_leaks_noth
         member.start(ReadVotes())
         kill_corosync(n1)
         member.ask(SendPieces((b"x",)))  # accepted or not, depending on how far corosync's exit has got
-        member.next(Disconnected)
+        assert "has exited" in member.next(Disconnected).reason
         assert member.ask(SendPieces((b"x",))) == Accepted(0)
         assert isinstance(member.outcome(ReadVotes), Unavailable)
         assert "systemctl start corosync" in member.ask(Connect("test")).reason
