@@ -127,7 +127,7 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
         print(
             f"rmd: not starting: Pacemaker is running on this machine (pid {pacemaker}), and both would manage the "
             "same services. Follow docs/howto/from-pacemaker.md, or stop it with its services: "
-            "systemctl disable --now pacemaker corosync", file=sys.stderr,
+            "systemctl disable --now pacemaker", file=sys.stderr,
         )  # fmt: skip
         return EXIT_CONFIG  # systemd does not retry, so the node does not start unasked once Pacemaker has stopped
     node = _node_name(root, is_fresh=takeover is None and former is None)

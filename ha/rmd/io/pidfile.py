@@ -118,7 +118,7 @@ def holder(path: Path) -> int | None:
     """Return the pid of the rmd that has locked this pid file, or None if it is not locked. Raises OSError."""
     try:
         descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
-    except FileNotFoundError:
+    except (FileNotFoundError, NotADirectoryError):
         return None
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
