@@ -25,6 +25,7 @@ QUICK_REAL = (
     "real/commands/test_status.py",
     "real/commands/test_verbs.py",
     "real/compatibility/test_client_contract.py",
+    "real/corosync/test_adapter.py::test_messages_arrive_whole_and_in_order_in_bounded_turns",
     "real/failover/test_cluster.py",
     "real/fencing/test_stonith_agents.py",
     "real/installation/test_init_script.py",
