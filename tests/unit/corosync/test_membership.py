@@ -217,3 +217,17 @@ def test_a_node_that_was_left_behind_rejoins_although_its_verdict_comes_last():
     world.give_verdict(n2, n3, quorate=True)
     world.give_verdict(n1, quorate=True)
     assert [event.event for event in n1.all(MembershipEvent)[-2:]] == ["EVICTED", "NEW_MEMBERSHIP"]
+
+
+def test_a_node_whose_corosync_returns_before_the_next_ring_does_not_evict_the_others():
+    world = World(3)
+    n1, n2, _ = world.hosts
+    n1.has_corosync, n1.process = False, None
+    n1.callbacks.append(api.Disconnected("killed"))
+    world.run(DEADTIME_MS + 100)
+    assert n1.event == "INVALID"
+    n1.has_corosync = True
+    world.form_ring(*world.hosts, quorate=True)
+    world.run(1_000)
+    assert "EVICTED" not in [event.event for event in n2.all(MembershipEvent)]
+    assert (n1.event, n1.view.names()) == ("NEW_MEMBERSHIP", ("n2", "n3", "n1"))

@@ -28,13 +28,18 @@ def is_complete(reports: Mapping[Process, Report]) -> bool:
 def why_left_behind(own: Report, other: Report) -> str:
     """Return why the node of `own` must give up its view on seeing `other`, or "" if it need not.
 
+    A view with quorum does not yield to a later one without, such as that of a node whose corosync was restarted.
+
     Two members that were in different rings have delivered different multicasts, so they cannot leave the view
     together. The junior one joins anew.
     """
     if own.held is None or other.held is None or lives(own.held.members).get(other.node) != other.life:
         return ""
     if other.held.id.instance > own.promised:
-        return f"{other.node} is in view {other.held.id.instance} without this node"
+        last_quorum = other.standing.last_quorum
+        had_quorum_apart = other.held.quorate or (bool(last_quorum) and own.node not in last_quorum)
+        is_outranked = had_quorum_apart or not own.held.quorate
+        return f"{other.node} is in view {other.held.id.instance} without this node" if is_outranked else ""
     were_apart = other.node in own.separated or own.node in other.separated
     names = own.held.names()
     if were_apart and other.held.id == own.held.id and own.node in names[names.index(other.node) + 1 :]:
