@@ -10,7 +10,9 @@ from __future__ import annotations
 import json
 import re
 import shutil
+import sys
 import tarfile
+from pathlib import Path
 
 import pytest
 from lxml import etree
@@ -32,6 +34,8 @@ class Renumbered(OursOnCorosync):
         super().install(host)
         text = re.sub(r"nodeid: (\d)", lambda match: f"nodeid: {40 - 10 * int(match[1])}", host.read(CONF))
         host.write(CONF, text)
+        # logd and mgmtd need the interpreter as hacluster. The change stays on the host's own disk.
+        host.run(["chmod", "o+x", *map(str, Path(sys.executable).resolve().parents)])
 
 
 @pytest.fixture(scope="module")
@@ -41,7 +45,9 @@ def stack():
         made.start_all()
         made.wait_ready()
         made.configure()
-        made.put_resource("web", prefer="n3")
+        made.put_resource("web")
+        location = '<rsc_location id="home" rsc="web" node="n3" score="1000"/>'
+        lab["n1"].run(["cibadmin", "--create", "--scope", "constraints", "--xml-text", location])
         made.wait_idle()
         yield made
 
@@ -131,9 +137,9 @@ def test_the_web_server_follows_the_layer(n1):
 def test_after_the_loss_of_a_node(stack, n1):
     assert metrics(n1)['ha_cluster_corosync_quorum_votes{type="total_votes"}'] == "3"
     stack.lab["n3"].power_off()
+    wait_for(lambda: "n3 is offline; last fenced" in problems(n1), "n3 is fenced", 60)
     wait_for(lambda: stack.where_is("web"), "web is recovered", 60)
     stack.wait_idle()
-    assert "n3 is offline; last fenced" in problems(n1)
     assert out(n1, "crm_node -l").endswith("10 n3 lost") and out(n1, "crm_node -p") == "n1 n2"
     assert "last fenced at" in out(n1, "stonith_admin --last 10 --as-node-id")
     assert "declared n3 dead" in out(n1, "ha membership why n3")
