@@ -27,6 +27,9 @@ def corosync_findings(root: Root, ha_cf: HaCf) -> Iterator[Finding]:
     except (HaCfError, ConfigError) as error:
         yield Finding("error", str(error))
         return
+    if keys.get("quorum.provider") != "corosync_votequorum":
+        remedy = "set `provider: corosync_votequorum` in quorum on every node, and restart corosync"
+        yield Finding("error", f"{root.corosync_conf}: corosync does not count votes", remedy)
     for what, remedy in (*_network(keys), *_two_nodes(keys, ha_cf), *_not_reloaded(root, ha_cf)):
         yield Finding("warning", f"{root.corosync_conf}: {what}", remedy)
 

@@ -150,6 +150,16 @@ def test_after_the_loss_of_a_node(stack, n1):
     assert found["ha_cluster_corosync_quorate"] == "1" and found["ha_cluster_corosync_ring_errors"] == "0"
 
 
+def test_status_names_a_node_where_only_corosync_runs(stack, n1):
+    n2 = stack.lab["n2"]
+    out(n2, "ha cluster stop")
+    wait_for(lambda: "the cluster manager does not run on n2" in problems(n1), "status misses n2's manager")
+    found = metrics(n1)
+    assert (found["ha_cluster_corosync_quorate"], found["ha_membership_quorate"]) == ("1", "0")
+    out(n2, "ha cluster start")
+    assert document(n1, "ha status")["quorum"]
+
+
 def test_a_node_that_corosync_no_longer_lists_is_removed_by_its_id(stack, n1):
     before = n1.read(CONF)
     for host in stack.lab.on():
@@ -162,16 +172,9 @@ def test_a_node_that_corosync_no_longer_lists_is_removed_by_its_id(stack, n1):
     wait_for(lambda: "n3" not in out(n1, "crmadmin -N"), "n3 leaves the CIB")
 
 
-def test_status_names_the_cause_of_missing_quorum(stack, n1):
-    n2 = stack.lab["n2"]
-    out(n2, "ha cluster stop")
-    wait_for(lambda: "the cluster manager does not run on n2" in problems(n1), "status misses n2's manager")
-    assert (metrics(n1)["ha_cluster_corosync_quorate"], metrics(n1)["ha_membership_quorate"]) == ("1", "0")
-    stack.stop_corosync(n2)
+def test_the_steps_for_forcing_quorum_work(stack, n1):
+    stack.lab["n2"].power_off()
     wait_for(lambda: "corosync has 1 of 2 votes and needs 2" in problems(n1), "status counts the votes")
-
-
-def test_the_steps_for_forcing_quorum_work(n1):
     assert "corosync-quorumtool -e 1, then: ha membership go-on-without n2" in problems(n1)
     assert "corosync-quorumtool -e 1" in refusal(n1, "ha membership go-on-without n2")
     out(n1, "corosync-quorumtool -e 1")

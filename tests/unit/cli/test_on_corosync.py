@@ -209,13 +209,21 @@ def test_the_check_reads_corosync_conf_instead_of_ha_cf_and_authkeys(root, parts
 
 @pytest.mark.parametrize(
     ("text", "mistake"),
-    [("totem {\n", "section totem is not closed"), (corosync_conf(THREE[1:]), "not in the node list")],
+    [
+        ("totem {\n", "section totem is not closed"),
+        (corosync_conf(THREE[1:]), "not in the node list"),
+    ],
 )
 def test_a_mistake_in_corosync_conf_is_one_error(root, text, mistake):
     root.corosync_conf.write_text(text)
     done = ha(root, "config", "check", "--output-as", "json")
     errors = [each["text"] for each in json.loads(done.stdout)["problems"] if each["severity"] == "error"]
     assert done.exit_code == Exit.CONFIGURATION and len(errors) == 1 and mistake in errors[0], errors
+
+
+def test_a_missing_quorum_provider_is_an_error(root):
+    root.corosync_conf.write_text(corosync_conf().replace("provider", "#"))
+    assert [each.what.split(": ")[1] for each in current_findings(root, None)] == ["corosync does not count votes"]
 
 
 def test_an_edit_of_corosync_conf_outdates_the_last_check(root):
