@@ -231,3 +231,17 @@ def test_a_node_whose_corosync_returns_before_the_next_ring_does_not_evict_the_o
     world.run(1_000)
     assert "EVICTED" not in [event.event for event in n2.all(MembershipEvent)]
     assert (n1.event, n1.view.names()) == ("NEW_MEMBERSHIP", ("n2", "n3", "n1"))
+
+
+def test_a_node_that_was_out_without_being_told_does_not_win_a_tie():
+    world = World(2, device=Device())
+    n1, n2 = world.hosts
+    n1.is_stalled = True
+    world.run(DEADTIME_MS)
+    world.form_ring(n2, quorate=True)
+    n2.kill()
+    world.form_ring(n1, n2, quorate=True)
+    n1.is_stalled = False
+    world.form_ring(n1, quorate=True)
+    world.run(100)
+    assert (n2.event, n1.event) == ("NEW_MEMBERSHIP", "INVALID")

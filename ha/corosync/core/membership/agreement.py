@@ -91,6 +91,8 @@ class Agreement:
         if self._ring.current is not None:  # only a process that has just joined is sent the ring that it finds
             self._round = Round()
         self._ring.current = change
+        if self._separated & self._ring.names() and self._echoes.is_overdue():
+            self._views.on_gap()  # a member is back from another ring, which may have had quorum
 
     def on_report(self, sender: Process, report: Report) -> None:
         ring = self._ring
