@@ -60,7 +60,9 @@ class NoOutdatedQuorum(Watcher):
         self._agenda = agenda
         self._deadtime_us = settings.deadtime_ms * MS
         self._claims: dict[Process, _Claim] = {}
+        self._seen: set[ViewId] = set()
         self._newest: View | None = None
+        """The quorate view that was first reported last. Ids do not order the views of halves that never met."""
         self.armed = True
         self._poll()
 
@@ -72,7 +74,8 @@ class NoOutdatedQuorum(Watcher):
             self._claims.pop(process, None)
             return
         self._claims.setdefault(process, _Claim(event.view.id)).view = event.view.id
-        if self._newest is None or self._newest.id < event.view.id:
+        if event.view.id not in self._seen:
+            self._seen.add(event.view.id)
             self._newest = event.view
 
     def _poll(self) -> None:

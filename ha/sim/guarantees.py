@@ -131,13 +131,14 @@ class AgreedViews(Watcher):
 class OneQuorum(Watcher):
     """Checks single DC against split brain: two views without a common member never have quorum at the same time.
 
-    A view no longer counts once any of its members has left it, or all of them have lost power.
+    A view no longer counts once any of its members has left it, or all of them have lost power or ended their workers.
     """
 
     def __init__(self, world: World) -> None:
         self.world = world
         self.held: dict[str, View | None] = {}
-        self.boots: dict[str, int] = {}
+        self._rmds: dict[str, Process | None] = {}
+        """The rmd under which each node has reported its view."""
         self.armed = True
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
@@ -145,7 +146,7 @@ class OneQuorum(Watcher):
             return
         view = effect.message.view
         self.held[process.host.name] = view
-        self.boots[process.host.name] = process.host.boot
+        self._rmds[process.host.name] = self.world.nodes[process.host.name].processes.get("rmd")
         if not self.armed or view is None or not self._is_current(view):
             return
         for other in self.held.values():
@@ -156,8 +157,7 @@ class OneQuorum(Watcher):
 
     def _is_current(self, view: View) -> bool:
         held = [self.held.get(name) for name in view.names()]
-        nodes = [self.world.nodes[name] for name in view.names()]
-        lives = any(node.powered and node.boot == self.boots.get(node.name) for node in nodes)
+        lives = any((rmd := self._rmds.get(name)) is not None and rmd.alive for name in view.names())
         return view.quorate and lives and all(one is not None and one.id == view.id for one in held)
 
 
