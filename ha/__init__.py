@@ -32,6 +32,7 @@ The other packages:
     cli         the commands: `ha`, and Pacemaker's and Heartbeat's tools
     client      the Python API that commands and mgmtd call
     config      the YAML form, validation and conversion
+    node_config a node's members and timings, on either cluster layer
     playground  real nodes on one machine
     sim         whole clusters under virtual time
     shell       the event loop that runs a worker's core in a process
@@ -44,10 +45,10 @@ Every worker's package has the same five parts, each a file or a folder:
     io      adapters for sockets, files and devices; no decisions
     daemon  the process: `main(root) -> int` gives the core and the adapters to ha.shell
 
-Imports point down and form no cycle:
+Imports point down and form no cycle. The one exception to the order is rmd, which reads corosync.conf.
 
     toolsd > cli > mgmtd > playground > client > config > sim
-        > crm > pe | te | lrm | stonith | attrd > cib > corosync > ccm > heartbeat | logd
+        > crm > pe | te | lrm | stonith | attrd > cib > corosync, node_config > ccm > heartbeat | logd
         > shell > rmd > apphbd > runner > ipc > every worker's msg > whole_file > sbd
         > directives | machine | root > escaping | log_events | saved_text | system_calls
 """

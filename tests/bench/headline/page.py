@@ -19,7 +19,8 @@ METHOD = (
     "Hosts are network namespaces that share these cores. Unless a section says otherwise, both stacks have their "
     "default timeouts and no fencing, Heartbeat has `takeover-grace=0`, and all resources use the same small shell "
     "agent. Without fencing, the default takeover grace would add 23.5 s to a failover. Pacemaker's "
-    "`load-threshold` is raised, because the hosts share one load average and each would throttle itself."
+    "`load-threshold` is raised, because the hosts share one load average and each would throttle itself. "
+    "Corosync runs at the highest ordinary priority, because several real-time ones can lock up two cores."
 )
 OTHER_BENCHMARKS = {
     "Failover after other faults, and of other stacks; false alarms under stress": ("failover", "false_alarms"),
