@@ -520,6 +520,20 @@ def _expect(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
         raise ScenarioError(f"{match['resource']} is on {' '.join(actual) or 'no node'}, not on {match['nodes']}")
 
 
+@verb(r"expect (?P<resource>[\w.:-]+) once")
+def _expect_once(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    actual = scenario.cluster.places().get(match["resource"], [])
+    if len(actual) != 1:
+        raise ScenarioError(f"{match['resource']} is on {' '.join(actual) or 'no node'}, not on one node")
+
+
+@verb(r"expect one dc")
+def _expect_one_dc(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    dcs = {scenario.cluster.state(node.name).dc or "none" for node in scenario.cluster.powered()}
+    if len(dcs) != 1 or "none" in dcs:
+        raise ScenarioError(f"the nodes do not agree on a DC: {', '.join(sorted(dcs))}")
+
+
 @verb(r"expect (?P<resource>[\w.:-]+) nowhere")
 def _expect_nowhere(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     actual = scenario.cluster.places().get(match["resource"], [])

@@ -19,6 +19,7 @@ EXCLUDED = {
     r"^# The one that was the cluster alone has booted": "wait_for_all denies quorum to one of two nodes after a boot",
 }
 """A scenario is left out if one of its lines matches."""
+NOT_IDLE = ": not idle after"
 
 
 def runs_on_corosync(path):
@@ -39,4 +40,5 @@ def test_scenario(path):
     text = path.read_text(encoding="utf-8")
     scenario = Scenario(partial(make_world_on, "corosync"), path.parent)
     scenario.run(text)
-    assert [line for line in scenario.trace if ": not idle after" in line] == [] or ": not idle after" in text
+    if NOT_IDLE not in text:
+        assert [line for line in scenario.trace if NOT_IDLE in line] == []
