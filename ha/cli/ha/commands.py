@@ -82,7 +82,7 @@ def setup(root: Root, is_upgrade: bool) -> None:
         terminal.line("crm_mon and the other commands stay with Pacemaker or Heartbeat 3 until: ha commands switch")
 
 
-@commands.command("keep-attributes", hidden=True, epilog=examples("ha commands keep-attributes"))
+@commands.command("keep-attributes", epilog=examples("ha commands keep-attributes"))
 @root_option
 def keep_attributes(root: Root) -> None:
     """Save this node's transient attributes if Pacemaker is in maintenance mode. Its unit runs this before a stop."""
@@ -90,7 +90,7 @@ def keep_attributes(root: Root) -> None:
         terminal.line(f"Saved {count} transient attributes for the next cluster manager.")
 
 
-@commands.command("resume-attributes", hidden=True, epilog=examples("ha commands resume-attributes"))
+@commands.command("resume-attributes", epilog=examples("ha commands resume-attributes"))
 @root_option
 def resume_attributes(root: Root) -> None:
     """Give the saved transient attributes to Pacemaker. Its unit runs this after a start."""

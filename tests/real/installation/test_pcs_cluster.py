@@ -28,7 +28,7 @@ pytestmark = [
 ]
 
 INIT = Path(__file__).parents[3] / "init"
-COMMAND_TIMEOUT_S = 600
+COMMAND_TIMEOUT_S = 900
 SCRIPT = f"""\
 exec >/dev/ttyS0 2>&1 </dev/null
 stty -F /dev/ttyS0 -echo

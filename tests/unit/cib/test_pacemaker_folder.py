@@ -14,8 +14,11 @@ from msgspec.structs import replace
 
 from ha.cib.io import pacemaker_folder
 from ha.cib.io.pacemaker_folder import PacemakerFolder
+from ha.cib.io.publisher import Publisher, purge
+from ha.cib.io.store import StoreAdapter
+from ha.cib.model.document import Document
 from ha.cib.model.pacemaker_copy import for_pacemaker, from_pacemaker
-from ha.cib.model.store import LoadCib
+from ha.cib.model.store import LoadCib, PublishCib
 from ha.root import Root
 from tests.unit.cib.world import Node, World
 
@@ -109,6 +112,23 @@ def test_after_a_destroy_the_cib_is_set_aside(root: Root) -> None:
     assert run(root).was_destroyed()
     kept = run(root).set_own_cib_aside()
     assert list(root.cib_dir.iterdir()) == [kept] and (kept / "cib.xml").read_bytes() == cib(5)
+    assert not run(root).was_destroyed()
+
+
+@pytest.mark.parametrize("is_on_corosync", [True, False])
+def test_a_destroyed_cib_leaves_disk_and_shared_memory_on_corosync_alone(root: Root, is_on_corosync: bool) -> None:
+    old = Document.from_bytes(cib(5)).snapshot()
+    root.run_dir.mkdir(parents=True)
+    publisher = Publisher(root)
+    publisher.publish(PublishCib(1, old.version, old.digest, old.parts, ()))
+    publisher.close()
+    empty_the_folder(root)
+    rewrite_corosync_conf(root)
+    try:
+        loaded = StoreAdapter(root, run(root) if is_on_corosync else None)._load()
+    finally:
+        purge(root)
+    assert [b'epoch="5"' in xml for xml in (loaded.xml, loaded.published)] == [not is_on_corosync] * 2
     assert not run(root).was_destroyed()
 
 
