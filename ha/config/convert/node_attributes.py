@@ -20,6 +20,8 @@ from ha.config.convert.model import Conversion, Remarks
 
 SCRIPT = "attributes.sh"
 HEAD = "# Transient node attributes. Run this once, as root, before the cluster leaves maintenance mode.\n"
+REFRESH = "attrd_updater --refresh\n"
+"""attrd may have the values already, from before the CIB was replaced. It would then not write them again."""
 
 
 def convert(cib: tuple[str, bytes]) -> Conversion:
@@ -28,7 +30,7 @@ def convert(cib: tuple[str, bytes]) -> Conversion:
         shlex.join(["attrd_updater", "--node", node, "--name", name, f"--update={value}"]) + "\n"
         for node, name, value in agent_attributes(read(cib))
     ]
-    return Conversion({SCRIPT: HEAD + "".join(lines)})
+    return Conversion({SCRIPT: HEAD + REFRESH + "".join(lines)})
 
 
 def agent_attributes(root: etree._Element) -> Iterator[tuple[str, str, str]]:

@@ -322,6 +322,7 @@ def test_attributes_set_by_agents_are_exported_as_commands() -> None:
     """Without promotion scores, the cluster that takes over would demote the promoted instances."""
     source = ("cib.xml", cib("|")[1].replace(b"<status/>", NOTED.encode()))
     assert node_attributes.convert(source).files["attributes.sh"].splitlines()[1:] == [
+        "attrd_updater --refresh",
         "attrd_updater --node alpha --name master-db --update=10",
         "attrd_updater --node alpha --name db-status '--update=it'\"'\"'s primary'",
     ]
