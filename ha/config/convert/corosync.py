@@ -40,7 +40,7 @@ _HARMLESS_SETTINGS = {
     "logging.logfile_priority": ("info",), "logger_subsys.subsys": (), "logger_subsys.debug": _OFF,
     "logger_subsys.tags": (), "totem.threads": _OFF, "totem.vsftype": ("none",), ".compatibility": (),
     "amf.mode": ("disabled",), "service.name": ("pacemaker",), "service.ver": (), "aisexec.user": ("root",),
-    "aisexec.group": ("root",), "system.allow_knet_handle_fallback": (),
+    "aisexec.group": ("root",), "system.allow_knet_handle_fallback": (), "system.sched_rr": (), "system.priority": (),
 }  # fmt: skip
 """Settings, as SECTION.KEY, with the values that match our behaviour and need no remark. Empty means any value."""
 _WORD = re.compile(r"[^\s#]+")
