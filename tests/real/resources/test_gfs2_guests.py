@@ -84,7 +84,7 @@ fencing:
       agent: {pair.FENCE_AGENT}
       params: {{pcmk_host_list: n1 n2, pcmk_delay_base: "n1:45s;n2:15s"}}
 """
-"""n1 wins a fence race. Both delays are long enough for a request from DLM to overtake them, if it made one."""
+"""n1 wins a fence race. The delay for n2 gives DLM the time to run its fence program before the fencing."""
 SHOW_LOGS = "tail -n 100 /run/rmd.log /run/corosync.log /var/log/heartbeat/ha-log; dlm_tool dump; true"
 HA = f"{COMMANDS}/ha"
 
