@@ -176,7 +176,7 @@ class Pacemaker(Stack):
         self.start_pacemaker(host)
 
     def start_corosync(self, host):
-        host.run(["corosync"])
+        host.run(["setsid", "--wait", "corosync"])  # it raises the priority of its whole process group
 
     def start_pacemaker(self, host):
         host.spawn(
