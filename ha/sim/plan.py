@@ -230,6 +230,8 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
         return drawn
     return replace(
         drawn, layer=layer, qdevice=bool(drawn.tie_breaker), tie_breaker="", newcomers=0, disaster=False,
+        # Self-fencing is refused unless twice the watchdog timeout also covers the wait for the quorum device.
+        watchdog_ms=drawn.watchdog_ms * (2 if drawn.tie_breaker else 1),
         detector="fixed", ucast=False,
     )  # fmt: skip
 
