@@ -35,14 +35,18 @@ stty -F /dev/ttyS0 -echo
 units=/etc/systemd/system
 hostname alpha
 echo '127.0.0.1 localhost alpha' >/etc/hosts
-rm -f /etc/corosync/corosync.conf /var/lib/pacemaker/cib/*
+# Debian's sbd is enabled as soon as it is installed, and the guest has no watchdog for it.
+rm -f /etc/corosync/corosync.conf /var/lib/pacemaker/cib/* $units/*.requires/sbd.service
 ln -sf {sys.prefix}/bin/ha {sys.prefix}/bin/rmd /usr/sbin
-mkdir -p {sys.prefix}/share $units/service.d
+mkdir -p {sys.prefix}/share $units/service.d $units/corosync.service.d
 sh {INIT}/pacemaker-unit |
     sed 's|^ExecStart=/usr/sbin/rmd|ExecStart={sys.executable} {patient_rmd.__file__}|; /^WatchdogSec/d' \\
     >{sys.prefix}/share/pacemaker.service
 cp -R {INIT}/heartbeat-resources.service {INIT}/pacemaker.service.d $units
 printf '[Service]\\nTimeoutStartSec=600s\\n' >$units/service.d/patience.conf
+# A real-time corosync can starve the only processor, and pcsd may need minutes for a request here.
+printf '[Service]\\nRestrictRealtime=yes\\n' >$units/corosync.service.d/patience.conf
+echo 'default_request_timeout = 900' >>/usr/lib/python3/dist-packages/pcs/settings.py
 mkdir -p /etc/ha.d && echo 'pair_deadline_ms 8000' >/etc/ha.d/rmd.cf
 echo hacluster:for-this-guest | chpasswd
 systemctl daemon-reload
