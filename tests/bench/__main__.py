@@ -12,7 +12,7 @@ from pathlib import Path
 
 HERE = Path(__file__).parent
 NEED_THE_LAB = {"at_rest", "burst", "failover", "false_alarms", "headline", "held_up", "lab_stack", "service_gaps"}
-LIBRARIES = {"loaded_clusters", "peer_supervisors"}
+LIBRARIES = {"corosync_stack", "loaded_clusters", "peer_supervisors"}
 
 
 def names() -> list[str]:

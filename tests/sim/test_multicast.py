@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.attrd.msg import ClearNode
-from ha.ccm.core import multicast, review
+from ha.ccm.core import multicast, multicast_queue, review
 from ha.ccm.msg import WINDOW, Casts, MembershipEvent, Reach
 from ha.machine import Effect, Event, Received, Remote
 from ha.sim.cluster import Cluster
@@ -113,7 +113,7 @@ def test_messages_lost_in_a_receivers_worker_crash_are_resent(worker: str) -> No
 
 
 def test_a_flood_is_dropped_and_logged_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(multicast, "MAX_WAITING", 10)
+    monkeypatch.setattr(multicast_queue, "MAX_WAITING", 10)
     group, words = Group(), [str(number) for number in range(WINDOW + 50)]
     group.cluster.power_off("n4")
     group.send("n2", *words)
