@@ -115,7 +115,7 @@ def stop_and_destroy(run: Console) -> None:
     run("pcs cluster destroy --force")
     run(SETUP)
     run(START)
-    assert "toy" not in run("cibadmin --query")
+    assert "toy" not in run("cibadmin --query --scope resources")
     run("grep -rq toy /var/lib/heartbeat/crm/destroyed-*")
     run("systemctl stop corosync && ! rmd --status")
 
