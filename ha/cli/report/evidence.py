@@ -69,8 +69,10 @@ def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: S
     found = Evidence(name)
     on_corosync = is_corosync(root)
     secrets = _keys(root, found) if not on_corosync or os.path.lexists(root.authkeys) else set()
-    secrets |= _ha_cf(root, found) if not on_corosync or os.path.lexists(root.ha_cf) else set()
-    secrets |= _corosync_conf(root, found) if on_corosync else set()
+    secrets |= (
+        _masked_file(root.ha_cf, masked_ha_cf, found) if not on_corosync or os.path.lexists(root.ha_cf) else set()
+    )
+    secrets |= _masked_file(root.corosync_conf, masked_corosync_conf, found) if on_corosync else set()
     secrets |= _cib(root, found, shown=not logs_only)
     secrets |= _cibsecret_values(root, found) | _secrets_of_stanzas(root, found)
     if logs_only:
@@ -136,24 +138,15 @@ def _keys(root: Root, found: Evidence) -> set[str]:
     return secrets
 
 
-def _ha_cf(root: Root, found: Evidence) -> set[str]:
+def _masked_file(path: Path, mask: Callable[[str], tuple[str, set[str]]], found: Evidence) -> set[str]:
+    """Add a configuration file with its secrets masked, and return those secrets."""
+    name = f"configuration/{path.name}"
     try:
-        text, secrets = masked_ha_cf(_decoded(root.ha_cf))
+        text, secrets = mask(_decoded(path))
     except (OSError, ConfigError) as error:
-        found.remarks.append(f"configuration/ha.cf: {_reason(error)}")
+        found.remarks.append(f"{name}: {_reason(error)}")
         return set()
-    found.add("configuration/ha.cf", text.encode())
-    return secrets
-
-
-def _corosync_conf(root: Root, found: Evidence) -> set[str]:
-    """Add corosync.conf, masked, and return its secrets. The key file is never read."""
-    try:
-        text, secrets = masked_corosync_conf(_decoded(root.corosync_conf))
-    except (OSError, ConfigError) as error:
-        found.remarks.append(f"configuration/corosync.conf: {_reason(error)}")
-        return set()
-    found.add("configuration/corosync.conf", text.encode())
+    found.add(name, text.encode())
     return secrets
 
 
