@@ -31,7 +31,7 @@ def why_left_behind(own: Report, other: Report) -> str:
     A view with quorum does not yield to a later one without, such as that of a node whose corosync was restarted.
 
     Two members that were in different rings have delivered different multicasts, so they cannot leave the view
-    together. The junior one joins anew.
+    together. The junior one joins again as a new member.
     """
     if own.held is None or other.held is None or lives(own.held.members).get(other.node) != other.life:
         return ""
