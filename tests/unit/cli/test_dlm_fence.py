@@ -110,10 +110,10 @@ def test_a_node_that_the_cluster_will_not_fence_needs_a_request():
     assert reason(LOST, option="maintenance-mode", value="true") == ""
 
 
-def test_the_script_fails_if_the_cluster_does_not_run(tmp_path):
+def test_the_script_fails_if_the_cluster_does_not_run(short_path):
     done = subprocess.run(
         [shipped("resource.d") / "lib/dlm-fence"], input="node=2\nfail_time=5\n", text=True, capture_output=True,
-        env={**os.environ, "HA_PYTHON": sys.executable, "HA_ROOT": str(tmp_path)}, check=False,
+        env={**os.environ, "HA_PYTHON": sys.executable, "HA_ROOT": str(short_path)}, check=False,
     )  # fmt: skip
     assert done.returncode == 102
     assert done.stderr.startswith("ha-dlm-fence: ")
