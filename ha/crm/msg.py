@@ -14,6 +14,7 @@ import ha.machine
 from ha.ccm.msg import ViewId
 from ha.cib.msg import Version
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOperation
+from ha.remote.msg import RemoteHistory, SessionBegun
 
 MAX_VOTES = 1_000
 """The most votes that a node can have, as for node_weight in ha.cf."""
@@ -173,6 +174,8 @@ class JoinOffer(Message, frozen=True, kw_only=True):
     feature_set: str = ""
     reads_batches: bool = False
     """The sender reads Batch, Ping and Pong. Release 0.1.0 does not."""
+    knows_remote_nodes: bool = False
+    """The sender honours `node` in operations and results. Release 0.1.0 would take them for those of the member."""
 
 
 class JoinRequest(Message, frozen=True, kw_only=True):
@@ -190,7 +193,8 @@ class JoinRequest(Message, frozen=True, kw_only=True):
     alerts: str = ""
     """The digest of the voter's alerts section, or "" if it has none."""
     reads_batches: bool = False
-    """As in JoinOffer."""
+    knows_remote_nodes: bool = False
+    """Both as in JoinOffer."""
 
 
 class JoinRelease(Message, frozen=True, kw_only=True):
@@ -228,6 +232,8 @@ class JoinConfirm(Message, frozen=True, kw_only=True):
     """The member is shutting down."""
     reports_sbd: bool = False
     """The member reports whether sbd runs there. Release 0.1.0 does not."""
+    remotes: list[RemoteHistory] = []
+    """The sessions with remote nodes that the member has."""
 
 
 class Leave(msgspec.Struct, frozen=True, tag_field="t", tag="crm.Leave"):
@@ -288,7 +294,7 @@ class Report(Message, frozen=True, kw_only=True):
 
     incarnation: str
     serial: int
-    result: OperationResult
+    result: OperationResult | SessionBegun
     traits: AgentTraits | None = None
 
 

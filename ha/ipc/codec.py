@@ -23,13 +23,14 @@ from ha.logd import msg as logd_msg
 from ha.lrm import msg as lrm_msg
 from ha.machine import Message
 from ha.pe import msg as pe_msg
+from ha.remote import msg as remote_msg
 from ha.rmd import msg as rmd_msg
 from ha.stonith import msg as stonith_msg
 from ha.te import msg as te_msg
 
 MESSAGE_MODULES: tuple[ModuleType, ...] = (
     hello, logd_msg, apphbd_msg, rmd_msg, heartbeat_msg, ccm_msg, cib_msg,
-    attrd_msg, lrm_msg, stonith_msg, pe_msg, te_msg, crm_msg, haresources_msg,
+    attrd_msg, lrm_msg, stonith_msg, pe_msg, te_msg, crm_msg, haresources_msg, remote_msg,
 )  # fmt: skip
 
 

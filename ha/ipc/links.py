@@ -28,6 +28,7 @@ DIALS: dict[str, tuple[str, ...]] = {
     "crmd": ("rmd", "heartbeat", "ccm", "cib", "stonithd", "lrmd", "attrd"),
     "pengine": ("crmd",),
     "tengine": ("crmd",),
+    "connectd": ("cib", "stonithd", "lrmd", "attrd", "crmd"),
     "haresources": ("rmd", "heartbeat"),
 }
 """Worker -> the workers that it connects to. pengine and tengine communicate only through the crmd."""

@@ -23,6 +23,11 @@ class Resource(msgspec.Struct, frozen=True, order=True):
     agent_type: str
     provider: str = ""
 
+    @property
+    def is_connection(self) -> bool:
+        """True for the connection to a remote node. connectd implements it, and its id is the node's name."""
+        return (self.agent_class, self.provider, self.agent_type) == ("ocf", "pacemaker", "remote")
+
 
 ExecutionStatus = Literal[
     "pending",
@@ -70,6 +75,8 @@ class RunOperation(Message, frozen=True, kw_only=True):
     """The DC's membership view. A request from an older view than the newest known is rejected."""
     urgent: bool = False
     """The stop must not wait. The resource's running agent is killed, and that operation counts as cancelled."""
+    node: str = ""
+    """The remote node on which connectd runs the operation, or "" for this node. Other messages use it likewise."""
 
 
 class OperationResult(Message, frozen=True, kw_only=True):
@@ -98,6 +105,7 @@ class OperationResult(Message, frozen=True, kw_only=True):
     """The resource was cleaned up before the operation finished."""
     promoted: bool = False
     """Set for a reload of an instance that was promoted, and therefore still is."""
+    node: str = ""
 
     @property
     def is_killed_start(self) -> bool:
@@ -125,6 +133,7 @@ class CancelOperation(Message, frozen=True, kw_only=True):
     operation: str
     interval_ms: int
     user_data: str = ""
+    node: str = ""
 
 
 class Cancelled(Message, frozen=True, kw_only=True):
@@ -132,6 +141,7 @@ class Cancelled(Message, frozen=True, kw_only=True):
     operation: str
     interval_ms: int
     user_data: str = ""
+    node: str = ""
 
 
 class ForgetResource(Message, frozen=True, kw_only=True):
@@ -139,11 +149,13 @@ class ForgetResource(Message, frozen=True, kw_only=True):
 
     resource_id: str
     user_data: str = ""
+    node: str = ""
 
 
 class Forgotten(Message, frozen=True, kw_only=True):
     resource_id: str
     user_data: str = ""
+    node: str = ""
 
 
 class WithdrawBeginnings(Message, frozen=True, kw_only=True):
