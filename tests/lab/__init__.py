@@ -5,6 +5,7 @@ The lab needs root, iproute2, nftables, util-linux and overlayfs. Its hosts exit
 
 hosts         hosts, power, network faults, processes, memory and traffic
 stacks        Pacemaker, Heartbeat 3, keepalived and serf behind one interface (tests.bench.lab_stack adds ours)
+remoted       Debian's pacemaker-remoted on the lab's remote hosts
 measure       one experiment per call, one JSON line per sample
 shell         an interactive lab
 cibbench      CIB reads and writes per second, run on a host of a Pacemaker cluster

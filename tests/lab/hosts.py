@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import array
 import contextlib
+import ctypes
 import fcntl
 import json
 import os
@@ -33,6 +34,7 @@ HERE = Path(__file__).resolve().parent
 PAGE = os.sysconf("SC_PAGE_SIZE")
 CPUACCT = Path("/sys/fs/cgroup/cpuacct")
 FREEZER = Path("/sys/fs/cgroup/freezer")
+REMOTE_NUMBERS_FROM = 100
 SEARCH_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 # Runs as pid 1 of the host: $1 its directory, $2 its name, $3 the shared
@@ -145,10 +147,10 @@ class Process:
 
 
 class Host:
-    def __init__(self, lab: Lab, number: int):
+    def __init__(self, lab: Lab, number: int, name: str):
         self.lab = lab
         self.number = number
-        self.name = f"{lab.prefix}{number}"
+        self.name = name
         self.address = f"{lab.net}.{number}"
         self.port = f"p{number}"
         self.dir = lab.base / "hosts" / self.name
@@ -283,6 +285,16 @@ class Host:
                 preexec_fn=self._join_groups,
             )
 
+    @contextlib.contextmanager
+    def network(self):
+        """Move the calling thread into the host's network namespace. Sockets made meanwhile stay there."""
+        with open("/proc/thread-self/ns/net") as own, open(f"/proc/{self.init}/ns/net") as hosts:
+            _enter_namespace(hosts)
+            try:
+                yield
+            finally:
+                _enter_namespace(own)
+
     # -- files ---------------------------------------------------------------
 
     def path(self, path: str) -> Path:
@@ -344,6 +356,11 @@ class Host:
         raise LabError("no cpuacct cgroup here")
 
 
+def _enter_namespace(file):
+    if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), 0):
+        raise LabError(f"cannot enter {file.name}: {os.strerror(ctypes.get_errno())}")
+
+
 def page_frames(pid: int) -> set[int]:
     """Physical page numbers that a process has mapped (needs root)."""
     frames = set()
@@ -363,9 +380,15 @@ def page_frames(pid: int) -> set[int]:
 
 
 class Lab:
-    """Lab(3) makes hosts n1, n2, n3 at 10.77.0.1 .. .3; use it as a context."""
+    """Lab(3) makes hosts n1, n2, n3 at 10.77.0.1 .. .3; use it as a context.
 
-    def __init__(self, hosts: int = 3, prefix: str = "n", net: str = "10.77.0", no_ipv6: bool = True):
+    `remotes` adds the hosts r1, r2, ... at .101, .102, ... for remote nodes. Iteration, `hosts` and `on` leave them
+    out, so that no stack installs a cluster node there.
+    """
+
+    def __init__(
+        self, hosts: int = 3, prefix: str = "n", net: str = "10.77.0", no_ipv6: bool = True, *, remotes: int = 0
+    ):
         self.prefix, self.net, self.no_ipv6 = prefix, net, no_ipv6
         self.base = Path(tempfile.mkdtemp(prefix="lab-"))
         self.shared = self.base / "shared"
@@ -378,13 +401,15 @@ class Lab:
         self.events_file.touch()
         self.events_file.chmod(0o666)
         self.hosts: dict[str, Host] = {}
+        self.remotes: dict[str, Host] = {}
         try:
             self._make_switch()
             for i in range(1, hosts + 1):
-                h = Host(self, i)
-                self.hosts[h.name] = h
+                self.hosts[f"{prefix}{i}"] = Host(self, i, f"{prefix}{i}")
+            for i in range(1, remotes + 1):
+                self.remotes[f"r{i}"] = Host(self, REMOTE_NUMBERS_FROM + i, f"r{i}")
             self._install_agents()
-            for h in self:
+            for h in self.all_hosts.values():
                 h.power_on()
         except BaseException:
             self.destroy()
@@ -400,13 +425,17 @@ class Lab:
         return iter(self.hosts.values())
 
     def __getitem__(self, name) -> Host:
-        return self.hosts[name] if isinstance(name, str) else self.hosts[f"{self.prefix}{name}"]
+        return self.all_hosts[name if isinstance(name, str) else f"{self.prefix}{name}"]
+
+    @property
+    def all_hosts(self) -> dict[str, Host]:
+        return {**self.hosts, **self.remotes}
 
     def on(self) -> list[Host]:
         return [h for h in self if h.is_on]
 
     def destroy(self):
-        for h in self:
+        for h in self.all_hosts.values():
             with contextlib.suppress(Exception):
                 h.thaw()
             with contextlib.suppress(Exception):
@@ -414,7 +443,7 @@ class Lab:
         if getattr(self, "switch", None):
             self.switch.stdin.close()
             self.switch.wait()
-        for h in self:
+        for h in self.all_hosts.values():
             for g in h.groups:
                 with contextlib.suppress(OSError):
                     wait_until(lambda g=g: not (g / "cgroup.procs").read_text(), 5)
@@ -428,8 +457,8 @@ class Lab:
 
     def _install_agents(self):
         """Put agents/probe on every host's disk, for OCF and for resource.d."""
-        hosts_file = "127.0.0.1 localhost\n" + "".join(f"{h.address} {h.name}\n" for h in self)
-        for h in self:
+        hosts_file = "127.0.0.1 localhost\n" + "".join(f"{h.address} {h.name}\n" for h in self.all_hosts.values())
+        for h in self.all_hosts.values():
             for target in ("usr/lib/ocf/resource.d/lab/probe", "etc/ha.d/resource.d/probe"):
                 path = h.disk / target
                 made = []
@@ -467,7 +496,7 @@ class Lab:
     def running(self, resource: str) -> list[str]:
         """Names of the hosts on which the probe's process really runs."""
         found = []
-        for h in self.on():
+        for h in [h for h in self.all_hosts.values() if h.is_on]:
             with contextlib.suppress(OSError):
                 pid = h.read(f"/run/probe/{resource}.pid").strip()
                 if h.path(f"/proc/{pid}/stat").exists():
@@ -543,16 +572,16 @@ class Lab:
         """Split the hosts: each side hears only itself; hosts named in no
         side form one more."""
         named = {h for side in sides for h in side}
-        rest = [h for h in self.hosts if h not in named]
+        rest = [h for h in self.all_hosts if h not in named]
         groups = [list(s) for s in sides] + ([rest] if rest else [])
-        self._cuts = {(a, b) for g in groups for a in g for b in self.hosts if b not in g}
+        self._cuts = {(a, b) for g in groups for a in g for b in self.all_hosts if b not in g}
         self._rules()
         return now()
 
     def lose(self, percent: float, sources=None, targets=None):
         """Drop that share of packets at random; 0 ends it."""
-        for a in sources or self.hosts:
-            for b in targets or self.hosts:
+        for a in sources or self.all_hosts:
+            for b in targets or self.all_hosts:
                 if a != b:
                     self._loss[a, b] = percent
         self._loss = {k: v for k, v in self._loss.items() if v > 0}
@@ -572,6 +601,6 @@ class Lab:
         by_port = {link["ifname"]: link["stats64"] for link in links}
         return {
             h.name: (s["rx"]["packets"], s["rx"]["bytes"], s["tx"]["packets"], s["tx"]["bytes"])
-            for h in self
+            for h in self.all_hosts.values()
             if (s := by_port.get(h.port))
         }

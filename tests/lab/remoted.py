@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Runs Debian's pacemaker-remoted on the lab's remote hosts.
+
+Its package conflicts with `pacemaker`, so it is unpacked into .cache/ and not installed. The package is the file that
+PACEMAKER_REMOTE_DEB names, or else comes from `apt-get download`. A remote host keeps Pacemaker's own tools, so
+`host.run(["crm_mon", "-1"])` goes through the daemon's proxy.
+"""
+
+from __future__ import annotations
+
+import functools
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+from pathlib import Path
+
+from tests.lab.hosts import HERE, Host, Lab, LabError, wait_until
+
+PACKAGE = "pacemaker-remote"
+PACKAGE_VARIABLE = "PACEMAKER_REMOTE_DEB"
+DAEMON = "/usr/sbin/pacemaker-remoted"
+CACHED = HERE.parents[1] / ".cache" / "pacemaker-remoted"
+KEY_FILE = "/etc/pacemaker/authkey"
+LOG = "/var/log/pacemaker/remoted.log"
+PORT = 3121
+KEY = bytes(range(256)) * 16
+"""4,096 bytes, as in Pacemaker's tutorials, with zero bytes and newlines among them."""
+
+
+@functools.cache
+def why_not() -> str:
+    """Return why pacemaker-remoted cannot run here, or "" if it can. The first call may download its package."""
+    if os.geteuid() != 0:
+        return "needs root for hosts in network namespaces"
+    missing = [tool for tool in ("ip", "nft", "nsenter", "unshare", "ss") if shutil.which(tool) is None]
+    if missing:
+        return f"needs {', '.join(missing)}"
+    if not Path("/usr/sbin/crm_mon").exists():
+        return "needs Debian's package pacemaker-cli-utils"
+    try:
+        _run(str(binary()), "--version")
+    except LabError as error:
+        return f"needs Debian's package {PACKAGE} (or its file in {PACKAGE_VARIABLE}): {error}"
+    return ""
+
+
+def binary() -> Path:
+    """Return the installed or unpacked daemon. Raises LabError if its package is not available."""
+    if Path(DAEMON).exists():
+        return Path(DAEMON)
+    if not CACHED.exists():
+        CACHED.parent.mkdir(exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=CACHED.parent) as folder:
+            package = os.environ.get(PACKAGE_VARIABLE)
+            if not package:
+                _run("apt-get", "download", "-o", "Acquire::Retries=0", PACKAGE, cwd=folder)
+                package = str(next(Path(folder).glob("*.deb")))
+            _run("dpkg-deb", "--extract", package, folder)
+            Path(folder + DAEMON).replace(CACHED)
+    return CACHED
+
+
+def _run(*command: str, cwd: str | None = None) -> None:
+    try:
+        done = subprocess.run(command, cwd=cwd, capture_output=True, text=True, timeout=60, check=False)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise LabError(str(error)) from error
+    if done.returncode:
+        raise LabError(f"{' '.join(command)}: {done.stderr.strip()}")
+
+
+def install_key(host: Host, key: bytes = KEY) -> None:
+    """Write the key on a cluster node or a remote host, with the owner and mode that Pacemaker's manual gives."""
+    host.write(KEY_FILE, "", 0o640)
+    host.path(KEY_FILE).write_bytes(key)
+    host.run(["chown", "root:haclient", KEY_FILE])
+
+
+def install(host: Host, key: bytes = KEY) -> None:
+    """Put the daemon and its key on the host's disk."""
+    shutil.copy(binary(), host.path(DAEMON))
+    install_key(host, key)
+
+
+def start(host: Host, *, port: int = PORT, env: dict[str, str] | None = None, wait: bool = True) -> None:
+    """Start the installed daemon, powering the host on if necessary. With `wait`, return when it listens."""
+    host.power_on()
+    (host.lab.shared / f"fence-done-{host.name}").unlink(missing_ok=True)
+    host.run("mkdir -p -m 1755 /run/resource-agents")
+    settings = {"PCMK_logfacility": "none", "PCMK_logfile": LOG, "PCMK_remote_port": str(port), **(env or {})}
+    host.spawn([DAEMON], log="/var/log/pacemaker/remoted.out", env=settings)
+    if wait:
+        wait_listening(host, port)
+
+
+def wait_listening(host: Host, port: int = PORT) -> None:
+    ask = ["ss", "--no-header", "--listening", "--tcp", f"sport = :{port}"]
+    wait_until(lambda: host.run(ask).stdout, 60, every=0.1, what=f"pacemaker-remoted listens on {host.name}")
+
+
+def stop(host: Host, number: int = signal.SIGTERM) -> None:
+    """Send the daemon a signal, and wait until it has exited."""
+    for process in host.processes("pacemaker-remoted"):
+        process.signal(number)
+    wait_until(lambda: not host.processes("pacemaker-remoted"), 60, every=0.05, what="pacemaker-remoted exits")
+
+
+def start_all(lab: Lab) -> None:
+    """Give every cluster node the key, and run the daemon on every remote host."""
+    for host in lab:
+        install_key(host)
+    for host in lab.remotes.values():
+        install(host)
+        start(host, wait=False)
+    for host in lab.remotes.values():
+        wait_listening(host)
+
+
+def connection_xml(host: Host, monitor: str = "10s", **parameters: str) -> str:
+    """Return the primitive that makes the host a remote node."""
+    pairs = "".join(
+        f'<nvpair id="{host.name}-{name}" name="{name}" value="{value}"/>'
+        for name, value in {"server": host.address, **parameters}.items()
+    )
+    return (
+        f'<primitive id="{host.name}" class="ocf" provider="pacemaker" type="remote">'
+        f'<instance_attributes id="{host.name}-parameters">{pairs}</instance_attributes><operations>'
+        f'<op id="{host.name}-monitor" name="monitor" interval="{monitor}" timeout="{monitor}"/>'
+        "</operations></primitive>"
+    )
