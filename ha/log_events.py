@@ -125,6 +125,20 @@ class DcElected(LogEvent, frozen=True):
     view: int
 
 
+class RemoteNodeConnected(LogEvent, frozen=True):
+    """A remote or guest node has a new connection from the cluster node `host`."""
+
+    node: str
+    host: str
+
+
+class RemoteNodeLost(LogEvent, frozen=True):
+    """The connection from `host` to a remote or guest node has failed while it was started."""
+
+    node: str
+    host: str
+
+
 class RecoveryPhase(LogEvent, frozen=True):
     """Base of the phases of a recovery, which one crmd measures by one clock."""
 
