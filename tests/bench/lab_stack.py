@@ -129,7 +129,7 @@ class Ours(stacks.Pacemaker):
     def configure(self) -> None:
         super().configure()
         if self.fencing:
-            hosts = " ".join(h.name for h in self.lab)
+            hosts = " ".join(self.lab.all_hosts)
             device = (
                 '<resources><primitive id="power" class="stonith" type="fence_lab">'
                 '<instance_attributes id="power-p"><nvpair id="power-h" name="pcmk_host_list" '
@@ -197,7 +197,7 @@ class FenceServer(threading.Thread):
                 if not select.select([requests], [], [], self.LOOK_S)[0]:
                     continue
                 name = requests.readline().decode().strip()
-                if name in self._lab.hosts:
+                if name in self._lab.all_hosts:
                     self._lab[name].power_off()
                     (self._lab.shared / f"fence-done-{name}").touch()
 
@@ -212,7 +212,7 @@ class Power:
         """Both the fencing thread and the test switch the power."""
         self.deaths: list[tuple[float, str]] = []
         """(moment at which a host was dead for certain, host), monotonic seconds."""
-        for host in lab:
+        for host in lab.all_hosts.values():
             host.power_off = self._recorded(host, host.power_off)
 
     def _recorded(self, host: Any, power_off: Callable[[], float]) -> Callable[[], float]:
