@@ -64,6 +64,8 @@ class ClearNode(Message, frozen=True, kw_only=True):
     """From the DC's crmd: remove all transient attributes of a node that has left the cluster."""
 
     node: str
+    request_id: str = ""
+    """If set, the reply is Updated. A remote node needs it: no attrd of its own makes up for a lost request."""
 
 
 class KeepAttributes(Message, frozen=True, kw_only=True):

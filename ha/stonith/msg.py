@@ -21,6 +21,14 @@ class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"
 FenceAction = Literal["on", "off", "reboot"]
 
 
+class RemoteTarget(msgspec.Struct, frozen=True):
+    """The state of a remote node that is to be fenced. ccm does not know such a node."""
+
+    session: str = ""
+    """The node's latest session, or "" if it has had none. It takes the place of a cluster node's incarnation."""
+    is_connected: bool = False
+
+
 class FenceNode(Message, frozen=True, kw_only=True):
     """Asks stonithd to fence `target`. Sent by the DC's crmd or a client, and always answered by one Fenced.
 
@@ -37,6 +45,8 @@ class FenceNode(Message, frozen=True, kw_only=True):
     view: ViewId | None = None
     cause: str = ""
     """Why the node must be fenced, as text for the log and the history."""
+    remote: RemoteTarget | None = None
+    """Set by the DC for a remote node. For an operator's request, stonithd reads it from the CIB."""
 
 
 BY_HAND = "a person's word"
@@ -54,7 +64,7 @@ class Fenced(Message, frozen=True, kw_only=True):
     is_back: bool = False
     """The target has rejoined since the request, so it is not known to be down."""
     life: str = ""
-    """The target's incarnation that was to be fenced, or "" if it was not known."""
+    """The target's incarnation that was to be fenced, or "" if it was not known. For a remote node: its session."""
     device: str = ""
     executor: str = ""
     reason: str = ""
@@ -156,6 +166,7 @@ class RunDevice(Message, frozen=True, kw_only=True):
     then_on: tuple[str, ...] = ()
     """The devices that the executor must switch on again if it announces the fencing itself."""
     cause: str = ""
+    remote: RemoteTarget | None = None
 
 
 class DeviceRan(Message, frozen=True, kw_only=True):

@@ -100,15 +100,17 @@ class Requests:
         self._submit(sender, message.request_id, changes)
 
     def on_clear_node(self, sender: Caller, message: ClearNode) -> None:
-        """Request the removal of all attributes of a node. The sender gets no answer."""
+        """Request the removal of all attributes of a node. Only a request with an id is answered."""
+        caller = sender if message.request_id else None
         try:
             model.check(message.node, "any", None)
         except model.BadAttribute as error:
             self._context.log("warning", f"cannot clear the attributes of a node: {error}")
+            self._answer(caller, message.request_id, INVALID_PARAMETER, str(error))
             return
         self._serial += 1
-        request_id = f"clear-{self._context.incarnation}-{self._serial}"
-        self._submit(None, request_id, [Change(request_id=request_id, node=node_key(message.node), clear=True)])
+        request_id = message.request_id or f"clear-{self._context.incarnation}-{self._serial}"
+        self._submit(caller, request_id, [Change(request_id=request_id, node=node_key(message.node), clear=True)])
 
     def on_query(self, sender: Caller, message: QueryAttributes) -> None:
         """Answer with the matching attributes from the local table."""
