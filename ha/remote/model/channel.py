@@ -45,7 +45,7 @@ class Write(msgspec.Struct, frozen=True):
 class Close(msgspec.Struct, frozen=True):
     """Send what the socket accepts without waiting, and close the channel. The outcome is Done.
 
-    A pending Open or Read ends with Failed. Closing a closed channel does nothing.
+    Nothing is retransmitted afterwards. A pending Open or Read ends with Failed. A second Close does nothing.
     """
 
     channel: int
@@ -61,7 +61,7 @@ class Data(msgspec.Struct, frozen=True):
 
 
 class Done(msgspec.Struct, frozen=True):
-    """A Write or Close has been accepted."""
+    """A Write, Close or Exit has been accepted."""
 
 
 class Failed(msgspec.Struct, frozen=True):
@@ -69,3 +69,7 @@ class Failed(msgspec.Struct, frozen=True):
     """A retry cannot help with `library` (GnuTLS is missing) or `key` (the key file is missing or invalid)."""
     reason: str
     """A message for the operator that names the likely cause."""
+
+
+class Exit(msgspec.Struct, frozen=True):
+    """Shut connectd down cleanly, because it is unused. The outcome is Done."""
