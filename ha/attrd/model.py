@@ -14,6 +14,7 @@ from collections.abc import Container, Iterable
 from lxml import etree
 
 from ha.cib.language.characters import NOT_XML
+from ha.cib.language.node_names import node_key
 from ha.cib.language.parse import parse_own
 from ha.cib.language.scores import INFINITY, parse_or, readable
 from ha.cib.language.xml_text import quoteattr
@@ -22,6 +23,7 @@ NAME_LIMIT = 256
 VALUE_LIMIT = 65_536
 REQUEST_ID_LIMIT = 4_096
 """The longest request id. It is limited because it is multicast with the value (`Entry.cause`)."""
+REMOTE_SETS_PATH = "/cib/status/node_state[@remote_node='true']/transient_attributes"
 
 _NAME = re.compile(r"[^\s'\"<>&\x00-\x1f]+")
 _NOT_XML = re.compile(NOT_XML)
@@ -96,18 +98,23 @@ def is_failure_of(name: str, resource_id: str, operation: str, interval_ms: int)
     return False
 
 
-def state_path(node: str) -> str:
-    return f"/cib/status/node_state[@uname='{node}']"
+def state_path(node: str, *, any_case: bool = False) -> str:
+    """Return the XPath of a node's node_state. A remote node needs `any_case`: its name is spelled as configured."""
+    if not any_case:
+        return f"/cib/status/node_state[@uname='{node}']"
+    letters = "".join(sorted({letter for letter in node if len(letter.upper()) == 1 and letter.islower()}))
+    return f"/cib/status/node_state[translate(@uname,'{letters.upper()}','{letters}')='{node}']"
 
 
-def set_path(node: str) -> str:
-    return f"{state_path(node)}/transient_attributes"
+def set_path(state: str) -> str:
+    """Return the XPath of all transient attributes below the node_state at the XPath `state`."""
+    return f"{state}/transient_attributes"
 
 
-def pairs_path(node: str, names: Iterable[str]) -> str:
-    """Return the XPath of a node's transient attributes with these names, in any attribute set."""
+def pairs_path(state: str, names: Iterable[str]) -> str:
+    """Return the XPath of a node_state's transient attributes with these names, in any attribute set."""
     wanted = " or ".join(f"@name='{name}'" for name in names)
-    return f"{set_path(node)}/instance_attributes/nvpair[{wanted}]"
+    return f"{set_path(state)}/instance_attributes/nvpair[{wanted}]"
 
 
 def as_id(name: str) -> str:
@@ -138,14 +145,33 @@ def to_xml(node_id: str, pairs: Iterable[tuple[str, str, str]]) -> str:
 
 def read_state(xml: str) -> tuple[str, dict[str, tuple[str, str]]]:
     """Return a node_state's id, and the set id and value of each attribute by name. Raises ValueError for other XML."""
-    try:
-        state = parse_own(xml)
-    except etree.XMLSyntaxError as error:
-        raise ValueError(f"invalid XML: {error}") from error
+    state = _parse(xml)
     if state.tag != "node_state" or not state.get("id"):
         raise ValueError(f"invalid element <{state.tag}>: expected a node_state with an id")
-    pairs = {}
-    for place in state.iterfind("transient_attributes/instance_attributes"):
-        for pair in place.iterfind("nvpair"):
-            pairs[pair.get("name", "")] = (place.get("id", ""), pair.get("value", ""))
-    return state.get("id", ""), pairs
+    return state.get("id", ""), _pairs(state.iterfind("transient_attributes/instance_attributes"))
+
+
+def read_remote_sets(xml: str) -> dict[str, dict[str, tuple[str, str]]]:
+    """Return the attributes of each node in the matches of REMOTE_SETS_PATH. Raises ValueError for invalid XML.
+
+    A remote node's id is its name.
+    """
+    return {
+        node_key(sets.get("id", "")): _pairs(sets.iterfind("instance_attributes"))
+        for sets in _parse(xml).iter("transient_attributes")
+    }
+
+
+def _parse(xml: str) -> etree._Element:
+    try:
+        return parse_own(xml)
+    except etree.XMLSyntaxError as error:
+        raise ValueError(f"invalid XML: {error}") from error
+
+
+def _pairs(sets: Iterable[etree._Element]) -> dict[str, tuple[str, str]]:
+    return {
+        pair.get("name", ""): (place.get("id", ""), pair.get("value", ""))
+        for place in sets
+        for pair in place.iterfind("nvpair")
+    }

@@ -9,6 +9,7 @@ from typing import Any
 from ha.attrd.core.cib_writer import CIB, CibWriter
 from ha.attrd.core.context import MAX_PENDING_REQUESTS, Context
 from ha.attrd.core.owner import Owner
+from ha.attrd.core.remote_attributes import RemoteAttributes
 from ha.attrd.core.requests import Requests
 from ha.attrd.core.saved_attributes import SavedAttributes
 from ha.attrd.core.table import AttributeTable
@@ -59,7 +60,8 @@ class Attrd:
         self._requests: Requests = Requests(context, table, lambda change: self._owner.apply(node, change))
         self._owner: Owner = Owner(context, table, self._writer, self._requests.on_done)
         self._saved = SavedAttributes(context, table, boot_id)
-        self._sync = TableSync(context, table, self._owner, self._saved)
+        self._remote = RemoteAttributes(context, table, self._owner)
+        self._sync = TableSync(context, table, self._owner, self._saved, self._remote)
         self._queued: list[Received] = []
         """The requests that arrived before the table was loaded."""
         self._is_resend_armed = False
@@ -100,6 +102,7 @@ class Attrd:
             case Lost(peer):
                 if peer == CIB:
                     self._writer.set_connected(False)
+                    self._remote.set_connected(False)
                 self._requests.on_disconnect(peer)
             case Received():
                 self._on_received(event)
@@ -108,17 +111,30 @@ class Attrd:
             case _:
                 assert isinstance(event, Wall | Stopping), f"unexpected {event!r}"
         if self._sync.is_ready:
-            queued, self._queued = self._queued, []
-            for request in queued:
-                self._on_received(request)
+            if self._rewrite_at is None or now >= self._rewrite_at:
+                self._compare_remote_attributes()
+            if self._is_serving:
+                queued, self._queued = self._queued, []
+                for request in queued:
+                    self._on_received(request)
             self._write_to_cib()
         self._update_resend_timer()
         return self._context.take()
+
+    @property
+    def _is_serving(self) -> bool:
+        return self._sync.is_ready and not self._remote.is_restoring
+
+    def _compare_remote_attributes(self) -> None:
+        """Start a due comparison with the CIB, unless a member's table may still bring newer attributes."""
+        if not self._sync.awaits_tables:
+            self._remote.send_due()
 
     def _on_connected(self, peer: Local) -> None:
         """Resend what may have been lost while a local worker was down."""
         if peer == CIB:
             self._writer.set_connected(True)
+            self._remote.set_connected(True)
             self._sync.query_cib()
         elif peer.module == "heartbeat":
             self._sync.request_tables()
@@ -143,7 +159,7 @@ class Attrd:
         handler = (self._remote_handlers if isinstance(event.sender, Remote) else self._local_handlers).get(kind)
         if handler is None:
             self._context.log("warning", f"ignoring unexpected message {kind.__name__} from {event.sender}")
-        elif self._sync.is_ready or kind not in NEEDS_TABLE:
+        elif self._is_serving or kind not in NEEDS_TABLE:
             handler(event.sender, event.message)
         elif len(self._queued) < MAX_PENDING_REQUESTS:
             self._queued.append(event)
@@ -155,7 +171,7 @@ class Attrd:
 
     def _on_changes(self, sender: Remote, message: Changes) -> None:
         """Apply another node's changes to the attributes owned here. The sender resends any that are ignored."""
-        if self._sync.is_ready:
+        if self._is_serving:
             for change in message.changes:
                 if self._context.owns(change.node):
                     self._owner.apply(sender.node, change)
@@ -163,6 +179,8 @@ class Attrd:
     def _on_cib_answer(self, sender: Local, message: Answer) -> None:
         if message.request_id == self._sync.query_id:
             self._sync.on_cib_answer(message)
+        elif message.request_id == self._remote.query_id:
+            self._remote.on_answer(message)
         else:
             self._writer.on_answer(message)
 
@@ -177,7 +195,7 @@ class Attrd:
         if view == before:
             return
         owned_before = self._owner.owned_nodes()
-        self._context.view = view
+        self._context.on_view(view)
         self._writer.reset_backoff()
         if self._sync.is_ready:
             self._sync.forget_departed()
@@ -185,6 +203,7 @@ class Attrd:
                 self._change_owners(owned_before)
                 self._sync_with_members(before, view)
                 self._requests.on_owners_changed()
+                self._remote.on_view()
         elif view is not None:
             self._sync.begin_loading(view)
 

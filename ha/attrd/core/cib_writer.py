@@ -29,6 +29,9 @@ RETRY_MS = 300
 ARRIVAL_MS = 50
 """How often the CIB is polled for the node_state of a node that the DC is still integrating."""
 
+REMOTE_ARRIVAL_MS = 500
+"""The same for any other node. A remote node has no node_state until its connection is first started."""
+
 NO_SUCH = 105
 BATCH_LIMIT = 500
 """The most attributes in one request."""
@@ -109,7 +112,8 @@ class CibWriter:
                 self._context.log("error", f"cannot read the node_state of {request.node} from the CIB: {error}")
         else:
             # The changes that depend on this write keep waiting.
-            self._not_before[request.node] = now + (ARRIVAL_MS if message.rc == NO_SUCH else RETRY_MS)
+            arrival_ms = REMOTE_ARRIVAL_MS if self._context.may_be_remote(request.node) else ARRIVAL_MS
+            self._not_before[request.node] = now + (arrival_ms if message.rc == NO_SUCH else RETRY_MS)
 
     def on_written(self, message: Written, report: Callable[[Entry, int, str], None]) -> None:
         """Call `report(entry, rc, reason)` for each attribute of a finished write, and schedule a retry if it was
@@ -174,7 +178,7 @@ class CibWriter:
         """
         for node in sorted(node for node in self._to_clear if self._not_before.get(node, 0) <= now):
             self._to_clear.remove(node)
-            xpath = model.set_path(node)
+            xpath = model.set_path(self._state_path(node))
             return Request(node, Write(request_id=self._id(), operation="delete-all", xpath=xpath), clears=True)
         ready = sorted(key for key in self._ready_at if self._when(key) <= now)
         if not ready:
@@ -193,20 +197,23 @@ class CibWriter:
         """Return the next request for one node's attributes: removals first, then a query for its id if unknown, then
         values.
         """
+        path = self._state_path(node)
         removed = [entry for entry in entries if entry.value is None][:BATCH_LIMIT]
         if removed:
-            xpath = model.pairs_path(node, [entry.name for entry in removed])
+            xpath = model.pairs_path(path, [entry.name for entry in removed])
             while len(xpath) > MAX_XPATH_LENGTH and len(removed) > 1:
                 removed = removed[: len(removed) // 2]
-                xpath = model.pairs_path(node, [entry.name for entry in removed])
+                xpath = model.pairs_path(path, [entry.name for entry in removed])
             return self._write(node, removed, Write(request_id=self._id(), operation="delete-all", xpath=xpath))
-        path = model.state_path(node)
         node_id = self._ids.get(node)
         if node_id is None:
             return Request(node, Query(request_id=self._id(), xpath=path, no_children=True))
         batch = entries[:BATCH_LIMIT]
         xml = model.to_xml(node_id, [(entry.set_id, entry.name, entry.value or "") for entry in batch])
         return self._write(node, batch, Write(request_id=self._id(), operation="modify", xpath=path, xml=xml))
+
+    def _state_path(self, node: str) -> str:
+        return model.state_path(node, any_case=self._context.may_be_remote(node))
 
     def _write(self, node: str, entries: list[Entry], message: Write) -> Request:
         for entry in entries:

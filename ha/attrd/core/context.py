@@ -24,6 +24,20 @@ class Context(Outbox):
         self.view: View | None = None
         self.incarnation = ""
         """Identifies this run of the attrd process, and makes its request ids unique."""
+        self._cluster_nodes = {node}
+
+    def on_view(self, view: View | None) -> None:
+        self.view = view
+        if view is not None:
+            self._cluster_nodes.update(view.names(), view.votes)
+
+    def may_be_remote(self, node: str) -> bool:
+        """Return True if no view has named the node. That holds for every remote node, guest node and bundle node."""
+        return node not in self._cluster_nodes
+
+    @property
+    def owns_remote_nodes(self) -> bool:
+        return self.view is not None and self.view.names()[0] == self.node
 
     def owner_of(self, node: str) -> str:
         """Return the node whose attrd may change the attributes of `node`, or "" if no view determines it yet.

@@ -6,6 +6,9 @@ Problem. Two nodes may increment the same fail count at once, and a change may b
 Rule. Only the owner computes a new value. It remembers the ids of recent changes, and each value carries the id of the
 change that caused it, so no change is applied twice. A change is confirmed when the CIB has the value, or at once if
 the attribute is private or dampened.
+
+During a partition, a remote node has an owner on each side. The side with quorum runs its resources, so the stamps that
+this side gives exceed all stamps of the other side, and its changes win at the merge.
 """
 
 from __future__ import annotations
@@ -25,6 +28,9 @@ from ha.machine import Instant
 
 MAX_REMEMBERED_CHANGES = 5_000
 """How many completed changes are remembered, so that they are recognised when they are resent."""
+
+STAMPS_PER_VIEW = 1 << 28
+"""The range of stamp counters that each view with quorum has for remote nodes."""
 
 
 class UnwrittenChange(Struct):
@@ -79,21 +85,30 @@ class Owner:
         if reason := self._table.reason_to_refuse(key, value):
             self._finish(change.request_id, {requester}, INVALID_PARAMETER, reason)
             return
+        floor = self._stamp_floor(change.node)
         entry = Entry(
             node=change.node,
             name=change.name,
             value=value,
-            stamp=self._table.next_stamp(),
+            stamp=self._table.next_stamp(floor),
             set_id=change.set_id or (known.set_id if known else ""),
             private=change.private or (known is not None and known.private and known.value is not None),
             dampen_ms=change.dampen_ms or (known.dampen_ms if known and change.keep_dampening else 0),
             cause=change.request_id,
         )
         is_same = known is not None and replace(known, stamp=entry.stamp, cause=entry.cause) == entry
-        if is_same and (entry.dampen_ms or not self._writer.is_dirty(key)):
+        is_current = known is not None and known.stamp.counter >= floor
+        if is_same and is_current and (entry.dampen_ms or not self._writer.is_dirty(key)):
             self._finish(change.request_id, {requester})
         else:
             self._publish(requester, entry)
+
+    def _stamp_floor(self, node: str) -> int:
+        """Return the counter that a stamp for this node must exceed to win against a partition without quorum."""
+        view = self._context.view
+        if view is None or not view.quorate or not self._context.may_be_remote(node):
+            return 0
+        return view.id.instance * STAMPS_PER_VIEW
 
     def _publish(self, requester: str, entry: Entry) -> None:
         """Store a new value, send it to all members, and schedule its write to the CIB unless it is private."""
@@ -112,7 +127,7 @@ class Owner:
 
     def clear(self, node: str) -> None:
         """Remove all attributes of a node from every member's table and from the CIB."""
-        stamp = self._table.next_stamp()
+        stamp = self._table.next_stamp(self._stamp_floor(node))
         self._table.clear(node, stamp)
         self._context.multicast(Spread(entries=[], cleared={node: stamp}))
         self._writer.schedule_clear(node)

@@ -54,9 +54,9 @@ class AttributeTable:
         """The name of each attribute that has a value, by node and by its id in the CIB."""
         self._length = 0
 
-    def next_stamp(self) -> Stamp:
-        """Return a new stamp, greater than any that this table has seen."""
-        self._counter += 1
+    def next_stamp(self, above: int = 0) -> Stamp:
+        """Return a new stamp, greater than any that this table has seen, and with a counter greater than `above`."""
+        self._counter = max(self._counter, above) + 1
         return Stamp(self._counter, self._writer)
 
     def value(self, key: Key) -> str | None:
@@ -140,7 +140,9 @@ class AttributeTable:
         return [self.entries[key] for key in sorted(self.entries)]
 
     def add_if_absent(self, entry: Entry) -> None:
-        self.entries.setdefault((entry.node, entry.name), entry)
+        key = entry.node, entry.name
+        if key not in self.entries:
+            self._put(key, entry)
 
     def nodes(self) -> set[str]:
         """Return the nodes that have an entry."""

@@ -16,6 +16,7 @@ from ha.attrd import model
 from ha.attrd.core.cib_writer import CIB
 from ha.attrd.core.context import Context
 from ha.attrd.core.owner import Owner
+from ha.attrd.core.remote_attributes import RemoteAttributes
 from ha.attrd.core.saved_attributes import SavedAttributes
 from ha.attrd.core.table import AttributeTable, spreads
 from ha.attrd.msg import AskTable, Entry, Spread, Stamp, Table
@@ -33,11 +34,14 @@ INCARNATION_KEY = "life"
 class TableSync:
     """Exchanges attribute tables with the other members, and decides when this attrd may serve requests."""
 
-    def __init__(self, context: Context, table: AttributeTable, owner: Owner, saved: SavedAttributes) -> None:
+    def __init__(
+        self, context: Context, table: AttributeTable, owner: Owner, saved: SavedAttributes, remote: RemoteAttributes
+    ) -> None:
         self._context = context
         self._table = table
         self._owner = owner
         self._saved = saved
+        self._remote = remote
         self.is_ready = False
         """The table has been loaded since attrd started, so requests can be served."""
         self._node_incarnation = self._stored_incarnation = ""
@@ -51,6 +55,10 @@ class TableSync:
     def is_loading(self) -> bool:
         """True while the initial load waits for a member's table or for the CIB."""
         return bool(self._awaited and not self.is_ready) or self._awaits_cib
+
+    @property
+    def awaits_tables(self) -> bool:
+        return bool(self._awaited)
 
     @property
     def query_id(self) -> str:
@@ -69,6 +77,8 @@ class TableSync:
             self._context.arm_in("gather", LOAD_TIMEOUT_MS)
         self._node_incarnation = lives(view.members).get(self._context.node, "")
         self._is_restart = bool(self._node_incarnation) and self._node_incarnation == self._stored_incarnation
+        if self._is_restart or any(node not in view.names() for node in self._awaited):
+            self._remote.request_comparison()  # no remaining member may know the attributes of remote nodes
         self._awaited = dict.fromkeys(self._context.other_members(), AskTable())
         self._awaits_cib = self._is_restart and not self._awaited
         self.request_tables()
@@ -103,6 +113,7 @@ class TableSync:
                 "warning",
                 f"no answer from {', '.join(absent)} in time; continuing with node attributes that may be incomplete",
             )
+            self._remote.request_comparison()
             self._finish_loading()
 
     def _finish_loading_if_complete(self) -> None:
@@ -115,6 +126,7 @@ class TableSync:
         self.is_ready = True
         self._awaits_cib = False
         self._context.disarm("gather")
+        self._remote.send_due()
         if self._is_restart:
             # If ccm exited together with the previous attrd, only some members have that attrd's last multicasts.
             self.exchange_tables(self._context.other_members())

@@ -77,11 +77,27 @@ class World(Simulation):
         self.cib_up = True
         self.refuse: Callable[[Write], Written | None] = lambda write: None
         self.view: View | None = None
+        self.sides: tuple[tuple[str, ...], ...] = (names,)
         self._answered: dict[str, Written] = {}
         status = self.cib.root.find("status")
         assert status is not None
         for name in names:
             etree.SubElement(status, "node_state", {"id": (ids or {}).get(name, name), "uname": name})
+
+    def add_remote(self, name: str) -> None:
+        state = {"id": name, "uname": name, "remote_node": "true"}
+        etree.SubElement(self.cib.root.find("status"), "node_state", state)
+
+    def partition(self, *sides: tuple[str, ...]) -> None:
+        """Give each side a view of its own, oldest member first. One side ends the partition."""
+        assert self.view is not None
+        before, self.sides, view_id = self.sides, sides, ViewId(self.view.id.instance + 1, "ccm")
+        for side in sides:
+            members = tuple(Member(name, 1, self.nodes[name].life) for name in side)
+            for name in side:
+                joined = tuple(other for other in side if not any(name in old and other in old for old in before))
+                self.view = View(view_id, members, 2 * len(side) > len(self.names), joined=joined)
+                self._tell(name)
 
     def start(self, *names: str, boot: bool = True) -> None:
         """Start a new incarnation of these nodes, then announce one view of all running nodes."""
@@ -164,11 +180,14 @@ class World(Simulation):
         self.nodes[name].give(event)
 
     def _deliver(self, sender: str, receiver: str, body: bytes) -> None:
-        self.step(receiver, Received(Remote(sender, "attrd"), codec.decode(body)))
+        if any(sender in side and receiver in side for side in self.sides):
+            self.step(receiver, Received(Remote(sender, "attrd"), codec.decode(body)))
 
     def _at_cib(self, name: str, starts: int, message: Message) -> None:
         if not self.cib_up or self.nodes[name].starts != starts:
             return
+        if isinstance(message, Write) and any(name in side and 2 * len(side) <= len(self.names) for side in self.sides):
+            return  # the CIB of a minority is discarded at the merge
         if isinstance(message, Query):
             reply: Message = self._read(message)
         else:
