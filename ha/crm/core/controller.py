@@ -40,6 +40,7 @@ from ha.machine import (
     Wall,
 )
 from ha.pe.msg import Scheduled
+from ha.remote.msg import RemoteHistories, SessionBegun
 from ha.rmd.msg import LeaseKept, LeaveCluster, WatchdogArmed
 from ha.stonith.msg import Fenced, ResetYourself, SbdStatus, SelfFencingOption, shown_device
 from ha.te.msg import RequestAction, TransitionDone
@@ -132,6 +133,9 @@ class Controller:
             self._on_worker_message(sender.module, message)
 
     def _on_worker_message(self, worker: str, message: Message) -> None:
+        if worker == "connectd" and isinstance(message, msg.GetState | msg.Cleanup | msg.FailResource):
+            self._serve(self.member.router.on_request(Local(worker), message))
+            return
         key = (worker, type(message))
         is_known = key in _WORKER_TO_MEMBER or key in _WORKER_TO_DC or key in _WORKER_TO_BOTH
         assert is_known, f"protocol error: {type(message).__name__} from {worker}"
@@ -155,6 +159,7 @@ class Controller:
             member.membership.on_peer_up(node)
         if isinstance(message, msg.JoinOffer | msg.JoinRequest):
             self._context.batches.set_reader(node, message.reads_batches)
+            member.reports.set_knows_remote_nodes(node, message.knows_remote_nodes)
         if isinstance(message, msg.Batch):
             for each in message.messages:
                 self._on_peer_message(node, each)
@@ -200,8 +205,8 @@ class Controller:
         self.member.on_linked(worker)
 
     def _on_unlinked(self, peer: Local | Client) -> None:
+        self.member.router.on_client_closed(peer)
         if isinstance(peer, Client):
-            self.member.router.on_client_closed(peer)
             return
         self._context.on_unlinked(peer.module)
         self.member.lease.on_unlinked(peer.module)
@@ -409,6 +414,11 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ("lrmd", Forgotten): lambda member, m: member.executor.on_forgotten(m),
     ("lrmd", Metadata): lambda member, m: member.metadata.on_metadata(m),
     ("lrmd", AgentChanged): lambda member, m: member.metadata.on_agent_changed(m),
+    **dict.fromkeys(
+        [("connectd", kind) for kind in (SessionBegun, OperationResult, Cancelled, Forgotten)],
+        lambda member, m: member.remote_sessions.on_message(m),
+    ),
+    ("connectd", RemoteHistories): lambda member, m: member.join.on_remote_histories(m),
     ("stonithd", ResetYourself): lambda member, m: member.lease.reset_node(m.reason),
     ("rmd", WatchdogArmed): Member.on_watchdog,
     ("rmd", LeaseKept): lambda member, m: member.lease.on_stored(),
@@ -461,6 +471,7 @@ _PEER_TO_DC: dict[type, Callable[[Dc, str, Any], None]] = {
 _MEMBER_TIMERS: dict[str, Callable[[Member, str], None]] = {
     "batches": lambda member, timer: member.context.batches.send_all(),
     "cold-start": lambda member, timer: member.cold_start.on_timer(),
+    "connectd-wait": lambda member, timer: member.join.on_timer(),
     "election": lambda member, timer: member.election.on_timer(timer),
     "engines": lambda member, timer: member.engines.start(),
     "lease": lambda member, timer: member.lease.renew(),

@@ -9,6 +9,7 @@ role            who the DC is
 election        how the DC is chosen; `feature_sets` decides among nodes of different releases
 join            sends this node's operation history to a new DC
 executor        has lrmd run the DC's actions; `reports` returns the results; `agent_metadata` caches metadata
+remote_sessions receives connectd's sessions and results
 engines         starts and stops pengine and tengine
 alerts          calls alert agents
 shutdown        a clean shutdown of this node

@@ -64,8 +64,8 @@ class Alerts:
         self._context.send_to_peer(dc, AlertsHeld(digest=self.digest))
 
     def on_operation_result(self, result: OperationResult) -> None:
-        """Alert about a new result of an operation on this node."""
-        if (event := resource_event(self._context.node, result, self._context.unix_ms())) is not None:
+        """Alert about a new result of an operation on this node, or on a remote node that it is connected to."""
+        if (event := resource_event(result.node or self._context.node, result, self._context.unix_ms())) is not None:
             self.add(event)
 
     def on_fencing_result(self, result: Fenced) -> None:

@@ -236,6 +236,7 @@ class Election:
         return JoinOffer(
             view=self._membership.required_view().id, term=self._role.term, incarnation=self._context.incarnation,
             established=self._role.is_dc, feature_set=self._feature_sets.own, reads_batches=True,
+            knows_remote_nodes=True,
         )  # fmt: skip
 
     def _offer_to(self, node: str) -> None:

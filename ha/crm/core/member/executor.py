@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs the DC's actions on this node through lrmd, and reports every result.
+"""Runs the DC's actions through lrmd, or through connectd if they are for a remote node, and reports every result.
 
-The DC may send an action twice, so each is identified by its transition key. If lrmd restarts, the executor resends the
-unfinished actions to it under the same keys.
+The DC may send an action twice, so each is identified by its transition key. If lrmd or connectd restarts, the executor
+resends the unfinished actions to it under the same keys.
 """
 
 from __future__ import annotations
@@ -17,18 +17,19 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.reports import Reports
 from ha.crm.core.member.role import Role
 from ha.crm.msg import OrderDone, OrderSeen
+from ha.lrm.model import codes
 from ha.lrm.msg import CancelOperation, ForgetResource, Forgotten, History, OperationResult, RunOperation
 
 RELOAD = "reload-agent"
 """The scheduler's name for a reload. Agents before OCF 1.1 call it `reload`."""
 
 LrmRequest: TypeAlias = RunOperation | CancelOperation | ForgetResource
-_Operation: TypeAlias = tuple[str, str, int]
-"""A resource id, an operation name and an interval."""
+_Operation: TypeAlias = tuple[str, str, str, int]
+"""A remote node or "", a resource id, an operation name and an interval."""
 
 
 class Executor:
-    """Tracks the actions that lrmd has not finished, and the last result of each operation."""
+    """Tracks the actions that have not finished, and the last result of each operation."""
 
     def __init__(self, context: Context, role: Role, reports: Reports, metadata: MetadataCache, alerts: Alerts) -> None:
         self._context, self._role, self._reports, self._metadata, self._alerts = (
@@ -41,8 +42,10 @@ class Executor:
         self._pending: dict[str, LrmRequest] = {}
         self._keys: dict[_Operation, list[str]] = {}
         """The keys of the pending requests for each operation, oldest first."""
-        self._last_results: dict[str, dict[_Operation, tuple[int, int, int]]] = {}
-        """By resource id."""
+        self._last_results: dict[str, dict[str, dict[_Operation, tuple[int, int, int]]]] = {}
+        """By remote node or "", and then by resource id."""
+        self.connections: set[str] = set()
+        """The resources that may hold a connection to a remote node from here."""
 
     @property
     def pending_count(self) -> int:
@@ -53,7 +56,7 @@ class Executor:
         return [each for each in self._pending.values() if isinstance(each, RunOperation)]
 
     def execute(self, key: str, request: LrmRequest) -> None:
-        """Acknowledge an action of the DC and pass it to lrmd. One that has finished is not run again."""
+        """Acknowledge an action of the DC and pass it on. One that has finished is not run again."""
         if isinstance(request, RunOperation) and request.operation == RELOAD:
             agent = agent_of(request)
             if not self._metadata.has(agent):
@@ -69,12 +72,27 @@ class Executor:
             if key not in self._pending:
                 self._keys.setdefault(_operation_of(request), []).append(key)
         self._pending[key] = request
-        self._context.send_to_worker("lrmd", request)
+        self._context.send_to_worker(_worker_of(request), request)
+        if request.node and request.node not in self.connections:
+            self._fail_without_connectd(request.node)
 
-    def resend(self) -> None:
-        """Resend the unfinished actions to an lrmd that has restarted."""
+    def _fail_without_connectd(self, node: str) -> None:
+        """End the actions for a remote node that has no connection from here, unless connectd can answer them."""
+        if self._context.is_linked("connectd"):
+            return
+        for key, request in list(self._pending.items()):
+            if request.node != node:
+                continue
+            if isinstance(request, RunOperation):
+                self.on_result(_not_connected(request, self._context.node, self._context.unix_s()))
+            else:
+                self.on_request_done(key)
+
+    def resend(self, worker: str) -> None:
+        """Resend the unfinished actions to an lrmd or connectd that has restarted."""
         for request in self._pending.values():
-            self._context.send_to_worker("lrmd", request)
+            if _worker_of(request) == worker:
+                self._context.send_to_worker(worker, request)
 
     def on_new_view(self) -> None:
         """Stop resending the actions of the previous view (guarantee: single DC).
@@ -83,19 +101,29 @@ class Executor:
         """
         self._pending, self._keys = {}, {}
 
-    def on_history(self, history: History, *, goes_to_dc: bool) -> None:
-        """Report the results that were missed while lrmd was disconnected, unless the DC gets the whole history."""
-        for result in history.results:
+    def read_connections(self, history: History) -> None:
+        """Take the connections from lrmd's history. One that was cleaned up while connected is only in `doubtful`."""
+        known = {result.resource.id for result in history.results if result.resource.is_connection}
+        self.connections = (known & history.active()) | (self.connections & set(history.doubtful))
+
+    def on_history(self, results: list[OperationResult], *, goes_to_dc: bool) -> None:
+        """Report the results that were missed while a worker was disconnected, unless the DC gets them all."""
+        for result in results:
             if goes_to_dc:
                 self._remember(result)
             elif not self._is_known(result):
                 self.on_result(result)
 
     def _is_known(self, result: OperationResult) -> bool:
-        return self._last_results.get(result.resource.id, {}).get(_operation_of(result)) == _identity_of(result)
+        known = self._last_results.get(result.node, {}).get(result.resource.id, {})
+        return known.get(_operation_of(result)) == _identity_of(result)
 
     def _remember(self, result: OperationResult) -> None:
-        self._last_results.setdefault(result.resource.id, {})[_operation_of(result)] = _identity_of(result)
+        known = self._last_results.setdefault(result.node, {}).setdefault(result.resource.id, {})
+        known[_operation_of(result)] = _identity_of(result)
+
+    def forget_results(self, node: str) -> None:
+        self._last_results.pop(node, None)
 
     def on_result(self, result: OperationResult) -> None:
         was_pending = self._finish(result)
@@ -105,6 +133,12 @@ class Executor:
         matters_if_cancelled = was_pending or result.is_killed_start or result.operation == "migrate_to"
         if result.status != "cancelled" or matters_if_cancelled:
             self._reports.add(result, self._metadata.get(agent_of(result)))
+        if result.resource.is_connection and not result.interval_ms:
+            if result.leaves_inactive:
+                self.connections.discard(result.resource.id)
+                self._fail_without_connectd(result.resource.id)
+            elif result.rc == codes.SUCCESS:
+                self.connections.add(result.resource.id)
 
     def _finish(self, result: OperationResult) -> bool:
         """Remove the action that has this result. Return True if it was pending.
@@ -123,17 +157,30 @@ class Executor:
         return True
 
     def on_forgotten(self, message: Forgotten) -> None:
-        self._last_results.pop(message.resource_id, None)
+        self._last_results.get(message.node, {}).pop(message.resource_id, None)
         self.on_request_done(message.user_data)
 
     def on_request_done(self, key: str) -> None:
-        """Report to the DC that lrmd has cancelled an operation or deleted a resource's history."""
+        """Report to the DC that an operation was cancelled or a resource's history deleted."""
         if self._pending.pop(key, None) is not None and self._role.dc_node:
             self._context.send_in_batch(self._role.dc_node, OrderDone(transition_key=key))
 
 
+def _worker_of(request: LrmRequest) -> str:
+    return "connectd" if request.node else "lrmd"
+
+
+def _not_connected(request: RunOperation, host: str, now_s: int) -> OperationResult:
+    return OperationResult(
+        resource=request.resource, operation=request.operation, interval_ms=request.interval_ms, call_id=0,
+        rc=codes.ERR_GENERIC, status="not connected", exit_reason=f"{host} has no connection to {request.node}",
+        parameters=request.parameters, meta=request.meta, user_data=request.user_data, last_run_s=now_s,
+        last_rc_change_s=now_s, node=request.node,
+    )  # fmt: skip
+
+
 def _operation_of(source: RunOperation | OperationResult) -> _Operation:
-    return (source.resource.id, source.operation, source.interval_ms)
+    return (source.node, source.resource.id, source.operation, source.interval_ms)
 
 
 def _identity_of(result: OperationResult) -> tuple[int, int, int]:

@@ -7,6 +7,7 @@ from ha.attrd.msg import UpdateAttribute
 from ha.ccm.msg import ViewId
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.remote_sessions import RemoteSessions
 from ha.crm.core.member.reports import Reports
 from ha.crm.core.member.role import Role
 from ha.crm.core.member.window import FIRST_WAIT_MS, MAX_WAIT_MS
@@ -14,14 +15,24 @@ from ha.crm.msg import JoinAck, JoinConfirm
 from ha.lrm.msg import GetHistory, History, WithdrawBeginnings
 from ha.machine import Instant
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
+from ha.remote.msg import RemoteHistories
+
+CONNECTD_WAIT_MS = 2_000
+"""How long a join waits for connectd's histories. Those that arrive later reach the DC as reports."""
+TIMER = "connectd-wait"
 
 
 class Join:
-    """Answers the DC's JoinAck with a JoinConfirm that carries lrmd's history."""
+    """Answers the DC's JoinAck with a JoinConfirm that carries the histories of lrmd and connectd."""
 
-    def __init__(self, context: Context, membership: Membership, role: Role, reports: Reports) -> None:
+    def __init__(
+        self, context: Context, membership: Membership, role: Role, reports: Reports, sessions: RemoteSessions
+    ) -> None:
         self._context, self._membership, self._role, self._reports = context, membership, role, reports
+        self._sessions = sessions
         self.owes_history = False
+        self._waits_until: Instant | None = None
+        """The end of the wait for connectd, or None if none has begun since the last JoinAck."""
         self._asked_in: tuple[ViewId, int] | None = None
         """The view and the term of the last JoinAck that was served."""
         self._confirmed_in: tuple[ViewId, int] | None = None
@@ -35,6 +46,8 @@ class Join:
         elif self.owes_history or self._context.now < self._ignores_until:
             return
         self.owes_history = True
+        self._end_wait()
+        self._sessions.discard_snapshot()
         self.request_history()
 
     def request_history(self) -> None:
@@ -42,11 +55,45 @@ class Join:
         self._context.send_to_worker("lrmd", WithdrawBeginnings())
         self._context.send_to_worker("lrmd", GetHistory())
 
-    def confirm(self, history: History, *, is_leaving: bool) -> bool:
+    def on_remote_histories(self, message: RemoteHistories) -> None:
+        if self.owes_history and self._waits_until is not None and self._sessions.snapshot is None:
+            self._sessions.snapshot = message.histories
+            self._context.send_to_worker("lrmd", GetHistory())
+        else:
+            self._sessions.on_message(message)
+
+    def on_timer(self) -> None:
+        if self.owes_history and self._sessions.snapshot is None:
+            text = f"connectd has not answered within {CONNECTD_WAIT_MS} ms; joining without its remote nodes' history"
+            self._context.log("warning", text)
+            self._context.send_to_worker("lrmd", GetHistory())
+
+    def _waits_for_connectd(self, *, has_connections: bool) -> bool:
+        """Return True if connectd's histories are needed and may still arrive. The first call asks for them."""
+        is_needed = self._reports.dc_knows_remote_nodes and (has_connections or self._context.is_linked("connectd"))
+        if not is_needed or self._sessions.snapshot is not None:
+            return False
+        if self._waits_until is None:
+            self._waits_until = self._context.now + CONNECTD_WAIT_MS
+            self._context.arm_at(TIMER, self._waits_until)
+            self._sessions.request_histories()
+        return self._context.now < self._waits_until
+
+    def _end_wait(self) -> None:
+        if self._waits_until is not None:
+            self._waits_until = None
+            self._context.disarm(TIMER)
+
+    def confirm(self, history: History, *, is_leaving: bool, has_connections: bool) -> bool:
         """Send the history to the DC if it is waiting for it. Return True if it was sent."""
         view = self._membership.view
         if not self.owes_history or view is None or not self._role.dc_node:
+            self._end_wait()
+            self._sessions.discard_snapshot()
             return False
+        if self._waits_for_connectd(has_connections=has_connections):
+            return False
+        self._end_wait()
         self.owes_history = False
         self._ignores_until = self._context.now + self._ignore_ms
         self._ignore_ms = min(2 * self._ignore_ms, MAX_WAIT_MS)
@@ -56,8 +103,10 @@ class Join:
         confirmation = JoinConfirm(
             view=view.id, term=self._role.term, incarnation=self._context.incarnation, results=history.results,
             running=history.running, reported=self._reports.last_serial, leaving=is_leaving, reports_sbd=True,
+            remotes=self._sessions.snapshot or [],
         )  # fmt: skip
         self._context.send_to_peer(self._role.dc_node, confirmation)
+        self._sessions.on_join_confirmed()
         return True
 
     def publish_feature_set(self) -> None:

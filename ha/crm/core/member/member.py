@@ -24,6 +24,7 @@ from ha.crm.core.member.losses import Losses
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.node_list import NodeListChanges
 from ha.crm.core.member.ranking import Ranking
+from ha.crm.core.member.remote_sessions import RemoteSessions
 from ha.crm.core.member.reports import Reports
 from ha.crm.core.member.request_router import RequestRouter
 from ha.crm.core.member.role import Role
@@ -54,7 +55,8 @@ class Member:
         self.reports = Reports(context, role)
         self.metadata = MetadataCache(context)
         self.executor = Executor(context, role, self.reports, self.metadata, self.alerts)
-        self.join = Join(context, membership, role, self.reports)
+        self.remote_sessions = RemoteSessions(context, self.reports, self.executor)
+        self.join = Join(context, membership, role, self.reports, self.remote_sessions)
         self.lease = WatchdogLease(context, membership, self.executor)
         self.shutdown = Shutdown(context, role, self.executor, self.lease)
         self.router = RequestRouter(context, membership, role)
@@ -80,12 +82,15 @@ class Member:
             self._make_cib_follow()
             self.shutdown.query_configuration()
         elif worker == "lrmd":
-            self.executor.resend()
+            self.executor.resend(worker)
             self.metadata.resend()
             if self.join.owes_history:
                 self.join.request_history()
             elif self.role.dc_node:
                 self.context.send_to_worker("lrmd", GetHistory())  # it has the results that were missed meanwhile
+        elif worker == "connectd":
+            self.remote_sessions.request_histories()
+            self.executor.resend(worker)
         elif worker == "stonithd":
             self.lease.on_stonithd_linked()
         elif worker == "attrd":
@@ -156,11 +161,13 @@ class Member:
 
         Missed results are reported first, so that the DC knows them before this node leaves or confirms its join.
         """
-        self.executor.on_history(history, goes_to_dc=self.join.owes_history)
+        self.executor.on_history(history.results, goes_to_dc=self.join.owes_history)
+        self.executor.read_connections(history)
         self.shutdown.on_history(history, is_transition_running=is_transition_running)
         if self.shutdown.has_left:
             return
-        if self.join.confirm(history, is_leaving=self.shutdown.is_requested):
+        has_connections = bool(self.executor.connections)
+        if self.join.confirm(history, is_leaving=self.shutdown.is_requested, has_connections=has_connections):
             self._publish_attributes()
         self.lease.on_history(history)
 

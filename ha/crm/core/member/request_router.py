@@ -25,7 +25,7 @@ from ha.crm.msg import (
     Timeline,
     WatchTimeline,
 )
-from ha.machine import Client
+from ha.machine import Client, Local
 
 Request: TypeAlias = GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline
 Answer: TypeAlias = State | Done | Timeline
@@ -49,7 +49,8 @@ class RemoteCaller(Struct, frozen=True):
 class Call(Struct, frozen=True):
     """A request, with the caller that waits for its answer."""
 
-    caller: Client | RemoteCaller
+    caller: Client | Local | RemoteCaller
+    """A Local is connectd, which asks on behalf of a tool on a remote node."""
     request: Request
 
 
@@ -58,7 +59,7 @@ class RequestRouter:
         self._context, self._membership, self._role = context, membership, role
         self.forwarded: dict[int, Call] = {}
 
-    def on_request(self, client: Client, request: Request) -> Call | None:
+    def on_request(self, client: Client | Local, request: Request) -> Call | None:
         """Return the call if this crmd must answer it. Otherwise forward or refuse the request, and return None."""
         if not isinstance(request, WatchTimeline):
             request = replace(request, node=node_key(request.node))
@@ -87,6 +88,8 @@ class RequestRouter:
     def answer(self, call: Call, answer: Answer) -> None:
         if isinstance(call.caller, Client):
             self._context.reply(call.caller, answer)
+        elif isinstance(call.caller, Local):
+            self._context.send_to_worker(call.caller.module, answer)
         else:
             self._context.send_to_peer(call.caller.node, Relayed(serial=call.caller.serial, answer=answer))
 
@@ -99,7 +102,7 @@ class RequestRouter:
         if (call := self.forwarded.pop(int(timer.partition("/")[2]), None)) is not None:
             self._refuse(call, f"no reply within {RELAY_WAIT_MS} ms")
 
-    def on_client_closed(self, client: Client) -> None:
+    def on_client_closed(self, client: Client | Local) -> None:
         for serial in [serial for serial, call in self.forwarded.items() if call.caller == client]:
             del self.forwarded[serial]
             self._context.disarm(f"requests/{serial}")

@@ -32,4 +32,5 @@ class Voter:
             leaving=self._shutdown.is_requested,
             alerts=self._alerts.digest,
             reads_batches=True,
+            knows_remote_nodes=True,
         )
