@@ -11,6 +11,7 @@
     queue            one resource's tasks and history
     slots            limits how many operations run at once
     jobs             starts agents and tracks them while they run
+    forwarding       passes the operations of fence devices to stonithd, and those of connections to connectd
     completion       reports and saves results; `results` builds them
     recurring        schedules recurring operations
     watches          runs a monitor at once when the resource's process exits
@@ -29,7 +30,6 @@ Rules
   result again and never reruns the agent.
 * A request is identified by its user_data. A repeated request gets the same result and is not run twice.
 * The newest membership view is saved before its first request runs (single DC).
-* Operations of the class stonith are forwarded to stonithd.
 """
 
 from __future__ import annotations

@@ -7,9 +7,10 @@ from msgspec.structs import replace
 
 from ha.log_events import OperationFinished
 from ha.lrm.core.cleanup import Cleanup
-from ha.lrm.core.jobs import GUARD_MARGIN_MS, Jobs, timeout_ms
+from ha.lrm.core.forwarding import Forwarding
+from ha.lrm.core.jobs import GUARD_MARGIN_MS, Jobs
 from ha.lrm.core.peers import CRMD
-from ha.lrm.core.queue import RELOADS, STOP, Recurring, ResourceQueue, Task
+from ha.lrm.core.queue import RELOADS, STOP, Recurring, ResourceQueue, Task, timeout_ms
 from ha.lrm.core.recurring import RecurringOperations, recurring_timer
 from ha.lrm.core.requests import HAS_MIGRATED, URGENT_STOP
 from ha.lrm.core.resources import Resources
@@ -27,6 +28,7 @@ from ha.lrm.msg import (
     OperationResult,
 )
 from ha.machine import Level, Outbox
+from ha.remote.msg import ConnectionOperationDone
 from ha.stonith.msg import DeviceOperationDone
 
 
@@ -40,6 +42,7 @@ class Completion:
         recurring: RecurringOperations,
         cleanup: Cleanup,
         watches: Watches,
+        forwarding: Forwarding,
     ) -> None:
         self._outbox = outbox
         self._resources = resources
@@ -48,6 +51,7 @@ class Completion:
         self._recurring = recurring
         self._cleanup = cleanup
         self._watches = watches
+        self._forwarding = forwarding
         self._escalation = StopEscalation(outbox, jobs)
         self._wall_offset_ms = 0
 
@@ -100,7 +104,7 @@ class Completion:
 
     def _conclude(self, queue: ResourceQueue, task: Task, outcome: AgentResult) -> None:
         """Report a finished task and drop its job. A recurring operation is reported only if its result has changed."""
-        drop = "" if task.is_fence_device else task.job
+        drop = "" if task.worker else task.job
         previous = task.recurring.last if task.recurring else None
         result = result_of(
             task, outcome, previous, wall_offset_ms=self._wall_offset_ms, newest_change_s=queue.newest_change_s(),
@@ -131,7 +135,8 @@ class Completion:
             self._report(queue, result, known, drop)
         else:
             self._jobs.drop(drop)
-        self._watches.on_monitor_result(queue, known, recurring_timer(queue, known), result, changed)
+        if task.worker is None:
+            self._watches.on_monitor_result(queue, known, recurring_timer(queue, known), result, changed)
 
     def _report(self, queue: ResourceQueue, result: OperationResult, recurring: Recurring | None, drop: str) -> None:
         """Send the result to the crmd, save it, and drop the job, in this order."""
@@ -148,20 +153,18 @@ class Completion:
         self._outbox.log(level, text, event)
 
     def on_overdue(self, job: str) -> None:
-        """Handle a job that has not finished long after its timeout: its runner is stuck, or stonithd does
-        not answer.
-        """
+        """Handle a job that has not finished long after its timeout: its runner or its worker is stuck."""
         task = self._jobs.find(job)
         if task is None:
             return  # the timer fired just before it was disarmed
         if (failure := self._escalation.on_overdue(job)) is not None:
             self.finish(job, failure)
             return
-        if task.is_fence_device:
+        if task.worker is not None:
             late = AgentResult(
                 rc=codes.ERR_GENERIC,
                 status="timeout",
-                exit_reason=f"stonithd did not answer within {timeout_ms(task.request)} ms",
+                exit_reason=f"{task.worker.module} did not answer within {timeout_ms(task.request)} ms",
                 exec_ms=self._outbox.now - task.begun_ms,
                 started_ms=task.begun_ms,
             )
@@ -175,7 +178,16 @@ class Completion:
         self._outbox.log("error", text)
         self._jobs.kill(job)
 
-    def on_device_result(self, message: DeviceOperationDone) -> None:
+    def answer_without_worker(self, job: str) -> None:
+        """Finish a forwarded task that was interrupted, or whose result is known while connectd is down."""
+        if (task := self._jobs.find(job)) is None:
+            return
+        if task.interrupted:
+            self.on_job_ended(job, AgentResult(rc=codes.ERR_GENERIC, status="cancelled", started_ms=task.begun_ms))
+        elif (rc := self._forwarding.rc_without_connectd(task)) is not None:
+            self.on_job_ended(job, AgentResult(rc=rc, status="done", started_ms=task.begun_ms))
+
+    def on_worker_result(self, message: DeviceOperationDone | ConnectionOperationDone) -> None:
         task = self._jobs.find(message.request_id)
         if task is None:
             return  # answered twice, or after its timeout

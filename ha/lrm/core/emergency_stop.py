@@ -21,9 +21,10 @@ from graphlib import TopologicalSorter
 from msgspec.structs import replace
 
 from ha.cib.model.stop_chain import StopOrder
-from ha.lrm.core.jobs import DEFAULT_TIMEOUT_MS, Jobs
+from ha.lrm.core.forwarding import held_connection
+from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.peers import RMD
-from ha.lrm.core.queue import ResourceQueue
+from ha.lrm.core.queue import DEFAULT_TIMEOUT_MS, ResourceQueue
 from ha.lrm.core.requests import Requests
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
@@ -84,7 +85,7 @@ class EmergencyStop:
         queue = self._resources.queues.get(resource_id)
         if queue is None or (resource_id in self._resources.fallback_stops and queue.last is None):
             return
-        if may_be_active(queue):
+        if held_connection(queue) if queue.resource.is_connection else may_be_active(queue):
             self._resources.save_fallback_stop(_make_request(queue, "stop"))
         else:
             self._resources.discard_fallback_stop(resource_id)

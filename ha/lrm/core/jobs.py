@@ -3,8 +3,9 @@
 
 from __future__ import annotations
 
-from ha.lrm.core.peers import CRMD, STONITHD
-from ha.lrm.core.queue import CONFIRM, ResourceQueue, Task
+from ha.lrm.core.forwarding import Forwarding
+from ha.lrm.core.peers import CRMD
+from ha.lrm.core.queue import CONFIRM, ResourceQueue, Task, timeout_ms
 from ha.lrm.core.results import describe
 from ha.lrm.core.slots import Slots
 from ha.lrm.model.execution import (
@@ -16,21 +17,18 @@ from ha.lrm.model.execution import (
 from ha.lrm.model.records import Ticket, encode
 from ha.lrm.msg import (
     AgentChanged,
-    RunOperation,
 )
 from ha.machine import Execute, Level, Outbox
-from ha.stonith.msg import DeviceOperation
 
-DEFAULT_TIMEOUT_MS = 20_000
-"""The timeout of a request that gives none. Source: Pacemaker's default-action-timeout."""
 GUARD_MARGIN_MS = 5_000
 """If a runner has not finished this long after its agent's timeout, it is killed."""
 
 
 class Jobs:
-    def __init__(self, outbox: Outbox, slots: Slots) -> None:
+    def __init__(self, outbox: Outbox, slots: Slots, forwarding: Forwarding) -> None:
         self._outbox = outbox
         self._slots = slots
+        self._forwarding = forwarding
         self._incarnation = ""
         self._serial = 0
         self._queues: dict[str, ResourceQueue] = {}
@@ -52,7 +50,7 @@ class Jobs:
             self._start(queue)
 
     def _start(self, queue: ResourceQueue) -> None:
-        """Start the queue's first task: run its agent, wait for its adopted job, or forward it to stonithd."""
+        """Start the queue's first task: run its agent, wait for its adopted job, or forward it."""
         task = queue.waiting[0]
         adopted = task.job != ""
         job = task.job or self._new_job_id()
@@ -60,8 +58,8 @@ class Jobs:
         self._slots.reconsider(queue)
         self._queues[job] = queue
         self._outbox.arm_in(f"guard {job}", timeout_ms(task.request) + GUARD_MARGIN_MS)
-        if task.is_fence_device:
-            self._outbox.send(STONITHD, _device_operation(task))
+        if task.worker is not None:
+            self._forwarding.forward(task)
             return
         self._slots.acquire(task)
         request = task.request
@@ -102,16 +100,15 @@ class Jobs:
         self._outbox.log("info", f"agent {':'.join(filter(None, key))} has changed")
         self._outbox.send(CRMD, changed)
 
-    def on_stonithd_connected(self) -> None:
-        """Resend the pending fence device operations, which a restarted stonithd may have lost."""
-        running = [queue.running for queue in self._queues.values()]
-        for task in running:
-            if task is not None and task.is_fence_device:
-                self._outbox.send(STONITHD, _device_operation(task))
-
     def interrupt(self, task: Task, why: str, level: Level = "warning") -> None:
-        """Kill the agent of a running task. Its result will count as cancelled, not as failed."""
+        """Kill the agent of a running task. Its result will count as cancelled, not as failed.
+
+        lrmd only stops waiting for a forwarded task. The next operation supersedes it in connectd.
+        """
         task.interrupted = True
+        if task.worker is not None:
+            self._outbox.arm_in(f"answer {task.job}", 0)
+            return
         self._outbox.log(level, f"killing {describe(task.request)}: {why}")
         self.kill(task.job)
 
@@ -119,7 +116,7 @@ class Jobs:
         self._outbox.emit(Execute(f"kill {job}", KillAgent(job=job)))
 
     def drop(self, job: str) -> None:
-        """Delete a finished job from the spool. Do nothing for "", which stands for a fence device operation."""
+        """Delete a finished job from the spool. Do nothing for "", which stands for a forwarded operation."""
         if job:
             self._outbox.emit(Execute(f"drop {job}", DropJob(job=job)))
 
@@ -152,20 +149,4 @@ def _agent_call(queue: ResourceQueue, task: Task, job: str, operation: str, time
         parameters=parameters,
         meta=request.meta,
         ticket=encode(ticket),
-    )
-
-
-def timeout_ms(request: RunOperation) -> int:
-    return request.timeout_ms or DEFAULT_TIMEOUT_MS
-
-
-def _device_operation(task: Task) -> DeviceOperation:
-    request = task.request
-    return DeviceOperation(
-        request_id=task.job,
-        device=request.resource.id,
-        agent=request.resource.agent_type,
-        operation=request.operation,
-        timeout_ms=timeout_ms(request),
-        parameters=request.parameters,
     )

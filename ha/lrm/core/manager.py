@@ -13,9 +13,10 @@ from ha.lrm.core.alerts import ALERT_TIMER, Alerts
 from ha.lrm.core.cleanup import Cleanup
 from ha.lrm.core.completion import Completion
 from ha.lrm.core.emergency_stop import STOP_ORDER_TIMER, EmergencyStop
+from ha.lrm.core.forwarding import START_TIMER, Forwarding
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.metadata import MetadataCache, Requester
-from ha.lrm.core.peers import CRMD, RMD, STONITHD
+from ha.lrm.core.peers import CONNECTD, CRMD, RMD, STONITHD
 from ha.lrm.core.recurring import RecurringOperations
 from ha.lrm.core.requests import Requests
 from ha.lrm.core.resources import Resources
@@ -69,6 +70,7 @@ from ha.machine import (
     Wall,
     Wire,
 )
+from ha.remote.msg import ConnectionLost, ConnectionOperationDone
 from ha.rmd.msg import StopResources
 from ha.runner.model import Adopted
 from ha.stonith.msg import DeviceOperationDone
@@ -86,16 +88,19 @@ class ResourceManager:
         self._resources = resources = Resources(outbox)
         self._watches = watches = Watches(outbox)
         self._slots = slots = Slots(outbox, resources, max_parallel)
-        self._jobs = jobs = Jobs(outbox, slots)
+        self._forwarding = forwarding = Forwarding(outbox, resources)
+        self._jobs = jobs = Jobs(outbox, slots, forwarding)
         self._recurring = recurring = RecurringOperations(outbox, resources, slots, jobs, watches)
         self._cleanup = Cleanup(outbox, resources, slots, recurring)
         self._requests = Requests(outbox, resources, slots, jobs, recurring)
-        self._completion = Completion(outbox, resources, slots, jobs, recurring, self._cleanup, watches)
+        self._completion = Completion(outbox, resources, slots, jobs, recurring, self._cleanup, watches, forwarding)
         self._emergency_stop = EmergencyStop(outbox, resources, slots, jobs, self._requests)
         self._alerts = Alerts(outbox)
         self._adoption: Adoption | None = None
         """Set from the start of lrmd until the previous lrmd's jobs have been adopted."""
         self._held: deque[Received] = deque()
+        self._is_connectd_waiting = False
+        """connectd has connected during the adoption, when the started connections were not known yet."""
         self._metadata = MetadataCache()
         self._searches: dict[int, tuple[Requester, str]] = {}
         """The requester and request id of each pending ListAgents, by serial number."""
@@ -119,8 +124,12 @@ class ResourceManager:
                 self._on_timer(timer)
             case Finished(operation, outcome):
                 self._on_finished(operation, outcome)
-            case Connected(peer) if peer == STONITHD:
-                self._jobs.on_stonithd_connected()
+            case Connected(peer) | Lost(peer) if peer == CONNECTD and self._adoption is not None:
+                self._is_connectd_waiting = isinstance(event, Connected)
+            case Connected(peer) if peer in (STONITHD, CONNECTD):
+                self._forwarding.on_connected(peer)
+            case Lost(peer) if peer == CONNECTD:
+                self._forwarding.on_connectd_lost()
             case Connected() | Lost() | Stopping():
                 pass  # a peer that reconnects repeats its requests, and runners outlive lrmd
         return self._outbox.take()
@@ -129,12 +138,17 @@ class ResourceManager:
         if timer == STOP_ORDER_TIMER:
             self._emergency_stop.start_stops()
             return
+        if timer == START_TIMER:
+            self._forwarding.start_connectd_if_needed()
+            return
         if timer.startswith(ALERT_TIMER):
             self._alerts.on_overdue(timer.removeprefix(ALERT_TIMER))
             return
         kind, _, name = timer.partition(" ")
         if kind == "guard":
             self._completion.on_overdue(name)
+        elif kind == "answer":
+            self._completion.answer_without_worker(name)
         elif kind == "delay":
             serial, resource_id = name.split(" ", 1)
             self._requests.on_delay_passed(int(serial), resource_id)
@@ -178,7 +192,12 @@ class ResourceManager:
             case ListAgents():
                 self._find_agents(message, sender)
             case DeviceOperationDone() if sender == STONITHD:
-                self._completion.on_device_result(message)
+                self._completion.on_worker_result(message)
+            case ConnectionOperationDone() if sender == CONNECTD:
+                self._completion.on_worker_result(message)
+                self._emergency_stop.proceed()
+            case ConnectionLost() if sender == CONNECTD:
+                self._recurring.run_now(message.node)
             case StopResources() if sender == RMD:
                 self._emergency_stop.begin()
             case ForgetResource() if self._emergency_stop.has_begun:
@@ -259,6 +278,9 @@ class ResourceManager:
         assert self._adoption is not None
         self._adoption.adopt(adopted)
         self._adoption = None
+        if self._is_connectd_waiting:
+            self._forwarding.on_connected(CONNECTD)
+        self._forwarding.start_connectd_if_needed()
         while self._held:
             event = self._held.popleft()
             self._on_message(event.sender, event.message)

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from ha.machine import Local
 
+CONNECTD = Local("connectd")
 CRMD = Local("crmd")
 RMD = Local("rmd")
 STONITHD = Local("stonithd")

@@ -13,10 +13,14 @@ from collections import deque
 
 from msgspec import Struct, field
 
+from ha.lrm.core.peers import CONNECTD, STONITHD
 from ha.lrm.model import codes
 from ha.lrm.model.records import RecurringRecord, ResourceRecord
 from ha.lrm.msg import ARRIVES_FROM, OperationResult, Resource, RunOperation
+from ha.machine import Local
 
+DEFAULT_TIMEOUT_MS = 20_000
+"""The timeout of a request that gives none. Source: Pacemaker's default-action-timeout."""
 MAX_RECENT_RESULTS = 8
 """The number of results that are kept for repeated requests. The crmd repeats only its latest ones."""
 
@@ -91,8 +95,16 @@ class Task(Struct, eq=False):
     """The path of the stop escalation's evidence file."""
 
     @property
-    def is_fence_device(self) -> bool:
-        return self.request.resource.agent_class == "stonith"
+    def worker(self) -> Local | None:
+        """The worker to which the operation is forwarded, or None if an agent runs it."""
+        resource = self.request.resource
+        if resource.agent_class == "stonith":
+            return STONITHD
+        return CONNECTD if resource.is_connection else None
+
+    @property
+    def can_be_interrupted(self) -> bool:
+        return not self.interrupted and self.worker != STONITHD
 
 
 class ResourceQueue(Struct, eq=False):
@@ -316,6 +328,10 @@ class ResourceQueue(Struct, eq=False):
             known = Recurring(kept.order, kept.call_id, kept.last)
             queue.recurring[known.key] = known
         return queue
+
+
+def timeout_ms(request: RunOperation) -> int:
+    return request.timeout_ms or DEFAULT_TIMEOUT_MS
 
 
 def is_same_request(one: RunOperation | OperationResult, other: RunOperation) -> bool:

@@ -45,7 +45,7 @@ class RecurringOperations:
         if self.withdraw_all(queue):
             self._resources.save(queue)
         run = queue.running
-        if run is not None and run.discard and not run.interrupted and not run.is_fence_device:
+        if run is not None and run.discard and run.can_be_interrupted:
             self._jobs.interrupt(run, "its result is no longer needed, and it may hang", "info")
 
     def withdraw(self, queue: ResourceQueue, known: Recurring) -> None:
@@ -90,6 +90,12 @@ class RecurringOperations:
             return
         self._slots.enqueue(queue, known.request, known.call_id, known)
         self._jobs.start_ready()
+
+    def run_now(self, resource_id: str) -> None:
+        """Run a resource's recurring operations without waiting for their interval."""
+        if (queue := self._resources.queues.get(resource_id)) is not None:
+            for known in queue.recurring.values():
+                self._outbox.arm_in(recurring_timer(queue, known), 0)
 
     def schedule_next_run(self, queue: ResourceQueue, known: Recurring) -> None:
         self._outbox.arm_in(recurring_timer(queue, known), 0 if known.is_due_again else known.request.interval_ms)

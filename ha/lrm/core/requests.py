@@ -143,7 +143,7 @@ class Requests:
         waiting = [task for task in queue.waiting if task.job == "" and task.request.operation not in STOPS]
         self._slots.reject_waiting(queue, waiting, URGENT_STOP)
         task = queue.running
-        if task is None or task.interrupted or task.request.operation in STOPS or task.is_fence_device:
+        if task is None or not task.can_be_interrupted or task.request.operation in STOPS:
             return
         self._jobs.interrupt(task, URGENT_STOP)
 

@@ -47,11 +47,11 @@ class Slots:
         self._serial = 0
 
     def acquire(self, task: Task) -> None:
-        if not task.is_fence_device:
+        if task.worker is None:
             self._free[_kind(task)] -= 1
 
     def release(self, task: Task) -> None:
-        if not task.is_fence_device:
+        if task.worker is None:
             self._free[_kind(task)] += 1
 
     def enqueue(
@@ -114,5 +114,5 @@ def _kind(task: Task) -> Kind:
 
 
 def _slot(task: Task) -> Kind | None:
-    """Return the kind of slot that the task must wait for, or None if it is a fence device's, adopted or urgent."""
-    return None if task.is_fence_device or task.job or task.request.urgent else _kind(task)
+    """Return the kind of slot that the task must wait for, or None if it is forwarded, adopted or urgent."""
+    return None if task.worker or task.job or task.request.urgent else _kind(task)

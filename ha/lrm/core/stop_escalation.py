@@ -37,7 +37,7 @@ KILL_ATTRIBUTE = "kill_if_stop_fails"
 def is_failed_stop(task: Task, outcome: AgentResult) -> bool:
     """Return True if the task is a stop whose failure an escalation might repair."""
     request = task.request
-    if request.operation != "stop" or request.interval_ms or request.resource.agent_class in ("stonith", "systemd"):
+    if request.operation != "stop" or request.interval_ms or task.worker or request.resource.agent_class == "systemd":
         return False  # systemd has its own escalation
     if outcome.status in ("not installed", "invalid", "cancelled") or outcome.revoked:
         return False
