@@ -7,12 +7,11 @@
 
     manager          the Machine: dispatches events
     requests         accepts, merges or rejects the crmd's requests
-    resources        all known resources, and the records that survive a restart
-    queue            one resource's tasks and history
+    resources        each resource's queue (`ha.lrm.model.queue`), and the records that survive a restart
     slots            limits how many operations run at once
     jobs             starts agents and tracks them while they run
     forwarding       passes the operations of fence devices to stonithd, and those of connections to connectd
-    completion       reports and saves results; `results` builds them
+    completion       reports and saves results
     recurring        schedules recurring operations
     watches          runs a monitor at once when the resource's process exits
     stop_escalation  saves evidence and kills processes after a failed stop

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ha.lrm.core.queue import STATELESS_OPERATIONS
+from ha.lrm.model.queue import STATELESS_OPERATIONS
 from ha.lrm.msg import Activity, OperationResult, RunOperation
 
 _PENDING: dict[str, Activity] = {

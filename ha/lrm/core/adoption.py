@@ -16,11 +16,11 @@ from __future__ import annotations
 import random
 
 from ha.lrm.core.jobs import Jobs
-from ha.lrm.core.queue import Recurring, ResourceQueue
 from ha.lrm.core.recurring import recurring_timer
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
 from ha.lrm.core.watches import Watches
+from ha.lrm.model.queue import Recurring, ResourceQueue
 from ha.lrm.model.records import RecordError, Ticket, decode
 from ha.machine import Outbox
 from ha.runner.model import Adopted, AdoptedJob

@@ -5,12 +5,12 @@ from __future__ import annotations
 
 from collections import deque
 
-from ha.lrm.core.peers import CRMD
-from ha.lrm.core.queue import ResourceQueue
 from ha.lrm.core.recurring import RecurringOperations
 from ha.lrm.core.resources import Resources
-from ha.lrm.core.results import cancelled_result
 from ha.lrm.core.slots import Slots
+from ha.lrm.model.peers import CRMD
+from ha.lrm.model.queue import ResourceQueue
+from ha.lrm.model.results import cancelled_result
 from ha.lrm.msg import (
     ForgetResource,
     Forgotten,

@@ -23,13 +23,13 @@ from msgspec.structs import replace
 from ha.cib.model.stop_chain import StopOrder
 from ha.lrm.core.forwarding import held_connection
 from ha.lrm.core.jobs import Jobs
-from ha.lrm.core.peers import RMD
-from ha.lrm.core.queue import DEFAULT_TIMEOUT_MS, ResourceQueue
 from ha.lrm.core.requests import Requests
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
 from ha.lrm.model import codes
 from ha.lrm.model.execution import ReadStopOrder
+from ha.lrm.model.peers import RMD
+from ha.lrm.model.queue import DEFAULT_TIMEOUT_MS, ResourceQueue
 from ha.lrm.msg import (
     ARRIVES_FROM,
     OF_ONE_OPERATION,

@@ -4,9 +4,6 @@
 from __future__ import annotations
 
 from ha.lrm.core.forwarding import Forwarding
-from ha.lrm.core.peers import CRMD
-from ha.lrm.core.queue import CONFIRM, ResourceQueue, Task, timeout_ms
-from ha.lrm.core.results import describe
 from ha.lrm.core.slots import Slots
 from ha.lrm.model.execution import (
     AwaitAgent,
@@ -14,7 +11,10 @@ from ha.lrm.model.execution import (
     KillAgent,
     RunAgent,
 )
+from ha.lrm.model.peers import CRMD
+from ha.lrm.model.queue import CONFIRM, ResourceQueue, Task, timeout_ms
 from ha.lrm.model.records import Ticket, encode
+from ha.lrm.model.results import describe
 from ha.lrm.msg import (
     AgentChanged,
 )

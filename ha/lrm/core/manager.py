@@ -16,7 +16,6 @@ from ha.lrm.core.emergency_stop import STOP_ORDER_TIMER, EmergencyStop
 from ha.lrm.core.forwarding import START_TIMER, Forwarding
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.metadata import MetadataCache, Requester
-from ha.lrm.core.peers import CONNECTD, CRMD, RMD, STONITHD
 from ha.lrm.core.recurring import RecurringOperations
 from ha.lrm.core.requests import Requests
 from ha.lrm.core.resources import Resources
@@ -35,6 +34,7 @@ from ha.lrm.model.execution import (
     ProcessFound,
     ProcessUnknown,
 )
+from ha.lrm.model.peers import CONNECTD, CRMD, RMD, STONITHD
 from ha.lrm.msg import (
     Activities,
     Agents,

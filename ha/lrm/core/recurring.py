@@ -4,11 +4,11 @@
 from __future__ import annotations
 
 from ha.lrm.core.jobs import Jobs
-from ha.lrm.core.peers import CRMD
-from ha.lrm.core.queue import Recurring, ResourceQueue
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
 from ha.lrm.core.watches import Watches
+from ha.lrm.model.peers import CRMD
+from ha.lrm.model.queue import Recurring, ResourceQueue
 from ha.lrm.msg import (
     Cancelled,
     CancelOperation,

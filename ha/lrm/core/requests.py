@@ -6,12 +6,12 @@ from __future__ import annotations
 from collections import deque
 
 from ha.lrm.core.jobs import Jobs
-from ha.lrm.core.peers import CRMD
-from ha.lrm.core.queue import KEEPS_RECURRING, STOPS, ResourceQueue
 from ha.lrm.core.recurring import RecurringOperations
 from ha.lrm.core.resources import Resources
-from ha.lrm.core.results import describe, refused_result
 from ha.lrm.core.slots import Slots
+from ha.lrm.model.peers import CRMD
+from ha.lrm.model.queue import KEEPS_RECURRING, STOPS, ResourceQueue
+from ha.lrm.model.results import describe, refused_result
 from ha.lrm.msg import (
     RunOperation,
 )

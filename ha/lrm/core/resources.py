@@ -4,10 +4,10 @@
 from __future__ import annotations
 
 from ha.ccm.msg import ViewId
-from ha.lrm.core.queue import ResourceQueue
 from ha.lrm.model.execution import (
     KeepRecord,
 )
+from ha.lrm.model.queue import ResourceQueue
 from ha.lrm.model.records import CALLS, DOUBT_PREFIX, RESOURCE_PREFIX, VIEW, ResourceRecord, decode, encode
 from ha.lrm.msg import (
     OperationResult,

@@ -17,10 +17,10 @@ import heapq
 from collections import deque
 from typing import Literal
 
-from ha.lrm.core.peers import CRMD
-from ha.lrm.core.queue import STOPS, Recurring, ResourceQueue, Task
 from ha.lrm.core.resources import Resources
-from ha.lrm.core.results import refused_result
+from ha.lrm.model.peers import CRMD
+from ha.lrm.model.queue import STOPS, Recurring, ResourceQueue, Task
+from ha.lrm.model.results import refused_result
 from ha.lrm.msg import (
     RunOperation,
 )

@@ -17,9 +17,9 @@ from msgspec.structs import replace
 
 from ha.cib.language.values import is_true
 from ha.lrm.core.jobs import Jobs
-from ha.lrm.core.queue import CONFIRM, STOP, STOP_AGAIN, Task
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult, EvidenceKept, GatherEvidence, KillProcesses, ProcessesKilled
+from ha.lrm.model.queue import CONFIRM, STOP, STOP_AGAIN, Task
 from ha.machine import Execute, Outbox
 
 MAX_RETRY_TIMEOUT_MS = 10_000

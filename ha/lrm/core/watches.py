@@ -11,10 +11,10 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from ha.lrm.core.queue import Recurring, RecurringKey, ResourceQueue
 from ha.lrm.model import codes
 from ha.lrm.model.execution import FindProcess, ProcessFound, ProcessUnknown, UnwatchProcess, WatchProcess
 from ha.lrm.model.processes import pid_file
+from ha.lrm.model.queue import Recurring, RecurringKey, ResourceQueue
 from ha.lrm.msg import OperationResult
 from ha.machine import Execute, Instant, Outbox
 

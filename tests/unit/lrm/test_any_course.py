@@ -8,8 +8,8 @@ from collections import Counter
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from ha.lrm.core.queue import MERGEABLE
 from ha.lrm.model.execution import AgentResult, RunAgent
+from ha.lrm.model.queue import MERGEABLE
 from ha.lrm.msg import (
     Cancelled,
     CancelOperation,

@@ -10,9 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
-from ha.lrm.core.queue import ResourceQueue
 from ha.lrm.core.slots import MAX_STOPS
 from ha.lrm.model.execution import AgentResult, RunAgent
+from ha.lrm.model.queue import ResourceQueue
 from ha.lrm.model.records import ResourceRecord
 from ha.lrm.msg import (
     ARRIVES_FROM,

@@ -3,9 +3,9 @@
 
 from __future__ import annotations
 
-from ha.lrm.core.queue import Task
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult
+from ha.lrm.model.queue import Task
 from ha.lrm.msg import ExecutionStatus, OperationResult, RunOperation
 
 

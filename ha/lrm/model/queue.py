@@ -13,8 +13,8 @@ from collections import deque
 
 from msgspec import Struct, field
 
-from ha.lrm.core.peers import CONNECTD, STONITHD
 from ha.lrm.model import codes
+from ha.lrm.model.peers import CONNECTD, STONITHD
 from ha.lrm.model.records import RecurringRecord, ResourceRecord
 from ha.lrm.msg import ARRIVES_FROM, OperationResult, Resource, RunOperation
 from ha.machine import Local
