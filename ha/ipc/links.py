@@ -8,7 +8,7 @@ from __future__ import annotations
 
 WORKERS: tuple[str, ...] = (
     "rmd", "apphbd", "logd", "heartbeat", "ccm", "cib", "stonithd", "lrmd", "attrd", "crmd", "pengine", "tengine",
-    "toolsd",
+    "toolsd", "connectd",
 )  # fmt: skip
 """Every process of a node with a CRM, in the order in which rmd starts them."""
 

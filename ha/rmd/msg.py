@@ -18,7 +18,7 @@ class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"
 
 
 class StartWorker(Message, frozen=True, kw_only=True):
-    """From crmd when it becomes DC: start `pengine` or `tengine`. Idempotent."""
+    """From crmd when it becomes DC: start `pengine` or `tengine`. From lrmd: start `connectd`. Idempotent."""
 
     worker: str
 

@@ -7,6 +7,7 @@ import signal
 from collections import deque
 from pathlib import Path
 
+from ha.rmd.io import image
 from ha.shell import Loop
 from ha.toolsd import preload
 from ha.toolsd.idle import IdleTimeout
@@ -48,7 +49,7 @@ class Lifetime:
         return self._is_loaded
 
     def _load_next(self) -> None:
-        if not preload.is_image_current():
+        if not image.is_current():
             self._loop.note("info", "the installed code has changed: commands run without toolsd until rmd --reload")
         elif self._steps:
             self._steps.popleft()()

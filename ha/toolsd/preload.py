@@ -8,32 +8,12 @@ since rmd loaded that image. Then toolsd loads and serves nothing, so that two v
 from __future__ import annotations
 
 import importlib
-import os
 from collections.abc import Callable
 from functools import partial
 
-import ha
 from ha.cib.schema import load as load_schema
 from ha.cli import entry
 from ha.toolsd.calls import SERVED
-
-
-def _installation() -> tuple[int, int] | None:
-    """Return a value that changes when the package is installed again, or None while it is missing."""
-    try:
-        status = os.stat(ha.__file__)
-    except OSError:
-        return None
-    return status.st_ino, status.st_mtime_ns
-
-
-_IMAGE_INSTALLATION = _installation()
-"""Taken when rmd imports this module."""
-
-
-def is_image_current() -> bool:
-    """Return True if the files on disk are those from which rmd loaded its image."""
-    return _installation() == _IMAGE_INSTALLATION
 
 
 def steps() -> list[Callable[[], object]]:

@@ -2,7 +2,8 @@
 """Prepares rmd's image: the loaded code that every worker inherits by fork.
 
 A worker must import nothing from disk. It may have no permission to read the files, and during an upgrade they may be
-of another version. So the parts of the standard library that load on first use are imported here.
+of another version. So the parts of the standard library that load on first use are imported here. Code that
+an idle node does not need is loaded later, and only while `is_current`.
 """
 
 from __future__ import annotations
@@ -10,7 +11,10 @@ from __future__ import annotations
 import codecs
 import gc
 import importlib
+import os
 import sys
+
+import ha
 
 ENCODINGS = ("ascii", "latin-1", "utf-8", "idna", "unicode_escape")
 LATE_MODULES = (
@@ -26,6 +30,24 @@ LATE_MODULES = (
     "uuid",
     "zipfile",
 )
+
+
+def _installation() -> tuple[int, int] | None:
+    """Return a value that changes when the package is installed again, or None while it is missing."""
+    try:
+        status = os.stat(ha.__file__)
+    except OSError:
+        return None
+    return status.st_ino, status.st_mtime_ns
+
+
+_IMAGE_INSTALLATION = _installation()
+"""Taken when rmd imports this module."""
+
+
+def is_current() -> bool:
+    """Return True if the files on disk are those from which rmd loaded its image."""
+    return _installation() == _IMAGE_INSTALLATION
 
 
 def preload() -> None:

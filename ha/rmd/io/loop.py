@@ -167,8 +167,14 @@ class RootSupervisor(Supervisor):
     # Start -----------------------------------------------------------------------------------------------------------
 
     def _start_workers(self) -> None:
-        """Load the code of all workers, then fork them. apphbd gets the whole image too: it may become the next rmd."""
+        """Load the workers' code, then fork them. apphbd gets the whole image too: it may become the next rmd.
+
+        A worker with HA_ON_REQUEST is loaded now only if it ran before a reload, because it will be asked for again.
+        """
+        were_running = {worker.name for worker in self._former.workers} if self._former else set()
         for worker in self.workers.all():
+            if worker.recovery.on_request and worker.name not in were_running:
+                continue
             with contextlib.suppress(ProcessException):  # already logged, and logged again at the worker's start
                 worker.get_execv_args()
         image.freeze()

@@ -35,7 +35,8 @@ class OnDemand:
 
     def turn(self) -> None:
         """Start the workers that were asked for, and listen for those that are waiting."""
-        waiting = {worker.name: worker for worker in self._workers.all() if worker.awaits_demand}
+        idle = (worker for worker in self._workers.all() if worker.awaits_demand)
+        waiting = {worker.name: worker for worker in idle if not worker.recovery.on_request}
         for name in self._listeners.keys() - waiting.keys():
             self.release(name)
         for name, worker in waiting.items():

@@ -35,15 +35,16 @@ from ha.rmd.io.directories import stanza_folders
 from ha.rmd.io.layer import check_entry_points
 from ha.rmd.io.notify import owner_of
 from ha.rmd.io.respawn import respawn_stanzas
-from ha.rmd.model import recovery, worker_function
+from ha.rmd.model import CRMD, recovery, worker_function
 from ha.rmd.model.notify import NotifySettings, notify_settings, refuse_for_worker
-from ha.root import Root
+from ha.root import Root, shipped
 from ha.saved_text import INI_COMMENT
 
 CONFIGURATION = "supervisord.conf"
 CLIENT_CONFIGURATION = "supervisorctl.conf"
 SOCKET = "supervisor"
 LOG = "rmd.log"
+CONNECTD_STANZA = "130-connectd.conf"
 
 MAX_STANZAS = 200
 
@@ -262,6 +263,7 @@ class RootOptions(ServerOptions):
     def process_groups_from_parser(self, parser: UnhosedConfigParser) -> list[Any]:
         if mgmtd.is_enabled(self.root) and not parser.has_section(mgmtd.SECTION):
             parser.read_dict({mgmtd.SECTION: mgmtd.stanza(self.root)})
+        _add_connectd(parser)
         groups: list[Any] = super().process_groups_from_parser(parser)
         configs = [config for group in groups for config in group.process_configs]
         check_entry_points(self.root, {config.name: config.command for config in configs})
@@ -314,6 +316,12 @@ class RootOptions(ServerOptions):
 
     def write_pidfile(self) -> None:
         """Do nothing, because `ha.rmd.io.pidfile` has already written and locked the file."""
+
+
+def _add_connectd(parser: UnhosedConfigParser) -> None:
+    """Add the shipped stanza of connectd to a node's own stanzas, which may have been copied before it existed."""
+    if parser.has_section(f"program:{CRMD}") and not parser.has_section("program:connectd"):
+        parser.read(str(shipped("supervisor.d") / CONNECTD_STANZA))
 
 
 def _without_needless_alarm(log: Callable[..., None]) -> Callable[..., None]:

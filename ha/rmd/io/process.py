@@ -27,7 +27,7 @@ from ha.log_events import WorkerFailed, WorkerReady
 from ha.machine import Instant
 from ha.rmd.core.handover import FormerWorker
 from ha.rmd.core.restarts import Exit, Response, Restarts
-from ha.rmd.io import child, clock
+from ha.rmd.io import child, clock, image
 from ha.rmd.io.launcher import Launcher
 from ha.rmd.io.loading import LoadError, load
 from ha.rmd.io.log import Log
@@ -105,7 +105,7 @@ class Worker(Subprocess):
 
     @property
     def awaits_demand(self) -> bool:
-        """True if the process is not running, and a connection to its socket would start it."""
+        """True if the process is not running, and a connection or a worker's request would start it."""
         return self.on_demand and self.state == ProcessStates.STOPPED and self.config.options.accepts_starts
 
     @property
@@ -138,6 +138,8 @@ class Worker(Subprocess):
         if self.function is None or self._main is not None:
             return
         if self.function.module not in sys.modules:
+            if self.recovery.on_request and not image.is_current():
+                raise BadCommand(f"cannot load {self.name}: the installed code has changed; run: rmd --reload")
             self._launcher.channel.beat(busy=True)
         try:
             self._main = load(self.function)

@@ -12,6 +12,7 @@ A stanza uses supervisor's normal syntax. Its `command` is either the path of an
     HA_RTPRIO             real-time priority of a worker and its threads, where permitted; 0: none         (0)
     HA_VITAL              yes: the node is not safe without it, so it is restarted after a manual stop     (no)
     HA_ON_DEMAND          yes: it is started when a program connects to its socket, unless stopped by hand (no)
+    HA_ON_REQUEST         yes: it is loaded and started when another worker asks for it, and may exit      (no)
 
 `ha.rmd.model.notify` lists further variables for external programs.
 """
@@ -78,6 +79,8 @@ class Recovery(Struct, frozen=True):
     rtprio: int = 0
     vital: bool = False
     on_demand: bool = False
+    """It is healthy without running. True for HA_ON_REQUEST too."""
+    on_request: bool = False
 
     @property
     def beats(self) -> bool:
@@ -115,8 +118,10 @@ def recovery(environment: Mapping[str, str], worker: str) -> Recovery:
     rtprio = environment.get("HA_RTPRIO", "0")
     if not is_number(rtprio, 0, 99):
         raise ConfigError(f"{worker}: invalid HA_RTPRIO {rtprio!r}: expected 0 to 99")
-    vital, on_demand = (_is_yes(environment, variable, worker) for variable in ("HA_VITAL", ON_DEMAND_VARIABLE))
-    return replace(result, rtprio=int(rtprio), vital=vital, on_demand=on_demand)
+    vital, on_demand, on_request = (
+        _is_yes(environment, variable, worker) for variable in ("HA_VITAL", ON_DEMAND_VARIABLE, "HA_ON_REQUEST")
+    )
+    return replace(result, rtprio=int(rtprio), vital=vital, on_demand=on_demand or on_request, on_request=on_request)
 
 
 def _is_yes(environment: Mapping[str, str], variable: str, worker: str) -> bool:

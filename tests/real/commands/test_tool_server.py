@@ -52,7 +52,8 @@ from ha.root import shipped
 from ha.toolsd import preload
 image.preload()
 for stanza in shipped("supervisor.d").glob("*.conf"):
-    importlib.import_module(re.search("^command=([^:]+)", stanza.read_text(), re.M)[1])
+    if "HA_ON_REQUEST" not in stanza.read_text():
+        importlib.import_module(re.search("^command=([^:]+)", stanza.read_text(), re.M)[1])
 for step in preload.steps():
     step()
 for call in sys.argv[1:]:

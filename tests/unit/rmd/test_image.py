@@ -15,12 +15,14 @@ from ha.rmd.io import image
 from ha.root import shipped
 image.preload()
 for stanza in shipped("supervisor.d").glob("*.conf"):
-    importlib.import_module(re.search("^command=([^:]+)", stanza.read_text(), re.M)[1])
+    if "HA_ON_REQUEST" not in stanza.read_text():
+        importlib.import_module(re.search("^command=([^:]+)", stanza.read_text(), re.M)[1])
 image.freeze()
 print(*sys.modules)
 """
 UNWANTED = (
     "ha.cli.compat", "ha.cli.ha", "ha.cli.render", "ha.client", "ha.config", "ha.mgmtd", "ha.playground", "ha.sim",
+    "ha.remote.core", "ha.remote.daemon", "ha.remote.io", "ha.remote.model",
     "asyncio", "click", "concurrent", "daemon", "dataclasses", "difflib", "jeepney", "litestar", "prometheus_client",
     "rich", "ruamel", "urllib.request", "watchdog", "xml.sax",
 )  # fmt: skip
