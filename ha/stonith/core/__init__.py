@@ -12,6 +12,7 @@ The node that receives a request is its coordinator. The node that calls a fence
     registry          the configured devices, their agents' metadata, and the nodes that each can fence
     request           one fencing request and its progress
     coordinator       accepts, merges, delays and answers the requests that this node receives
+    remote_targets    the session of a remote node, which takes the place of an incarnation
     plan              the levels and steps for one target
     attempts          follows a plan: asks one executor after another for each step
     confirmations     recent answers, for requests that are repeated

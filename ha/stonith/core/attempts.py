@@ -19,8 +19,8 @@ from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.device_calls import DeviceCalls
 from ha.stonith.core.plan import executors, make_plan
 from ha.stonith.core.rate_limit import RateLimit
-from ha.stonith.core.registry import Registry
-from ha.stonith.core.request import Request, is_automatic
+from ha.stonith.core.registry import NO_REMOTE_WATCHDOG, Registry
+from ha.stonith.core.request import Request
 from ha.stonith.msg import (
     DeviceRan,
     FenceAction,
@@ -61,13 +61,21 @@ class Attempts:
         """Make the plan for a request and try its first step."""
         self._requests[request.key] = request
         request.state = "trying"
-        request.plan = make_plan(self._registry, request.target, request.action, self._cluster.members)
+        request.plan = make_plan(self._registry, request.target, request.action, is_running=self._is_running(request))
         request.failures += [f"device {name} of the topology is not configured" for name in request.plan.missing]
         if not request.plan.levels and not request.failures:
             count = len(self._registry.configuration.devices)
             request.failures.append(f"none of {count} fence devices can fence {request.target}")
+            if request.remote and request.action != "on" and self._registry.configuration.options.watchdog_wait_ms:
+                request.failures.append(NO_REMOTE_WATCHDOG)
         self._reserve(request)
         self._enter_step(request)
+
+    def _is_running(self, request: Request) -> bool:
+        """Return True if "on" means unfencing for this target. The DC unfences a remote node before it connects."""
+        if request.remote is None:
+            return request.target in self._cluster.members
+        return request.remote.is_connected or request.is_automatic
 
     def discard(self, request: Request) -> None:
         """Forget a finished request, so that late results and timers for it are ignored."""
@@ -99,7 +107,7 @@ class Attempts:
         usable = executors(self._registry, device, request.target, action, self._node, self._cluster.members)
         wanted = request.postponed.pop(request.level, usable)
         request.candidates = [node for node in usable if node in wanted]
-        if objection := self._registry.sbd_objection(device, request.target, action):
+        if objection := self._registry.objection(device, request.target, action):
             request.failures.append(f"{device}: {objection}")
             request.candidates = []
             self._outbox.log("error", f"{request.action} of {request.target}: skipping {device}: {objection}")
@@ -107,6 +115,8 @@ class Attempts:
             return
         if not request.candidates:
             request.failures.append(f"{device}: only the target itself may use this device")
+            if request.remote and action == "on":
+                request.failures.append("a remote node cannot run fence agents")
         self._registry.sbd.warn_if_unknown(self._registry.device(device), request.target, action)
         self._try_next(request)
 
@@ -143,6 +153,7 @@ class Attempts:
             confirms=self._confirms(request),
             then_on=tuple(name for name, _, counts in request.plan.levels[request.level] if not counts),
             cause=request.cause,
+            remote=request.remote,
         )
         request.attempt = step
         known = self._registry.device(device)
@@ -191,7 +202,7 @@ class Attempts:
         fenced for what happened in the old one.
         """
         disarmed = self._rate_limit.disarmed_reason() if request.action != "on" else ""
-        if disarmed and all(is_automatic(requester) for requester, _ in request.requesters):
+        if disarmed and request.is_automatic:
             return disarmed
         if request.view is None or self._cluster.newest_view is None or request.view >= self._cluster.newest_view:
             return ""
@@ -224,7 +235,7 @@ class Attempts:
         if not message.ok:
             self.fail_attempt(request, message.reason)
             return
-        if objection := self._registry.sbd_objection(request.attempt.device, request.target, request.attempt.action):
+        if objection := self._registry.objection(request.attempt.device, request.target, request.attempt.action):
             request.candidates = []  # the target's sbd report arrived while the agent ran
             self.fail_attempt(request, objection)
             return

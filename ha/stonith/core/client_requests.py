@@ -55,12 +55,12 @@ class ClientRequests:
                     client, Devices(request_id=message.request_id, devices=self._devices(message.target))
                 )
             case GetFenceHistory():
-                self._outbox.reply(client, self._history(message.request_id, node_key(message.target)))
+                self._outbox.reply(client, self.history(message.request_id, message.target))
             case ForgetFenceHistory():
                 message = replace(message, target=node_key(message.target))
                 self._log.forget(message.target)
                 self._outbox.send(EVERY_STONITHD, message)
-                self._outbox.reply(client, self._history(message.request_id, ""))
+                self._outbox.reply(client, self.history(message.request_id, ""))
             case DrillDevices(request_id=request_id, device=device):
                 order = f"{client.program} {self._node} {self._outbox.now} {request_id}"
                 begun = DrillsBegun(request_id=request_id, order=order, expected=self._device_tests.expected(device))
@@ -79,13 +79,15 @@ class ClientRequests:
             return [*self._registry.configuration.devices, *watchdog]
         return [device.id for device in self._registry.devices_for(node_key(target))]
 
-    def _history(self, request_id: str, target: str) -> FenceHistory:
+    def history(self, request_id: str, target: str) -> FenceHistory:
+        """Return the finished and pending fencings of `target`, or of all nodes for ""."""
+        target = node_key(target)
         pending = [event for event in self._coordinator.pending() if target in ("", event.target)]
         return FenceHistory(request_id=request_id, events=[*self._log.of(target), *pending])
 
     def _status(self, request_id: str) -> FencingStatus:
         configuration = self._registry.configuration
-        nodes = sorted({*configuration.node_attributes, *self._cluster.members})
+        nodes = sorted({*configuration.targets, *self._cluster.members})
         unix_s = self._cluster.unix_s
         options = configuration.options
         return FencingStatus(

@@ -12,6 +12,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
+from ha.cib.msg import Answer
 from ha.log_events import FencingFailed, FencingRequested, NodeFenced
 from ha.machine import Client, Outbox
 from ha.stonith.core.attempts import Attempts
@@ -21,14 +22,15 @@ from ha.stonith.core.device_calls import DeviceCalls
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.rate_limit import RateLimit
 from ha.stonith.core.registry import Registry
+from ha.stonith.core.remote_targets import RemoteTargets
 from ha.stonith.core.request import Request, Requester, answer, is_automatic, is_name, name_of, request_key
 from ha.stonith.msg import (
     BY_HAND,
-    FenceAction,
     Fenced,
     FenceEvent,
     FenceNode,
     FenceReport,
+    RemoteTarget,
     shown_device,
 )
 
@@ -55,6 +57,7 @@ class Coordinator:
         self._requests: dict[str, Request] = {}
         """The pending requests by key, oldest first."""
         self._confirmations = Confirmations(outbox)
+        self._remote_targets = RemoteTargets(outbox)
         self._may_begin = False
         self._is_beginning = False
 
@@ -86,7 +89,7 @@ class Coordinator:
             self._outbox.log("notice", text)
             self._confirmations.send_answer(requester, message.request_id, down)
             return
-        equal = self._find_pending(message.target, message.action)
+        equal = self._find_pending(message)
         if equal is not None:
             self._merge(equal, message, requester)
             return
@@ -107,6 +110,7 @@ class Coordinator:
         if (requester, message.request_id) in equal.requesters:
             return
         equal.requesters.append((requester, message.request_id))
+        equal.remote = equal.remote or message.remote
         self._outbox.log("info", f"{name_of(requester)} joins the pending {message.action} of {message.target}")
         if equal.rate_limited and isinstance(requester, Client):
             equal.due_ms = self._outbox.now
@@ -119,8 +123,9 @@ class Coordinator:
         """Create the request, and start it now or after its delay."""
         timeout_ms = max(MIN_TIMEOUT_MS, message.timeout_ms)
         delay_ms = max(0, message.delay_ms, self._race_delay_ms(message))
-        is_lost = is_automatic(requester) and message.action != "on" and message.target not in self._cluster.members
-        rate_limit_ms = self._rate_limit.count_loss(message.target) if is_lost else 0
+        is_lost = is_automatic(requester) and message.action != "on" and not self._is_reachable(message)
+        session = message.remote.session if message.remote else ""
+        rate_limit_ms = self._rate_limit.count_loss(message.target, session) if is_lost else 0
         delay_ms = max(delay_ms, rate_limit_ms)
         request = Request(
             key=request_key(requester, message.request_id),
@@ -135,6 +140,7 @@ class Coordinator:
             rate_limited=rate_limit_ms > 0,
             cause=message.cause[:MAX_CAUSE_LENGTH] if message.cause.isprintable() else "",
             target_incarnation=self._cluster.incarnations.get(message.target, ""),
+            remote=message.remote,
         )
         self._requests[request.key] = request
         because = f": {request.cause}" if request.cause else ""
@@ -156,6 +162,10 @@ class Coordinator:
             return
         self.begin(request.key)
 
+    def _is_reachable(self, message: FenceNode) -> bool:
+        """Return True if the target is a member, or a remote node that is connected."""
+        return message.remote.is_connected if message.remote else message.target in self._cluster.members
+
     def _race_delay_ms(self, message: FenceNode) -> int:
         """Return the request's race delay, or 0 if the devices' pcmk_delay_base already favours one of the two nodes.
 
@@ -171,14 +181,19 @@ class Coordinator:
         This serves a crmd that restarted before it recorded the result. An operator's request is always executed. So is
         any request without quorum, because the target may have joined another partition.
         """
-        if isinstance(requester, Client) or not self._cluster.quorate or message.target in self._cluster.members:
+        if isinstance(requester, Client) or not self._cluster.quorate or self._is_reachable(message):
             return None
-        return self._confirmations.recent_fencing(message.target, message.action)
+        fenced = self._confirmations.recent_fencing(message.target, message.action)
+        if fenced is None or message.remote is None:
+            return fenced
+        return fenced if message.remote.session and fenced.life == message.remote.session else None
 
-    def _find_pending(self, target: str, action: FenceAction) -> Request | None:
-        """Return the pending request for the same target, action and node incarnation, or None."""
-        wanted = (node_key(target), action)
-        equal = (r for r in self._requests.values() if (r.target, r.action) == wanted)
+    def _find_pending(self, message: FenceNode) -> Request | None:
+        """Return the pending request for the same target, action and node incarnation or session, or None."""
+        equal = [r for r in self._requests.values() if (r.target, r.action) == (message.target, message.action)]
+        if message.remote is not None:
+            session = message.remote.session
+            equal = [r for r in equal if (r.life == session if r.remote else r.state != "trying")]
         return next((r for r in equal if not self._has_rejoined(r)), None)
 
     def _has_rejoined(self, request: Request) -> bool:
@@ -211,11 +226,21 @@ class Coordinator:
         busy = any(r.target == request.target and r.state == "trying" for r in self._requests.values())
         if busy or not self._registry.known:
             return
-        wait_until = request.due_ms + METADATA_WAIT_MS
-        if self._registry.is_reading and self._outbox.now < wait_until:
+        wait_until = request.due_ms + METADATA_WAIT_MS if self._registry.is_reading else 0
+        lacks_session = request.remote is None and request.target in self._registry.configuration.remote_nodes
+        if lacks_session:
+            wait_until = max(wait_until, self._remote_targets.look_up(request))
+        if self._outbox.now < wait_until:
             self._outbox.arm_at(f"begin {key}", wait_until)
             return
+        if lacks_session:
+            request.remote = RemoteTarget()
         self.attempts.start(request)
+
+    def on_target_state(self, message: Answer) -> None:
+        """Start the request that has waited for the state of its remote node."""
+        self._remote_targets.on_answer(message)
+        self.begin_held()
 
     def begin_held(self) -> None:
         """Start every held request that can start now.
@@ -250,11 +275,8 @@ class Coordinator:
 
         `device` is set only if an operator confirmed the fencing.
         """
-        assert request.state != "over"
         assert not ok or request.used or device, "confirmed by an agent or by a person"
-        request.state = "over"
-        del self._requests[request.key]
-        self.attempts.discard(request)
+        self._remove(request)
         devices = device or ",".join(dict.fromkeys(device for device, _ in request.used))
         executor = ",".join(dict.fromkeys(executor for _, executor in request.used)) or self._node
         reason = "" if ok else "; ".join(request.failures[-5:])
@@ -262,11 +284,9 @@ class Coordinator:
         is_back = ok and not device and request.action != "on" and self._has_rejoined(request)
         result = Fenced(
             request_id=request.requesters[0][1], target=request.target, action=request.action, ok=ok, is_back=is_back,
-            life=request.target_incarnation, device=devices if ok else "", executor=executor, reason=reason, at_s=at_s,
+            life=request.life, device=devices if ok else "", executor=executor, reason=reason, at_s=at_s,
             exec_ms=request.exec_ms,
         )  # fmt: skip
-        for kind in ("begin", "expire", "repeat"):
-            self._outbox.disarm(f"{kind} {request.key}")
         outcome = f"confirmed by {shown_device(devices)} on {executor}" if ok else f"failed: {reason}"
         logged = None if request.action == "on" else (NodeFenced if ok else FencingFailed)(request.target)
         self._outbox.log("notice" if ok else "error", f"{request.action} of {request.target} {outcome}", logged)
@@ -287,7 +307,37 @@ class Coordinator:
         event = request.final_event(self._node, result)
         self._outbox.send(EVERY_STONITHD, FenceReport(fenced=result, event=event))
         self._log.add(event)
+        if ok and not device:
+            self.on_fenced(result)
         self.begin_held()
+
+    def _remove(self, request: Request) -> None:
+        assert request.state != "over"
+        request.state = "over"
+        del self._requests[request.key]
+        self.attempts.discard(request)
+        self._remote_targets.cancel(request)
+        for kind in ("begin", "expire", "repeat"):
+            self._outbox.disarm(f"{kind} {request.key}")
+
+    def on_fenced(self, fenced: Fenced) -> None:
+        """Answer the crmd's pending requests for a remote node with the success of another request.
+
+        They would otherwise fence the node after it was connected again. No view ends them, as for a cluster node.
+        """
+        settled = [
+            request
+            for request in self._requests.values()
+            if request.remote and request.is_automatic and request.target == fenced.target
+            and "on" not in (request.action, fenced.action)
+            and (fenced.device == BY_HAND or fenced.life == request.life)
+        ]  # fmt: skip
+        for request in settled:
+            self._remove(request)
+            for requester, request_id in request.requesters:
+                self._confirmations.send_answer(requester, request_id, replace(fenced, action=request.action))
+        if settled:
+            self.begin_held()
 
     def confirm(self, request_id: str, target: str, requester: Requester) -> None:
         """Accept an operator's confirmation that `target` is down.

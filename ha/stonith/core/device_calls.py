@@ -114,11 +114,15 @@ class DeviceCalls:
             return
         device = self._registry.device(step.device)
         assert device is not None
-        incarnation = self._cluster.incarnations.get(step.target, "")
+        incarnation = self._incarnation(step)
         if device.agent == FENCE_WATCHDOG:
             self._await_watchdog(step, requester, incarnation)
             return
         self._call_or_join(step, device, requester, incarnation)
+
+    def _incarnation(self, step: RunDevice) -> str:
+        """Return the target's latest known incarnation. For a remote node that is the session that the step names."""
+        return step.remote.session if step.remote else self._cluster.incarnations.get(step.target, "")
 
     def _call_or_join(self, step: RunDevice, device: Device, requester: str, incarnation: str) -> None:
         """Queue the agent call, or let an equal pending call answer this request too."""
@@ -198,13 +202,13 @@ class DeviceCalls:
             return f"device {step.device} is unknown on this node"
         if not device.may_run_on(self._node):
             return f"device {step.device} may not be used on this node"
-        return self._registry.sbd_objection(step.device, step.target, step.action)
+        return self._registry.objection(step.device, step.target, step.action)
 
     # Results ---------------------------------------------------------------------------------------------------------
 
     def _checked(self, fence: Task, result: FenceAgentResult) -> FenceAgentResult:
         """Turn the agent's success into a failure if the target has reported meanwhile that it runs no sbd."""
-        objection = self._registry.sbd_objection(fence.device.id, fence.target, fence.action) if result.ok else ""
+        objection = self._registry.objection(fence.device.id, fence.target, fence.action) if result.ok else ""
         return replace(result, ok=False, rc=FAILURE, reason=objection) if objection else result
 
     def _announce_for_coordinator(
@@ -216,7 +220,7 @@ class DeviceCalls:
         down, so nothing is announced.
         """
         is_silent = coordinator == step.target or coordinator not in self._cluster.members
-        is_back = self._cluster.incarnations.get(step.target, "") != incarnation
+        is_back = self._incarnation(step) != incarnation
         if not (result.ok and step.confirms and is_silent) or is_back or coordinator == self._node:
             return
         at_s = self._cluster.unix_s

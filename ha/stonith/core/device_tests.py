@@ -36,7 +36,7 @@ MAX_RESULTS = 10_000
 MAX_REQUESTS = 1_000
 """The number of answered test requests that are remembered, and of requests that may wait for one test."""
 MAX_TARGETS = 256
-"""The number of targets whose status one test reads. ha.cf allows no more nodes."""
+"""The number of targets whose status one test reads. Cluster nodes come first, and ha.cf allows no more of them."""
 
 
 class RunningTest(Struct, eq=False):
@@ -165,7 +165,11 @@ class DeviceTests:
             if request_id and len(test.request_ids) < MAX_REQUESTS:
                 test.request_ids.append(request_id)
             return
-        nodes = sorted({*self._registry.configuration.node_attributes, *self._cluster.members})
+        configuration = self._registry.configuration
+        nodes = sorted(
+            {*configuration.targets, *self._cluster.members},
+            key=lambda name: (name in configuration.remote_nodes, name),
+        )
         targets = [node for node in nodes if self._registry.reach(device, node) is not False][:MAX_TARGETS]
         test = RunningTest(device, self._outbox.now, targets, [request_id] if request_id else [])
         self._running[name] = test
@@ -204,7 +208,7 @@ class DeviceTests:
                 if not reason:
                     if device == self._registry.device(device.id) and device.id in self._registry.lists:
                         self._registry.store_list(device.id, result.output)  # the device's targets may have changed
-                    nodes = {*self._registry.configuration.node_attributes, *self._cluster.members}
+                    nodes = {*self._registry.configuration.targets, *self._cluster.members}
                     test.checks += judge_list(device, metadata, result.output, test.targets, nodes)
             case _:
                 is_member = target in self._cluster.members

@@ -40,6 +40,7 @@ from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.registry import CIB, Registry
+from ha.stonith.core.remote_targets import QUERY_PREFIX
 from ha.stonith.core.sbd_monitor import SbdMonitor
 from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.self_fencing import SelfFencing
@@ -76,6 +77,7 @@ from ha.stonith.msg import (
     FenceReport,
     FencesItself,
     ForgetFenceHistory,
+    GetFenceHistory,
     GetSelfFencingOption,
     KnownFences,
     ResetYourself,
@@ -214,6 +216,8 @@ class FenceManager:
                 self._registry.on_cib_changed(message)
                 if message.whole:
                     self._on_configuration()
+            case Local("cib"), Answer() if message.request_id.startswith(QUERY_PREFIX):
+                self._coordinator.on_target_state(message)
             case Local("cib"), Answer():
                 self._registry.on_answer(message)
                 self._on_configuration()
@@ -236,35 +240,44 @@ class FenceManager:
             case Local("crmd"), FencesItself(wait_ms=wait_ms):
                 self._watchdogs.report_own(wait_ms)
                 self._send_watchdog_option()
+            case Local("connectd"), GetFenceHistory():
+                self._outbox.send(sender, self._client_requests.history(message.request_id, message.target))
             case Client(), _:
                 self._client_requests.on_request(sender, message)
-            case Remote(node, "stonithd"), RunDevice():
+            case Remote(node, "stonithd"), _:
+                self._on_peer_message(node, message)
+            case _:
+                self._outbox.log("warning", f"ignoring unexpected {type(message).__name__} from {sender}")
+
+    def _on_peer_message(self, node: str, message: Message) -> None:
+        match message:
+            case RunDevice():
                 self._cluster.learn_view(message.view)
                 self._device_calls.run(message, node)
-            case Remote(node, "stonithd"), DeviceRan():
+            case DeviceRan():
                 self._coordinator.attempts.on_device_result(message, node)
-            case Remote(node, "stonithd"), SelfFencers():
+            case SelfFencers():
                 self._watchdogs.on_reports(node, message)
                 self._sbd.on_reports(node, message.sbd)
                 self._send_watchdog_option()
-            case Remote(node, "stonithd"), ResetYourself():
+            case ResetYourself():
                 self._outbox.send(CRMD, message)
-            case Remote(node, "stonithd"), FenceReport():
+            case FenceReport():
                 self._on_fence_report(message, node)
-            case Remote(_, "stonithd"), KnownFences(events=events):
+            case KnownFences(events=events):
                 self._log.merge(events)
-            case Remote(node, "stonithd"), DrillOrder(order=order, device=device):
+            case DrillOrder(order=order, device=device):
                 if node != self._node:
                     self._device_tests.on_test_request(order, device)
-            case Remote(node, "stonithd"), DrillReport():
+            case DrillReport():
                 # This node receives its own reports too, which changes nothing.
                 if node == message.drill.node:
                     self._device_tests.on_result(message.drill, message.order)
-            case Remote(node, "stonithd"), ForgetFenceHistory():
+            case ForgetFenceHistory():
                 if node != self._node:
                     self._log.forget(message.target)
             case _:
-                self._outbox.log("warning", f"ignoring unexpected {type(message).__name__} from {sender}")
+                self._outbox.log("warning", f"ignoring unexpected {type(message).__name__} from stonithd on {node}")
 
     def _on_fence_report(self, message: FenceReport, node: str) -> None:
         """Add a fencing that another node coordinated to the history, and pass a success on to the crmd."""
@@ -273,7 +286,7 @@ class FenceManager:
         fenced = message.fenced
         for device in fenced.device.split(",") if fenced.ok else ():
             # Coordinated by release 0.1.0.
-            if objection := self._registry.sbd_objection(device, fenced.target, fenced.action):
+            if objection := self._registry.objection(device, fenced.target, fenced.action):
                 self._outbox.log(
                     "error", f"ignoring the {fenced.action} of {fenced.target} that {node} coordinated: {objection}"
                 )
@@ -281,6 +294,7 @@ class FenceManager:
                 return
         if message.fenced.ok:
             self._outbox.send(CRMD, message.fenced)
+            self._coordinator.on_fenced(message.fenced)
         self._log.add(message.event)
 
     def _on_peer_started(self, node: str) -> None:

@@ -8,8 +8,9 @@ A reboot with several devices, or with an agent that lacks the action, becomes "
 target is fenced once all are off, even if "on" fails. A device that only blocks a disk or a port stays off, because the
 target is still running its resources.
 
-"on" for a member is unfencing. It needs every device whose metadata calls "on" automatic or that has
-provides=unfencing, and no power switch. If the metadata says on_target, only the target can execute it.
+"on" for a running node is unfencing. It needs every device whose metadata calls "on" automatic or that has
+provides=unfencing, and no power switch. If the metadata says on_target, only the target can execute it, which a remote
+node cannot.
 """
 
 from __future__ import annotations
@@ -35,12 +36,12 @@ class Plan(Struct, frozen=True):
         return sum(len(level) for level in self.levels)
 
 
-def make_plan(registry: Registry, target: str, action: FenceAction, members: tuple[str, ...] = ()) -> Plan:
+def make_plan(registry: Registry, target: str, action: FenceAction, *, is_running: bool = False) -> Plan:
     """Return the levels to try for this action on `target`.
 
     A level is left out if one of its devices cannot fence it.
     """
-    if action == "on" and target in members:
+    if action == "on" and is_running:
         unfencing_devices = [
             device for device in registry.devices_for(target, action) if _needs_unfencing(registry, device)
         ]

@@ -23,8 +23,9 @@ class RateLimit:
         self._registry = registry
         self._lost: dict[str, Instant] = {}
         """The lost nodes whose fencing the crmd has requested, with the time of the first request."""
-        self._waited: set[str] = set()
-        """The nodes whose fencing was delayed once already. It is not delayed again."""
+        self._waited: dict[str, str] = {}
+        """The nodes whose fencing was delayed once already, with the session of a remote node. It is not delayed again.
+        """
 
     def disarmed_reason(self) -> str:
         """Return the reason to refuse automatic fencing while it is disarmed, or "" while it is armed."""
@@ -34,17 +35,17 @@ class RateLimit:
             return ""
         return f"fencing is disarmed for another {int(options.disarmed_until_s - unix_s)} s; run: ha fencing arm"
 
-    def count_loss(self, target: str) -> int:
+    def count_loss(self, target: str, session: str = "") -> int:
         """Count the loss of `target`, and return how long its fencing must wait. Call this once for each request."""
         options = self._registry.configuration.options
         self._lost = {name: at for name, at in self._lost.items() if self._outbox.now - at < MASS_WINDOW_MS}
         self._lost.setdefault(target, self._outbox.now)
-        if not options.mass_limit or len(self._lost) <= options.mass_limit or target in self._waited:
+        if not options.mass_limit or len(self._lost) <= options.mass_limit or self._waited.get(target) == session:
             return 0
-        self._waited.add(target)
+        self._waited[target] = session
         return options.mass_hold_ms
 
     def on_nodes_up(self, members: tuple[str, ...]) -> None:
         """Stop counting the lost nodes that are members again."""
         self._lost = {name: at for name, at in self._lost.items() if name not in members}
-        self._waited.difference_update(members)
+        self._waited = {name: session for name, session in self._waited.items() if name not in members}

@@ -76,7 +76,10 @@ def _node_findings(registry: Registry, node: str, members: tuple[str, ...]) -> I
 def _sbd_findings(registry: Registry, node: str) -> Iterator[Finding]:
     for device in sbd_devices_for(registry, node):
         state = registry.sbd.state(device, node)
-        if state == "missing":
+        if node in registry.configuration.remote_nodes and state != "missing":
+            what = f"remote node {node} cannot report whether sbd runs there: a fence by {device.id} counts regardless"
+            yield Finding(what, f"make sure that sbd runs on {node}", node=node, device=device.id, sbd="unknown")
+        elif state == "missing":
             starts = ", and no resources start there" if registry.configuration.options.enabled else ""
             what = f"no sbd daemon on {node} watches the disk of {device.id}: that device cannot fence {node}{starts}"
             yield Finding(what, remedy(device, node), node=node, device=device.id, sbd=state)

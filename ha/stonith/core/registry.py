@@ -22,6 +22,8 @@ QUERY_RETRY_MS = 1_000
 MAX_QUERY_RETRY_MS = 16_000
 """The delay before an unanswered query is repeated doubles, up to this limit."""
 UNREADABLE = AgentCapabilities(known=False)
+NO_REMOTE_WATCHDOG = "stonith-watchdog-timeout does not apply to a remote node, which needs a fence device"
+"""pacemaker-remoted does not report whether a watchdog would reset its host."""
 
 
 class Registry:
@@ -155,8 +157,10 @@ class Registry:
         watchdog = self.configuration.watchdog
         return watchdog if device_id == watchdog.id else self.configuration.devices.get(device_id)
 
-    def sbd_objection(self, device_id: str, target: str, action: str) -> str:
-        """Return why a success of the device must not count because the target lacks sbd, or "" if it counts."""
+    def objection(self, device_id: str, target: str, action: str) -> str:
+        """Return why a success of the device would not mean that the target is down, or "" if it would."""
+        if device_id == self.configuration.watchdog.id and target in self.configuration.remote_nodes:
+            return NO_REMOTE_WATCHDOG
         return self.sbd.objection(self.device(device_id), target, action)
 
     def self_fencing_ms(self, device_id: str, target: str) -> int:
@@ -167,6 +171,8 @@ class Registry:
         watchdog = self.configuration.watchdog
         if device_id != watchdog.id or not self.configuration.options.watchdog_wait_ms:
             return 0
+        if target in self.configuration.remote_nodes:
+            return 0  # a report under this name is from its time as a cluster node
         return self.watchdogs.wait_ms(target) if not watchdog.host_list or target in watchdog.host_list else 0
 
     def armed(self) -> dict[str, int]:

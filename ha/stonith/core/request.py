@@ -10,7 +10,7 @@ from msgspec import Struct
 from ha.ccm.msg import ViewId
 from ha.machine import Client, Instant, Local, Outbox
 from ha.stonith.core.plan import Plan
-from ha.stonith.msg import FenceAction, Fenced, FenceEvent, RunDevice
+from ha.stonith.msg import FenceAction, Fenced, FenceEvent, RemoteTarget, RunDevice
 
 MAX_NAME_LENGTH = 256
 """A request with a longer id or target name is refused."""
@@ -61,6 +61,18 @@ class Request(Struct, eq=False):
     cause: str = ""
     target_incarnation: str = ""
     """The target's latest known incarnation when the request arrived."""
+    remote: RemoteTarget | None = None
+    """Set if the target is a remote node, at the latest when the first step is tried."""
+
+    @property
+    def life(self) -> str:
+        """Return the incarnation or, for a remote node, the session that is to be fenced."""
+        return self.remote.session if self.remote else self.target_incarnation
+
+    @property
+    def is_automatic(self) -> bool:
+        """True if no operator waits for the result."""
+        return all(is_automatic(requester) for requester, _ in self.requesters)
 
     def pending_event(self, origin: str, at_s: int) -> FenceEvent:
         return FenceEvent(

@@ -60,6 +60,10 @@ class Configuration(Struct, frozen=True):
     """The ids of all primitives that may be fence devices, including disabled ones."""
     refers: bool = False
     """True if the configuration contains an id-ref."""
+    remote_nodes: frozenset[str] = frozenset()
+    """The nodes that a connection resource defines. Guest nodes are not included: no device fences them."""
+    targets: frozenset[str] = frozenset()
+    """The nodes that need a fence device: cluster nodes and remote nodes."""
 
     def levels_of(self, target: str) -> list[tuple[str, ...]]:
         """Return the devices of each of the target's fencing levels, by index. The list is empty if it has no levels.
@@ -100,6 +104,8 @@ def parse_configuration(text: str | bytes) -> Configuration:
     watchdogs = [devices.pop(name) for name in list(devices) if devices[name].agent == FENCE_WATCHDOG]
     if len(watchdogs) > 1:
         complaints.append(f"{len(watchdogs)} devices use {FENCE_WATCHDOG}; only {watchdogs[0].id} is used")
+    remote_nodes = _remote_nodes(configuration)
+    listed = (node for node in configuration.iterfind("nodes/node") if node.get("type") != "remote")
     return Configuration(
         devices, levels, nodes, (*complaints, *mistakes), options, (*watchdogs, WATCHDOG)[0],
         fence_resources=frozenset(
@@ -108,7 +114,19 @@ def parse_configuration(text: str | bytes) -> Configuration:
             if primitive.get("class") == "stonith" or primitive.get("template")
         ),
         refers=configuration.find(".//*[@id-ref]") is not None,
+        remote_nodes=remote_nodes, targets=remote_nodes | {node_key(node.get("uname", "")) for node in listed},
     )  # fmt: skip
+
+
+def _remote_nodes(configuration: etree._Element) -> frozenset[str]:
+    """Return the ids of the primitives whose agent, their own or their template's, is ocf:pacemaker:remote."""
+    agents = configuration.iterfind("resources//*[@provider='pacemaker'][@type='remote']")
+    connections = {agent.get("id") for agent in agents}
+    return frozenset(
+        node_key(primitive.get("id", ""))
+        for primitive in configuration.iterfind("resources//primitive")
+        if primitive.get("template", primitive.get("id")) in connections
+    )
 
 
 def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]]) -> dict[str, Device]:

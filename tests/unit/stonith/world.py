@@ -127,6 +127,11 @@ class Node(Worker):
                 self.lrmd.append(message)
             case Send(Local("cib"), Subscribe()):
                 self.give(Received(Local("cib"), self.world.changed(whole=True)))
+            case Send(Local("connectd"), message):
+                self.replies.append(message)
+            case Send(Local("cib"), Query() as query) if query.xpath:
+                if self.world.node_states is not None:
+                    self.give(Received(Local("cib"), Answer(request_id=query.request_id, xml=self.world.node_states)))
             case Send(Local("cib"), Query() as query):
                 answer = Answer(request_id=query.request_id, xml=self.world.configuration)
                 self.give(Received(Local("cib"), answer))
@@ -228,6 +233,8 @@ class World(Simulation):
             + f"</nodes><resources>{resources}</resources><constraints>{constraints}</constraints>"
             f"<fencing-topology>{topology}</fencing-topology></configuration>"
         )
+        self.node_states: str | None = None
+        """The cib's answer to a query for the states of remote nodes. None if it does not answer."""
         self.instance = 1
         self.names = self.members = names
         self.lives = dict.fromkeys(names, "first")
