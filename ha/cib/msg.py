@@ -48,6 +48,7 @@ class Write(Message, frozen=True, kw_only=True):
     """If set, the write is refused in any other membership view. The crmd always sets it."""
     origin: str = ""
     user: str = ""
+    """As in Query."""
     durable: bool = False
     """Sync a status update to disk before it is acknowledged. Changes of the configuration are always synced."""
 
@@ -76,7 +77,12 @@ class Query(Message, frozen=True, kw_only=True):
     xpath: str = ""
     no_children: bool = False
     user: str = ""
-    """The user whose ACLs apply. Only root and hacluster may name a user other than themselves."""
+    """The user whose ACLs apply. Only root and hacluster may name a user other than themselves.
+
+    connectd names the remote node that it acts for. Other workers' requests are exempt from ACLs.
+    """
+    addresses: bool = False
+    """Return an <xpath-query-path> with the address of each match, not the match. Only for a remote node."""
 
 
 class Answer(Message, frozen=True, kw_only=True):
@@ -222,7 +228,7 @@ class Forward(Message, frozen=True, kw_only=True):
     write: Write
     program: str = ""
     module: bool = False
-    """The write comes from one of the cluster's workers, not from a client program."""
+    """The write comes from one of the cluster's workers, not from a client program or a remote host."""
     groups: tuple[str, ...] = ()
     """The groups of `write.user`."""
     privileged: bool = False

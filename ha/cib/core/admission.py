@@ -17,9 +17,8 @@ from ha.cib.core.followers import MAX_IN_FLIGHT, Followers
 from ha.cib.core.replica import Replica
 from ha.cib.core.replies import Replies, Requester
 from ha.cib.core.storage import Disks
-from ha.cib.core.users import PRIVILEGED_NAMES
 from ha.cib.language.refusal import Rc, Refusal
-from ha.cib.model.acl import Permissions, User, acls_apply_to
+from ha.cib.model.acl import PRIVILEGED_NAMES, Permissions, User, acls_apply_to
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import stamp
 from ha.cib.model.schema import Schema

@@ -66,10 +66,10 @@ class Callers:
         program = caller.program if isinstance(caller, Client) else caller.module
         origin = write.origin if isinstance(caller, Local) else ""
         write = replace(write, origin=origin or self._context.node, user=user.name)
+        is_module = isinstance(caller, Local) and user.privileged
         forward = Forward(
-            write=write, program=program, module=isinstance(caller, Local), groups=user.groups,
-            privileged=user.privileged,
-        )  # fmt: skip
+            write=write, program=program, module=is_module, groups=user.groups, privileged=user.privileged
+        )
         waiting = _PendingWrite(forward, {caller: None}, self._context.now + WRITE_TIMEOUT_MS)
         if not self._waiting:
             self._context.arm_in("callers", RESEND_MS)

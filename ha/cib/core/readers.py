@@ -17,10 +17,12 @@ from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.acl import Permissions, User, acls_apply_to
 from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.query import answer
+from ha.cib.model.remote_users import answer_remote_query
 from ha.cib.model.sections import SECTIONS
 from ha.cib.model.store import PublishCib, encode_requests
 from ha.cib.msg import Answer, Changed, Entry, Query, Version, Written
 from ha.ipc.log_limits import Trouble
+from ha.machine import Local
 
 MAX_SUBSCRIBERS = 512
 RETRY_MS = 500
@@ -245,7 +247,9 @@ class Readers:
     def on_query(self, caller: Caller, query: Query, user: User) -> None:
         """Answer a query from the published CIB, filtered by the user's ACLs."""
         snapshot = self._replica.published
-        text = _text_of(snapshot, query) if user.privileged else None
+        is_remote = isinstance(caller, Local) and not user.privileged
+        is_unrestricted = user.privileged or (is_remote and not acls_apply_to(self._document(snapshot).root, user))
+        text = _text_of(snapshot, query) if is_unrestricted else None
         if text is not None:
             reply = Answer(
                 request_id=query.request_id, xml=text.decode(), generation=self.generation, version=snapshot.version
@@ -254,7 +258,10 @@ class Readers:
             return
         try:
             root = _seen_by(self._document(snapshot).root, user)
-            found = answer(root, query.scope, query.xpath, query.no_children)
+            if is_remote and query.xpath:
+                found = answer_remote_query(root, query)
+            else:
+                found = answer(root, query.scope, query.xpath, query.no_children)
         except Refusal as refusal:
             reply = Answer(
                 request_id=query.request_id, rc=refusal.rc, reason=str(refusal), generation=self.generation,

@@ -3,6 +3,8 @@
 
 Only root and the cluster's user may act with another user's rights (CIB_user). For all others, the name in the message
 is ignored.
+
+Workers are exempt from ACLs, but connectd may act for a remote node. That user is never privileged and has no groups.
 """
 
 from __future__ import annotations
@@ -11,13 +13,14 @@ from collections.abc import Callable
 
 from ha.cib.core.context import Caller, Context
 from ha.cib.language.refusal import Rc
-from ha.cib.model.acl import WORKER, User
+from ha.cib.model.acl import PRIVILEGED_NAMES, WORKER, User
 from ha.cib.model.query import is_direct
+from ha.cib.model.remote_users import remote_user
 from ha.cib.model.store import FindUser
 from ha.cib.msg import Answer, Query, Subscribe, Write, Written
 from ha.machine import Client, Local
 
-PRIVILEGED_NAMES = ("", "root", "hacluster")
+CONNECTD = Local("connectd")
 MAX_WAITING = 1024
 MAX_USER_LENGTH = 256  # LOGIN_NAME_MAX
 Request = Write | Query | Subscribe
@@ -44,7 +47,7 @@ class Users:
         wanted = "" if isinstance(request, Subscribe) else request.user
         if not isinstance(caller, Client):
             assert isinstance(caller, Local), caller
-            self._handle(caller, request, WORKER)
+            self._handle(caller, request, remote_user(wanted) if caller == CONNECTD and wanted else WORKER)
         elif not isinstance(request, Subscribe) and request.xpath and not is_direct(request.xpath):
             self._refuse(
                 caller,

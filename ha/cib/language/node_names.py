@@ -6,7 +6,7 @@ The cluster layer reports names in lower case. A CIB or a command line may spell
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 
 def node_key(name: str) -> str:
@@ -23,3 +23,10 @@ def find_node_name(name: str, known: Iterable[str]) -> str | None:
     """Return the spelling that `known` has for this node, or None. An exact match wins."""
     matches = [each for each in known if is_same_node(each, name)]
     return name if name in matches else next(iter(matches), None)
+
+
+def numeric_ids(ids: Mapping[str, str]) -> dict[str, str]:
+    """Return a number for each node, given the nodes' ids by name. A node without one gets the lowest unused number."""
+    taken = {number for number in ids.values() if number.isdecimal()}
+    free = (str(n) for n in range(1, 2 * len(ids) + 1) if str(n) not in taken)
+    return {node: number if number.isdecimal() else next(free) for node, number in ids.items()}

@@ -53,6 +53,7 @@ class User(Struct, frozen=True):
 
 
 WORKER = User(privileged=True)
+PRIVILEGED_NAMES = ("", "root", "hacluster")
 
 
 def acls_apply_to(root: etree._Element, user: User) -> bool:

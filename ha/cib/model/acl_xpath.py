@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Evaluates the XPaths of ACLs in time linear in the size of the CIB, because they run for each request of a user.
 
+The queries of remote hosts are evaluated here too.
+
 Problem. libxml2 takes quadratic time wherever it merges two node sets: after a second `//`, at `..` and at `|`.
 
 Rule. An XPath is split at those points into legs. libxml2 evaluates each leg, and the sets are merged here. XPaths
@@ -31,9 +33,12 @@ _NEAR = (
     rf"|(?:\./)?(?>(?:{_STEP}/)*)(?:@{_NAME}|{_STEP}))"
 )
 _LITERAL = rf"(?:{TEXT}|\d++)"
+_ALPHABET = r"""(?:'[^']{0,64}'|"[^"]{0,64}")"""
+_TRANSLATED = rf"translate *+\( *+@{_NAME} *+, *+{_ALPHABET} *+, *+{_ALPHABET} *+\)"
+"""How Pacemaker's tools compare names without case."""
 _TERM = (
     rf"(?:(?:starts-with|contains) *+\( *+{_NEAR} *+, *+{TEXT} *+\)"
-    rf"|(?:count\({_NEAR}\)|{_NEAR})(?: *+(?:!=|[<>]=?|=) *+{_LITERAL})?|\d++)"
+    rf"|(?:count\({_NEAR}\)|{_TRANSLATED}|{_NEAR})(?: *+(?:!=|[<>]=?|=) *+{_LITERAL})?|\d++)"
 )
 _NEGATED = rf"(?>(?:not *+\(|[( ])*){_TERM}[) ]*+"
 _TEST = re.compile(rf" *+\[{_NEGATED}(?>(?:(?:and|or){_NEGATED})*)\]")
@@ -45,7 +50,7 @@ Place = etree._Element | None
 """A context node. None stands for the document node, the parent of <cib>."""
 
 
-def ways_of(xpath: str) -> list[list[Leg]]:
+def ways_of(xpath: str, purpose: str = "an ACL") -> list[list[Leg]]:
     """Split an XPath into the legs of each member of its union.
 
     Raises Refusal (78) if it is invalid or too expensive.
@@ -57,9 +62,10 @@ def ways_of(xpath: str) -> list[list[Leg]]:
     except (etree.XPathError, ValueError) as error:
         raise Refusal(Rc.CONFIG, f"XPath {xpath[:200]!r}: {error}") from error
     outline = _outline(xpath)
-    ways = [_legs(xpath, outline, *member.span()) for member in re.finditer(r"[^| ](?:[^|]*[^| ])?", outline)]
+    members = re.finditer(r"[^| ](?:[^|]*[^| ])?", outline)
+    ways = [_legs(xpath, outline, member.start(), member.end(), purpose) for member in members]
     if sum(map(len, ways)) > MAX_LEGS:
-        raise Refusal(Rc.CONFIG, f"the XPath uses //, .. and | more than {MAX_LEGS} times: split the permission")
+        raise Refusal(Rc.CONFIG, f"the XPath uses //, .. and | more than {MAX_LEGS} times: split it")
     return ways
 
 
@@ -74,25 +80,25 @@ def _outline(xpath: str) -> str:
     return outline
 
 
-def _legs(xpath: str, outline: str, at: int, end: int) -> list[Leg]:
+def _legs(xpath: str, outline: str, at: int, end: int, purpose: str) -> list[Leg]:
     legs: list[Leg] = []
     while at < end:
         leg = _LEG.match(outline, at, end)
         if leg is None or (leg["how"] == "//" and leg["steps"].startswith(".")):
             raise Refusal(
                 Rc.CONFIG,
-                f"XPath {xpath[:200]!r} is too expensive for an ACL, starting at {xpath[at : at + 40]!r}: use only /, "
-                "//, .. and |, and predicates that compare attributes or children with literals",
+                f"XPath {xpath[:200]!r} is too expensive for {purpose}, starting at {xpath[at : at + 40]!r}: use only "
+                "/, //, .. and |, and predicates that compare attributes or children with literals",
             )
         legs.append((leg["how"], xpath[leg.start("steps") : leg.end()]))
         at = leg.end()
     return legs
 
 
-def selected(root: etree._Element, xpath: str) -> set[etree._Element]:
-    """Return the elements that an ACL's XPath matches. Raises Refusal if it is invalid or too expensive."""
+def selected(root: etree._Element, xpath: str, purpose: str = "an ACL") -> set[etree._Element]:
+    """Return the elements that an XPath matches. Raises Refusal if it is invalid or too expensive."""
     found: set[Place] = set()
-    for legs in ways_of(xpath):
+    for legs in ways_of(xpath, purpose):
         places: set[Place] = {None if legs[0][0] else root}
         for how, steps in legs:
             if steps == "..":

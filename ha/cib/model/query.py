@@ -108,7 +108,11 @@ def answer(root: etree._Element, scope: str = "", xpath: str = "", no_children: 
         if found is None:
             raise Refusal(Rc.NO_SUCH, f"the CIB has no section {scope!r}")
         return _bare(found) if no_children else found
-    hits = select(root, xpath, owners=True)
+    return answer_of(select(root, xpath, owners=True), xpath, no_children)
+
+
+def answer_of(hits: list[etree._Element], xpath: str, no_children: bool) -> etree._Element:
+    """Return the result of a query whose XPath has these matches, as `answer` describes."""
     if not hits:
         raise Refusal(Rc.NO_SUCH, f"no element matches {xpath}")
     if len(hits) == 1:
@@ -116,6 +120,15 @@ def answer(root: etree._Element, scope: str = "", xpath: str = "", no_children: 
     wrapper = etree.Element("xpath-query")
     wrapper.extend(_bare(hit) if no_children else copy.deepcopy(hit) for hit in hits)
     return wrapper
+
+
+def address_of(element: etree._Element) -> str:
+    """Return an absolute XPath of an element. Each step selects by id, by id-ref, or else by the tag alone."""
+    steps = []
+    for each in (element, *element.iterancestors()):
+        name = next((name for name in ("id", "id-ref") if each.get(name) is not None), "")
+        steps.append(f"/{each.tag}[@{name}='{each.get(name)}']" if name else f"/{each.tag}")
+    return "".join(reversed(steps))
 
 
 def _bare(element: etree._Element) -> etree._Element:

@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Notifies the tools that follow the CIB, such as crm_mon, when its version has changed.
+
+The notification is a patch without changes that fits only the current version. A tool with an older copy then queries
+the CIB again, so ACLs apply to all that it sees. The version is polled, and only while a tool follows it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from lxml import etree
+from msgspec.structs import replace
+
+from ha.cib.model.version import counters
+from ha.cib.msg import Answer, Query, Version
+from ha.machine import Outbox
+from ha.remote.core.proxy.calls import Element, Session, wrapped
+from ha.remote.core.proxy.tasks import CIB, Ask, Task, Tasks
+
+POLL_MS = 1_000
+TIMER = "proxy:follow"
+
+
+class Followers:
+    """`sessions` returns the sessions that follow the CIB."""
+
+    def __init__(self, outbox: Outbox, tasks: Tasks, sessions: Callable[[], list[Session]]) -> None:
+        self._outbox, self._tasks, self._sessions = outbox, tasks, sessions
+        self._is_polling = False
+        self._notified: dict[Session, Version] = {}
+
+    def start_polling(self) -> None:
+        if not self._is_polling:
+            self._is_polling = True
+            self._outbox.arm_in(TIMER, POLL_MS)
+
+    def on_timer(self) -> None:
+        if self._sessions():
+            self._tasks.start(self._poll(), lambda refusal: self._outbox.arm_in(TIMER, POLL_MS))
+        else:
+            self._is_polling, self._notified = False, {}
+
+    def _poll(self) -> Task:
+        answer: Answer = yield Ask(CIB, Query(request_id="", no_children=True))
+        assert answer.version is not None, "the cib gives workers its version"
+        sessions = self._sessions()
+        for session in sessions:
+            if self._notified.get(session) != answer.version:
+                session.send("event", _notification(answer.version))
+        self._notified = dict.fromkeys(sessions, answer.version)
+
+
+def _notification(version: Version) -> Element:
+    patch = etree.Element("diff", format="2")
+    versions = etree.SubElement(patch, "version")
+    etree.SubElement(versions, "source", counters(version))
+    etree.SubElement(versions, "target", counters(replace(version, num_updates=version.num_updates + 1)))
+    return wrapped(
+        etree.Element("notify", t="cib_notify", subt="cib_diff_notify", cib_rc="0"), "cib_update_result", patch
+    )

@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Runs handlers that need answers from this node's workers.
+
+A handler is a generator. It yields an Ask, and is resumed with the answer, or with the exception Unanswered. Requests
+are resent with the same id when their worker restarts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator
+from typing import Any, TypeAlias, TypeVar
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.machine import Local, Message, Outbox
+from ha.remote.core.proxy.calls import Refused
+
+ATTRD, CIB, CRMD, STONITHD = Local("attrd"), Local("cib"), Local("crmd"), Local("stonithd")
+
+ANSWER_TIMEOUT_MS = 30_000
+"""Longer than the workers' own timeouts, so it ends only the wait for a worker that is down."""
+SLOW_MS = 2_000
+TIMER = "proxy:ask"
+_PREFIX = "proxy-"
+
+
+class Unanswered(Refused):
+    """A worker has not answered in time."""
+
+
+class Ask(Struct, frozen=True):
+    """A request to a worker. Its `request_id` is filled in here."""
+
+    worker: Local
+    request: Message
+    when_slow: Callable[[], None] | None = None
+    """Called if there is no answer after SLOW_MS. The wait goes on."""
+
+
+Result = TypeVar("Result")
+Asking: TypeAlias = Generator[Ask, Any, Result]
+Task: TypeAlias = Generator[Ask, Any, None]
+OnEnd = Callable[[Refused | None], None]
+
+
+class _Waiting(Struct):
+    task: Task
+    on_end: OnEnd
+    ask: Ask
+
+
+class Tasks:
+    """The handlers that wait for a worker."""
+
+    def __init__(self, outbox: Outbox) -> None:
+        self._outbox = outbox
+        self._incarnation = ""
+        self._serial = 0
+        self._linked: set[Local] = set()
+        self._waiting: dict[str, _Waiting] = {}
+
+    def on_started(self, incarnation: str) -> None:
+        self._incarnation = incarnation
+
+    def on_connected(self, worker: Local) -> None:
+        self._linked.add(worker)
+        for waiting in self._waiting.values():
+            if waiting.ask.worker == worker:
+                self._outbox.send(worker, waiting.ask.request)
+
+    def on_lost(self, worker: Local) -> None:
+        self._linked.discard(worker)
+
+    def start(self, task: Task, on_end: OnEnd) -> None:
+        """Run a handler. `on_end` gets its refusal or None, possibly within this call."""
+        self._resume(task, on_end, None)
+
+    def cancel(self, task: Task) -> None:
+        """Forget a handler without calling its `on_end`. What it has already requested still happens."""
+        for request_id in [key for key, waiting in self._waiting.items() if waiting.task is task]:
+            self._take(request_id)
+
+    def on_message(self, sender: Local, message: Message) -> bool:
+        """Resume the handler that waits for this message. Return False if it answers no request of the proxy."""
+        request_id = getattr(message, "request_id", "")
+        if sender not in (ATTRD, CIB, CRMD, STONITHD) or not request_id.startswith(_PREFIX):
+            return False
+        if request_id in self._waiting:
+            waiting = self._take(request_id)
+            self._resume(waiting.task, waiting.on_end, message)
+        return True
+
+    def on_timer(self, timer: str) -> None:
+        request_id = timer.removeprefix(f"{TIMER}/")
+        waiting = self._waiting[request_id]
+        if (when_slow := waiting.ask.when_slow) is not None:
+            waiting.ask = replace(waiting.ask, when_slow=None)
+            self._outbox.arm_in(timer, ANSWER_TIMEOUT_MS - SLOW_MS)
+            when_slow()
+            return
+        del self._waiting[request_id]
+        reason = f"{waiting.ask.worker.module} has not answered within {ANSWER_TIMEOUT_MS // 1000} s"
+        self._resume(waiting.task, waiting.on_end, Unanswered(reason))
+
+    def _take(self, request_id: str) -> _Waiting:
+        self._outbox.disarm(f"{TIMER}/{request_id}")
+        return self._waiting.pop(request_id)
+
+    def _resume(self, task: Task, on_end: OnEnd, answer: Message | Unanswered | None) -> None:
+        try:
+            ask = task.throw(answer) if isinstance(answer, Unanswered) else task.send(answer)
+        except StopIteration:
+            on_end(None)
+        except Refused as refusal:
+            on_end(refusal)
+        else:
+            self._serial += 1
+            request_id = f"{_PREFIX}{self._incarnation}-{self._serial}"
+            ask = replace(ask, request=replace(ask.request, request_id=request_id))
+            self._waiting[request_id] = _Waiting(task, on_end, ask)
+            self._outbox.arm_in(f"{TIMER}/{request_id}", ANSWER_TIMEOUT_MS if ask.when_slow is None else SLOW_MS)
+            if ask.worker in self._linked:
+                self._outbox.send(ask.worker, ask.request)
