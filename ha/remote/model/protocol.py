@@ -41,6 +41,8 @@ _STATUSES: Mapping[int, ExecutionStatus] = {
 }
 """Any other status is an error. That includes those which only a controller may give, such as `not connected`."""
 
+_LONGEST_ID = 256
+"""A resource's id is repeated in each Cancel, so a longer one would multiply the size of a reply."""
 _ATTRIBUTE_NAME = re.compile(r"(?!xml)[A-Za-z_][A-Za-z0-9_.-]*")
 _NUMBER = re.compile(r"-?[0-9]{1,10}")
 _RESULT_HEAD = re.compile(r'<lrmd_notify(?: (?!lrmd_rsc_exit_reason|lrmd_rsc_output)\w{1,40}="[^"<]{0,1024}"){1,40}')
@@ -93,10 +95,8 @@ class Cancel(Struct, frozen=True):
     interval_ms: int
 
 
-class Check(Struct, frozen=True):
-    """Makes the daemon exit unless sbd on its host satisfies this stonith-watchdog-timeout. There is no reply."""
-
-    watchdog_timeout: str
+class ListRecurring(Struct, frozen=True):
+    """Asks for the recurring operations of all resources and clients."""
 
 
 class Forward(Struct, frozen=True):
@@ -105,7 +105,7 @@ class Forward(Struct, frozen=True):
     element: etree._Element
 
 
-Request: TypeAlias = Register | Poke | RegisterResource | UnregisterResource | Exec | Cancel | Check | Forward
+Request: TypeAlias = Register | Poke | RegisterResource | UnregisterResource | Exec | Cancel | ListRecurring | Forward
 
 
 def encode(request: Request, message_id: int) -> bytes:
@@ -134,8 +134,8 @@ def _element_of(request: Request) -> etree._Element:
         case Cancel():
             which = {"rsc_id": request.resource_id, "rsc_action": request.action, "rsc_interval": request.interval_ms}
             return _command("lrmd_rsc_cancel", 0, which)
-        case Check():
-            return _command("lrmd_check", 0, {"watchdog": request.watchdog_timeout})
+        case ListRecurring():
+            return _command("lrmd_get_recurring", 0, {})
         case Forward(element):
             element.set("lrmd_op", "ipc_fwd")
             return element
@@ -157,7 +157,7 @@ def _exec_command(request: Exec) -> etree._Element:
         "timeout": min(request.timeout_ms, INT_MAX),
         "rsc_start_delay": min(request.start_delay_ms, INT_MAX),
     }
-    # A recurring operation that is merged with another client's keeps that client, so it must notify all of them.
+    # A recurring operation that the daemon merges with another client's keeps that client, so it must notify all.
     root = _command(
         "lrmd_rsc_exec", _NOTIFY_ONLY_CHANGES if request.interval_ms else _NOTIFY_ONLY_THIS_CLIENT, arguments
     )
@@ -177,8 +177,12 @@ class Reply(Struct, frozen=True):
     message_id: int
     rc: int
     """A negative errno, 0, or the call id of an Exec."""
+    call_id: int = 0
+    """The number of requests that the daemon has received from all its clients."""
     version: str = ""
     """The daemon's protocol version, in the reply to Register."""
+    recurring: tuple[Cancel, ...] = ()
+    """The reply to ListRecurring, as the requests that would cancel those operations."""
 
 
 class Executed(Struct, frozen=True, kw_only=True):
@@ -227,8 +231,7 @@ def decode(payload: bytes) -> Incoming | None:
         return _salvage_result(text) or Unreadable(printable(refusal.rule)[:200])
     kind, operation = root.get("lrmd_remote_msg_type"), root.get("lrmd_op")
     if kind == "reply":
-        version = printable(root.get("lrmd_protocol_version", "")[:20])
-        return Reply(_number(root, "remote_msg_id"), _number(root, "rc"), version)
+        return _reply(root)
     if kind != "notify":
         raise ProtocolError(f"invalid message <{printable(root.tag[:40])}>: expected a reply or a notification")
     if root.get("lrmd_ipc_op") is not None:
@@ -236,6 +239,17 @@ def decode(payload: bytes) -> Incoming | None:
     if operation == "lrmd_rsc_new_client":
         return NewClient()
     return _executed(root) if operation == "lrmd_rsc_exec" else None
+
+
+def _reply(root: etree._Element) -> Reply:
+    recurring = tuple(
+        Cancel(resource.get("lrmd_rsc_id", ""), each.get("lrmd_rsc_action", ""), _number(each, "rsc_interval"))
+        for resource in root.iterchildren("lrmd_rsc")
+        if len(resource.get("lrmd_rsc_id", "")) <= _LONGEST_ID
+        for each in resource.iterchildren("lrmd_rsc_op")
+    )
+    version = printable(root.get("lrmd_protocol_version", "")[:20])
+    return Reply(_number(root, "remote_msg_id"), _number(root, "rc"), _number(root, "callid", "0"), version, recurring)
 
 
 def _salvage_result(text: str) -> Executed | None:

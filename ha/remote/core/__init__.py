@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The core of connectd. docs/internals/remote-nodes.md has its rules.
+
+connectd     dispatches events, holds the crmd's requests after a restart, and exits when unused
+connection   the connection resource of one remote node: start, monitor, stop and migration
+dialer       connects and registers, with retries
+session      the queues and the history of the resources on a node, while one connection lasts
+calls        sends operations to the daemon, and matches its results to them
+link         one TLS channel, as requests and messages
+proxy        serves Pacemaker's tools on the remote host
+"""
+
+from __future__ import annotations
+
+from ha.machine import Machine
+from ha.remote.core.connectd import Connectd
+
+
+def build(*, node: str) -> Machine:
+    """Return the core of connectd on the cluster node `node`."""
+    return Connectd(node)
