@@ -141,7 +141,7 @@ def _element_of(request: Request) -> etree._Element:
             return element
 
 
-def _command(operation: str, options: int, arguments: Mapping[str, str | int]) -> etree._Element:
+def _command(operation: str, options: int, arguments: Mapping[str, object]) -> etree._Element:
     root = etree.Element("lrmd_command", t="lrmd", lrmd_op=operation, lrmd_callopt=str(options))
     attributes = {f"lrmd_{name}": str(value) for name, value in arguments.items()}
     etree.SubElement(etree.SubElement(root, "lrmd_calldata"), "lrmd_rsc", attributes)
@@ -149,7 +149,7 @@ def _command(operation: str, options: int, arguments: Mapping[str, str | int]) -
 
 
 def _exec_command(request: Exec) -> etree._Element:
-    arguments: dict[str, str | int] = {
+    arguments = {
         "rsc_id": request.resource_id,
         "rsc_action": request.action,
         "rsc_userdata_str": request.user_data,
