@@ -11,7 +11,9 @@ import sys
 from pathlib import Path
 
 HERE = Path(__file__).parent
-NEED_THE_LAB = {"at_rest", "burst", "failover", "false_alarms", "headline", "held_up", "lab_stack", "service_gaps"}
+NEED_THE_LAB = {
+    "at_rest", "burst", "failover", "false_alarms", "headline", "held_up", "lab_stack", "remote_nodes", "service_gaps",
+}  # fmt: skip
 LIBRARIES = {"corosync_stack", "loaded_clusters", "peer_supervisors"}
 
 

@@ -73,6 +73,16 @@ def prepare() -> bool:
     return True
 
 
+def add_fence_device(lab: Any) -> None:
+    """Configure the device `power`, which fences every host of the lab."""
+    device = (
+        '<resources><primitive id="power" class="stonith" type="fence_lab">'
+        '<instance_attributes id="power-p"><nvpair id="power-h" name="pcmk_host_list" '
+        f'value="{" ".join(lab.all_hosts)}"/></instance_attributes></primitive></resources>'
+    )
+    lab.on()[0].run(["cibadmin", "--modify", "--allow-create", "--scope", "resources", "--xml-text", device])
+
+
 class Ours(stacks.Pacemaker):
     """Our cluster, driven with the same commands as the lab's Pacemaker stack.
 
@@ -129,14 +139,7 @@ class Ours(stacks.Pacemaker):
     def configure(self) -> None:
         super().configure()
         if self.fencing:
-            hosts = " ".join(self.lab.all_hosts)
-            device = (
-                '<resources><primitive id="power" class="stonith" type="fence_lab">'
-                '<instance_attributes id="power-p"><nvpair id="power-h" name="pcmk_host_list" '
-                f'value="{hosts}"/></instance_attributes></primitive></resources>'
-            )
-            options = ["--modify", "--allow-create", "--scope", "resources", "--xml-text", device]
-            self.lab.on()[0].run(["cibadmin", *options])
+            add_fence_device(self.lab)
 
     def marks(self, since: float, hosts: Any = None) -> dict[str, float]:
         """Return when each recovery phase was first reached on any host after `since`, in monotonic seconds.

@@ -50,5 +50,5 @@ def test_a_section_from_another_machine_names_it():
 
 def test_the_page_names_every_benchmark_that_it_does_not_run_in_full():
     listed = {name for each in OTHER_BENCHMARKS.values() for name in each}
-    assert set(names()) - listed == {"at_rest", "burst", "headline", "lab_stack", "service_gaps"}
+    assert set(names()) - listed == {"at_rest", "burst", "headline", "lab_stack", "remote_nodes", "service_gaps"}
     assert listed <= set(names())
