@@ -32,6 +32,7 @@ QUICK_REAL = (
     "real/manual/test_examples.py::test_the_examples_of_a_page_print_what_it_shows[README.md]",
     "real/membership/test_ccm_attrd.py",
     "real/membership/test_ccm_tie_breaker.py",
+    "real/remote/test_channels.py",
     "real/resources/test_lrm_agents.py",
     "real/resources/test_lrmd_crash.py",
     "real/supervision/test_mutual_supervision.py",

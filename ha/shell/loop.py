@@ -11,6 +11,7 @@ import contextlib
 import os
 import select
 import time
+import weakref
 from collections import deque
 from collections.abc import Callable
 from functools import partial
@@ -140,6 +141,14 @@ class Loop:
 
     def flush_log(self) -> None:
         self._journal.flush()
+
+    def close(self) -> None:
+        """Release the loop in a process that goes on. The pipe stays until the last I/O thread can no longer use it."""
+        self.threads.close()
+        self._epoll.close()
+        self._journal.close()
+        for descriptor in (self._wake_read, self.wake_fd):
+            weakref.finalize(self, os.close, descriptor).atexit = False
 
     def _woken(self) -> None:
         try:

@@ -10,4 +10,5 @@ measure       one experiment per call, one JSON line per sample
 shell         an interactive lab
 cibbench      CIB reads and writes per second, run on a host of a Pacemaker cluster
 agents/probe  a resource that records the time of each start and stop
+agents/replica  the same for a promotable resource
 """

@@ -35,6 +35,7 @@ PAGE = os.sysconf("SC_PAGE_SIZE")
 CPUACCT = Path("/sys/fs/cgroup/cpuacct")
 FREEZER = Path("/sys/fs/cgroup/freezer")
 REMOTE_NUMBERS_FROM = 100
+AGENTS = ("usr/lib/ocf/resource.d/lab/probe", "usr/lib/ocf/resource.d/lab/replica", "etc/ha.d/resource.d/probe")
 SEARCH_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 # Runs as pid 1 of the host: $1 its directory, $2 its name, $3 the shared
@@ -456,10 +457,10 @@ class Lab:
     # -- agents --------------------------------------------------------------
 
     def _install_agents(self):
-        """Put agents/probe on every host's disk, for OCF and for resource.d."""
+        """Put the agents on every host's disk, for OCF and for resource.d."""
         hosts_file = "127.0.0.1 localhost\n" + "".join(f"{h.address} {h.name}\n" for h in self.all_hosts.values())
         for h in self.all_hosts.values():
-            for target in ("usr/lib/ocf/resource.d/lab/probe", "etc/ha.d/resource.d/probe"):
+            for target in AGENTS:
                 path = h.disk / target
                 made = []
                 parent = path.parent
@@ -468,7 +469,7 @@ class Lab:
                     parent = parent.parent
                 for d in reversed(made):
                     d.mkdir(mode=0o755)
-                shutil.copy(HERE / "agents" / "probe", path)
+                shutil.copy(HERE / "agents" / path.name, path)
                 path.chmod(0o755)
             (h.disk / "etc").mkdir(exist_ok=True)
             (h.disk / "etc/hosts").write_text(hosts_file)

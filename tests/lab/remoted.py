@@ -118,8 +118,8 @@ def start_all(lab: Lab) -> None:
         wait_listening(host)
 
 
-def connection_xml(host: Host, monitor: str = "10s", **parameters: str) -> str:
-    """Return the primitive that makes the host a remote node."""
+def connection_xml(host: Host, monitor: str = "10s", timeout: str = "30s", **parameters: str) -> str:
+    """Return the primitive that makes the host a remote node. `timeout` applies to its start and monitor."""
     pairs = "".join(
         f'<nvpair id="{host.name}-{name}" name="{name}" value="{value}"/>'
         for name, value in {"server": host.address, **parameters}.items()
@@ -127,6 +127,7 @@ def connection_xml(host: Host, monitor: str = "10s", **parameters: str) -> str:
     return (
         f'<primitive id="{host.name}" class="ocf" provider="pacemaker" type="remote">'
         f'<instance_attributes id="{host.name}-parameters">{pairs}</instance_attributes><operations>'
-        f'<op id="{host.name}-monitor" name="monitor" interval="{monitor}" timeout="{monitor}"/>'
+        f'<op id="{host.name}-monitor" name="monitor" interval="{monitor}" timeout="{timeout}"/>'
+        f'<op id="{host.name}-start" name="start" interval="0" timeout="{timeout}"/>'
         "</operations></primitive>"
     )

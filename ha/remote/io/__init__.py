@@ -6,6 +6,7 @@ opening   the steps of an Open: TCP to each address in turn, then the handshake
 stream    an established channel: reading, and the queue of unsent records
 gnutls    the binding to GnuTLS. Python's `ssl` has no pre-shared keys before 3.13, and OpenSSL's end at 512 bytes
 key       the key file
+trial     one blocking attempt to connect, for commands
 """
 
 from ha.remote.io.adapter import ChannelAdapter

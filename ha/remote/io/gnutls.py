@@ -40,6 +40,7 @@ _SIGNATURES: dict[str, tuple[Any, ...]] = {
     "transport_set_int2": (None, c_void_p, c_int, c_int),
     "handshake_set_timeout": (None, c_void_p, c_uint),
     "handshake": (c_int, c_void_p),
+    "handshake_get_last_in": (c_int, c_void_p),
     "auth_get_type": (c_int, c_void_p),
     "record_get_direction": (c_int, c_void_p),
     "record_recv": (c_ssize_t, c_void_p, c_void_p, c_size_t),
@@ -121,6 +122,11 @@ class Session:
         if self._library.gnutls_auth_get_type(self._session) != CREDENTIALS_PSK:
             raise TlsError("the peer did not use the pre-shared key", E_INSUFFICIENT_CREDENTIALS)
         return True
+
+    @property
+    def peer_uses_tls(self) -> bool:
+        """True if a valid handshake message has arrived."""
+        return bool(self._library.gnutls_handshake_get_last_in(self._session) > 0)
 
     @property
     def wants_to_write(self) -> bool:

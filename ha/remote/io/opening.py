@@ -135,7 +135,7 @@ class Opening:
         try:
             is_complete = session.handshake()
         except TlsError as error:
-            self.fail(self._handshake_failure(error))
+            self.fail(self._handshake_failure(session, error))
             return
         acknowledge_now(connection)
         if is_complete:
@@ -145,9 +145,9 @@ class Opening:
         else:
             self._loop.watch(connection.fileno(), self._continue_handshake)
 
-    def _handshake_failure(self, error: TlsError) -> Failed:
-        if error.is_garbage:
+    def _handshake_failure(self, session: Session, error: TlsError) -> Failed:
+        if error.is_garbage and not session.peer_uses_tls:
             return Failed("handshake", f"{self._peer} does not answer with TLS: probably another service has this port")
-        detail = "" if error.is_disconnect else f" ({error})"
+        detail = "" if error.is_disconnect or error.is_garbage else f" ({error})"
         cause = "probably the key (authkey) differs between the hosts"
         return Failed("handshake", f"TLS handshake with {self._peer} failed: {cause}{detail}")

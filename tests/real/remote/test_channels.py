@@ -18,6 +18,7 @@ from ha.remote.io import ChannelAdapter, gnutls
 from ha.remote.io.key import MAX_KEY_BYTES, key_path
 from ha.remote.io.opening import Opening
 from ha.remote.io.stream import Stream
+from ha.remote.io.trial import try_connection
 from ha.remote.model.channel import (
     MAX_READ_BYTES,
     MAX_UNSENT_BYTES,
@@ -299,6 +300,13 @@ def test_pacemakers_variables(driver, tmp_path, monkeypatch):
         assert driver.open(port, 2).cause == "handshake"
     monkeypatch.setenv("PCMK_tls_priorities", "FASTEST")
     assert_failed(driver.open(closed_port(), 3), "library", "invalid TLS priorities 'FASTEST'")
+
+
+def test_a_trial_connection(root):
+    with serving(echo()) as port:
+        assert try_connection(root, "localhost", port, 20_000) is None
+    with serving(echo(b"another")) as port:
+        assert_failed(try_connection(root, "127.0.0.1", port, 20_000), "handshake", "the key (authkey) differs")
 
 
 def test_a_missing_library(root):

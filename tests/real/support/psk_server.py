@@ -70,7 +70,7 @@ class Driver:
 
     def close(self):
         self.adapter.close()
-        self.loop.threads.close()
+        self.loop.close()
 
 
 @contextlib.contextmanager

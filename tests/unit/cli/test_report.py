@@ -20,6 +20,7 @@ from ha.cli.report.evidence import collect
 from ha.cli.report.masking import MASK, mask_cib, mask_text, masked_ha_cf, masked_keys, secrets_of
 from ha.client.source.report_archive import ArchiveError, Evidence, read_archive, write_archive
 from ha.pe.io.saved_inputs import folder_of
+from ha.remote.io.key import key_path
 from ha.root import Root
 from ha.runner import secrets
 
@@ -80,6 +81,13 @@ def test_no_secret_is_in_a_report(root: Root, short_path: Path) -> None:
     for file in manifest["nodes"]["n1"]["files"]:
         assert hashlib.sha256(files["n1/" + file["name"]]).hexdigest() == file["sha256"]
     assert any("cib.xml: the cluster is not running" in remark for remark in manifest["nodes"]["n1"]["remarks"])
+
+
+def test_the_key_of_remote_nodes_is_not_collected(root: Root) -> None:
+    key_path(root).parent.mkdir()
+    key_path(root).write_bytes(b"the key of the remote nodes")
+    files = collect(root, 0).files
+    assert files and not [name for name, data in files.items() if b"the key of the remote nodes" in data]
 
 
 def test_nothing_is_overwritten(root: Root, short_path: Path) -> None:
