@@ -65,9 +65,6 @@ class Journal:
         self._dropped = 0
         self.flush()
 
-    def close(self) -> None:
-        self._socket.close()
-
     def flush(self) -> None:
         """Send queued records until the socket is full. The worker's loop calls this on every iteration."""
         while self._held:

@@ -40,14 +40,14 @@ def node(tmp_path):
 
 
 def request_start(node):
-    with Connection(node.root, "rmd", "test") as link:
+    with Connection.open(node.root, "rmd", program="test") as link:
         link.send(StartWorker(worker="late"))
         link.ask(GetWorkers(), 10_000)
 
 
 def test_the_worker_is_loaded_at_the_first_request_and_then_stays_in_memory(node, tmp_path):
     def is_loaded():
-        return str(node.rmd_pid()) in (tmp_path / "late.py.loaded").read_text().split()
+        return str(node.rmd_pid) in (tmp_path / "late.py.loaded").read_text().split()
 
     assert "Starts on demand" in node.supervisorctl("status", "late")
     assert not is_loaded() and not node.root.socket("late").exists()
