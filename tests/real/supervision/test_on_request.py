@@ -35,6 +35,7 @@ STANZA = {"command": "late:main", "autostart": "false", "exitcodes": "0", "envir
 def node(tmp_path):
     shutil.copytree(REPOSITORY / "ha", tmp_path / "ha")
     (tmp_path / "late.py").write_text(WORKER)
+    (tmp_path / "late.py.loaded").touch()
     with Node({"late": STANZA}, environment={"PYTHONPATH": str(tmp_path), "PYTHONSAFEPATH": "1"}).start() as node:
         yield node
 
@@ -68,6 +69,8 @@ def test_after_an_upgrade_the_first_request_needs_a_reload(node, tmp_path):
     request_start(node)
     assert node.state("late") == "FATAL"
     wait_for(lambda: "the installed code has changed; run: rmd --reload" in node.log(), "rmd logs the remedy")
+    apphbd = node.pid("apphbd")
     assert node.run("--reload").returncode == 0
+    node.await_replacement("apphbd", apphbd)
     request_start(node)
     wait_for(lambda: node.state("late") == "RUNNING", "the worker runs")
