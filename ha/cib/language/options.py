@@ -92,6 +92,8 @@ _TABLE = (
            "how utilization affects placement"),
     Option("shutdown-lock", "false", "boolean", _flag, "resources wait for their node's return from a clean shutdown"),
     Option("shutdown-lock-limit", "0", "duration", _time, "how long shutdown-lock holds, 0 for no limit"),
+    Option("enforce-ticket-expiry", "false", "boolean", _flag,
+           "a ticket counts as lost from the time in its expires attribute, even if booth has not revoked it"),
     Option("pe-input-series-max", "400", "count", _number,
            "scheduler inputs kept for crm_simulate, 0 for none, -1 for as many as fit"),
 )  # fmt: skip

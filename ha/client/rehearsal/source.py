@@ -83,6 +83,7 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
     etree.strip_attributes(
         edited.status, *commitments.ATTRIBUTES
     )  # an idle cluster's commitments match its configuration
+    etree.strip_attributes(edited.status, "expires")  # booth keeps renewing the tickets
     _complete_history(edited.status)
     nodes = _cluster_nodes(edited.root)
     if not nodes:

@@ -10,6 +10,7 @@ from ha.client.status.corosync import Corosync, membership_problems
 from ha.client.status.model import Status
 from ha.client.status.nodes import node_problems, node_statuses
 from ha.client.status.resources import resource_problems, resource_statuses
+from ha.client.status.tickets import ticket_problems
 from ha.pe.model.cluster import Cluster
 from ha.stonith.msg import FenceEvent
 
@@ -26,6 +27,7 @@ def status_of(
     problems = (
         *(membership_problems(corosync) if corosync else ()),
         *cluster_problems(cluster, corosync),
+        *ticket_problems(cluster),
         *node_problems(cluster, fences or {}, skip=awaited_peer(cluster)),
         *resource_problems(cluster, resources),
     )

@@ -23,6 +23,7 @@ TARGET_SCHEMA = "pacemaker-3.9"
 OUR_OPTIONS = {
     "takeover-grace": "without fencing, Pacemaker recovers at once and risks split brain: configure fencing",
     "fencing-mass-limit": "Pacemaker does not limit how many nodes it fences at once",
+    "enforce-ticket-expiry": "Pacemaker keeps an expired ticket, so a dead boothd can cause split brain between sites",
     "fencing-mass-hold": "",
     "fencing-drill-interval": "",
     "fencing-disarmed-until": "Pacemaker cannot suspend fencing: finish the maintenance before you move",

@@ -271,7 +271,9 @@ def _of_term(judged: Judgement, part: Resource, node: Node, rule: str) -> Iterat
     ]:
         ticket = tickets[0]
         remedy = f"make sure that no other site has it, then: crm_ticket --ticket {ticket} --grant --force"
-        if judged.cluster.tickets[ticket].granted:
+        if judged.cluster.tickets[ticket].has_lapsed:
+            yield Cause(f"ticket {ticket} has expired", "check that boothd runs at this site: booth status")
+        elif judged.cluster.tickets[ticket].granted:
             yield Cause(f"ticket {ticket} is in standby", f"crm_ticket --ticket {ticket} --activate")
         else:
             yield Cause(f"ticket {ticket} is not granted to this site", remedy)

@@ -234,9 +234,14 @@ class Candidates:
                 edited = EditedCib(etree.tostring(root))
                 edited.set_ticket(id, "granted", True)
                 edited.set_ticket(id, "standby", False)
+                for state in edited.status.iterfind("tickets/ticket_state"):
+                    if state.get("id") == id:
+                        etree.strip_attributes(state, "expires")
                 root[:] = list(edited.root)
 
-            yield Change(f"grant ticket {id} to this site", f"crm_ticket --ticket {quote(id)} --grant --force", grant)
+            no_expiry = " --delete-attr expires" if "expires" in ticket.state else ""
+            command = f"crm_ticket --ticket {quote(id)} --grant --force{no_expiry}"
+            yield Change(f"grant ticket {id} to this site", command, grant)
 
     # Scores ----------------------------------------------------------------------------------------------------
 

@@ -58,6 +58,11 @@ def _read_ticket(cluster: Cluster, element: Element) -> None:
     last = integer(ticket.state.get("last-granted"))
     if last is not None:
         ticket.last_granted = last
+    ticket.expires = integer(ticket.state.get("expires")) if ticket.granted else None
+    if ticket.expires is not None and cluster.flag("enforce-ticket-expiry"):
+        ticket.has_lapsed = ticket.expires <= cluster.now
+        ticket.granted = not ticket.has_lapsed
+        cluster.recheck_at(ticket.expires)
 
 
 # Node states -------------------------------------------------------------------------------------------------------

@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Problems of tickets that booth has neither renewed nor revoked."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.cib.language.dates import moment_text
+from ha.client.status.model import Problem, error
+from ha.pe.model.cluster import Cluster
+
+CHECK_BOOTHD = "check that boothd runs at this site: booth status"
+
+
+def ticket_problems(cluster: Cluster) -> Iterator[Problem]:
+    """Yield an error for each ticket that is still granted in the CIB after its expiry.
+
+    An expiry that had passed before the grant belongs to a manual ticket. It matters only if it is enforced.
+    """
+    for name, ticket in sorted(cluster.tickets.items()):
+        if ticket.expires is None or ticket.expires > cluster.now:
+            continue
+        expired = f"ticket {name} expired at {moment_text(max(ticket.expires, 0))}"
+        if ticket.has_lapsed:
+            yield error(f"{expired}, so it counts as lost", CHECK_BOOTHD)
+        elif ticket.expires > ticket.last_granted:
+            yield error(
+                f"{expired} but is still granted, so its resources may run at another site too",
+                f"{CHECK_BOOTHD}; to prevent this: ha option set enforce-ticket-expiry=true",
+            )
