@@ -6,7 +6,7 @@ The simulated world, from the bottom up:
   agenda, environment    virtual time, random numbers, the trace
   clock, disk, agents    the parts of one machine, which `host` puts together
   process, links, programs, process_table    workers and clients; `process` replaces `ha.shell`
-  workers, supervision, watchdog, node       the software of a node, its supervisors, its power
+  computer, workers, supervision, watchdog, node    a machine's power, a node's software and its supervisors
   network, power, register                   media, fence devices, the tie-breaker
   world                  all of these, and the hooks for checkers
 
@@ -14,6 +14,7 @@ What runs in it:
 
   stack, adapters        the production cores, and fakes of their I/O adapters
   rings                  a simulated corosync, below the production cores of `ha.corosync`
+  remote                 remote hosts and guests with a simulated pacemaker-remoted, and their swarm runs
   guarantees             checkers of the guarantees; `corosync_guarantees` adds those for corosync
   constraints            checkers of ordering and colocation constraints
 
@@ -27,7 +28,7 @@ What drives it:
 
 Rules:
 
-* Nothing here makes decisions for the cluster, except `rings`, which decides what corosync does.
+* Nothing here makes decisions for the cluster, except `rings` and `remote`, for corosync and pacemaker-remoted.
 * There are no real clocks, threads or sockets, and all random numbers come from `Environment.chance`.
 * Each fake states which real component it replaces, and what it omits.
 """

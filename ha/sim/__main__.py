@@ -18,10 +18,11 @@ from functools import partial
 from pathlib import Path
 
 from ha.recording import RecordingError, read
+from ha.sim.remote.swarm import swarm_for
 from ha.sim.replay import replay
 from ha.sim.scenario import Scenario, ScenarioError, printed
 from ha.sim.stack import CLUSTER_LAYERS, build_recorded, make_world, make_world_on, swarm_configuration
-from ha.sim.swarm import Result, Swarm
+from ha.sim.swarm import Result
 
 EXIT_OK = 0
 EXIT_BROKEN = 1
@@ -38,7 +39,7 @@ def run_seed(seed: int, layer: str = CLUSTER_LAYERS[0]) -> Result:
     gc.freeze()
     gc.disable()
     try:
-        return Swarm(seed, make_world, swarm_configuration, layer).run()
+        return swarm_for(seed)(seed, make_world, swarm_configuration, layer).run()
     finally:
         gc.enable()
         gc.collect()

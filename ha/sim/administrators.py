@@ -55,11 +55,14 @@ def _set_meta(context: FaultContext, resource_id: str, name: str, value: str) ->
 
 def _for_a_while(context: FaultContext, name: str, value: str) -> None:
     if context.resources:
-        resource_id = context.chance.choice(context.resources)
-        _set_meta(context, resource_id, name, value)
-        if name == "is-managed":
-            context.unmanaged.add(resource_id)
-        context.later(500, 15_000, lambda: _set_meta(context, resource_id, name, USUAL[name]))
+        set_meta_for_a_while(context, context.chance.choice(context.resources), name, value)
+
+
+def set_meta_for_a_while(context: FaultContext, resource_id: str, name: str, value: str) -> None:
+    _set_meta(context, resource_id, name, value)
+    if name == "is-managed":
+        context.unmanaged.add(resource_id)
+    context.later(500, 15_000, lambda: _set_meta(context, resource_id, name, USUAL[name]))
 
 
 def unmanage_resource(context: FaultContext) -> None:
@@ -95,11 +98,14 @@ def add_resource(context: FaultContext) -> None:
     context.later(1_000, 15_000, lambda: _write(context, "delete", f"//primitive[@id='{EXTRA}']"))
 
 
-def clean_up(context: FaultContext) -> None:
-    """Run `crm_resource --cleanup`, or `--refresh`, which erases the history and probes again."""
+def clean_up(context: FaultContext, candidates: tuple[str, ...] = ()) -> None:
+    """Run `crm_resource --cleanup`, or `--refresh`, which erases the history and probes again.
+
+    It applies to one of the candidates. By default these are each resource, and all at once.
+    """
     process = context.node().processes.get("crmd")
     if process is not None:
-        resource_id = context.chance.choice(("", *context.resources))
+        resource_id = context.chance.choice(candidates or ("", *context.resources))
         only_failed = context.chance.random() < 0.5
         context.cluster.world.log(process.host.name, "operator", f"clean up {resource_id}, only failed: {only_failed}")
         request = Cleanup(request_id=context.cluster.request_id(), resource_id=resource_id, only_failed=only_failed)
@@ -133,9 +139,13 @@ def fail_during_migration(context: FaultContext) -> None:
 
 def fence_by_hand(context: FaultContext) -> None:
     """Run `stonith_admin --reboot` against a random node, which may be healthy."""
+    fence_host(context, lambda: context.node().name)
+
+
+def fence_host(context: FaultContext, pick_target: Callable[[], str]) -> None:
     process = context.node().processes.get("stonithd")
     if process is not None:
-        target = context.node().name
+        target = pick_target()
         context.cluster.world.log(process.host.name, "operator", f"fence {target}")
         request = FenceNode(
             request_id=context.cluster.request_id(), target=target, action="reboot", timeout_ms=HAND_TIMEOUT_MS

@@ -14,7 +14,7 @@ Source of the exit codes: OCF resource agent API 1.1.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Literal, Protocol
 
 from msgspec import Struct
@@ -47,6 +47,18 @@ class AgentCall(Struct, frozen=True):
     target: str = ""
     """For a migrate_to, the destination node."""
     promoted_max: int = 1
+
+
+def call_of(resource_id: str, operation: str, interval_ms: int, timeout_ms: int, meta: Mapping[str, str]) -> AgentCall:
+    """Return the call for an operation with these meta attributes.
+
+    An instance of an anonymous clone is recognised by having the clone's meta attributes, but no instance number.
+    """
+    clone = "clone" in meta or "CRM_meta_clone" in meta
+    return AgentCall(
+        resource_id, operation, interval_ms, timeout_ms, unique=not clone or ":" in resource_id,
+        target=meta.get("migrate_target", ""), promoted_max=int(meta.get("promoted_max", "1")),
+    )  # fmt: skip
 
 
 class AgentOutcome(Struct, frozen=True):
@@ -89,6 +101,9 @@ class AgentHooks(Protocol):
     def agent_begins(self, node: str, call: AgentCall) -> None: ...
     def agent_ended(self, node: str, call: AgentCall, outcome: AgentOutcome) -> None: ...
 
+    def resource_changed(self, resource_id: str) -> None:
+        """Report that the resource has crashed, or has arrived at the target of its migration."""
+
     def running_agents(self, node: str) -> Agents | None:
         """Return the agents of this node, or None if it is unknown, off or paused."""
 
@@ -124,6 +139,7 @@ class Agents:
         """Make the service crash. The next monitor will detect that."""
         self.states[resource_id] = "stopped"
         self._log(resource_id, "dies by itself")
+        self._hooks.resource_changed(resource_id)
 
     def run(self, call: AgentCall, finish: Finish) -> int:
         """Start an agent call, and return its serial for `kill`. `finish` is called once, unless the power fails."""
@@ -178,6 +194,7 @@ class Agents:
             self.states.pop(call.resource_id)
             target.states[call.resource_id] = "started"
             self._log(call.resource_id, f"goes to {call.target}")
+            self._hooks.resource_changed(call.resource_id)
 
     def kill(self, serial: int) -> None:
         """Kill an agent without a result. The resource keeps its state, and "starting" counts as possibly active."""

@@ -16,6 +16,7 @@ from ha.cib.msg import Answer, Query, Write, Written
 from ha.crm.msg import AddNode, Cleanup, Done, GetState, RemoveNode, State
 from ha.machine import Message
 from ha.sim.agents import Misbehaviour
+from ha.sim.computer import Computer
 from ha.sim.configuration import node_ids
 from ha.sim.host import Slowness
 from ha.sim.node import Node
@@ -61,6 +62,10 @@ class Cluster:
             raise OperatorError(f"there is no node {name}; there are {', '.join(self.world.nodes)}")
         return self.world.nodes[name]
 
+    def computer(self, name: str) -> Computer:
+        """Return the cluster node or remote host of this name."""
+        return self.world.computers.get(name) or self.node(name)
+
     def process(self, node: str, worker: str) -> Process:
         process = self.node(node).processes.get(worker)
         if process is None:
@@ -74,8 +79,8 @@ class Cluster:
 
     def start(self, names: Iterable[str], *, starts_workers: bool = True) -> None:
         for name in names:
-            self.node(name).is_held_off = False
-            self.node(name).power_on(starts_workers=starts_workers)
+            self.computer(name).is_held_off = False
+            self.computer(name).power_on(starts_workers=starts_workers)
 
     def start_workers(self, name: str) -> None:
         """Start the cluster software on a machine that is on, like `systemctl start`."""
@@ -87,8 +92,8 @@ class Cluster:
 
     def power_off(self, name: str) -> None:
         """Cut the node's power, and keep it off until `start`."""
-        self.node(name).is_held_off = True
-        self.node(name).power_off("by the operator")
+        self.computer(name).is_held_off = True
+        self.computer(name).power_off("by the operator")
 
     def kill(self, node: str, worker: str) -> None:
         self.world.log(node, "operator", f"kill {worker}")
@@ -127,7 +132,7 @@ class Cluster:
         self.node(node).host.slow_workers[worker] = slowness
 
     def cut(self, one: str, other: str, *, both_ways: bool = True, medium: str = "") -> None:
-        self.node(one), self.node(other)
+        self.computer(one), self.computer(other)
         arrow = "<->" if both_ways else "->"
         self.world.log("network", "operator", f"cut {one} {arrow} {other}{' on ' + medium if medium else ''}")
         self.world.network.cut(one, other, medium)
@@ -287,7 +292,7 @@ class Cluster:
     def places(self) -> dict[str, list[str]]:
         """Return the nodes on which each resource may be active, according to the agents rather than the CIB."""
         places: dict[str, list[str]] = {}
-        for node in self.powered():
+        for node in self.world.computers.values():
             for resource_id in node.agents.states:
                 if node.agents.may_be_active(resource_id):
                     places.setdefault(resource_id, []).append(node.name)

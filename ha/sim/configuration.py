@@ -12,6 +12,7 @@
     order p c web first-action=promote then-action=start
     rsc_defaults resource-stickiness=100
     node n2 standby=on
+    node r1:remote standby=on
 
 Source: crmsh's reference of `crm configure`. Only these forms are supported; a scenario can give anything else as XML.
 """
@@ -196,8 +197,10 @@ def _defaults(configuration: etree._Element, words: list[str]) -> None:
 
 
 def _node(configuration: etree._Element, words: list[str]) -> None:
-    name, *attributes = words
+    (name, _, kind), attributes = words[0].partition(":"), words[1:]
     node = etree.SubElement(_section(configuration, "nodes"), "node", id=name, uname=name)
+    if kind:
+        node.set("type", kind)
     _nvpairs(node, "instance_attributes", f"nodes-{name}", attributes)
 
 

@@ -11,8 +11,8 @@ from __future__ import annotations
 from abc import abstractmethod
 
 from ha.sim.agents import AgentCall, AgentOutcome, Agents
+from ha.sim.computer import Computer
 from ha.sim.faults import FaultContext
-from ha.sim.node import Node
 from ha.sim.plan import REPLICA, Plan
 from ha.sim.targeted_faults import ON_THE_PROMOTED
 from ha.sim.world import Violation, Watcher
@@ -35,11 +35,11 @@ class Constraint(Watcher):
         self._unmanaged = context.unmanaged
         self._may_be_blocked = False
 
-    def agent_begins(self, node: Node, call: AgentCall) -> None:
+    def agent_begins(self, node: Computer, call: AgentCall) -> None:
         if not (self._unmanaged or self._may_be_blocked) and (wrong := self.violation(node.agents, call)):
             raise Violation("order", f"{call.operation} of {call.resource_id} on {node.name} {wrong}")
 
-    def agent_ended(self, node: Node, call: AgentCall, outcome: AgentOutcome) -> None:
+    def agent_ended(self, node: Computer, call: AgentCall, outcome: AgentOutcome) -> None:
         self._may_be_blocked |= call.operation == "stop" and outcome.rc != 0
 
     @abstractmethod

@@ -21,7 +21,7 @@ from ha.lrm.msg import RunOperation
 from ha.machine import Connected, Effect, Event, Everyone, Execute, Local, Received, Remote, Send, Started
 from ha.rmd.msg import LeftCluster
 from ha.sim.agents import AgentCall
-from ha.sim.node import Node
+from ha.sim.computer import Computer
 from ha.sim.process import Process
 from ha.sim.world import Violation, Watcher, World
 
@@ -37,7 +37,7 @@ class SingleInstance(Watcher):
         self.world = world
         self.armed = True
 
-    def agent_begins(self, node: Node, call: AgentCall) -> None:
+    def agent_begins(self, node: Computer, call: AgentCall) -> None:
         if not self.armed:
             return
         if call.operation == "promote":
@@ -45,16 +45,16 @@ class SingleInstance(Watcher):
         elif call.operation == "start" and call.unique:
             self._check_start(node, call)
 
-    def _check_promotion(self, node: Node, call: AgentCall) -> None:
-        nodes = self.world.nodes.values()
+    def _check_promotion(self, node: Computer, call: AgentCall) -> None:
+        nodes = self.world.computers.values()
         others = [other.name for other in nodes if other is not node and other.agents.may_be_promoted(call.resource_id)]
         if len(others) >= call.promoted_max:
             raise Violation(
                 "single instance", f"{call.resource_id} is promoted on {node.name} while it is so on {others[0]}"
             )
 
-    def _check_start(self, node: Node, call: AgentCall) -> None:
-        for other in self.world.nodes.values():
+    def _check_start(self, node: Computer, call: AgentCall) -> None:
+        for other in self.world.computers.values():
             if other is not node and other.agents.may_be_active(call.resource_id):
                 state = other.agents.state(call.resource_id)
                 raise Violation(
@@ -244,7 +244,7 @@ class NoRestarts(Watcher):
     def __init__(self, armed: bool = False) -> None:
         self.armed = armed
 
-    def agent_begins(self, node: Node, call: AgentCall) -> None:
+    def agent_begins(self, node: Computer, call: AgentCall) -> None:
         if self.armed and call.operation in ("start", "stop", "promote", "demote"):
             raise Violation(
                 "worker recovery", f"{call.operation} of {call.resource_id} on {node.name} after faults of workers only"

@@ -25,6 +25,7 @@ from ha.sim.faults import (
     break_agent,
     break_stop,
 )
+from ha.sim.remote import faults as remote_faults
 
 MAX_NODES = 5
 FAST_SHARE = 0.15
@@ -91,6 +92,9 @@ UNCONFIRMED_SEEDS = 12_000_000
 
 BLOCKING_SEEDS = 13_000_000
 """From this seed on, a resource with on-fail=block fails just as the long partition isolates its node."""
+
+REMOTE_SEEDS = 14_000_000
+"""From this seed on, there are remote nodes, and sometimes a guest node (`ha.sim.remote.swarm`)."""
 
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
@@ -170,8 +174,20 @@ class Plan(Struct, frozen=True):
     qdevice: bool = False
     """On corosync: the cluster has a quorum device."""
 
+    remotes: int = 0
+    """The number of remote nodes, not counting the guest."""
+
+    reconnects: bool = False
+    """Their connection resources have a reconnect_interval."""
+
+    has_guest: bool = False
+
+    migrates_guest: bool = False
+
     @property
     def injectors(self) -> tuple[FaultInjector, ...]:
+        if self.remotes:
+            return self._with_remote_nodes() + self._of_corosync()
         more = RESTARTS * 3 * self.restarts + self._with_closed_ports() * self.ucast
         return self._of_its_kind() + more + self._of_corosync()
 
@@ -185,6 +201,13 @@ class Plan(Struct, frozen=True):
         if self.layer == "heartbeat" or self.profile == "workers":
             return ()
         return corosync_faults.DAEMONS * 2 + (corosync_faults.QDEVICE + TIE_BREAKERS["register"]) * self.qdevice
+
+    def _with_remote_nodes(self) -> tuple[FaultInjector, ...]:
+        if self.profile == "workers":
+            return remote_faults.UNNOTICED
+        if self.fencing:
+            return EVERYTHING + remote_faults.EVERYTHING * 2
+        return HARMLESS + remote_faults.HARMLESS * 2
 
     def _with_closed_ports(self) -> tuple[FaultInjector, ...]:
         if self.profile == "workers":
@@ -238,6 +261,8 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= REMOTE_SEEDS:
+        return _with_remote_nodes(chance)
     if seed >= BLOCKING_SEEDS:
         return _with_blocking_failure(chance)
     if seed >= UNCONFIRMED_SEEDS:
@@ -282,6 +307,24 @@ def _drawn(seed: int) -> Plan:
         older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
         tie_breaker=chance.choice(TIE_BREAKER_CHOICES) if nodes % 2 == 0 and seed % 7 in TIE_BREAKER_SEEDS else "",
         detector="adaptive" if seed % 11 in ADAPTIVE_SEEDS else "fixed",
+    )
+
+
+def _with_remote_nodes(chance: Random) -> Plan:
+    nodes = chance.choice((2, 3, 3, 3))
+    profile = "workers" if chance.random() < 0.25 else "all"
+    return Plan(
+        nodes=nodes,
+        fencing=chance.random() < 0.8,
+        profile=profile,
+        faults=chance.randrange(MIN_FAULTS, MAX_FAULTS + 1),
+        drift_ppm=(0,) * nodes,
+        promotions=chance.random() < 0.4,
+        chained=chance.random() < 0.3,
+        remotes=chance.choice((1, 1, 2)),
+        reconnects=chance.random() < 0.3,
+        has_guest=chance.random() < 0.4,
+        migrates_guest=chance.random() < 0.5 or profile == "workers",
     )
 
 

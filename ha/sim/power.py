@@ -12,9 +12,9 @@ from typing import Literal
 from msgspec import Struct
 
 from ha.sim.agenda import MS
+from ha.sim.computer import Computer
 from ha.sim.environment import Environment
 from ha.sim.host import Host
-from ha.sim.node import Node
 
 SWITCH_MS = 150
 """The time from a fencing request to its confirmation."""
@@ -41,7 +41,7 @@ class SwitchOutcome(Struct, frozen=True):
 
 
 class PowerSwitch:
-    def __init__(self, env: Environment, nodes: Mapping[str, Node]) -> None:
+    def __init__(self, env: Environment, nodes: Mapping[str, Computer]) -> None:
         self._env = env
         self._nodes = nodes
         self.faults: list[SwitchFault] = []
@@ -100,7 +100,7 @@ class PowerSwitch:
                 return fault
         return None
 
-    def _act(self, node: Node, action: str) -> None:
+    def _act(self, node: Computer, action: str) -> None:
         match action:
             case "off":
                 node.power_off("fenced")

@@ -34,11 +34,12 @@ from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster, NotIdle, OperatorError
 from ha.sim.configuration import ConfigurationError, to_xml
 from ha.sim.corosync_guarantees import NoOutdatedQuorum
-from ha.sim.guarantees import EqualCibs, OneQuorum, SingleInstance
+from ha.sim.guarantees import EqualCibs, NoRestarts, OneQuorum, SingleInstance
 from ha.sim.host import Slowness
 from ha.sim.power import SwitchFault
 from ha.sim.programs import Program
 from ha.sim.register import Register
+from ha.sim.remote.hosts import RemoteHost, add_guest, add_remote_host
 from ha.sim.rings.service import corosync_of
 from ha.sim.world import Stack, Violation, World
 
@@ -235,7 +236,7 @@ def _cluster(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario._cluster = Cluster(scenario.make_world(names, options, seed))
 
 
-@verb(r"start (?!.* corosync$)(?P<nodes>[\w ]+)")
+@verb(r"start (?!.* (?:corosync|remoted)$)(?P<nodes>[\w ]+)")
 def _start(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.start(_names(match["nodes"]))
 
@@ -267,6 +268,9 @@ def _delete(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 
 @verb(r"set (?P<name>[^\s=]+)=(?P<value>\S+) on (?P<node>\w+)")
 def _set(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    if isinstance(host := scenario.cluster.computer(match["node"]), RemoteHost):
+        host.set_attribute(match["name"], match["value"])
+        return
     update = UpdateAttribute(request_id=scenario.cluster.request_id(), name=match["name"], value=match["value"])
     scenario.cluster.ask(match["node"], "attrd", update, Updated)
 
@@ -340,7 +344,7 @@ def _disk(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 
 @verb(r"(?P<what>pause|resume) (?P<node>\w+)")
 def _pause(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    node = scenario.cluster.node(match["node"])
+    node = scenario.cluster.computer(match["node"])
     if match["what"] == "pause":
         node.pause()
     else:
@@ -380,7 +384,7 @@ def _loss(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.world.network.quality.loss = float(match["share"]) / 100
 
 
-@verb(r"(?P<what>kill|restart|freeze|thaw) (?P<node>\w+) (?!corosync$)(?P<worker>\w+)")
+@verb(r"(?P<what>kill|restart|freeze|thaw) (?P<node>\w+) (?!corosync$|remoted$)(?P<worker>\w+)")
 def _signal(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     getattr(scenario.cluster, match["what"])(match["node"], match["worker"])
 
@@ -432,12 +436,49 @@ def _expect_corosync_quorum(scenario: Scenario, match: re.Match[str], more: list
             raise ScenarioError(f"corosync on {name} is not {match['verdict']} quorum")
 
 
+# Remote nodes --------------------------------------------------------------------------------------------------------
+
+
+@verb(r"remote hosts? (?P<names>[\w ]+)")
+def _remote_hosts(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    for name in _names(match["names"]):
+        add_remote_host(scenario.world, name)
+
+
+@verb(r"guest (?P<name>[\w-]+) in (?P<resource>[\w.-]+)(?: at (?P<address>\S+))?")
+def _guest(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    add_guest(scenario.world, match["name"], match["resource"], match["address"] or "")
+
+
+@verb(r"(?P<what>kill|stop|start|freeze|thaw) (?P<node>[\w-]+) remoted")
+def _signal_remoted(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    host = scenario.cluster.computer(match["node"])
+    if not isinstance(host, RemoteHost) or not host.powered:
+        raise OperatorError(f"{host.name} is a cluster node, or is off")
+    host.signal(match["what"])
+
+
+@verb(r"expect connection to (?P<name>[\w-]+) from (?P<nodes>[\w ]+)")
+def _expect_connection(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    host = scenario.cluster.computer(match["name"])
+    actual = " ".join(host.connection_hosts() if isinstance(host, RemoteHost) else ()) or "nowhere"
+    if actual != match["nodes"]:
+        raise ScenarioError(f"{host.name} has a connection from {actual}, not from {match['nodes']}")
+
+
+@verb(r"(?P<what>allow|forbid) restarts")
+def _allow_restarts(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    for watcher in scenario.world.watchers:
+        if isinstance(watcher, NoRestarts):
+            watcher.armed = match["what"] == "forbid"
+
+
 # Agents and fence devices --------------------------------------------------------------------------------------------
 
 
 @verb(r"agent (?P<resource>[\w.-]+) (?P<kind>fails|hangs|lies)"
       rf" on {OPERATION}"
-      r"(?: on (?P<node>n\d+))?(?: with rc (?P<rc>\d+))?(?P<once> once)?")  # fmt: skip
+      r"(?: on (?P<node>[\w-]+))?(?: with rc (?P<rc>\d+))?(?P<once> once)?")  # fmt: skip
 def _agent(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.misbehave(
         Misbehaviour(
@@ -459,7 +500,7 @@ def _slow_agent(scenario: Scenario, match: re.Match[str], more: list[str]) -> No
 
 @verb(r"(?P<resource>[\w.-]+) dies on (?P<node>\w+)")
 def _dies(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    scenario.cluster.node(match["node"]).agents.break_resource(match["resource"])
+    scenario.cluster.computer(match["node"]).agents.break_resource(match["resource"])
 
 
 @verb(r"fence device (?P<kind>fails|hangs|lies)(?: for (?P<node>\w+))?(?P<once> once)?")
@@ -490,6 +531,12 @@ def _refresh(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.note(f"refresh {match['resource']}: {answer}")
 
 
+@verb(r"clean up (?P<resource>[\w:-]+) on (?P<at>\w+)")
+def _clean_up(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    answer = scenario.cluster.clean_up(match["resource"], match["at"], only_failed=True)
+    scenario.note(f"clean up {match['resource']}: {answer}")
+
+
 @verb(r"repair")
 def _repair(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.behave()
@@ -513,7 +560,7 @@ def _where(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
         scenario.note("nothing runs")
 
 
-@verb(r"expect (?P<resource>[\w.:-]+) on (?P<nodes>[\w ]+)")
+@verb(r"expect (?P<resource>[\w.:-]+) on (?P<nodes>[\w -]+)")
 def _expect(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     actual = scenario.cluster.places().get(match["resource"], [])
     if actual != _names(match["nodes"]):

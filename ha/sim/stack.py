@@ -13,6 +13,7 @@ import ha.cib.core
 import ha.crm.core
 import ha.lrm.core
 import ha.pe.core
+import ha.remote.core
 import ha.stonith.core
 import ha.te.core
 from ha.ccm.msg import MembershipEvent, Synchronized, View
@@ -32,6 +33,7 @@ from ha.sim.corosync_guarantees import MembersHaveTheVotes, NoOutdatedQuorum
 from ha.sim.guarantees import all_checkers
 from ha.sim.network import PING_ADDRESS, ucast_lines
 from ha.sim.plan import REPLICA, Plan
+from ha.sim.remote import adapter as channels
 from ha.sim.rings import service as corosync
 from ha.sim.workers import Setup, WorkerKind, Wrap
 from ha.sim.world import Service, Stack, World
@@ -169,6 +171,10 @@ def _tengine(setup: Setup) -> Machine:
     return ha.te.core.build()
 
 
+def _connectd(setup: Setup) -> Machine:
+    return ha.remote.core.build(node=setup.node)
+
+
 class Listener:
     """Replaces all modules above ccm when only the cluster layer is simulated.
 
@@ -215,8 +221,9 @@ def production(options: dict[str, str]) -> Stack:
         WorkerKind("crmd", _crmd),
         WorkerKind("pengine", _pengine, on_demand=True),
         WorkerKind("tengine", _tengine, on_demand=True),
+        WorkerKind("connectd", _connectd, on_demand=True),
     )
-    adapters = (CLASSIC_API, cib.SERVICES, lrm.SERVICES, stonith.SERVICES, pe.SERVICES, register.SERVICES)
+    adapters = (CLASSIC_API, *(adapter.SERVICES for adapter in (cib, lrm, stonith, pe, register, channels)))
     return Stack((*layer, *above), {kind: serve for services in adapters for kind, serve in services.items()})
 
 
@@ -292,6 +299,7 @@ BUILDERS: dict[str, Callable[..., Machine]] = {
     "crmd": ha.crm.core.build,
     "pengine": ha.pe.core.build,
     "tengine": ha.te.core.build,
+    "connectd": ha.remote.core.build,
 }
 
 COROSYNC_BUILDERS: dict[str, Callable[..., Machine]] = {"heartbeat": transport.build, "ccm": membership.build}

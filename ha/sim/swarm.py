@@ -51,6 +51,9 @@ TAKEOVER_MS = 3_000
 NEW_INCARNATION = ("on", "start workers")
 """The trace texts that mark a new node incarnation."""
 
+WITHOUT_AGENT = ("stonith:", "ocf:pacemaker:remote")
+"""The kinds of primitives that no simulated resource agent runs."""
+
 W = TypeVar("W")
 MakeWorld = Callable[[list[str], dict[str, str], int], World]
 
@@ -85,9 +88,8 @@ class Swarm:
         self.world = make_world(names, self.plan.options, seed)
         self.cluster = Cluster(self.world)
         self.configuration = configuration(self.plan)
-        self.resources = tuple(
-            line.split()[1] for line in self.configuration if line.startswith("primitive ") and "stonith:" not in line
-        )
+        primitives = [line.split() for line in self.configuration if line.startswith("primitive ")]
+        self.resources = tuple(words[1] for words in primitives if not words[2].startswith(WITHOUT_AGENT))
         self.context = FaultContext(self.cluster, self.world.chance("faults"), self.resources)
         self.acknowledged: dict[str, str] = {}
         self._marks = 0
@@ -320,7 +322,7 @@ class Swarm:
         return [
             f"{each.get('operation_key')} on {each.get('on_node')} is left undone"
             for each in (*due, *pending)
-            if each.get("on_node") in self.counted()
+            if each.get("on_node") in self.executors()
         ]
 
     def _wrong_membership(self) -> list[str]:
@@ -350,7 +352,7 @@ class Swarm:
     def _wrong_places(self) -> list[str]:
         places = self.cluster.places()
         if REPLICA in places:  # count only its promoted instance
-            nodes = self.world.nodes
+            nodes = self.world.computers
             places[REPLICA] = [name for name in places[REPLICA] if nodes[name].agents.may_be_promoted(REPLICA)]
         left_over = [f"{EXTRA} runs still on {node}" for node in places.get(EXTRA, ()) if not self._is_disowned(node)]
         unplaceable = set()
@@ -389,6 +391,10 @@ class Swarm:
         views = [view for view in self._watcher(OneQuorum).held.values() if view is not None]
         newest = max(views, key=lambda view: view.node_list, default=None)
         return tuple(self.world.nodes)[: self.plan.nodes] if newest is None else tuple(sorted(newest.votes))
+
+    def executors(self) -> tuple[str, ...]:
+        """Return the nodes on which an idle cluster must have no action left to do."""
+        return self.counted()
 
     def _watcher(self, kind: type[W]) -> W:
         return next(watcher for watcher in self.world.watchers if isinstance(watcher, kind))

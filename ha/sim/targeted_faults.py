@@ -17,6 +17,7 @@ from ha.machine import Effect, Event, Received
 from ha.sim.administrators import LIVE, clean_up, fail_during_migration, restart_node, stop_resource
 from ha.sim.agenda import MS, SECOND
 from ha.sim.agents import AgentCall, Misbehaviour
+from ha.sim.computer import Computer
 from ha.sim.faults import (
     FaultContext,
     FaultInjector,
@@ -298,7 +299,7 @@ def few_of(injectors: tuple[FaultInjector, ...], chance: Random, *, promotions: 
 class NoNeedlessRecovery(Watcher):
     """Checks worker recovery under GENTLE faults: no node is fenced, and the resource LIVE is never stopped."""
 
-    def agent_begins(self, node: Node, call: AgentCall) -> None:
+    def agent_begins(self, node: Computer, call: AgentCall) -> None:
         if (call.resource_id, call.operation) == (LIVE, "stop") and node.agents.may_be_active(LIVE):
             raise Violation("worker recovery", f"{LIVE} is stopped on {node.name}, although it can move live")
 
@@ -314,7 +315,7 @@ class AgentTrigger(Watcher):
         self.injectors = injectors
         self.left = left
 
-    def agent_begins(self, node: Node, call: AgentCall) -> None:
+    def agent_begins(self, node: Computer, call: AgentCall) -> None:
         if self.left and self.context.chance.random() < TRIGGER_SHARE:
             self.context.later(0, self.context.chance.choice((5, 50, 250)), self._inject)
 

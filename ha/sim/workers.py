@@ -30,7 +30,7 @@ class WorkerKind(Struct, frozen=True):
     deadline_ms: int = DEFAULT_DEADLINE_MS
     """A worker that is frozen for this long is killed and restarted."""
     on_demand: bool = False
-    """The worker does not start with the node, but when the crmd asks rmd for it."""
+    """The worker does not start with the node, but when another worker asks rmd for it."""
 
 
 Wrap = Callable[[str, str, Machine], Machine]

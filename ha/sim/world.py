@@ -15,6 +15,7 @@ from msgspec import Struct
 from ha.machine import Effect, Event, Execute, Fence, Keep, Level, Note, Persist, Wire
 from ha.sim.agenda import MS
 from ha.sim.agents import AgentCall, AgentOutcome, Agents, Misbehaviour
+from ha.sim.computer import Computer
 from ha.sim.disk import Disk
 from ha.sim.environment import QUIET_LEVELS, Environment, TraceLine
 from ha.sim.host import Host
@@ -54,8 +55,9 @@ class Watcher:
     def spawned(self, process: Process) -> None: ...
     def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None: ...
     def carrying_out(self, process: Process, effect: Effect) -> None: ...
-    def agent_begins(self, node: Node, call: AgentCall) -> None: ...
-    def agent_ended(self, node: Node, call: AgentCall, outcome: AgentOutcome) -> None: ...
+    def agent_begins(self, node: Computer, call: AgentCall) -> None: ...
+    def agent_ended(self, node: Computer, call: AgentCall, outcome: AgentOutcome) -> None: ...
+    def resource_changed(self, resource_id: str) -> None: ...
     def powered_on(self, node: Node) -> None: ...
     def powered_off(self, node: Node) -> None: ...
 
@@ -76,12 +78,14 @@ class World:
         self.misbehaviours: list[Misbehaviour] = []
         self.installation = Installation(stack.workers, names, self.options, wrap)
         self.services = dict(stack.services)
-        self.nodes = {name: Node(env, self._new_host(name), self.installation, self) for name in names}
+        self.nodes = {name: Node(env, self.new_host(name), self.installation, self) for name in names}
+        self.computers: dict[str, Computer] = dict(self.nodes)
+        """The cluster nodes, and the hosts that `ha.sim.remote` adds."""
         self.network = Network(env, self.nodes)
-        self.switch = PowerSwitch(env, self.nodes)
+        self.switch = PowerSwitch(env, self.computers)
         self.register = Register()
 
-    def _new_host(self, name: str) -> Host:
+    def new_host(self, name: str) -> Host:
         disk = Disk(self.agenda, self.chance(f"disk/{name}"), is_lazy=self.options.get("disks") == "lazy")
         return Host(name, disk, Agents(self.env, name, self.misbehaviours, self))
 
@@ -137,14 +141,18 @@ class World:
 
     def agent_begins(self, node: str, call: AgentCall) -> None:
         for watcher in self.watchers:
-            watcher.agent_begins(self.nodes[node], call)
+            watcher.agent_begins(self.computers[node], call)
 
     def agent_ended(self, node: str, call: AgentCall, outcome: AgentOutcome) -> None:
         for watcher in self.watchers:
-            watcher.agent_ended(self.nodes[node], call, outcome)
+            watcher.agent_ended(self.computers[node], call, outcome)
+
+    def resource_changed(self, resource_id: str) -> None:
+        for watcher in self.watchers:
+            watcher.resource_changed(resource_id)
 
     def running_agents(self, node: str) -> Agents | None:
-        found = self.nodes.get(node)
+        found = self.computers.get(node)
         return found.agents if found is not None and found.powered and not found.paused else None
 
     def are_connected(self, one: str, other: str) -> bool:
@@ -171,9 +179,8 @@ class World:
         """Return True if nothing above level info was traced for `quiet_ms`, and only monitors are running."""
         if self.agenda.now_us - self.env.last_activity_us < quiet_ms * MS:
             return False
-        return not any(
-            call.operation != "monitor" for node in self.nodes.values() for call, _ in node.agents.running.values()
-        )
+        calls = (call for computer in self.computers.values() for call, _ in computer.agents.running.values())
+        return all(call.operation == "monitor" for call in calls)
 
     def lines(self, level: Level = "notice") -> list[TraceLine]:
         """Return the trace without its debug and info lines."""

@@ -34,7 +34,7 @@ from ha.lrm.model.execution import (
 from ha.runner.model import Adopted, AdoptedJob
 from ha.sim.adapters.cib import segments
 from ha.sim.agenda import MS
-from ha.sim.agents import FAILED, OK, AgentCall, AgentOutcome
+from ha.sim.agents import FAILED, OK, AgentCall, AgentOutcome, call_of
 from ha.sim.environment import Environment
 from ha.sim.host import Host
 from ha.sim.process import Process
@@ -164,16 +164,8 @@ def _begin(env: Environment, host: Host, job: Job) -> None:
 
 
 def agent_call(request: RunAgent) -> AgentCall:
-    """Convert lrmd's request into a call of a simulated agent.
-
-    An instance of an anonymous clone is recognised by having the clone's meta attributes, but no instance number.
-    """
-    clone = "clone" in request.meta or "CRM_meta_clone" in request.meta
-    return AgentCall(
-        request.resource.id, request.operation, request.interval_ms, request.timeout_ms,
-        unique=not clone or ":" in request.resource.id,
-        target=request.meta.get("migrate_target", ""), promoted_max=int(request.meta.get("promoted_max", "1")),
-    )  # fmt: skip
+    """Convert lrmd's request into a call of a simulated agent."""
+    return call_of(request.resource.id, request.operation, request.interval_ms, request.timeout_ms, request.meta)
 
 
 def _result(job: Job, outcome: AgentOutcome) -> AgentResult:

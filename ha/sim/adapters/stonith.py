@@ -104,12 +104,12 @@ def _run(world: World, process: Process, operation: str, request: RunFenceAgent)
     if request.action in ("on", "off", "reboot"):
         world.switch.fence(process.host, target, request.action, request.timeout_ms, lambda o: job.end(_result(o)))
     else:
-        if request.action == "status" and target in world.nodes:
+        if request.action == "status" and target in world.computers:
             world.switch.monitor(
-                process.host, request.timeout_ms, lambda o: job.end(_power(o, world.nodes[target].host))
+                process.host, request.timeout_ms, lambda o: job.end(_power(o, world.computers[target].host))
             )
             return
-        output = "".join(f"{name},\n" for name in world.nodes) if request.action == "list" else ""
+        output = "".join(f"{name},\n" for name in world.computers) if request.action == "list" else ""
         world.switch.monitor(process.host, request.timeout_ms, lambda outcome: job.end(_result(outcome, output)))
 
 
