@@ -55,6 +55,16 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("rmd.io.poller.MAX_REQUEST_BYTES", "bytes", "a request of supervisorctl", CLOSED),
         ("lrm.io.systemd.bus.MAX_BUFFERED_BYTES", "bytes", "a message of the system bus", "the operation fails"),
     ),
+    "Remote nodes": (
+        ("remote.io.key.MAX_KEY_BYTES", "bytes", "/etc/pacemaker/authkey", REFUSED),
+        ("remote.model.frames.MAX_FRAME_BYTES", "bytes", "a message of a remote host, decompressed", CLOSED),
+        ("remote.model.channel.MAX_UNSENT_BYTES", "bytes", "data queued for a remote host", CLOSED),
+        ("remote.core.session.MAX_RESOURCES", "resources", "one remote node", "operations of another are refused"),
+        ("remote.core.session.MAX_TASKS", "operations", "waiting and recurring, of one resource", REFUSED),
+        ("remote.core.requests.MAX_HELD_REQUESTS", "requests", "waiting while connectd reconnects", "resent"),
+        ("remote.core.proxy.router.MAX_SESSIONS", "connections", "tools on one remote host", REFUSED),
+        ("remote.core.proxy.router.MAX_WAITING_REQUESTS", "requests", "their waiting requests", CLOSED),
+    ),
     "Applications that are watched": (
         ("apphbd.core.applications.MAX_APPLICATIONS", "applications", "a node", "refused with ENOSPC"),
         ("apphbd.core.applications.MAX_PER_USER", "applications", "a user other than root", "refused with ENOSPC"),
