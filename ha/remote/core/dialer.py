@@ -46,6 +46,7 @@ class Dialer:
         self.failure = f"no answer from {address}: check that the host is up and that no firewall blocks the port"
         """The reason why there is no connection yet."""
         self._logged = ""
+        """The reason why the last attempt failed, or "" during the first."""
         self._register_id = 0
         self._timer = ""
         self._attempt()
@@ -58,8 +59,9 @@ class Dialer:
         assert self.link is not None
         self._register_id = self.link.send(protocol.Register(f"connectd-{self._context.host}"))
         self.link.read()
-        self.failure = f"{self._address} accepts the key but does not answer: check that pacemaker-remoted is not hung"
-        self._timer = self._context.start_timer("register", ATTEMPT_TIMEOUT_MS, lambda: self.retry(self.failure))
+        silence = f"{self._address} accepts the key but does not answer: check that pacemaker-remoted is not hung"
+        self.failure = self._logged or silence
+        self._timer = self._context.start_timer("register", ATTEMPT_TIMEOUT_MS, lambda: self.retry(silence))
 
     def on_message(self, message: protocol.Incoming) -> protocol.Reply | None:
         """Return the message if it completes the registration; the link then belongs to the caller.

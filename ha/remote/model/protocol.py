@@ -16,15 +16,17 @@ from msgspec import Struct
 
 from ha.cib.language.history import Execution
 from ha.cib.language.parse import parse
-from ha.cib.language.refusal import Refusal
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.language.values import INT_MAX
-from ha.cib.language.xml_text import as_xml
 from ha.escaping import printable
 from ha.lrm.msg import ExecutionStatus, Resource
 from ha.remote.model.frames import ProtocolError
 
 VERSION = "1.1"
 """A client that announces 1.2 is asked for schema files by newer daemons."""
+MAX_TAGS = 200_000
+MAX_ATTRIBUTES = 5_000
+"""The most attributes of one tag. The sum of the squares for all tags of a message may not exceed its square."""
 
 _NOTIFY_ONLY_THIS_CLIENT = 0x2
 _DROP_RECURRING = 0x3
@@ -43,6 +45,7 @@ _STATUSES: Mapping[int, ExecutionStatus] = {
 
 _LONGEST_ID = 256
 """A resource's id is repeated in each Cancel, so a longer one would multiply the size of a reply."""
+_WITHOUT_CONTROLS = bytes(code if code >= ord(" ") or code in b"\t\n\r" else ord("?") for code in range(256))
 _ATTRIBUTE_NAME = re.compile(r"(?!xml)[A-Za-z_][A-Za-z0-9_.-]*")
 _NUMBER = re.compile(r"-?[0-9]{1,10}")
 _RESULT_HEAD = re.compile(r'<lrmd_notify(?: (?!lrmd_rsc_exit_reason|lrmd_rsc_output)\w{1,40}="[^"<]{0,1024}"){1,40}')
@@ -81,7 +84,6 @@ class Exec(Struct, frozen=True, kw_only=True):
     action: str
     interval_ms: int = 0
     timeout_ms: int
-    start_delay_ms: int = 0
     user_data: str = ""
     parameters: Mapping[str, str] = {}
     """The agent gets each with the prefix OCF_RESKEY_."""
@@ -155,7 +157,7 @@ def _exec_command(request: Exec) -> etree._Element:
         "rsc_userdata_str": request.user_data,
         "rsc_interval": min(request.interval_ms, INT_MAX),
         "timeout": min(request.timeout_ms, INT_MAX),
-        "rsc_start_delay": min(request.start_delay_ms, INT_MAX),
+        "rsc_start_delay": 0,  # the daemon would hold up all operations of the resource for it
     }
     # A recurring operation that the daemon merges with another client's keeps that client, so it must notify all.
     root = _command(
@@ -191,12 +193,10 @@ class Executed(Struct, frozen=True, kw_only=True):
     resource_id: str
     interval_ms: int
     call_id: int
-    user_data: str
     rc: int
     status: ExecutionStatus
     exit_reason: str = ""
     output: str = ""
-    queue_ms: int = 0
     exec_ms: int = 0
 
 
@@ -211,7 +211,7 @@ class Proxied(Struct, frozen=True):
 
 
 class Unreadable(Struct, frozen=True):
-    """A payload that is not well-formed XML. The frames that follow it are unaffected."""
+    """A payload that is not well-formed XML, or exceeds a limit. The frames that follow it are unaffected."""
 
     reason: str
 
@@ -224,9 +224,10 @@ def decode(payload: bytes) -> Incoming | None:
 
     Raises ProtocolError for XML that is not a valid message.
     """
-    text = as_xml(payload.decode("utf-8", "replace"))
+    text = payload.translate(_WITHOUT_CONTROLS).decode("utf-8", "replace").replace("\ufffe", "?").replace("\uffff", "?")
     try:
-        root = parse(text, comments=False)
+        _check_size(text)
+        root = parse(text)
     except Refusal as refusal:
         return _salvage_result(text) or Unreadable(printable(refusal.rule)[:200])
     kind, operation = root.get("lrmd_remote_msg_type"), root.get("lrmd_op")
@@ -239,6 +240,17 @@ def decode(payload: bytes) -> Incoming | None:
     if operation == "lrmd_rsc_new_client":
         return NewClient()
     return _executed(root) if operation == "lrmd_rsc_exec" else None
+
+
+def _check_size(text: str) -> None:
+    """Raise Refusal for XML whose tree would take too much memory or time to build."""
+    if text.count("<") > MAX_TAGS:
+        raise Refusal(Rc.DATA, f"a message exceeds the limit of {MAX_TAGS} tags")
+    if text.count("=") > MAX_ATTRIBUTES:
+        # Older versions of libxml2 compare each attribute of a tag with all others.
+        counts = (min(tag.count("="), (tag.count('"') + tag.count("'")) // 2) for tag in text.split("<"))
+        if sum(count * count for count in counts) > MAX_ATTRIBUTES**2:
+            raise Refusal(Rc.DATA, "a message has too many attributes")
 
 
 def _reply(root: etree._Element) -> Reply:
@@ -275,12 +287,10 @@ def _executed(root: etree._Element) -> Executed:
         resource_id=root.get("lrmd_rsc_id", ""),
         interval_ms=_number(root, "rsc_interval"),
         call_id=_number(root, "callid"),
-        user_data=root.get("lrmd_rsc_userdata_str", ""),
         rc=_number(root, "exec_rc"),
         status=_STATUSES.get(_number(root, "exec_op_status"), "error"),
         exit_reason=root.get("lrmd_rsc_exit_reason", ""),
         output=root.get("lrmd_rsc_output", "").replace("\\n", "\n"),
-        queue_ms=max(0, _number(root, "queue_time", "0")),
         exec_ms=max(0, _number(root, "exec_time", "0")),
     )
 
