@@ -226,7 +226,9 @@ class Session:
             call = Call(agent, exec_request(task.request, parameters), partial(self._on_outcome, queue, task))
             self.calls.start(call, blocked_ms)
         except ValueError as error:
+            unchanged = queue.runs_with, queue.runs_by  # a stop must not inherit parameters that cannot be sent
             self._report(queue, task, AgentResult(rc=codes.ERR_ARGS, status="invalid", exit_reason=str(error)))
+            queue.runs_with, queue.runs_by = unchanged
             return
         task.call_id = call.call_id
         if task.recurring is None:
