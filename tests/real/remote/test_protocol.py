@@ -216,7 +216,7 @@ def test_a_second_client_ends_the_connection(nodes, node):
 def test_a_wrong_key_and_a_closed_port_are_named(root, nodes):
     assert "refused" in nodes[0].connection("start", 1_500, port="3122").exit_reason
     key_path(root).write_bytes(b"another key")
-    assert "key" in nodes[0].connection("start", 2_500).exit_reason
+    assert "the key (authkey) differs" in nodes[0].connection("start", 2_500).exit_reason
 
 
 def test_a_frozen_daemon_fails_the_monitor(host, node):
