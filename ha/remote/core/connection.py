@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from ha.log_events import RemoteNodeConnected, RemoteNodeLost
 from ha.lrm.model import codes
 from ha.lrm.model.queue import DEFAULT_TIMEOUT_MS
 from ha.lrm.msg import RunOperation
@@ -261,8 +260,7 @@ class Connection:
             is_migration=action is not None and action.name == "migrate_from",
         )
         self.session = Session(context, Calls(context, self._link, registered.call_id), begun)
-        event = RemoteNodeConnected(self._node, context.host)
-        context.outbox.log("notice", f"connected to {self._node} at {self._address}", event)
+        context.outbox.log("notice", f"connected to {self._node} at {self._address}")
         context.outbox.send(CRMD, begun)
         if action is not None and action.name in _STARTS:
             self._finish(codes.SUCCESS)
@@ -277,8 +275,7 @@ class Connection:
         self._stop_when_idle()
         self._finish(codes.ERR_GENERIC, reason)
         if not has_moved:
-            event = RemoteNodeLost(self._node, self._context.host)
-            self._context.outbox.log("error", f"lost the connection to {self._node}: {reason}", event)
+            self._context.outbox.log("error", f"lost the connection to {self._node}: {reason}")
             self._context.outbox.send(LRMD, ConnectionLost(node=self._node))
 
     def _stop(self) -> None:
