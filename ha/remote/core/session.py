@@ -28,6 +28,7 @@ MAX_TASKS = 100
 """The number of waiting and recurring operations of one resource. A request beyond either limit is rejected."""
 MAX_REMEMBERED_CLEANUPS = 1_000
 
+HAS_MIGRATED = "the resource has already migrated"
 HAS_MOVED = "the connection has moved to another node"
 
 
@@ -164,11 +165,7 @@ class Session:
         self.has_moved = True
         self.calls.abandon_recurring()
         for _, queue in sorted(self._queues.items()):
-            for known in queue.recurring.values():
-                if known.last is None:
-                    self._send(refused_result(known.request, HAS_MOVED, stale=True))
-            self._withdraw_all(queue)
-            self._proceed(queue)
+            self._reject_recurring(queue, HAS_MOVED)
 
     def end(self, reason: str) -> None:
         """Fail all operations that have no result, because the connection has ended. They may still run."""
@@ -190,6 +187,13 @@ class Session:
     def _withdraw_all(self, queue: ResourceQueue) -> None:
         for known in list(queue.recurring.values()):
             self._withdraw(queue, known)
+
+    def _reject_recurring(self, queue: ResourceQueue, reason: str) -> None:
+        """Withdraw all recurring operations, and answer those whose first result the DC still waits for."""
+        for known in queue.recurring.values():
+            if known.last is None:
+                self._send(refused_result(known.request, reason, stale=True))
+        self._withdraw_all(queue)
 
     def _reject(self, queue: ResourceQueue, tasks: list[Task], reason: str) -> None:
         for task in self._remove(queue, tasks):
@@ -243,6 +247,12 @@ class Session:
             assert queue.running is task
             queue.end()
             self._report(queue, task, outcome)
+            if task.request.operation == "migrate_to" and queue.has_migrated:
+                # A monitor or a second migrate_to would report the resource's absence as a failure.
+                self._reject_recurring(queue, HAS_MIGRATED)
+                self._reject(
+                    queue, [each for each in queue.waiting if each.request.operation == "migrate_to"], HAS_MIGRATED
+                )
             self._proceed(queue)
 
     def _report(self, queue: ResourceQueue, task: Task, outcome: AgentResult) -> None:
