@@ -86,6 +86,8 @@ def explain_cib(
     except CibError as error:
         raise ClientError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
     resource, nodes = _resource(judged, resource_id), _nodes(judged, node_name)
+    if resource.is_remote_connection and node_name is None:
+        nodes = [node for node in nodes if not node.is_remote_kind]
     causes = [replace(cause, text=sentence(resource_id, cause)) for cause in root_causes(judged, resource)]
     is_hopeless = judged.cluster.fencing_enabled and not judged.cluster.have_fencing
     tree = lxml_tree(cib)

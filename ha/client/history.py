@@ -18,6 +18,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.io import history as files
+from ha.cib.language.node_names import node_key
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import attributes_of
@@ -111,7 +112,9 @@ def _restore_nodes(present: Element, earlier: Element) -> None:
         else:
             _carry_over(node, restored, "instance_attributes", _KEPT_NODE_ATTRIBUTES)
         nodes.append(restored)
-    earlier[:] = nodes
+    names = {node_key(node.get("uname", "")) for node in present}
+    remote = earlier.findall("node[@type='remote']")  # these come back with their connection resources
+    earlier[:] = [*nodes, *(node for node in remote if node_key(node.get("uname", "")) not in names)]
 
 
 def _carry_over(present: Element, earlier: Element, set_tag: str, names: tuple[str, ...]) -> None:

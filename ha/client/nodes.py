@@ -174,6 +174,11 @@ def add(root: Root, name: str, votes: int = 1) -> str:
 def delete(root: Root, name: str, *, retried: Collection[int] = ()) -> None:
     """Delete a node that is down, with its history and attributes. Refusals with a `retried` code are retried."""
     check_deletion(root, name)
+    purge(root, name, retried=retried)
+
+
+def purge(root: Root, name: str, *, retried: Collection[int] = ()) -> None:
+    """Have the DC remove a node of any kind that is down, without the checks of `delete`."""
     _expect(name, _change(root, lambda number: RemoveNode(request_id=number, node=node_key(name)), retried))
 
 

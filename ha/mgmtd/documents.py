@@ -34,7 +34,7 @@ from ha.root import Root
 _NAME_FIELDS = frozenset({
     "id", "name", "node", "nodes", "dc", "resource", "resources", "parent", "promoted", "runs_on", "will_run_on",
     "from", "to", "target", "device", "levels", "lost", "subject", "agent", "state", "severity", "kind", "mode",
-    "flags", "search", "outcome", "action",
+    "flags", "search", "outcome", "action", "connection_host", "container",
 })  # fmt: skip
 """Fields with names or fixed words. They are not masked, even if a weak password is a part of them."""
 

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 
 from ha import __version__
 from ha.ccm.msg import GetMembership, MembershipEvent
-from ha.cib.language.node_names import node_key
+from ha.cib.language.node_names import node_key, numeric_ids
 from ha.cib.language.values import is_true
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
 from ha.client import cluster_layer
@@ -143,9 +143,7 @@ def _numbers(root: Root, members: Sequence[str]) -> dict[str, str]:
     ids = {node_key(node.name): node.id for node in node_entries(open_cib(root, PROGRAM)) if node.kind == "cluster"}
     for node in members:
         ids.setdefault(node, "")
-    taken = {number for number in ids.values() if number.isdecimal()}
-    free = (str(n) for n in range(1, 2 * len(ids) + 1) if str(n) not in taken)
-    return {node: number if number.isdecimal() else next(free) for node, number in ids.items()}
+    return numeric_ids(ids)
 
 
 def _corosync_ids(root: Root) -> dict[str, int]:

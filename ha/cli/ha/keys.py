@@ -8,13 +8,16 @@ from pathlib import Path
 import click
 
 from ha.cli.ha.conventions import Verbs, examples, output_option, root_option
+from ha.cli.ha.remote_node import show_new_key
 from ha.cli.render import terminal
 from ha.client import keys as key_file
+from ha.client import remote_nodes
 from ha.client.cluster_layer import CHANGING_KEYS, refuse_on_corosync
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.setup.keys import GENERATED, HEADER, new_keys
 from ha.heartbeat.model.authkeys import LEGACY, Method, render
+from ha.remote.io.key import key_path
 from ha.root import Root
 
 _method = click.option(
@@ -59,6 +62,19 @@ def generate(method: Method, output: str | None, force: bool, dry_run: bool, roo
         return
     key_file.write(path, new_keys(method))
     terminal.line(f"{path}: one new key, {method}. Copy the file to every node by a secure channel (scp -p).")
+
+
+@keys.command(epilog=examples("ha keys remote"))
+@root_option
+def remote(root: Root) -> None:
+    """Create /etc/pacemaker/authkey, the key for remote nodes, guest nodes and bundles.
+
+    An existing key is never replaced.
+    """
+    if (path := remote_nodes.create_key(root)) is None:
+        terminal.line(f"{key_path(root)} exists already, and is unchanged")
+    else:
+        show_new_key(path, "each remote host and guest")
 
 
 @keys.command(name="list", epilog=examples("ha keys list"))

@@ -3,14 +3,18 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import click
+from click.core import ParameterSource
 
 from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import carry_out
 from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, key_values, output_option, root_option
+from ha.cli.ha.remote_node import add_remote_node, delete_remote_node
 from ha.cli.render import terminal
 from ha.cli.render.terminal import Styled
-from ha.client import nodes
+from ha.client import nodes, remote_nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
@@ -32,7 +36,8 @@ def node() -> None:
 def list_nodes(root: Root, as_json: bool) -> None:
     """List the nodes and their votes.
 
-    Every node counts for quorum, whether it is a member now or not.
+    Every cluster node counts for quorum, whether it is a member now or not. Remote and guest nodes have no vote; `ha
+    status` lists them.
     """
     found = nodes.node_list(root)
     if as_json:
@@ -137,19 +142,35 @@ def attribute(
         terminal.line("no attributes are set")
 
 
-@node.command(epilog=examples("ha node add n4"))
+@node.command(epilog=examples("ha node add n4", "ha node add --remote r1 --address 192.0.2.11"))
 @_names
 @click.option("--votes", type=click.IntRange(0, MAX_VOTES), default=1, show_default=True,
               help="Its weight in the quorum, as ha.cf's node_weight.")  # fmt: skip
+@click.option("--remote", is_flag=True, help="Add a remote node: a host that runs only pacemaker-remoted.")
+@click.option("--address", metavar="HOST", help="The remote node's host name or IP address (default: NAME).")
+@click.option("--port", type=click.IntRange(1, 65535), help="The port of its pacemaker-remoted (default: 3121).")
+@click.option("--reconnect-interval", metavar="TIME", help="After a loss, try to connect again at this interval.")
+@click.option("--monitor", metavar="TIME", help="How often its connection is checked (default: 60s).")
+@click.option("--force", is_flag=True, help="Add the remote node even if it cannot be reached now.")
 @change_options
 @root_option
-def add(names: tuple[str, ...], votes: int, mode: Mode, root: Root) -> None:
-    """Add nodes to the running cluster.
+def add(
+    names: tuple[str, ...], votes: int, remote: bool, force: bool, mode: Mode, root: Root, **connection: Any
+) -> None:
+    """Add cluster nodes or remote nodes to the running cluster.
 
-    A node counts for quorum at once, even before it is started. It needs the cluster's authkeys, and an ha.cf with the
-    line `autojoin any`: `ha cluster join --new` writes both. The command returns when the members have agreed, also
-    with --no-wait. On corosync, nodes are added in corosync.conf instead.
+    A cluster node counts for quorum at once, even before it is started. It needs the cluster's authkeys, and an ha.cf
+    with the line `autojoin any`: `ha cluster join --new` writes both. The command returns when the members have agreed,
+    also with --no-wait. On corosync, nodes are added in corosync.conf instead.
+
+    A remote node runs resources and has no vote. It is added only if its pacemaker-remoted accepts this node's
+    /etc/pacemaker/authkey. If that key is missing, the command creates it, and shows where to copy it.
     """
+    _check_options(names, remote, connection | {"force": force or None})
+    if remote:
+        for name in names:
+            add_remote_node(root, name, mode, force=force, **connection)
+        return
     for name in map(node_key, names):
         if mode.dry_run:
             nodes.check_addition(root, name)
@@ -160,17 +181,32 @@ def add(names: tuple[str, ...], votes: int, mode: Mode, root: Root) -> None:
         terminal.line(f"{name} is a node of the cluster ({remark})")
 
 
-@node.command(epilog=examples("ha node delete n4"))
+def _check_options(names: tuple[str, ...], remote: bool, remote_options: dict[str, Any]) -> None:
+    given = [name.replace("_", "-") for name, value in remote_options.items() if value is not None]
+    if given and not remote:
+        raise click.UsageError(f"--{given[0]} needs --remote")
+    if remote and click.get_current_context().get_parameter_source("votes") is not ParameterSource.DEFAULT:
+        raise click.UsageError("a remote node has no vote: leave out --votes")
+    if "address" in given and len(names) > 1:
+        raise click.UsageError("--address is that of one node: add the nodes one by one")
+
+
+@node.command(epilog=examples("ha node delete n4", "ha node delete r1"))
 @_names
 @change_options
 @root_option
 def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
     """Delete nodes, with their history and attributes.
 
-    A node must be stopped or fenced first. It can come back only by `ha node add`. The command returns when the
+    A cluster node must be stopped or fenced first. It can come back only by `ha node add`. The command returns when the
     members have agreed, also with --no-wait. On corosync, remove the node from corosync.conf first.
+
+    A remote node's resources are moved or stopped first. Constraints that name it stay.
     """
     for name in map(node_key, names):
+        if remote_nodes.is_remote(root, name):
+            delete_remote_node(root, name, mode)
+            continue
         if mode.dry_run:
             _show_deletion(root, name)
             continue

@@ -8,10 +8,12 @@ from collections.abc import Iterator, Sequence
 
 from ha.cli.render.screen import Screen
 from ha.cli.render.terminal import Part, Style, Styled
-from ha.client.status.model import NodeStatus, Problem, ResourceStatus, Status
+from ha.client.status.model import BundleStatus, NodeStatus, Problem, ReplicaStatus, ResourceStatus, Status
 
 MAX_RESOURCES = 40
 """With more resources than this, healthy ones are only counted, and at most this many others are listed."""
+MAX_REMOTE_NODES = 16
+"""With more remote and guest nodes than this, those that are online are only counted."""
 MAX_PROBLEMS = 15
 MAX_NAMED_NODES = 8
 """In a larger cluster, a resource that runs on every node is shown as "all N nodes"."""
@@ -21,9 +23,12 @@ def status_lines(status: Status, screen: Screen, *, full: bool = False) -> Itera
     """Yield the lines of the status. Unless `full`, long lists are shortened."""
     yield from screen.text(*_summary(status))
     yield ""
-    yield from screen.table(("NODE", "STATE", "RESOURCES"), [_node_row(node) for node in status.nodes])
+    yield from _nodes(status.nodes, screen, full)
     yield ""
     yield from _resources(status, screen, full)
+    if status.bundles:
+        yield ""
+        yield from _bundles(status.bundles, screen, full)
     yield ""
     yield from _problems(status.problems, screen, full)
     yield from waiting_lines(status.waiting, screen)
@@ -50,6 +55,44 @@ def _summary(status: Status) -> Iterator[Part]:
     yield f"DC {status.dc}" if status.dc else Styled("no DC", "bad")
 
 
+def _nodes(nodes: Sequence[NodeStatus], screen: Screen, full: bool) -> Iterator[str]:
+    others = [node for node in nodes if node.kind != "cluster"]
+    if not others:
+        yield from screen.table(("NODE", "STATE", "RESOURCES"), [_node_row(node) for node in nodes])
+        return
+    shown = others
+    if not full and len(others) > MAX_REMOTE_NODES:
+        shown = [node for node in others if node.state != "online" or node.flags][:MAX_REMOTE_NODES]
+    listed = (*(node for node in nodes if node.kind == "cluster"), *shown)
+    rows = [(*_node_row(node), node.kind, node.connection_host or "") for node in listed]
+    yield from screen.table(("NODE", "STATE", "RESOURCES", "KIND", "CONNECTED FROM"), rows)
+    if len(shown) < len(others):
+        online = sum(node.state == "online" for node in others)
+        yield from screen.text(
+            f"{online} of {len(others)} remote and guest nodes are online. To list them all: ha status --full"
+        )
+
+
+def _bundles(bundles: Sequence[BundleStatus], screen: Screen, full: bool) -> Iterator[str]:
+    shown = replicas = [(bundle, replica) for bundle in bundles for replica in bundle.replicas]
+    if not full and len(replicas) > MAX_RESOURCES:
+        shown = [each for each in replicas if each[1].state != "started"][:MAX_RESOURCES]
+    rows = [(each.id, one.name, _replica_state(each, one), one.node or "-", one.address or "") for each, one in shown]
+    if rows:
+        yield from screen.table(("BUNDLE", "REPLICA", "STATE", "NODE", "ADDRESS"), rows)
+    if len(shown) < len(replicas):
+        started = sum(replica.state == "started" for _, replica in replicas)
+        yield from screen.text(f"{started} of {len(replicas)} replicas are started. To list them all: ha status --full")
+
+
+def _replica_state(bundle: BundleStatus, replica: ReplicaStatus) -> Styled:
+    if replica.state == "started":
+        return Styled("promoted" if replica.promoted else "started", "good")
+    if replica.state == "stopped" and not bundle.enabled:
+        return Styled("stopped (disabled)", "dim")
+    return Styled(replica.state, "warning" if replica.state in ("starting", "stopping") else "bad")
+
+
 def _node_row(node: NodeStatus) -> Sequence[Part]:
     style: Style = "bad" if node.lost else "good" if node.state == "online" and not node.flags else "warning"
     return node.name, Styled(", ".join((node.state, *node.flags)), style), str(len(node.resources))
@@ -59,7 +102,7 @@ def _resources(status: Status, screen: Screen, full: bool) -> Iterator[str]:
     if not status.resources:
         yield from screen.text("No resources are configured.")
         return
-    shown = status.resources
+    shown = configured = tuple(each for each in status.resources if full or not each.implicit)
     if not full and len(shown) > MAX_RESOURCES:
         remarkable = (resource for resource in shown if _state(resource).style != "good")
         shown = tuple(sorted(remarkable, key=lambda resource: not resource.is_missing))[:MAX_RESOURCES]
@@ -68,10 +111,10 @@ def _resources(status: Status, screen: Screen, full: bool) -> Iterator[str]:
         yield from screen.table(("RESOURCE", "PART OF", "STATE", "NODES"), rows)
     elif rows:
         yield from screen.table(("RESOURCE", "STATE", "NODES"), [(row[0], *row[2:]) for row in rows])
-    if len(shown) < len(status.resources):
-        started = sum(each.state == "started" and not each.is_missing for each in status.resources)
+    if len(shown) < len(configured):
+        started = sum(each.state == "started" and not each.is_missing for each in configured)
         yield from screen.text(
-            f"{started} of {len(status.resources)} resources are started. To list them all: ha status --full"
+            f"{started} of {len(configured)} resources are started. To list them all: ha status --full"
         )
 
 

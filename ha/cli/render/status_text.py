@@ -69,7 +69,12 @@ def node_text(cluster: Cluster, node: Node, *, detail: bool = False) -> str:
 
 
 def node_label(node: Node, *, detail: bool = False) -> str:
-    return printable(f"{node.name} ({node.id})" if detail and node.id != node.name else node.name)
+    """Return the node's name. With `detail`, add its id if that differs, and the host of a guest node."""
+    name = node.name
+    if detail and node.remote is not None and node.remote.launcher is not None:
+        host = node.remote.launcher.current_node
+        name += f"@{'' if host is None else host.name}"
+    return printable(f"{name} ({node.id})" if detail and node.id != node.name else name)
 
 
 def feature_set(node: Node) -> str:

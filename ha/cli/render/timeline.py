@@ -23,6 +23,7 @@ WORDS: dict[Kind, str] = {
     "proposed": "view proposed", "view-agreed": "view agreed", "dc": "DC elected", "decided": "decided",
     "fencing": "fencing", "fenced": "fenced", "not-fenced": "FENCING FAILED", "stopped": "stopped",
     "start-ordered": "start sent", "started": "started", "failed": "FAILED", "done": "done",
+    "connected": "connected", "disconnected": "connection lost",
 }  # fmt: skip
 _STYLES: dict[State, Style] = {"recovered": "good", "not-recovered": "bad", "unknown": "warning"}
 
@@ -70,7 +71,7 @@ def _print_incident(incident: Incident) -> None:
 def _cause(incident: Incident) -> str:
     causes = [f"{', '.join(lost)} lost"] if (lost := incident.lost) else []
     places: dict[str, dict[str, int]] = defaultdict(lambda: defaultdict(int))
-    for failure in incident.failures:
+    for failure in (each for each in incident.failures if each.resource not in lost):  # not its connection
         places[f"{failure.operation} of {failure.resource}"][failure.node] += 1
     if not causes and not places:
         for event in (entry.first for entry in incident.entries):

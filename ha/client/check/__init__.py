@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterator
 
 from ha import node_config
-from ha.client.check import cib, last_result, node_files, timing
+from ha.client.check import cib, last_result, node_files, remote_nodes, timing
 from ha.client.check.finding import Finding
 from ha.client.cluster_layer import is_corosync
 from ha.client.errors import SourceError
@@ -48,6 +48,7 @@ def examine(root: Root) -> Iterator[Finding]:
             data = read_cib(root, "ha")
             cluster = view_of(data, int(time.time()))
             findings += [*cib.errors(root, cluster), *cib.warnings(root, data, cluster)]
+            findings += remote_nodes.connection_findings(root, cluster) if chosen_file() is None else ()
     except SourceError as error:
         if error.code == Exit.NOT_CONNECTED and chosen_file() is None:
             findings.append(Finding("warning", "the CIB was not checked: the cluster is not running on this node"))
@@ -83,6 +84,7 @@ def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = N
         if _may_read_node_files(root):
             ha_cf, problems = _ha_cf(root)
             findings += [*problems, *node_files.file_findings(root, ha_cf), *_node_findings(root, ha_cf, data)]
+            findings += () if cluster is None else remote_nodes.connection_findings(root, cluster)
         stored = last_result.load(root)
     return [*(each for each in dict.fromkeys(findings) if each.weight == "error"), *stored]
 

@@ -43,6 +43,9 @@ def target(root: Root, name: str, *, must_be_lost: bool = False) -> Target:
         raise ClientError(
             Exit.UNSAFE, f"{name} is a member, so it is not off. To fence it, run: ha fencing fence {name}"
         )
+    if must_be_lost and node is not None and node.is_remote_kind and node.online and not node.unclean:
+        text = f"{name} is connected, so it is not off. To fence it, run: ha fencing fence {name}"
+        raise ClientError(Exit.UNSAFE, text)
     resources = tuple(each.xml_id for each in node.running if each.is_primitive) if node is not None else ()
     return Target(name, levels.get(name, []), resources, "reboot" if cluster.fence_action == "reboot" else "off")
 

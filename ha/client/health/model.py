@@ -41,6 +41,8 @@ class Part(Struct, frozen=True):
     """Why it must not get requests here, whatever lrmd reports."""
     is_promoted: bool = False
     """It is promoted here, and on no more nodes than allowed."""
+    is_in_container: bool = False
+    """lrmd does not run it, so only the CIB has its role. `instances` names the connection to its container."""
 
 
 class Placement(Struct, frozen=True):

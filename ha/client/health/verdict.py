@@ -87,7 +87,8 @@ def resource_objection(evidence: Evidence, placement: Placement | None, resource
             return f"{part.id} is {min(states, default='not running')} on this node"
         if part.objection:
             return part.objection
-    if promoted and not any(part.is_promoted and "promoted" in _states(evidence, part) for part in parts):
+    confirmed = (part for part in parts if part.is_in_container or "promoted" in _states(evidence, part))
+    if promoted and not any(part.is_promoted for part in confirmed):
         return f"{resource} is not promoted on this node"
     return ""
 

@@ -24,3 +24,16 @@ def families_of(status: Status) -> Iterator[Family]:
     for severity in get_args(Severity):
         problems.add(sum(problem.severity == severity for problem in status.problems), severity=severity)
     yield from (lost, wanted, running, problems)
+    yield from _remote_families(status)
+
+
+def _remote_families(status: Status) -> Iterator[Family]:
+    connected = Family("ha_remote_node_connected", "Whether a remote or guest node has a connection, and from where.")
+    for node in (each for each in status.nodes if each.kind != "cluster"):
+        connected.add(node.connection_host is not None, node=node.name, kind=node.kind, host=node.connection_host or "")
+    wanted = Family("ha_bundle_replicas_wanted", "How many replicas should run; 0 if the operator stopped the bundle.")
+    running = Family("ha_bundle_replicas_running", "How many replicas run, each with the resource in it.")
+    for bundle in status.bundles:
+        wanted.add(len(bundle.replicas) if bundle.enabled else 0, bundle=bundle.id)
+        running.add(sum(replica.state == "started" for replica in bundle.replicas), bundle=bundle.id)
+    yield from (family for family in (connected, wanted, running) if family.samples)

@@ -12,6 +12,7 @@ from functools import cached_property
 from lxml.etree import _Element as Element
 
 from ha.cib.language.history import LAST_FAILURE
+from ha.cib.language.values import is_true
 from ha.pe.simulate.edited_cib import PROGRAM
 from ha.pe.simulate.play import Player
 
@@ -31,7 +32,7 @@ class ClusterPlayer(Player):
             super()._do(action)
         task, node = str(action.get("operation")), action.get("on_node")
         for down in action.iterfind("downed/node"):
-            self._mark_node_down(str(down.get("id")))
+            self._mark_node_down(str(down.get("id")), is_fenced=task == "stonith")
         if action.tag == "pseudo_event" or node is None:
             return
         if task in ("start", "reload", "reload-agent"):
@@ -50,23 +51,34 @@ class ClusterPlayer(Player):
         elif task == "clear_failcount":
             self._clear_failures(action, node)
 
-    def _mark_node_down(self, id: str) -> None:
-        """Mark the node with this id as down, and erase its operation history."""
+    def _mark_node_down(self, id: str, *, is_fenced: bool) -> None:
+        """Mark the node with this id as down, and erase its operation history.
+
+        A remote node keeps its history unless it is fenced: stopping a failed connection stops nothing there.
+        """
         states = [s for s in self.cib.status.iterchildren("node_state") if s.get("id") == id]
         for state in states:
             name = str(state.get("uname", id))
             self.cib.set_node(name, up=False)
-            self.cib.forget_node(name)
+            is_remote = is_true(state.get("remote_node"))
+            if is_fenced or not is_remote:
+                self.cib.forget_node(name)
+            if is_fenced and is_remote:
+                state.set("node_fenced", "1")
 
     def _mark_remote_node_up(self, action: Element) -> None:
-        """If this start is that of a remote connection, mark its remote or guest node as up, with an empty history."""
+        """If this start is that of a remote connection, mark its remote or guest node as up.
+
+        A node that was up keeps its history and attributes: only its connection host was lost.
+        """
         primitive = action.find("primitive")
         assert primitive is not None
         if primitive.get("type") != "remote" or primitive.get("provider") != "pacemaker":
             return
         name = str(primitive.get("id"))
-        self.cib.forget_node(name)
-        self.cib.set_node(name, up=True)
+        if not is_true(self.cib.node_state(name).get("in_ccm")):
+            self.cib.forget_node(name)
+        self.cib.set_node(name, up=True).attrib.update({"remote_node": "true", "node_fenced": "0"})
 
     def _drop_old_digests(self, action: Element, node: str) -> None:
         """Remove the restart and secure digests from simulated results.

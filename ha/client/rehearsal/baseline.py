@@ -35,6 +35,15 @@ class Baseline(Struct, frozen=True):
     warnings: tuple[str, ...]
     starts_nothing: bool
     """Resources are enabled, but none of them runs."""
+    remote_nodes: tuple[str, ...] = ()
+    """The remote nodes that are online."""
+    guest_hosts: dict[str, str] = {}
+    """For each guest node and each node of a bundle, the node on which its machine or container runs."""
+
+    @property
+    def machines(self) -> tuple[str, ...]:
+        """The nodes whose loss is rehearsed. That of a guest is the failure of its resource."""
+        return (*self.nodes, *self.remote_nodes)
 
 
 def configuration_of(cib: EditedCib) -> Element:
@@ -62,10 +71,14 @@ def settle(xml: bytes, settings: Settings, now_s: int) -> Baseline:
     if not end.is_idle:
         warnings.append(f"even without a failure, the cluster is still busy after {MAX_TRANSITIONS} transitions")
     assumptions = (*_assumptions(end, was_running), *(fencer.assumptions() if configuration.stonith_enabled else ()))
-    online = (node for node in end.cluster.nodes if is_there(node) and not node.unclean and not node.is_remote_kind)
+    online = [node for node in end.cluster.nodes if is_there(node) and not node.unclean]
+    launchers = {node.name: node.remote.launcher for node in online if node.remote is not None}
     return Baseline(
-        cib.text(), settings, now_s, durations, tuple(node.name for node in online), tuple(placements.values()),
-        assumptions, tuple(warnings), bool(enabled) and not any(each.nodes for each in placements.values()),
+        cib.text(), settings, now_s, durations, tuple(node.name for node in online if not node.is_remote_kind),
+        tuple(placements.values()), assumptions, tuple(warnings),
+        bool(enabled) and not any(each.nodes for each in placements.values()),
+        tuple(node.name for node in online if node.is_remote),
+        {name: host.name for name, launcher in launchers.items() if launcher for host in launcher.active},
     )  # fmt: skip
 
 
@@ -91,7 +104,7 @@ def _assumptions(end: Converged, was_running: bool) -> Iterator[str]:
     if any(each.promoted for each in end.census.placements.values()):
         yield "agents do not change their promotion scores during a recovery"
     if any(node.is_remote for node in end.cluster.nodes):
-        yield "remote nodes stay up: only the failure of their connections is rehearsed"
+        yield "every cluster node can connect to every remote node, and a lost remote node does not come back"
 
 
 def _stopped_warnings(cib: EditedCib, stopped: list[str], now_s: int) -> Iterator[str]:

@@ -6,18 +6,20 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property, partial
 
+from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.language.ids import derive_id
 from ha.cib.language.values import integer
 from ha.client.rehearsal.baseline import Baseline, configuration_of
 from ha.client.rehearsal.convergence import MAX_TRANSITIONS, Converged, Simulator
 from ha.client.rehearsal.excerpts import ConcernsOthers, Excerpts
 from ha.client.rehearsal.fencing import Fence, Fencer
-from ha.client.rehearsal.losses import Membership
+from ha.client.rehearsal.losses import Loss, Membership
 from ha.client.rehearsal.model import DOWN, Case, Outcome, Reason
-from ha.client.rehearsal.outcomes import Census, compare, instances_by_id, reasons_of
+from ha.client.rehearsal.outcomes import Census, compare, instances_by_id, reasons_of, without_nodes
 from ha.client.rehearsal.source import Settings
 from ha.crm.model.configuration import read_configuration
 from ha.pe.core.engine import schedule
@@ -77,22 +79,51 @@ class Stage:
             reasons = (Reason("no node is left", "add a node"),)
             return _with_outcomes(replace(case, has_quorum=False), [replace(o, reasons=reasons) for o in outcomes])
         cib = EditedCib(self._baseline.cib)
-        loss = self._membership.lose(cib, case.nodes, survivors)
+        members = [node for node in case.nodes if node in self._baseline.nodes]
+        loss = self._membership.lose(cib, members, survivors) if members else Loss(0, self._decided.quorate)
+        for name in (node for node in case.nodes if node not in members):
+            self._lose_remote_node(cib, name, members, loss)
         end = self._simulator.converge(cib, case.nodes, loss.wait_ms)
+        if loss.unnoticed:
+            end = end._replace(census=without_nodes(end.census, loss.unnoticed))
         case = replace(case, has_quorum=loss.has_quorum, notes=tuple(loss.notes))
         return self._conclude(case, cib, end, loss.detection_ms, {**end.fences, **loss.fences}, loss.obstacles)
+
+    def _lose_remote_node(self, cib: EditedCib, name: str, lost_members: Collection[str], loss: Loss) -> None:
+        """Let the node's connection fail, and keep it from starting again."""
+        connection = self._instances[name][0]
+        host = connection.active[0].name
+        if _monitor(self._idle, connection, host) is None:
+            text = f"the connection to {name} has no monitor, so the cluster does not notice the loss"
+            loss.obstacles.append(Reason(text, f"add a monitor operation to {name}"))
+            loss.notes.append(text)
+            loss.unnoticed.add(name)
+            return
+        if host not in lost_members:
+            _record_failure(cib, connection, host)
+        loss.detection_ms = max(loss.detection_ms, self._detection_ms(connection, host))
+        constraints = configuration_of(cib).find("constraints")
+        constraints = etree.SubElement(configuration_of(cib), "constraints") if constraints is None else constraints
+        for node in self._baseline.nodes:
+            ban = {"id": derive_id("lost", name, node), "rsc": name, "node": node, "score": "-INFINITY"}
+            etree.SubElement(constraints, "rsc_location", ban)
+        if not self._decided.fencing_enabled:
+            loss.notes.append(f"fencing is disabled: nothing stops the resources on {name} if it is only cut off")
+
+    def _detection_ms(self, part: Resource, node: str) -> int:
+        """Return the interval and the timeout of the instance's most frequent monitor."""
+        monitor = _monitor(self._idle, part, node)
+        assert monitor is not None
+        interval_ms = integer(monitor.get("interval")) or 0
+        actions = part.actions_by_key.get(f"{part.id}_monitor_{interval_ms}", ())
+        return interval_ms + max((integer(each.meta.get("timeout")) or 0 for each in actions), default=0)
 
     def _fail(self, case: Case) -> Case:
         node, name = case.nodes[0], case.resource
         part = next(each for each in self._instances[name] if any(place.name == node for place in each.active))
-        monitor = _monitor(self._idle, part, node)
-        if monitor is None:
+        if _monitor(self._idle, part, node) is None:
             return self._unnoticed(case)
-        interval_ms = integer(monitor.get("interval")) or 0
-        timeouts = (
-            each.meta.get("timeout") for each in part.actions_by_key.get(f"{part.id}_monitor_{interval_ms}", ())
-        )
-        detection_ms = interval_ms + max((integer(each) or 0 for each in timeouts), default=0)
+        detection_ms = self._detection_ms(part, node)
         cib = self._excerpts.cut(name) if self._use_excerpts else None
         if cib is not None:
             _record_failure(cib, part, node)
@@ -112,8 +143,7 @@ class Stage:
         text = "no monitor runs there, so the cluster does not notice the failure"
         if old.is_fence_device:
             return replace(case, notes=(text,))
-        nodes, promoted = (tuple(n for n in names if n not in case.nodes) for names in (old.nodes, old.promoted))
-        after = Census({old.resource: replace(old, nodes=nodes, promoted=promoted)}, {old.resource})
+        after = without_nodes(Census({old.resource: old}, set()), case.nodes)
         reasons = (Reason(text, f"add a monitor operation to {case.resource}"),)
         outcomes = compare([old], after, (), (), 0)
         return _with_outcomes(case, [replace(outcome, reasons=reasons) for outcome in outcomes])
@@ -125,7 +155,9 @@ class Stage:
         fenced = {name: fence for name, fence in fences.items() if isinstance(fence, Fence)}
         refusals = [fence for fence in fences.values() if isinstance(fence, Reason)]
         lost = {*fenced, *(case.nodes if case.kind == "lose" else ())}
+        lost |= {guest for guest, host in self._baseline.guest_hosts.items() if host in lost}
         outcomes = list(compare(self._baseline.resources, end.census, end.performed, lost, detection_ms))
+        outcomes = [each for each in outcomes if case.kind == "fail" or each.resource not in case.nodes]  # connections
         outcomes = self._explained(outcomes, cib, lost, (*refusals, *obstacles))
         notes = [*case.notes, *(f"{name} is fenced by {', '.join(fence.devices)}" for name, fence in fenced.items())]
         notes += [refusal.text for refusal in refusals]

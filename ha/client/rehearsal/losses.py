@@ -38,6 +38,8 @@ class Loss(Struct):
     obstacles: list[Reason] = []
     """Why resources are left on a lost node without fencing."""
     notes: list[str] = []
+    unnoticed: set[str] = set()
+    """The lost remote nodes that the cluster still counts as online."""
 
 
 class Membership:

@@ -34,6 +34,8 @@ class Placement(Struct, frozen=True):
     promoted: tuple[str, ...] = ()
     is_cloned: bool = False
     is_fence_device: bool = False
+    is_replica: bool = False
+    """It is the container, the address or the connection of one of a bundle's several replicas."""
 
 
 class Reason(Struct, frozen=True):
@@ -124,7 +126,7 @@ class Report(Struct, frozen=True, kw_only=True):
     """All `expect` lines hold or, without any, no loss of a single node is a problem. False also if the cluster
     cannot start any resource."""
     nodes: tuple[str, ...]
-    """The nodes that are online before any failure."""
+    """The cluster nodes and remote nodes that are online before any failure."""
     resources: tuple[Placement, ...]
     assumptions: tuple[str, ...]
     """What the rehearsal could not know, and took for granted."""

@@ -6,8 +6,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from ha.client.rehearsal.model import DOWN, Outcome, Placement, Reason, Recovery, Result
 from ha.client.rehearsal.timed_player import Elapsed, Performed, latest
+from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.explain.causes import root_causes, sentence
 from ha.pe.explain.recorded_run import Judgement
 from ha.pe.model.cluster import Cluster, Resource
@@ -45,10 +48,22 @@ def census(cluster: Cluster) -> Census:
         nodes = sorted(node.name for _, node in serving)
         promoted = sorted(node.name for part, node in serving if part.orig_role is Role.PROMOTED)
         first = parts[0]
+        is_replica = isinstance(first.parent, Bundle) and len(first.parent.replicas) > 1
         found.placements[name] = Placement(
-            name, _parents(first), tuple(nodes), tuple(promoted), first.top.is_clone, first.fence_device
+            name, _parents(first), tuple(nodes), tuple(promoted), first.top.is_clone, first.fence_device, is_replica
         )
     return found
+
+
+def without_nodes(found: Census, nodes: Collection[str]) -> Census:
+    """Return the census in which the instances on these nodes do not serve, and are not recovered."""
+    result = Census({}, set(found.held))
+    for name, old in found.placements.items():
+        serving, promoted = (tuple(node for node in each if node not in nodes) for each in (old.nodes, old.promoted))
+        result.placements[name] = replace(old, nodes=serving, promoted=promoted)
+        if serving != old.nodes:
+            result.held.add(name)
+    return result
 
 
 def _parents(part: Resource) -> tuple[str, ...]:
@@ -63,11 +78,14 @@ def compare(
     for each in performed:
         if each.operation in _RECOVERING:
             recovering.setdefault(each.resource, []).append(each)
+    serving_bundles = {each.parents for each in after.placements.values() if each.is_replica and each.nodes}
     for old in before:
         new, actions = after.placements.get(old.resource, old), recovering.get(old.resource, [])
         result = _result(old, new, is_held=old.resource in after.held, has_actions=bool(actions))
         if result is None:
             continue
+        if result == "stopped" and old.is_replica and old.parents in serving_bundles:
+            result = "reduced"
         end = latest(each.end for each in actions) if actions and result not in DOWN else None
         yield Outcome(
             resource=old.resource, result=result, before=old.nodes, after=new.nodes, promoted_before=old.promoted,
@@ -94,7 +112,9 @@ def _result(old: Placement, new: Placement, *, is_held: bool, has_actions: bool)
 
 def _is_problem(old: Placement, new: Placement, result: Result, lost: Collection[str]) -> bool:
     surviving = [node for node in old.nodes if node not in lost]
-    if (old.is_cloned or old.is_fence_device) and not surviving:
+    if (old.is_cloned or old.is_fence_device or old.is_replica) and not surviving:
+        return False
+    if old.resource in lost:  # the connection to a lost node
         return False
     return result in DOWN or (bool(lost) and len(new.nodes) < len(surviving))
 
@@ -113,6 +133,7 @@ def reasons_of(judged: Judgement, parts: Sequence[Resource], lost: Collection[st
     stopped = [part for part in parts if not part.active]
     for part in (*(part for part in parts if part.active), *stopped[:1]):
         for cause in root_causes(judged, part):
-            if not cause.nodes or not set(cause.nodes) <= set(lost):
+            is_the_loss = bool(cause.nodes) and set(cause.nodes) <= set(lost)
+            if not is_the_loss and set(lost).isdisjoint(cause.through):
                 found[Reason(sentence(part.xml_id, cause), cause.remedy)] = None
     return tuple(found)

@@ -72,10 +72,10 @@ def _check_size(source: Source, lose: int) -> None:
 
 
 def _faults(source: Source, baseline: Baseline, lose: int) -> list[Fault]:
-    sizes = range(1, min(lose, len(baseline.nodes)) + 1)
-    losses = dict.fromkeys(nodes for size in sizes for nodes in itertools.combinations(baseline.nodes, size))
+    sizes = range(1, min(lose, len(baseline.machines)) + 1)
+    losses = dict.fromkeys(nodes for size in sizes for nodes in itertools.combinations(baseline.machines, size))
     for line in source.expectations:
-        losses.update(dict.fromkeys(filter(None, losses_of(line, baseline.nodes))))
+        losses.update(dict.fromkeys(filter(None, losses_of(line, baseline.machines))))
         if len(losses) > MAX_LOSSES:
             raise ClientError(
                 Exit.USAGE, f"{line.place}: more than {MAX_LOSSES} sets of lost nodes, which is the limit"
@@ -85,11 +85,11 @@ def _faults(source: Source, baseline: Baseline, lose: int) -> list[Fault]:
 
 def _report(source: Source, baseline: Baseline, cases: list[Case]) -> Report:
     losses = {case.nodes: case for case in cases if case.kind == "lose"}
-    verdicts = tuple(judge_line(line, baseline.nodes, baseline.resources, losses) for line in source.expectations)
+    verdicts = tuple(judge_line(line, baseline.machines, baseline.resources, losses) for line in source.expectations)
     survives = not any(case.is_problem for nodes, case in losses.items() if len(nodes) == 1)
     passed = all(each.passed for each in verdicts) if verdicts else survives
     return Report(
-        passed=passed and not baseline.starts_nothing, nodes=baseline.nodes, resources=baseline.resources,
+        passed=passed and not baseline.starts_nothing, nodes=baseline.machines, resources=baseline.resources,
         assumptions=(*source.assumptions, *baseline.assumptions), warnings=(*source.warnings, *baseline.warnings),
         cases=tuple(cases), expectations=verdicts,
     )  # fmt: skip

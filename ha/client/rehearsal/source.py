@@ -17,6 +17,7 @@ from ha.client.exit_codes import Exit
 from ha.client.source.cib import read_cib
 from ha.config.form.reading import Form
 from ha.config.form.vocabulary import Expectation
+from ha.config.remote_nodes import defined_nodes
 from ha.config.timing_conditions import Timing
 from ha.corosync.io import conf
 from ha.directives import ConfigError
@@ -57,7 +58,7 @@ class Source(Struct, frozen=True):
     cib: bytes
     settings: Settings
     nodes: tuple[str, ...]
-    """All cluster nodes, offline ones too."""
+    """All cluster nodes and remote nodes, offline ones too."""
     resource_ids: tuple[str, ...]
     expectations: tuple[Expectation, ...]
     assumptions: tuple[str, ...]
@@ -93,6 +94,8 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
     settings, assumed = read_settings(root if is_live else None, nodes)
     kinds = ("primitive", "group", "clone", "master", "bundle")
     ids = tuple(each.get("id", "") for part in cib.iterfind("configuration/resources") for each in part.iter(*kinds))
+    defined = (node for part in cib.iterfind("configuration") for node in defined_nodes(part))
+    nodes += tuple(node.name for node in defined if node.kind == "remote")
     return Source(edited.text(), settings, nodes, ids, expectations, (*assumptions, *assumed), warnings)
 
 

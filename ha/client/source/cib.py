@@ -12,14 +12,13 @@ from pathlib import Path
 from typing import Protocol
 
 from lxml import etree
-from lxml.etree import _Element as Element
 
 from ha.cib.io.layout import SharedMemoryError
 from ha.cib.io.read_once import newest_xml
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
-from ha.cib.model.query import answer, select
+from ha.cib.model.query import address_of, answer, select
 from ha.cib.msg import Answer, Operation, Query, Write, Written
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
@@ -184,13 +183,7 @@ def places(cib: bytes, xpath: str) -> list[str]:
         found = select(Document.from_bytes(cib).root, xpath)
     except Refusal as refusal:
         raise SourceError(refusal.rc, str(refusal)) from refusal
-    return ["".join(map(_step, (*reversed(list(match.iterancestors())), match))) for match in found]
-
-
-def _step(element: Element) -> str:
-    """Return the XPath step that selects this element by its id, by its id-ref, or else by its tag alone."""
-    name = next((name for name in ("id", "id-ref") if element.get(name) is not None), "")
-    return f"/{element.tag}[@{name}='{element.get(name)}']" if name else f"/{element.tag}"
+    return [address_of(match) for match in found]
 
 
 PACEMAKER_CIB_FOLDER = "/var/lib/pacemaker/cib"

@@ -9,6 +9,7 @@ from ha.client.status.cluster import awaited_peer, cluster_problems
 from ha.client.status.corosync import Corosync, membership_problems
 from ha.client.status.model import Status
 from ha.client.status.nodes import node_problems, node_statuses
+from ha.client.status.remote_nodes import bundle_statuses
 from ha.client.status.resources import resource_problems, resource_statuses
 from ha.client.status.tickets import ticket_problems
 from ha.pe.model.cluster import Cluster
@@ -39,4 +40,5 @@ def status_of(
         resources=resources,
         problems=tuple(dict.fromkeys(problems)),
         cluster_layer="heartbeat" if corosync is None else "corosync",
+        bundles=tuple(bundle_statuses(cluster)),
     )

@@ -9,6 +9,7 @@ from msgspec import Struct
 
 Severity = Literal["error", "warning"]
 NodeState = Literal["online", "standby", "maintenance", "pending", "offline", "unclean"]
+NodeKind = Literal["cluster", "remote", "guest"]
 ResourceState = Literal["started", "starting", "stopping", "stopped", "failed", "blocked", "unknown"]
 
 
@@ -43,6 +44,11 @@ class NodeStatus(Struct, frozen=True):
     """The node is missing and was not shut down cleanly."""
     resources: tuple[str, ...] = ()
     """The primitives that are active there."""
+    kind: NodeKind = "cluster"
+    connection_host: str | None = None
+    """The cluster node that is connected to a remote or guest node."""
+    reason: str = ""
+    """Why a remote or guest node is not online."""
 
 
 class ResourceStatus(Struct, frozen=True):
@@ -64,11 +70,38 @@ class ResourceStatus(Struct, frozen=True):
     """How many instances should run. 0 for a resource that the operator has stopped."""
     managed: bool = True
     description: str = ""
+    implicit: bool = False
+    """The cluster has defined it: a guest's connection, or a container, address or connection of a bundle."""
 
     @property
     def is_missing(self) -> bool:
         """True if fewer instances run than should."""
         return self.running < self.wanted
+
+
+class ReplicaStatus(Struct, frozen=True):
+    """One container of a bundle, with the resource in it."""
+
+    name: str
+    """The resource in the container has this name among its `nodes`."""
+    state: ResourceState
+    """`started` only if the container and the resource in it both run."""
+    node: str | None
+    """Where the container is active."""
+    container: str
+    """The id of the container's resource."""
+    address: str | None = None
+    promoted: bool = False
+
+
+class BundleStatus(Struct, frozen=True):
+    """One bundle. Its parts are listed among the resources too."""
+
+    id: str
+    image: str
+    replicas: tuple[ReplicaStatus, ...]
+    enabled: bool = True
+    """False if the operator has stopped it."""
 
 
 class Restarting(Struct, frozen=True):
@@ -97,6 +130,7 @@ class Status(Struct, frozen=True):
     waiting: tuple[str, ...] = ()
     """What keeps the DC from being idle."""
     cluster_layer: Literal["heartbeat", "corosync"] = "heartbeat"
+    bundles: tuple[BundleStatus, ...] = ()
 
     @property
     def passes_check(self) -> bool:

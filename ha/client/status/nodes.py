@@ -8,9 +8,10 @@ from collections.abc import Iterator, Mapping
 from ha.cib.language.node_names import node_key
 from ha.client.fencing import history
 from ha.client.source.sbd import sbd_node_findings
+from ha.client.status import remote_nodes
 from ha.client.status.model import NodeState, NodeStatus, Problem, error, warning
 from ha.pe.model.cluster import Cluster, Node
-from ha.pe.view import disabled, is_in_maintenance, is_there
+from ha.pe.view import is_in_maintenance, is_there
 from ha.stonith.msg import FenceEvent
 
 START = "ha cluster start"
@@ -36,10 +37,15 @@ def _status(node: Node, left: set[str]) -> NodeStatus:
         flags=tuple(flag for flag, is_set in flags.items() if is_set and flag != state),
         lost=state == "unclean" or (state == "offline" and not _was_shut_down(node, left)),
         resources=tuple(dict.fromkeys(resource.xml_id for resource in node.running)),
+        kind="guest" if node.is_guest else "remote" if node.is_remote else "cluster",
+        connection_host=remote_nodes.host_of(node.remote),
+        reason=remote_nodes.offline_reason(node) if node.is_remote_kind else "",
     )
 
 
 def _state(node: Node) -> NodeState:
+    if remote_nodes.awaits_first_connection(node):
+        return "pending"
     if node.unclean:
         return "unclean"
     if node.pending:
@@ -55,8 +61,8 @@ def _cleanly_left(cluster: Cluster) -> set[str]:
 
 
 def _was_shut_down(node: Node, left: set[str]) -> bool:
-    if node.remote is not None:
-        return disabled(node.remote.launcher or node.remote)
+    if node.is_remote_kind:
+        return remote_nodes.is_switched_off(node)
     return node_key(node.name) in left and not node.is_unreachable
 
 
@@ -88,9 +94,14 @@ def _pending_recoveries(cluster: Cluster) -> Iterator[Problem]:
 
 def _problems(node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[Problem]:
     name = node.name
-    if node.unclean:
+    if remote_nodes.awaits_first_connection(node):
+        yield warning(f"{name} is not connected yet", f"wait; if it takes long: ha explain {name}")
+    elif node.is_guest and node.unclean:
+        yield remote_nodes.offline_problem(node, "")  # the cluster restarts its resource, and needs no fence device
+    elif node.unclean:
+        cause = f"; {remote_nodes.offline_reason(node)}" if node.is_remote else ""
         yield error(
-            f"{name} is unclean: it may still run resources and has to be fenced",
+            f"{name} is unclean: it may still run resources and has to be fenced{cause}",
             f"wait for the fencing; if it fails, make sure that the node is off, then: ha fencing confirm {name}",
         )
     elif node.pending:
@@ -104,7 +115,7 @@ def _problems(node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[
         )
     elif node.standby:
         yield warning(f"{name} is in standby and runs no resources", f"ha node online {name}")
-    elif node.maintenance and is_there(node):
+    elif node.maintenance and is_there(node) and (node.remote is None or node.remote.managed):
         yield warning(
             f"{name} is in maintenance: the cluster does not manage the resources there",
             f"when the work is done: ha node maintenance {name} --off",
@@ -112,14 +123,12 @@ def _problems(node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[
 
 
 def _offline(node: Node, fence: FenceEvent | None, left: set[str]) -> Problem:
-    name, is_clean = node.name, _was_shut_down(node, left)
-    if node.remote is not None:
-        remedy = f"ha explain {(node.remote.launcher or node.remote).id}"
-        return Problem("warning" if is_clean else "error", f"{name} is offline: its connection is not running", remedy)
-    if is_clean:
-        return warning(f"{name} is offline: it was shut down cleanly", f"on {name}: {START}")
-    fenced = ""
+    name, fenced = node.name, ""
     if fence is not None:
         cause = f", because {fence.cause}" if fence.cause else f" for {fence.client}"
         fenced = f"; last fenced at {history.moment(fence.at_s)}{cause}"
+    if node.is_remote_kind:
+        return remote_nodes.offline_problem(node, fenced)
+    if _was_shut_down(node, left):
+        return warning(f"{name} is offline: it was shut down cleanly", f"on {name}: {START}")
     return error(f"{name} is offline{fenced}", f"find the cause with `ha timeline`, then on {name}: {START}")

@@ -98,8 +98,8 @@ def live_status(root: Root, cib: bytes) -> Status:
         last += (error(*found) for found in disk_findings(root))
     if "heartbeat" not in down:
         last += _peer_problems(root)
-        is_whole = cluster.quorate and all(map(is_there, cluster.nodes))  # then the packets are another cluster's
-        if corosync is None and not is_whole:
+        is_whole = cluster.quorate and all(is_there(each) or each.is_remote_kind for each in cluster.nodes)
+        if corosync is None and not is_whole:  # otherwise the packets are another cluster's
             last += (warning(*found) for found in unknown_node_findings(root))
     if "crmd" not in down and cluster.dc is not None:
         question = GetState(request_id=f"status-{os.urandom(8).hex()}", node="dc")

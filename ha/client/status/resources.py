@@ -3,11 +3,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from ha.cib.language.rules import evaluate
 from ha.client.status.instances import WantedInstances
 from ha.client.status.model import Problem, ResourceState, ResourceStatus, error, warning
+from ha.client.status.remote_nodes import explained_connections, is_implicit
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.status.failcounts import fail_count, has_fail_counts
@@ -45,6 +46,7 @@ def resource_statuses(cluster: Cluster) -> tuple[ResourceStatus, ...]:
                 wanted=wanted,
                 managed=not _is_unmanaged(first),
                 description=first.xml.get("description") or "",
+                implicit=is_implicit(first),
             )
         )
     return tuple(statuses)
@@ -101,11 +103,12 @@ def _state(instances: Sequence[Resource], running: int) -> ResourceState:
 
 def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
     """Yield the problems of all resources. The instances of a clone may yield the same one."""
-    yield from _failures(cluster)
-    yield from _missing(statuses)
+    explained = explained_connections(cluster)
+    yield from _failures(cluster, explained)
+    yield from _missing([each for each in statuses if each.id not in explained])
     failing_nodes = [node for node in cluster.nodes if has_fail_counts(node)]
     for instance in primitives(cluster.resources):
-        yield from _instance_problems(instance, failing_nodes)
+        yield from _instance_problems(instance, () if instance.id in explained else failing_nodes)
     for resource in cluster.resources:
         yield from _not_promoted(resource.bundled_resource or resource)
     yield from _manual_constraints(cluster)
@@ -114,7 +117,7 @@ def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> I
 def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
     """Yield problems for resources that should run and do not. In a group, only the first missing member is named."""
     named: set[str] = set()
-    for status in statuses:
+    for status in sorted(statuses, key=lambda each: each.implicit):
         if not status.is_missing or (status.parent or status.id) in named:
             continue
         named.add(status.parent or status.id)
@@ -129,10 +132,10 @@ def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
         yield error(text, f"to see why: ha explain {status.id}")
 
 
-def _failures(cluster: Cluster) -> Iterator[Problem]:
+def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
     """Yield a problem for each failed operation. The same failure on several nodes is reported once."""
     alike: dict[tuple[str, str, str], list[str]] = {}
-    for failure in cluster.failed:
+    for failure in (each for each in cluster.failed if each.resource_id not in skipped):
         resource = cluster.find(failure.resource_id)
         name = failure.resource_id if resource is None else resource.xml_id
         key = (name, str(failure.element.get("operation")), reason_of(failure))

@@ -26,7 +26,17 @@ OPEN_MS = 600_000
 
 _BEGINS_AGAIN: dict[Kind, tuple[Kind, ...]] = {"start-ordered": ("started",), "fencing": ("fenced", "not-fenced")}
 """For each kind of request, the kinds of results that count as new occurrences once the request is repeated."""
-_TROUBLE: tuple[Kind, ...] = ("worker", "silent", "loss-seen", "fencing", "fenced", "not-fenced", "failed")
+_TROUBLE: tuple[Kind, ...] = (
+    "worker",
+    "silent",
+    "loss-seen",
+    "fencing",
+    "fenced",
+    "not-fenced",
+    "failed",
+    "disconnected",
+)
+_LOSSES: tuple[Kind, ...] = ("silent", "in-doubt", "loss-seen", "failed", "disconnected")
 _ONE_WITNESS: tuple[Kind, ...] = ("decided", "done")
 """Kinds whose events are never merged: two DCs that log the same are in different partitions."""
 
@@ -81,7 +91,10 @@ class Incident(Struct):
     @property
     def lost(self) -> list[str]:
         """The nodes that were lost, each once."""
-        return lost_nodes(self.events())
+        return list(dict.fromkeys((*lost_nodes(self.events()), *self._disconnected())))
+
+    def _disconnected(self) -> list[str]:
+        return [entry.first.subject[0] for entry in self.entries if entry.kind == "disconnected"]
 
     @property
     def failures(self) -> list[logged.RecoveryResourceFailed]:
@@ -169,7 +182,7 @@ class _OpenIncident:
         gap_ms = entry.at_ms - self._latest_ms
         if self._recovering:
             return gap_ms <= OPEN_MS
-        is_next_loss = entry.kind in ("silent", "in-doubt", "loss-seen", "failed") and bool(self._lost_by)
+        is_next_loss = entry.kind in _LOSSES and bool(self._lost_by)
         if is_next_loss:
             lost = set[str]().union(*self._lost_by.values())
             return gap_ms <= QUIET_MS and set(entry.nodes) <= lost - self._lost_by.keys()  # the other side's report

@@ -10,6 +10,7 @@ from lxml import etree
 from ha.cib.model.sections import SECTIONS as CIB_SECTIONS
 from ha.config.form.fields import Data, Element, Usage, by_name, cannot_export
 from ha.config.form.preserved import RESOURCE_TAGS
+from ha.config.form.remote_nodes import export_connections, exportable_connections
 from ha.config.form.resources import export_fence_device, export_resource, export_resources, is_fence_device
 from ha.config.form.vocabulary import PARTS, SECTIONS
 from ha.config.form.writing import to_yaml
@@ -32,13 +33,15 @@ def export_data(cib: Element) -> Data:
     usage = Usage.of(configuration)
     data: Data = {section: [] if section == "constraints" else {} for section in SECTIONS if section != "expect"}
     resources = configuration.findall("resources/*")
-    # New devices go before all other resources. Any device that stands later must stay there.
+    # New devices go before all other resources, and then come new connections. Any that stands later must stay there.
     if devices := by_name(takewhile(is_fence_device, resources)):
         data["fencing"]["devices"] = {name: export_fence_device(device, usage) for name, device in devices.items()}
-    data["resources"] = export_resources(resources[len(devices) :], usage)
+    connections = by_name(exportable_connections(resources[len(devices) :], configuration))
+    data["resources"] = export_resources(resources[len(devices) + len(connections) :], usage)
     for part in PARTS:
         if (found := configuration.find(part.kind.tag)) is not None:
             (data[part.section] if part.is_nested else data).update(part.kind.export(found, usage))
+    export_connections(connections, data["nodes"], usage)
     return data
 
 

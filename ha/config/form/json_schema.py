@@ -10,7 +10,7 @@ from ha.config.form.vocabulary import EXPECT_KEYS, NESTED_KEYS, PARTS, SECTIONS
 _DESCRIPTIONS = {
     "options": "Cluster options. See: ha option list",
     "defaults": "Meta attributes for all resources and for all operations.",
-    "nodes": "Attributes and utilization of nodes, by node name.",
+    "nodes": "Remote nodes, and the attributes and utilization of all nodes, by node name.",
     "fencing": "Fence devices, and the levels in which they are tried.",
     "resources": "What the cluster runs, by name.",
     "constraints": "Where, with what and in which order resources run.",

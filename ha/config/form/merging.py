@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ha.cib.language.attribute_sets import unconditional_values
 from ha.cib.language.ids import derive_id
-from ha.cib.language.node_names import node_key
+from ha.cib.language.node_names import is_same_node, node_key
 from ha.cib.language.references import References
 from ha.cib.language.values import interval_ms
 from ha.cib.model.document import attributes_of
@@ -28,14 +28,16 @@ from ha.config.form.fields import POINTERS, Element
 from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place, quoted
 from ha.config.form.preserved import RESOURCE_TAGS, is_temporary_constraint
 from ha.config.form.reading import Form, Node
+from ha.config.form.remote_nodes import is_connection_draft, take_connections
 from ha.config.form.resources import is_fence_device, read_fence_device, read_resource
 from ha.config.form.updating import Updater
 from ha.config.form.vocabulary import NESTED_KEYS, PARTS, SECTIONS, Expectation, read_expectation
+from ha.config.remote_nodes import defined_nodes, is_connection
 from ha.runner import secrets
 
 __all__ = ["Expectation", "Merged", "Secret", "add", "merge"]
 
-_APPENDABLE = ("resources", "constraints", "fencing")
+_APPENDABLE = ("resources", "constraints", "fencing", "nodes")
 _CLONES = ("clone", "master")
 
 
@@ -74,7 +76,7 @@ def merge(form: Form, cib: Element, advice: Catalog | None = None) -> Merged:
 
 
 def add(form: Form, cib: Element, advice: Catalog | None = None) -> Merged:
-    """Like `merge`, but append the form's resources, constraints, fence devices and levels, and delete nothing."""
+    """Like `merge`, but append the form's resources, constraints, fencing and connections, and delete nothing."""
     assert set(form.sections) <= set(_APPENDABLE), form.sections.keys()
     return _merge(form, cib, advice, is_adding=True)
 
@@ -88,13 +90,16 @@ def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool
     _raise_any(mistakes)
 
     old = configuration_of(cib)
-    new_nodes = _complete_nodes(drafts["nodes"], cib) if "nodes" in drafts else {}
+    if is_adding:
+        drafts.pop("nodes", None)
+    listed = {node_key(each.attributes["uname"]) for each in drafts["nodes"].children} if "nodes" in drafts else None
+    new_nodes = _complete_nodes(drafts["nodes"], cib, _remote_names(drafts, old)) if "nodes" in drafts else {}
     if "resources" in drafts:
         _raise_any(list(_complete_resources(drafts["resources"], old, catalog, _default_timeout_ms(drafts, old))))
     kept = {tag: _kept(tag, draft, old, given, is_adding=is_adding) for tag, draft in drafts.items()}
     _resolve_names(drafts, old, kept.get("resources"))
     if is_adding and "resources" in drafts:
-        for draft in drafts["resources"].children:
+        for draft in (each for each in drafts["resources"].children if not is_connection_draft(each)):
             draft.is_ordered = True  # at the end, a fence device cannot shift the placement of other resources
 
     updater = Updater(old, drafts.values())
@@ -104,6 +109,8 @@ def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool
     configuration.extend([built.pop(each.tag) if each.tag in built else copy.deepcopy(each) for each in old])
     configuration.extend(built[tag] for tag in CIB_SECTIONS if len(built.get(tag, ())))
     _drop_orphaned_moves(configuration, old, updater.origins)
+    if listed is not None:
+        _drop_orphaned_nodes(configuration, old, listed)
     root = as_cib(configuration)
     _raise_any(list(islice(check(root, cib, updater.origins, form.source), MAX_MISTAKES)))
     root.remove(configuration)
@@ -123,10 +130,12 @@ def _read_sections(given: Mapping[str, Item]) -> dict[str, Draft]:
         for part in PARTS
         if part.section in given
     }
-    if owner := given.get("resources") or given.get("fencing"):
+    connections = take_connections(drafts["nodes"]) if "nodes" in drafts else []
+    if owner := given.get("resources") or given.get("fencing") or (given["nodes"] if connections else None):
         drafts["resources"] = resources = Draft("resources", owner.place)
         if devices := nested.get("fencing", {}).get("devices"):
             resources.children.extend(read_fence_device(*entry) for entry in devices.entries().items())
+        resources.children.extend(connections)
         if "resources" in given:
             resources.children.extend(read_resource(*entry) for entry in given["resources"].entries().items())
     return drafts
@@ -162,7 +171,18 @@ def _secrets(drafts: Mapping[str, Draft], mistakes: list[Mistake]) -> Iterator[S
             )
 
 
-def _complete_nodes(nodes: Draft, cib: Element) -> dict[str, Place]:
+def _remote_names(drafts: Mapping[str, Draft], old: Element) -> set[str]:
+    """Return the keys of the remote and guest nodes that the file or the old configuration defines."""
+    names = {node.name for node in defined_nodes(old)}
+    for draft in drafts["resources"].walk() if "resources" in drafts else ():
+        if is_connection_draft(draft):
+            names.add(draft.attributes["id"])
+        elif draft.tag == "nvpair" and draft.attributes.get("name") == "remote-node":
+            names.add(draft.attributes.get("value", ""))
+    return set(map(node_key, names))
+
+
+def _complete_nodes(nodes: Draft, cib: Element, remote_names: Collection[str]) -> dict[str, Place]:
     """Give existing nodes their ids, and add those that the file lacks. Return the cluster nodes that are new."""
     existing: dict[str, list[Element]] = {}
     for node in cib.iterfind("configuration/nodes/node"):
@@ -170,7 +190,7 @@ def _complete_nodes(nodes: Draft, cib: Element) -> dict[str, Place]:
     state_ids = {node_key(state.get("uname", "")): state.get("id") for state in cib.iterfind("status/node_state")}
     new: dict[str, Place] = {}
     seen: set[str] = set()
-    for draft in nodes.children:
+    for draft in list(nodes.children):
         name = draft.attributes["uname"]
         if others := existing.get(node_key(name)):
             old = min(others, key=lambda each: each.get("uname") != name)
@@ -179,8 +199,12 @@ def _complete_nodes(nodes: Draft, cib: Element) -> dict[str, Place]:
             draft.attributes = own | draft.attributes | {key: own[key] for key in ("id", "uname") if key in own}
         elif node_key(name) in seen and "id" not in draft.attributes:
             raise FormError(Mistake(draft.place, f"node {quoted(name)} is listed twice; case makes no difference"))
+        elif draft.is_only_a_connection:
+            nodes.children.remove(draft)
         else:
             draft.attributes.setdefault("id", state_ids.get(node_key(name)) or name)
+            if node_key(name) in remote_names and is_same_node(draft.attributes["id"], name):
+                draft.attributes.setdefault("type", "remote")
             if draft.attributes.get("type") != "remote":
                 new[name] = draft.place
         seen.add(node_key(name))
@@ -222,13 +246,18 @@ def _kept(tag: str, draft: Draft, old: Element, given: Collection[str], *, is_ad
     entries = old.findall(f"{tag}/*")
     if is_adding:
         return set(entries)
-    if tag == "resources" and "resources" not in given:
-        return {each for each in entries if not is_fence_device(each)}
-    if tag == "constraints" or (tag == "resources" and "fencing" not in given):
-        listed = {each.attributes.get("id") for each in draft.walk() if each.tag != "resource_ref"}
-        stays = is_temporary_constraint if tag == "constraints" else is_fence_device
-        return {each for each in entries if stays(each) and each.get("id") not in listed}
-    return set()
+    listed = {each.attributes.get("id") for each in draft.walk() if each.tag != "resource_ref"}
+    if tag == "constraints":
+        return {each for each in entries if is_temporary_constraint(each) and each.get("id") not in listed}
+    return {each for each in entries if _is_resource_kept(each, given, listed)} if tag == "resources" else set()
+
+
+def _is_resource_kept(resource: Element, given: Collection[str], listed: Collection[str | None]) -> bool:
+    if is_fence_device(resource):
+        return "fencing" not in given and resource.get("id") not in listed
+    if is_connection(resource):
+        return not ("nodes" in given and "resources" in given) and resource.get("id") not in listed
+    return "resources" not in given
 
 
 def _resolve_names(drafts: Mapping[str, Draft], old: Element, kept_resources: Collection[Element] | None) -> None:
@@ -277,6 +306,16 @@ def _drop_orphaned_moves(configuration: Element, old: Element, from_file: Collec
     for section in configuration.iterchildren("constraints"):
         for each in list(section):
             if is_temporary_constraint(each) and each.get("rsc") in deleted and each not in from_file:
+                section.remove(each)
+
+
+def _drop_orphaned_nodes(configuration: Element, old: Element, listed: Collection[str]) -> None:
+    """Remove the entries of the remote and guest nodes that the file deletes, unless it still lists them."""
+    deleted = {node_key(node.name) for node in defined_nodes(old)} - set(listed)
+    deleted -= {node_key(node.name) for node in defined_nodes(configuration)}
+    for section in configuration.iterchildren("nodes"):
+        for each in section.findall("node[@type='remote']"):
+            if node_key(each.get("uname", "")) in deleted:
                 section.remove(each)
 
 

@@ -225,11 +225,11 @@ class _Content(Field):
 
 
 _DESCRIPTION = Attribute("description")
-_SETTINGS = (PARAMS, META, UTILIZATION, _Operations())
+SETTINGS = (PARAMS, META, UTILIZATION, _Operations())
 _PRIMITIVE = Kind(
-    "primitive", implied_id(), _DESCRIPTION, _Agent(), Attribute("template"), *_SETTINGS, needs=["agent|template"]
+    "primitive", implied_id(), _DESCRIPTION, _Agent(), Attribute("template"), *SETTINGS, needs=["agent|template"]
 )
-_TEMPLATE = Kind("template", implied_id(), _DESCRIPTION, _Agent(), *_SETTINGS, needs=["agent"])
+_TEMPLATE = Kind("template", implied_id(), _DESCRIPTION, _Agent(), *SETTINGS, needs=["agent"])
 _GROUP = Kind("group", implied_id(), _DESCRIPTION, PARAMS, META, _Members("group"))
 
 _CONTAINER = attributes("image replicas replicas-per-host promoted-max masters run-command network options")

@@ -21,7 +21,9 @@ from ha.config.form.fields import Element
 from ha.config.form.matching import SET_TAGS, is_unexported, match, meaning
 from ha.config.form.mistakes import Mistake, quoted, suggestion
 from ha.config.form.preserved import RESOURCE_TAGS, is_preserved_pair
+from ha.config.form.remote_nodes import is_connection_draft
 from ha.config.form.resources import is_fence_device
+from ha.config.remote_nodes import is_connection
 
 _ONE_SEQUENCE = ("resources", "constraints", "rule", "select")
 """Elements in which order matters across tags. Elsewhere it matters only among children with one tag."""
@@ -140,10 +142,11 @@ def _reduced(attribute_set: Element, pairs: Collection[Element]) -> Element:
 
 def _arranged(parent: Draft, entries: list[_Entry], existing: Collection[Draft]) -> list[_Entry]:
     """Return `entries`, which are in their old order, with the new drafts among them and in the order of the file."""
-    sequences: dict[tuple[str, bool], list[Draft]] = {}
+    sequences: dict[tuple[str, bool, int], list[Draft]] = {}
     for draft in parent.children:
-        sequences.setdefault((_sequence_of(parent, draft), draft.is_ordered), []).append(draft)
-    for (_, is_ordered), drafts in sequences.items():
+        rank = _rank(draft) if parent.tag == "resources" else 0
+        sequences.setdefault((_sequence_of(parent, draft), draft.is_ordered, rank), []).append(draft)
+    for (_, is_ordered, _), drafts in sequences.items():
         runs: list[list[Draft]] = [[]]  # each existing draft, with the new ones before it
         for draft in drafts:
             if draft not in existing or is_ordered:
@@ -165,11 +168,17 @@ def _sequence_of(parent: Draft, entry: _Entry) -> str:
     return "read" if entry.tag in ("write", "deny") else entry.tag
 
 
+def _rank(resource: _Entry) -> int:
+    """Return the order in which new resources are placed: fence devices, then connections, then all others."""
+    if isinstance(resource, Draft):
+        return 2 if resource.is_ordered else 1 if is_connection_draft(resource) else 0
+    return 0 if is_fence_device(resource) else 1 if is_connection(resource) else 2
+
+
 def _position(parent: Draft, entries: Sequence[_Entry], draft: Draft) -> int:
     """Return the index for a new draft that no existing one of its sequence follows."""
-    if parent.tag == "resources" and not draft.is_ordered:  # a fence device joins those at the beginning
-        is_device = (not each.is_ordered if isinstance(each, Draft) else is_fence_device(each) for each in entries)
-        return next((index for index, each in enumerate(is_device) if not each), len(entries))
+    if parent.tag == "resources" and not draft.is_ordered:
+        return next((index for index, each in enumerate(entries) if _rank(each) > _rank(draft)), len(entries))
     sequence = _sequence_of(parent, draft)
     earlier = set(parent.children[: parent.children.index(draft)])
     same = [index for index, entry in enumerate(entries) if _sequence_of(parent, entry) == sequence]

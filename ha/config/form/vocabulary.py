@@ -25,6 +25,7 @@ from ha.config.form.fields import (
     names,
 )
 from ha.config.form.mistakes import Place, quoted
+from ha.config.form.remote_nodes import Connection
 
 SECTIONS = ("options", "defaults", "nodes", "fencing", "resources", "constraints", "tags", "alerts", "acls", "expect")
 EXPECT_KEYS = ("lose", "running", "within")
@@ -36,7 +37,7 @@ def _has_own_id(node: Element) -> bool:
 
 _NODE = Kind(
     "node", Id(_has_own_id), *attributes("type description score"), Sets("attributes", "instance_attributes"),
-    UTILIZATION, id_words=["@uname"], is_ordered=False,
+    UTILIZATION, Connection(), id_words=["@uname"], is_ordered=False,
 )  # fmt: skip
 _LEVEL = Kind(
     "fencing-level", Id(), *attributes("target target-pattern target-attribute target-value index"),

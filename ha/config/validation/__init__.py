@@ -14,8 +14,9 @@ from ha.cib.language.element import Element
 from ha.config.agents import Catalog
 from ha.config.validation.attributes import meta_findings, option_findings, value_findings
 from ha.config.validation.finding import Finding, Kind
-from ha.config.validation.names import node_findings, resource_findings
+from ha.config.validation.names import known_members, node_findings, resource_findings
 from ha.config.validation.parameters import agent_findings
+from ha.config.validation.remote_nodes import remote_node_findings
 from ha.config.validation.tree import Tree
 
 __all__ = ["Finding", "Kind", "validate", "validate_agents"]
@@ -62,9 +63,11 @@ def _findings(
     configuration: Element, catalog: Catalog, nodes: tuple[str, ...], before: Element | None
 ) -> Iterator[Finding]:
     tree = Tree(configuration)
+    members = known_members(tree, nodes, before)
     yield from option_findings(tree)
-    yield from agent_findings(tree, catalog)
+    yield from agent_findings(tree, catalog, members)
     yield from meta_findings(tree, catalog)
     yield from value_findings(tree)
     yield from resource_findings(tree)
-    yield from node_findings(tree, nodes, before)
+    yield from node_findings(tree, members)
+    yield from remote_node_findings(tree, members)

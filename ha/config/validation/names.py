@@ -4,14 +4,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from ha.cib.language.element import Element
 from ha.cib.language.node_names import node_key
+from ha.config.remote_nodes import defined_nodes
 from ha.config.spelling import nearest
 from ha.config.validation.finding import Finding, Severity
-from ha.config.validation.tree import REMOTE, Tree, label
+from ha.config.validation.tree import Tree, label
 from ha.stonith.model.configuration import WATCHDOG
 from ha.stonith.model.device import Device
 
@@ -40,9 +41,13 @@ def resource_findings(tree: Tree) -> Iterator[Finding]:
         yield Finding(each.severity, "resource", label(each.holder), each.key, text, suggestion, each.name)
 
 
-def node_findings(tree: Tree, cluster_nodes: tuple[str, ...], before: Element | None) -> Iterator[Finding]:
+def known_members(tree: Tree, cluster_nodes: tuple[str, ...], before: Element | None) -> list[str]:
+    """Return the names of the cluster nodes: the given ones and those of `before`, or else the configuration's own."""
+    return [*cluster_nodes, *_listed_nodes(before)] or _listed_nodes(tree.configuration)
+
+
+def node_findings(tree: Tree, members: Sequence[str]) -> Iterator[Finding]:
     """Yield the references to unknown nodes. Yield none if no node is known, as before the first start."""
-    members = [*cluster_nodes, *_listed_nodes(before)] or _listed_nodes(tree.configuration)
     if not members:
         return
     known = {node_key(name) for name in (*members, *_remote_nodes(tree))}
@@ -108,12 +113,9 @@ def _fence_targets(tree: Tree) -> Iterator[Reference]:
 
 def _listed_nodes(configuration: Element | None) -> list[str]:
     nodes = () if configuration is None else configuration.findall("nodes/node")
-    return [name for node in nodes if (name := node.get("uname"))]
+    return [name for node in nodes if node.get("type") != "remote" and (name := node.get("uname"))]
 
 
 def _remote_nodes(tree: Tree) -> Iterator[str]:
-    for primitive in tree.primitives:
-        if tree.agent_of(primitive) == REMOTE:
-            yield label(primitive)
-        pairs = tree.inherited_pairs(primitive, "meta_attributes")
-        yield from (pair.value for pair in pairs if pair.name == "remote-node")
+    yield from (node.name for node in defined_nodes(tree.configuration))
+    yield from (node.get("uname") or "" for node in tree.configuration.findall("nodes/node[@type='remote']"))

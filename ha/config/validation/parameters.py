@@ -3,15 +3,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from functools import cache
 
 from ha.cib.language.daemon_options import DEVICE
 from ha.cib.language.element import Element
 from ha.cib.language.value_types import FENCE_ACTIONS, FENCE_DEVICE
 from ha.config.agents import Agent, AgentError, Catalog, Metadata
+from ha.config.remote_nodes import REMOTE
 from ha.config.spelling import VERY_SIMILAR, nearest
 from ha.config.validation.finding import Finding, Severity
-from ha.config.validation.tree import REMOTE, Pair, Tree, label
+from ha.config.validation.remote_nodes import Whereabouts, meant_for_remote_nodes
+from ha.config.validation.tree import Pair, Tree, label
 from ha.stonith.model.device import FENCE_LEGACY, FENCE_WATCHDOG, NOT_OPTIONS, PORT
 
 EVERY_AGENT = frozenset({"trace_ra", "trace_file", "trace_dir", "OCF_CHECK_LEVEL"})
@@ -21,24 +24,26 @@ EVERY_FENCE_DEVICE = frozenset({
     *NOT_OPTIONS, "nodename", "priority",
 })  # fmt: skip
 SET_BY_STONITHD = frozenset({"action", "nodename", *PORT})
-BUILT_IN = (REMOTE, Agent("stonith", "", FENCE_WATCHDOG))
-"""Agents that the cluster implements itself, so they need not be installed."""
+WATCHDOG_AGENT = Agent("stonith", "", FENCE_WATCHDOG)
+"""The cluster implements this agent and REMOTE itself, so they need not be installed."""
 PARAMETERS = "instance_attributes"
 _MEMBERS = ("primitive", "group")
 
 
-def agent_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
+def agent_findings(tree: Tree, catalog: Catalog, cluster_nodes: Sequence[str] = ()) -> Iterator[Finding]:
     """Yield the findings about agents and their parameters."""
+    on_remote_nodes = cache(lambda: meant_for_remote_nodes(tree.configuration, cluster_nodes))
     catalog.load(agent for each in tree.primitives if (agent := tree.agent_of(each)) is not None)
     parents = {label(child): parent for parent in tree.resources for child in parent if child.tag in _MEMBERS}
     for primitive in tree.primitives:
         agent = tree.agent_of(primitive)
-        if agent is None or agent in BUILT_IN:
+        if agent is None or agent == WATCHDOG_AGENT or (agent == REMOTE and not catalog.has(agent)):
             continue
         ancestors = list(_ancestors(primitive, parents))
         if not catalog.has(agent):
             if not any(each.tag == "bundle" for each in ancestors):  # there, the container has the agent
-                yield _missing_agent(tree.definition_of(primitive), agent, catalog)
+                whereabouts = on_remote_nodes().get(label(primitive))
+                yield from _missing_agent(tree.definition_of(primitive), agent, catalog, whereabouts)
             continue
         try:
             metadata = catalog.metadata(agent)
@@ -62,9 +67,19 @@ def _ancestors(resource: Element, parents: dict[str, Element]) -> Iterator[Eleme
             yield outer
 
 
-def _missing_agent(definition: Element, agent: Agent, catalog: Catalog) -> Finding:
-    text = f"resource {label(definition)}: agent {agent} is not installed on this node"
-    return Finding("error", "agent", label(definition), "type", text, catalog.nearest(agent), value=str(agent))
+def _missing_agent(
+    definition: Element, agent: Agent, catalog: Catalog, on_remote_nodes: Whereabouts | None
+) -> Iterator[Finding]:
+    """Yield an error, unless a remote node may have the agent. A likely typo gets a warning even then."""
+    text, suggestion = (
+        f"resource {label(definition)}: agent {agent} is not installed on this node",
+        catalog.nearest(agent),
+    )
+    if on_remote_nodes is None:
+        yield Finding("error", "agent", label(definition), "type", text, suggestion, value=str(agent))
+    elif on_remote_nodes == "preferably" or suggestion:
+        text += ", so the resource can run only on nodes that have it"
+        yield Finding("warning", "agent", label(definition), "type", text, suggestion, value=str(agent))
 
 
 def _unknown_parameters(tree: Tree, primitive: Element, agent: Agent, metadata: Metadata) -> Iterator[Finding]:
@@ -72,6 +87,7 @@ def _unknown_parameters(tree: Tree, primitive: Element, agent: Agent, metadata: 
         return  # they pass any parameter on
     common = EVERY_FENCE_DEVICE if agent.agent_class == "stonith" else frozenset()
     known = {parameter.name for parameter in metadata.parameters} | common
+    known |= {"addr"} if agent == REMOTE else set()  # Pacemaker's undocumented alias of `server`
     current = {parameter.name for parameter in metadata.parameters if not parameter.deprecated} | common
     for holder in dict.fromkeys((primitive, tree.definition_of(primitive))):
         for pair in tree.pairs(holder, PARAMETERS):

@@ -11,7 +11,6 @@ from ha.cib.language.references import References
 from ha.config.agent_metadata import Agent
 
 RESOURCE_TAGS = ("primitive", "template", "group", "clone", "master", "bundle")
-REMOTE = Agent("ocf", "pacemaker", "remote")
 
 
 class Pair(NamedTuple):

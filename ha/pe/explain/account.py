@@ -153,7 +153,9 @@ def _obstacles(judged: Judgement, resource: Resource, one: Resource, node: Node)
         words = [word for word in ("unclean", "standby", "maintenance", "pending", "shutdown") if getattr(node, word)]
         if not node.online:
             words.insert(0, "offline")
-        yield f"the node is {', '.join(words)}"
+        connection = None if node.online else node.remote
+        cause = "" if connection is None else f": see ha explain {(connection.launcher or connection).id}"
+        yield f"the node is {', '.join(words)}{cause}"
     level: Resource | None = one
     while level is not None:
         yield from judged.reasons.refusals(level)

@@ -103,11 +103,20 @@ def _causes(judged: Judgement, part: Resource) -> Iterator[Cause | Resource]:
     if judged.reasons.refusals(part):
         yield from _clones_before(part)
     for node in nodes:
-        if not node.is_bundle_node or part.is_bundled:
+        if _is_candidate(part, node):
             yield from (
                 replace(found, nodes=(node.name,)) if isinstance(found, Cause) else found
                 for found in _on_node(judged, part, node)
             )
+
+
+def _is_candidate(part: Resource, node: Node) -> bool:
+    """Return False for a node that the resource can never have, so that it is no cause."""
+    if part.is_remote_connection and node.is_remote_kind:
+        return False
+    if node.is_bundle_node:
+        return part.top.is_clone and part.is_bundled and node.id in part.allowed
+    return node.remote is None or node.remote.launcher is not part
 
 
 def _lost_nodes(judged: Judgement) -> Iterator[Cause]:
@@ -221,7 +230,7 @@ def _on_node(judged: Judgement, part: Resource, node: Node) -> Iterator[Cause | 
     if any(reaches(each, node) for each in siblings):
         return  # another instance of the clone has this node
     if node.remote is not None and not node.online:
-        yield node.remote.launcher or node.remote
+        yield from filter(None, (node.remote.launcher, node.remote))
     elif not available(node):
         yield from _node_state(node)
     elif node.id not in part.allowed:
@@ -240,6 +249,8 @@ def _node_state(node: Node) -> Iterator[Cause]:
         return  # `_lost_nodes` reports this
     if node.pending:
         yield Cause("the node is still joining the cluster", "wait; if it takes long, run there: ha status")
+    elif node.is_remote_kind and (not node.online or node.shutdown):
+        yield Cause("the node is offline or its connection is stopping", "see: ha status")
     elif not node.online or node.shutdown:
         yield Cause("the node is offline or shutting down", "run there: ha cluster start")
     elif node.fail_standby:

@@ -154,9 +154,15 @@ VALID = {
     "old name": configuration(primitive(params={"listen": 1}) + primitive(PDU, {"ipaddr": 1}, name="f")),
     "fence": configuration(primitive(PDU, {"ip": 1, "pcmk_host_list": "ALPHA", "pcmk_reboot_action": "off"})),
     "agent's meta": configuration(primitive(meta={"web-flavour": 1, "memory-max": "2G"})),
-    "remote": configuration(primitive("ocf:pacemaker:remote", {"server": "x"}), location("r")),
+    "remote": configuration(
+        primitive("ocf:pacemaker:remote", {"server": "x"}) + primitive(PDU, {"ip": 1, "pcmk_host_list": "r"}, name="f"),
+        location("r"),
+    ),
     "guest": configuration(primitive(meta={"remote-node": "guest"}), location("guest")),
-    "bundle": configuration(f'<bundle id="b">{primitive("ocf:heartbeat:inside")}</bundle>', location("b-0", "b")),
+    "bundle": configuration(
+        f'<bundle id="b"><network control-port="3122"/>{primitive("ocf:heartbeat:inside")}</bundle>',
+        location("b-0", "b"),
+    ),
     "no nodes yet": configuration(primitive(), location("beta"), nodes=()),
 }
 

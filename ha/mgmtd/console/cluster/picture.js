@@ -95,8 +95,13 @@ function linkState(name, links) {
   return ["warning", `${down.join(", ")} down, ${entries.length - down.length} up`];
 }
 
-function uplink(name, links) {
-  const [tone, text] = linkState(name, links);
+/** Return [tone, text] for the connection to a remote or guest node. */
+function connectionState({ connection_host: host, lost }) {
+  return host ? ["ok", `connected from ${host}`] : [lost ? "error" : "neutral", "not connected"];
+}
+
+function uplink(node, links) {
+  const [tone, text] = node.kind === "cluster" ? linkState(node.name, links) : connectionState(node);
   return h("p", { class: `uplink ${tone}` }, h("span", null, text));
 }
 
@@ -119,7 +124,7 @@ export function overview(nodes, choose) {
 export function nodeItem(node, { isDc, links, content, footer }) {
   const state = stateOf(node);
   return h("li", { class: "station", "data-key": node.name },
-    uplink(node.name, links),
+    uplink(node, links),
     h("section", { class: `node ${lookOf(state).tone}`, "aria-label": `Node ${node.name}` },
       h("header", null,
         icon("node"),
@@ -127,6 +132,7 @@ export function nodeItem(node, { isDc, links, content, footer }) {
           h("h3", null, node.name),
           stateBadge(state),
           isDc && h("span", { class: "tag", title: "Designated coordinator" }, "DC"),
+          node.kind !== "cluster" && h("span", { class: "tag" }, node.kind),
           node.flags.filter((flag) => flag !== state).map((flag) => badge("warning", flag.replace("-", " ")))),
         actionsButton("nodes", node.name)),
       h("div", { class: "node-body" }, content),

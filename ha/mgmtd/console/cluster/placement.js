@@ -23,6 +23,11 @@ function stateOn(node, resource) {
   return resource.state === "started" && resource.promoted.includes(node.name) ? "promoted" : resource.state;
 }
 
+/** Return true for a running connection to a guest or a container. Its node, or the resource inside, stands for it. */
+function isHidden({ implicit, agent, state }) {
+  return implicit && agent === "ocf:pacemaker:remote" && state === "started";
+}
+
 /** Join the members of each group into one unit. A clone of a single primitive needs no frame. */
 function unitsOf(instances, memberCounts) {
   const units = new Map();
@@ -49,12 +54,15 @@ export function arrange(status, filter) {
   const memberCounts = new Map();
   const onNodes = new Map(status.nodes.map((node) => [node.name, { node, instances: [] }]));
   const idle = [];
+  const replicas = new Map(status.bundles.flatMap((bundle) => bundle.replicas).map((each) => [each.name, each]));
   for (const resource of status.resources) {
+    if (isHidden(resource)) continue;
     const { id, parent, agent, description } = resource;
     memberCounts.set(parent, (memberCounts.get(parent) ?? 0) + 1);
-    const hosts = resource.nodes.map((name) => onNodes.get(name)).filter(Boolean);
+    const hostOf = (name) => replicas.get(name)?.node ?? name;
+    const hosts = [...new Set(resource.nodes.map(hostOf))].map((name) => onNodes.get(name)).filter(Boolean);
     for (const { node, instances } of hosts) {
-      const state = stateOn(node, resource);
+      const state = stateOn(node, { ...resource, promoted: resource.promoted.map(hostOf) });
       if (matches(id, parent, agent, description, state, node.name)) instances.push({ resource, state });
     }
     const { state } = resource;

@@ -7,6 +7,8 @@ import { count } from "../format.js";
 const EVENTS = {
   worker: ["warning", "worker"],
   silent: ["error", "node silent"],
+  disconnected: ["error", "connection lost"],
+  connected: ["ok", "connected"],
   "in-doubt": ["warning", "view in doubt", "unknown"],
   "loss-seen": ["error", "loss seen"],
   proposed: ["neutral", "view proposed", "group"],
@@ -71,7 +73,7 @@ function outages(events, lost, ends) {
   const bars = [];
   const latest = new Map();
   for (const event of events) {
-    const isLoss = event.what === "silent" || event.what === "loss-seen";
+    const isLoss = ["silent", "disconnected", "loss-seen"].includes(event.what);
     const isFencing = ["fencing", "fenced", "not-fenced"].includes(event.what);
     const nodes = isLoss ? event.subject.filter((node) => lost.includes(node) && !latest.has(node)) : [];
     for (const node of isFencing ? event.subject.slice(0, 1) : nodes) {

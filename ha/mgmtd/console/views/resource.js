@@ -64,7 +64,14 @@ function stateOf(resource) {
   return h("span", { class: "row" }, stateBadge(resource.state), !resource.managed && badge("warning", "unmanaged"));
 }
 
-/** Return the state of a primitive, or that of each member of a group, clone or bundle. */
+function replicasCard({ replicas }, pages) {
+  const rows = pages.slice(replicas).map(({ name, state, promoted, node, address, container }) => [
+    name, stateBadge(promoted && state === "started" ? "promoted" : state), node ?? "nowhere", address ?? "", resourceLink(container),
+  ]);
+  return card(null, recordTable("Replicas", ["Replica", "State", "Node", "Address", "Container"], rows), pages.controls());
+}
+
+/** Return the state of a primitive, of each member of a group or clone, or of each replica of a bundle. */
 function stateCard(id, status, pages) {
   const own = status.resources.find((resource) => resource.id === id);
   if (own) {
@@ -72,6 +79,8 @@ function stateCard(id, status, pages) {
       ["State", stateOf(own)], ["Active on", whereabouts(own)], ["Instances", `${own.running} of ${own.wanted}`],
       ["Agent", own.agent], own.parent && ["Part of", resourceLink(own.parent)]));
   }
+  const bundle = status.bundles.find((each) => each.id === id);
+  if (bundle) return replicasCard(bundle, pages);
   const members = status.resources.filter((resource) => resource.parent === id);
   const rows = pages.slice(members).map((member) => [
     resourceLink(member.id), stateOf(member), whereabouts(member), `${member.running} of ${member.wanted}`, member.agent,
