@@ -10,7 +10,7 @@ from ha.lrm.core.cleanup import Cleanup
 from ha.lrm.core.forwarding import Forwarding
 from ha.lrm.core.jobs import GUARD_MARGIN_MS, Jobs
 from ha.lrm.core.recurring import RecurringOperations, recurring_timer
-from ha.lrm.core.requests import HAS_MIGRATED, URGENT_STOP
+from ha.lrm.core.requests import URGENT_STOP
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
 from ha.lrm.core.stop_escalation import StopEscalation
@@ -22,7 +22,7 @@ from ha.lrm.model.execution import (
     ProcessesKilled,
 )
 from ha.lrm.model.peers import CRMD
-from ha.lrm.model.queue import RELOADS, STOP, Recurring, ResourceQueue, Task, timeout_ms
+from ha.lrm.model.queue import HAS_MIGRATED, RELOADS, STOP, Recurring, ResourceQueue, Task, timeout_ms
 from ha.lrm.model.results import describe, failure_details, refused_result, result_of
 from ha.lrm.msg import (
     OperationResult,

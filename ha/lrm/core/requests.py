@@ -10,7 +10,7 @@ from ha.lrm.core.recurring import RecurringOperations
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
 from ha.lrm.model.peers import CRMD
-from ha.lrm.model.queue import KEEPS_RECURRING, STOPS, ResourceQueue
+from ha.lrm.model.queue import KEEPS_RECURRING, OVERTAKEN, STOPS, WITHDRAWN, ResourceQueue
 from ha.lrm.model.results import describe, refused_result
 from ha.lrm.msg import (
     RunOperation,
@@ -21,12 +21,6 @@ MAX_RESOURCES = 20_000
 MAX_WAITING_TASKS = 100
 """The number of tasks that may wait for one resource. A request beyond either limit is rejected as `invalid`."""
 URGENT_STOP = "the resource must be stopped immediately"
-HAS_MIGRATED = "the resource has already migrated"
-"""The reason given to a DC that did not know of the migration. The agent would report a failure instead."""
-
-IS_STOPPING = "the resource is being stopped or removed"
-WITHDRAWN = "the DC aborted the transition"
-OVERTAKEN = "a stop was requested before the operation began"
 
 
 class Requests:
@@ -52,7 +46,7 @@ class Requests:
                 self._slots.reject_waiting(queue, queue.waiting_activations(), OVERTAKEN)
             if self._merge(queue, request):
                 return
-            stale = _check_migration(queue, request)
+            stale = queue.check_migration(request)
         if refusal := stale or self._check_limits(request, queue):
             self._outbox.log("warning", f"rejecting {describe(request)}: {refusal}")
             self._outbox.send(CRMD, refused_result(request, refusal, stale=bool(stale)))
@@ -64,7 +58,7 @@ class Requests:
         if (known := queue.find_result(request)) is not None:
             self._outbox.send(CRMD, known)
             return True
-        return queue.find_pending(request) is not None or self._is_registered(queue, request)
+        return queue.find_pending(request) is not None or queue.is_registered(request)
 
     def _merge(self, queue: ResourceQueue, request: RunOperation) -> bool:
         """Return True if an equal operation is pending. Its result then answers this request."""
@@ -156,18 +150,3 @@ class Requests:
         if queue is not None and len(queue.waiting) >= MAX_WAITING_TASKS:
             return f"{MAX_WAITING_TASKS} operations are already queued for the resource"
         return ""
-
-    def _is_registered(self, queue: ResourceQueue, request: RunOperation) -> bool:
-        """Return True if this request for a recurring operation is already registered and waits for its first run."""
-        known = queue.recurring.get((request.operation, request.interval_ms))
-        return known is not None and request.user_data != "" and known.request.user_data == request.user_data
-
-
-def _check_migration(queue: ResourceQueue, request: RunOperation) -> str:
-    """Return the reason to reject a migrate_to of a resource that has left this node or is stopping, or ""."""
-    if request.operation != "migrate_to":
-        return ""
-    if queue.running is None and queue.has_migrated:
-        queue.has_migrated = False  # reject only once: if the scheduler insists, the agent decides
-        return HAS_MIGRATED
-    return IS_STOPPING if queue.is_stopping else ""

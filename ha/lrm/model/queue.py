@@ -48,6 +48,13 @@ RELOADS = frozenset({"reload", "reload-agent"})
 STOP, STOP_AGAIN, CONFIRM = 1, 2, 3
 """The steps of a stop escalation (`Task.attempt`). A task that is not a stop always has the first."""
 
+HAS_MIGRATED = "the resource has already migrated"
+"""The reason given to a DC that did not know of the migration. The agent would report a failure instead."""
+
+IS_STOPPING = "the resource is being stopped or removed"
+WITHDRAWN = "the DC aborted the transition"
+OVERTAKEN = "a stop was requested before the operation began"
+
 RecurringKey = tuple[str, int]
 """The operation name and interval_ms, which identify a recurring operation within its resource."""
 
@@ -196,6 +203,20 @@ class ResourceQueue(Struct, eq=False):
         return next(
             (task for task in self.tasks() if is_same_request(task.request, request) and not task.discard), None
         )
+
+    def is_registered(self, request: RunOperation) -> bool:
+        """Return True if this request for a recurring operation is already registered and waits for its first run."""
+        known = self.recurring.get((request.operation, request.interval_ms))
+        return known is not None and request.user_data != "" and known.request.user_data == request.user_data
+
+    def check_migration(self, request: RunOperation) -> str:
+        """Return the reason to reject a migrate_to of a resource that has left this node or is stopping, or ""."""
+        if request.operation != "migrate_to":
+            return ""
+        if self.running is None and self.has_migrated:
+            self.has_migrated = False  # reject only once: if the scheduler insists, the agent decides
+            return HAS_MIGRATED
+        return IS_STOPPING if self.is_stopping else ""
 
     def merge(self, request: RunOperation) -> bool:
         """Merge the request with the latest pending task if that does the same work, and return True if it was merged.
