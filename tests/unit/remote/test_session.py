@@ -117,8 +117,8 @@ def test_a_monitor_reports_changes_until_a_change_of_role(bench, host):
 
 def test_a_monitor_requested_during_a_migration_is_cancelled(bench, host):
     bench.run("migrate_to")
-    bench.run("monitor", interval_ms=1_000)
     bench.run("migrate_to", meta={"migrate_target": "r3"})
+    bench.run("monitor", interval_ms=1_000)
     host.begin()()
     assert bench.results() == [("migrate_to", "done", 0), ("monitor", "cancelled", 1), ("migrate_to", "cancelled", 1)]
     assert host.actions() == ["migrate_to"]
