@@ -57,6 +57,8 @@ class Action(Struct, frozen=True):
     attributes: Mapping[str, str] = {}
     meta: Mapping[str, str] = {}
     """The meta-attributes, without the prefix `CRM_meta_`."""
+    maintenance: Mapping[str, bool] = {}
+    """For maintenance_nodes: whether each remote node, by id, is now in maintenance."""
 
     @property
     def resource_id(self) -> str:
@@ -175,9 +177,12 @@ def _parse_action(element: etree._Element) -> Action:
     resource: dict[str, str] = {}
     attributes: dict[str, str] = {}
     meta: dict[str, str] = {}
+    maintenance: dict[str, bool] = {}
     for child in element:
         if child.tag == "primitive":
             resource.update(_texts(child))
+        elif child.tag == "maintenance":
+            maintenance = {node.get("id", ""): node.get("node_in_maintenance") == "1" for node in child}
         elif child.tag == "attributes":
             for name, value in {**_texts(child), **_params(child)}.items():
                 if name.startswith(META_PREFIX):
@@ -202,6 +207,7 @@ def _parse_action(element: etree._Element) -> Action:
         resource=resource,
         attributes=attributes,
         meta=meta,
+        maintenance=maintenance,
     )
 
 

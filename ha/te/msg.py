@@ -28,6 +28,7 @@ class StartTransition(Message, frozen=True, kw_only=True):
     node_limit: int = 0
     """The most unfinished operations per node, or 0 for no limit. Stops with demotions, recurring operations and all
     others are counted separately. Fence devices are exempt. An action's timeout starts only when it is requested.
+    The limits for remote nodes are derived from it.
     """
 
 
@@ -58,6 +59,20 @@ class RequestAction(Message, frozen=True, kw_only=True):
     target_attributes: dict[str, str] | None = None
     """For a migrate_to: the attributes of its migrate_from. Rules may give the resource other parameters on the target.
     """
+
+
+class GuestFenced(Message, frozen=True, kw_only=True):
+    """To the crmd: a guest node is down, because its container has stopped or its host was fenced. Not answered."""
+
+    transition_id: int
+    node: str
+
+
+class MaintenanceChanged(Message, frozen=True, kw_only=True):
+    """To the crmd: the remote nodes, by id, that have entered (True) or left maintenance. Not answered."""
+
+    transition_id: int
+    nodes: dict[str, bool]
 
 
 class ActionDone(Message, frozen=True, kw_only=True):

@@ -52,6 +52,10 @@ class Execution(IntEnum):
 
 JOIN = "join"
 """The crm-debug-origin of a node_state of one of our members. An empty lrm_resource there may still be active."""
+SESSION = "session"
+"""The node_state attribute with a remote node's last session. An empty lrm_resource there may still be active."""
+UNVERIFIED = "unverified"
+"""The lrm_resource attribute that is "true" while results may be missing. The history holds until a probe has run."""
 UNDER_WAY = "under-way"
 """The crm-debug-origin of a pending operation that the crmd has recorded. Scheduling does not wait for its result."""
 ARRIVAL = "arrival"

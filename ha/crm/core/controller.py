@@ -43,7 +43,7 @@ from ha.pe.msg import Scheduled
 from ha.remote.msg import RemoteHistories, SessionBegun
 from ha.rmd.msg import LeaseKept, LeaveCluster, WatchdogArmed
 from ha.stonith.msg import Fenced, ResetYourself, SbdStatus, SelfFencingOption, shown_device
-from ha.te.msg import RequestAction, TransitionDone
+from ha.te.msg import GuestFenced, MaintenanceChanged, RequestAction, TransitionDone
 
 BUSY_ACTIONS = 16
 """With this many pending actions, a crmd holds its messages back to fill batches."""
@@ -321,9 +321,17 @@ class Controller:
         then does tengine continue with the actions that were waiting.
         """
         member, node = self.member, result.target
+        is_cluster_node = node in member.membership.nodes
+        if not is_cluster_node and self.dc is not None and not self.dc.cib.is_ready:
+            self.dc.held_fencing_results.append(result)
+            return
         if member.role.is_dc:
             member.alerts.on_fencing_result(result)
         outcome, device = member.confirmations.outcome_of(result), shown_device(result.device)
+        if self.dc is not None and (remote_node := self.dc.remote_nodes.name_of(node)):
+            node = remote_node
+            if outcome is FencingOutcome.DOWN and not self.dc.remote_nodes.is_fencing_current(node, result):
+                outcome = FencingOutcome.REJOINED
         if outcome is FencingOutcome.SELF_SURVIVED:
             # The device cuts only the storage, or hit another machine. This is Pacemaker's fence-reaction=stop.
             text = f"this node was fenced by {device or 'another node'} but is still running; leaving the cluster"
@@ -339,7 +347,8 @@ class Controller:
             self._context.log("notice", f"{node} is fenced ({how})", NodeFenced(node))
             if self.dc is not None:
                 self.dc.on_fenced(node)
-            member.confirmations.confirm(node)
+            if is_cluster_node:
+                member.confirmations.confirm(node)
         if self.dc is not None:
             self.dc.fencing.on_result(result, outcome)
 
@@ -348,6 +357,9 @@ class Controller:
             self.member.shutdown.on_configuration(answer)
         elif self.dc is not None:
             self.dc.on_cib_answer(answer)
+            held, self.dc.held_fencing_results = self.dc.held_fencing_results, []
+            for result in held:
+                self._on_fencing_result(result)
 
     def _on_cib_change(self, message: Changed) -> None:
         self.member.subscription.on_changed(message)
@@ -431,6 +443,8 @@ _WORKER_TO_DC: dict[tuple[str, type], Callable[[Dc, Any], None]] = {
     ("attrd", Updated): lambda dc, m: dc.fail_counts.on_updated(m),
     ("pengine", Scheduled): Dc.on_scheduled,
     ("tengine", RequestAction): lambda dc, m: dc.graph.on_request(m),
+    ("tengine", GuestFenced): Dc.on_pseudo_action,
+    ("tengine", MaintenanceChanged): Dc.on_pseudo_action,
     ("tengine", TransitionDone): Dc.on_transition_done,
 }
 

@@ -60,6 +60,8 @@ class Configuration(Struct, frozen=True):
     options: Mapping[str, str] = {}
     node_ids: Mapping[str, str] = {}
     """The id of each node in the nodes section, by name."""
+    remote_node_ids: Mapping[str, str] = {}
+    """The same for the remote nodes, of which only those with permanent attributes need an entry."""
     in_maintenance: frozenset[str] = frozenset()
     referenced_attributes: frozenset[str] = frozenset()
     """The node attributes that rules and constraints refer to."""
@@ -208,11 +210,8 @@ def read_configuration(configuration: etree._Element) -> Configuration:
         probe_ms=structure.probe_ms,
         sbd_devices=structure.sbd_devices,
         options=options,
-        node_ids={
-            node.get("uname", ""): node.get("id", "")
-            for node in configuration.iterfind("nodes/node")
-            if node.get("type", "member") in ("member", "normal") and node.get("uname") and node.get("id")
-        },
+        node_ids=_node_ids(configuration, "member", "normal"),
+        remote_node_ids=_node_ids(configuration, "remote"),
         in_maintenance=frozenset(
             node.get("uname", "")
             for node in configuration.iterfind("nodes/node")
@@ -231,6 +230,14 @@ def read_configuration(configuration: etree._Element) -> Configuration:
         may_manage_nothing=any(map(boolean, possible_values(configuration, "maintenance-mode"))),
         mildest_policy=next((each for each in reversed(POLICIES) if each in policies), POLICIES[0]),
     )
+
+
+def _node_ids(configuration: etree._Element, *types: str) -> dict[str, str]:
+    return {
+        node.get("uname", ""): node.get("id", "")
+        for node in configuration.iterfind("nodes/node")
+        if node.get("type", "member") in types and node.get("uname") and node.get("id")
+    }
 
 
 class _Options:

@@ -102,19 +102,19 @@ def counts_as_failure(result: OperationResult) -> bool:
 
 def leaves_active(operations: Iterable[Mapping[str, str]]) -> bool:
     """Return True if the resource may be active. That includes a pending operation and an expected migration."""
-    last = _last(operations)
+    last = last_operation(operations)
     return bool(last) and (_outcome(last) not in FINDS_INACTIVE or last.get("crm-debug-origin") == ARRIVAL)
 
 
 def migrated_to(operations: Iterable[Mapping[str, str]]) -> str:
     """Return the target if the resource's last operation is a successful migrate_to, and otherwise ""."""
-    last = _last(operations)
+    last = last_operation(operations)
     return last.get("migrate_target", "") if _outcome(last) == ("migrate_to", OK) else ""
 
 
 def is_held(operations: Iterable[Mapping[str, str]]) -> bool:
     """Return True if the last operation shows that this node has started the resource or has found it running."""
-    operation, rc = _outcome(_last(operations))
+    operation, rc = _outcome(last_operation(operations))
     if operation == "monitor":
         return WITHOUT_DEGRADATION.get(rc, rc) in (OK, RUNNING_PROMOTED)
     return operation in ("start", "promote", "demote") or (operation, rc) == ("migrate_from", OK)
@@ -122,10 +122,10 @@ def is_held(operations: Iterable[Mapping[str, str]]) -> bool:
 
 def is_promoted(operations: Iterable[Mapping[str, str]]) -> bool:
     """Return True if the last operation of an active resource leaves it promoted."""
-    return _outcome(_last(operations)) in (("promote", OK), ("monitor", RUNNING_PROMOTED))
+    return _outcome(last_operation(operations)) in (("promote", OK), ("monitor", RUNNING_PROMOTED))
 
 
-def _last(operations: Iterable[Mapping[str, str]]) -> Mapping[str, str]:
+def last_operation(operations: Iterable[Mapping[str, str]]) -> Mapping[str, str]:
     """Return the latest non-recurring entry, or an empty mapping. The entry itself is preferred to its last_failure
     copy.
     """

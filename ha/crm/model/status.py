@@ -13,7 +13,7 @@ from typing import Literal, NamedTuple
 from lxml import etree
 from msgspec import Struct
 
-from ha.cib.language.history import LAST_FAILURE
+from ha.cib.language.history import LAST_FAILURE, SESSION, UNVERIFIED
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean
 from ha.crm.model.history import call_id, changed_s, leaves_active
@@ -50,6 +50,9 @@ SHUTDOWN = "shutdown"
 
 MAINTENANCE = "maintenance"
 
+CONNECTION_HOST = "connection_host"
+"""The node_state attribute with the member that had a remote node's last session."""
+
 GRACE = "takeover-grace"
 """The value of the node_state attribute `awaited` while the node's takeover grace is running."""
 
@@ -64,6 +67,18 @@ class ResourceRecord(Struct):
     lock: str = ""
     """The Unix time since which shutdown-lock holds the resource for this node. "" and "0" mean that it is not locked.
     """
+    unverified: str = ""
+    """The attribute UNVERIFIED. A merge cannot delete an attribute, so it becomes "false" after it was "true"."""
+    container: str = ""
+    """For the connection to a guest node: the resource in which the guest runs."""
+
+    @property
+    def is_unverified(self) -> bool:
+        return self.unverified == "true"
+
+    @property
+    def has_result(self) -> bool:
+        return any(entry.get("op-status") != "-1" for entry in self.operations.values())
 
     @property
     def is_locked(self) -> bool:
@@ -145,6 +160,24 @@ class NodeRecord(Struct):
         return self.attributes.get("in_ccm") == "true"
 
     @property
+    def is_remote(self) -> bool:
+        """True for a remote node or a guest node."""
+        return self.attributes.get("remote_node") == "true"
+
+    @property
+    def session(self) -> str:
+        return self.attributes.get(SESSION, "")
+
+    @property
+    def connection_host(self) -> str:
+        return self.attributes.get(CONNECTION_HOST, "")
+
+    @property
+    def container(self) -> str:
+        """The resource in which this guest node runs, or "" for other nodes."""
+        return self.attributes.get("container", "")
+
+    @property
     def joined(self) -> bool:
         return self.attributes.get("join") == "member"
 
@@ -210,7 +243,7 @@ class Status:
         status = cls()
         for state in section.iterfind("node_state") if section is not None else ():
             uname = state.get("uname") or state.get("id") or ""
-            if state.get("remote_node") == "true" or not uname:
+            if not uname:
                 continue
             history = state.find("lrm")
             record = NodeRecord(
@@ -226,6 +259,19 @@ class Status:
             if b"migrate_to" in record.unread:
                 status._migrating.update((uname, name) for name in record.resources)
         return status
+
+    @property
+    def cluster_nodes(self) -> dict[str, NodeRecord]:
+        return {name: record for name, record in self.nodes.items() if not record.is_remote}
+
+    @property
+    def remote_nodes(self) -> dict[str, NodeRecord]:
+        return {name: record for name, record in self.nodes.items() if record.is_remote}
+
+    def router_of(self, uname: str) -> str:
+        """Return the member through which a remote node was last reached, or the name of any other node."""
+        record = self.nodes.get(uname)
+        return record.connection_host if record is not None and record.is_remote else uname
 
     def migration_sources(self) -> list[tuple[str, ResourceRecord]]:
         """Return the node and the history of each resource that has a migrate_to entry, pending or finished."""
@@ -283,10 +329,35 @@ class Status:
         return changed
 
     def set_lock(self, uname: str, resource_id: str, lock: str) -> None:
+        self._set_field(uname, resource_id, "lock", lock)
+
+    def set_container(self, uname: str, resource_id: str, container: str) -> None:
+        self._set_field(uname, resource_id, "container", container)
+
+    def set_unverified(self, uname: str, resource_id: str, is_unverified: bool) -> None:
+        stored = self.find(uname, resource_id)
+        if stored is not None and stored.is_unverified != is_unverified:
+            self._set_field(uname, resource_id, "unverified", "true" if is_unverified else "false")
+
+    def _set_field(self, uname: str, resource_id: str, field: str, value: str) -> None:
         stored = self.nodes[uname].resources.get(resource_id)
-        if stored is not None and stored.lock != lock:
-            stored.lock = lock
+        if stored is not None and getattr(stored, field) != value:
+            setattr(stored, field, value)
             self._changed.setdefault(uname, {}).setdefault(resource_id, set())
+
+    def restore_history(self, newer: NodeRecord) -> None:
+        """Make a node's history equal to that in a record of another copy."""
+        uname, loaded = newer.name, self.nodes[newer.name].resources
+        for name in [name for name in loaded if name not in newer.resources]:
+            self.drop_resource(uname, name)
+        for name, kept in newer.resources.items():
+            operations = loaded[name].operations if name in loaded else {}
+            for entry_id in [entry_id for entry_id in operations if entry_id not in kept.operations]:
+                self.drop_operation(uname, name, entry_id)
+            self.put(uname, kept.resource, kept.operations.values())
+            self.set_lock(uname, name, kept.lock)
+            self.set_container(uname, name, kept.container)
+            self.set_unverified(uname, name, kept.is_unverified)
 
     def find(self, uname: str, resource_id: str) -> ResourceRecord | None:
         record = self.nodes.get(uname)
@@ -414,17 +485,18 @@ def _read_resource(element: etree._Element) -> ResourceRecord:
         op.get("id", ""): {str(name): str(value) for name, value in op.attrib.items()}
         for op in element.iterfind("lrm_rsc_op")
     }
-    return ResourceRecord(resource, operations, element.get("shutdown-lock", ""))
+    lock, unverified = element.get("shutdown-lock", ""), element.get(UNVERIFIED, "")
+    return ResourceRecord(resource, operations, lock, unverified, element.get("container", ""))
 
 
 def _resource_attributes(record: ResourceRecord) -> dict[str, str]:
     resource = record.resource
     attributes = {"id": resource.id, "class": resource.agent_class, "type": resource.agent_type}
-    if resource.provider:
-        attributes["provider"] = resource.provider
-    if record.lock:
-        attributes["shutdown-lock"] = record.lock
-    return attributes
+    optional = {
+        "provider": resource.provider, "shutdown-lock": record.lock, UNVERIFIED: record.unverified,
+        "container": record.container,
+    }  # fmt: skip
+    return attributes | {name: value for name, value in optional.items() if value}
 
 
 def _joined(paths: Iterable[str]) -> Iterator[str]:

@@ -32,7 +32,15 @@ from ha.cib.language.scores import INFINITY
 from ha.machine import Connected, Effect, Event, Fired, Instant, Local, Lost, Outbox, Received, Started, Stopping, Wall
 from ha.te.core.gates import Candidate, Gates
 from ha.te.model import Action, Graph, GraphError, Synapse, read_graph
-from ha.te.msg import AbortTransition, ActionDone, RequestAction, StartTransition, TransitionDone
+from ha.te.msg import (
+    AbortTransition,
+    ActionDone,
+    GuestFenced,
+    MaintenanceChanged,
+    RequestAction,
+    StartTransition,
+    TransitionDone,
+)
 
 CRMD = Local("crmd")
 Progress = Literal["waiting", "running", "done", "failed", "skipped"]
@@ -204,6 +212,10 @@ class Engine:
         run.running += 1
         run.gates.on_started(action)
         if action.kind == "pseudo_event":
+            if action.task == "stonith" and action.node:
+                self._outbox.send(CRMD, GuestFenced(transition_id=run.request.transition_id, node=action.node))
+            elif nodes := dict(action.maintenance):
+                self._outbox.send(CRMD, MaintenanceChanged(transition_id=run.request.transition_id, nodes=nodes))
             self._finish(run, action, True, "")
             return
         self._outbox.send(CRMD, _request(run, action))

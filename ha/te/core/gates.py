@@ -19,11 +19,11 @@ from ha.te.model import Action
 
 
 class Gate(NamedTuple):
-    kind: Literal["fencing", "stop", "migrations", "node", "batch"]
+    kind: Literal["fencing", "stop", "migrations", "node", "remote", "router", "batch"]
     name: str = ""
     """The resource for "stop", nothing for "batch", and otherwise the node."""
     lane: str = ""
-    """For "node": the kind of operation. Each has its own limit, so that hanging starts delay no stop."""
+    """For a node's limit: the kind of operation. Each has its own limit, so that hanging starts delay no stop."""
 
 
 class Candidate(NamedTuple):
@@ -37,13 +37,20 @@ class Candidate(NamedTuple):
 
 
 BATCH = Gate("batch")
+REMOTE_SHARE = 4
+"""A remote node's limit is the node limit divided by this, because pacemaker-remoted runs all requests at once."""
+ROUTER_FACTOR = 2
+"""The remote nodes of one connection host together get this multiple of the node limit."""
 
 
 class Gates:
     """The gates of one transition, and the actions that wait at them. A limit of 0 means none."""
 
     def __init__(self, batch_limit: int, migration_limit: int, node_limit: int) -> None:
-        self._limits = {"batch": batch_limit, "migrations": migration_limit, "node": node_limit}
+        self._limits = {
+            "batch": batch_limit, "migrations": migration_limit, "node": node_limit,
+            "remote": -(-node_limit // REMOTE_SHARE), "router": node_limit * ROUTER_FACTOR,
+        }  # fmt: skip
         self._occupants: Counter[Gate] = Counter()
         """For a limit: the running actions. For a safety check: the fencings or stops that have not succeeded yet."""
         self._queues: dict[Gate, list[Candidate]] = {}
@@ -62,7 +69,7 @@ class Gates:
         """Queue an action at the first gate that is closed to it. Return False if all are open."""
         for gate in (*_safety_checks(action), *self._limits_on(action)):
             if not self._room(gate):
-                if gate.kind == "node" and action.is_probe:
+                if gate.lane and action.is_probe:
                     candidate = candidate._replace(is_deferred_probe=True)
                 heapq.heappush(self._queues.setdefault(gate, []), candidate)
                 return True
@@ -105,7 +112,10 @@ class Gates:
             return
         if action.task in ("migrate_to", "migrate_from"):
             yield Gate("migrations", action.node)
-        if action.kind == "rsc_op" and action.resource.get("class") != "stonith":
+        if action.kind == "rsc_op" and action.router not in ("", action.node):
+            yield Gate("remote", action.node, _lane(action))
+            yield Gate("router", action.router, _lane(action))
+        elif action.kind == "rsc_op" and action.resource.get("class") != "stonith":
             yield Gate("node", action.node, _lane(action))
         yield BATCH
 

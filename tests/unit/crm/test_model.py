@@ -253,7 +253,7 @@ def test_the_status_round_trips() -> None:
 
 def test_remote_nodes_are_not_read_as_members() -> None:
     section = etree.fromstring('<status><node_state id="r" uname="r" remote_node="true"/></status>')
-    assert Status.read(section).nodes == {}
+    assert (Status.read(section).cluster_nodes, list(Status.read(section).remote_nodes)) == ({}, ["r"])
 
 
 def test_dropping_a_missing_entry_writes_nothing() -> None:

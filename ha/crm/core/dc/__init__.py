@@ -14,6 +14,7 @@ Nodes
     fencing             fencing requests
     recovery            what happens to a node that is not in the view; `departures` carries that out
     commitments         records stop commitments
+    remote_nodes        sessions, and when a remote node is down; `remote_history` records its operations
     alert_distribution  sends the alerts section to the members
 
 Resources
@@ -21,7 +22,7 @@ Resources
     transition          the state of the transition in tengine; `aborts` ends one without waiting for slow actions
     graph_actions       decides what to do with each action of the graph; `start_guard` refuses unsafe starts
     dispatcher          matches actions with their results; `pending_actions` is its table
-    courier             delivers actions to the nodes
+    courier             delivers actions to the nodes; `routes` checks the way to a remote node
     results             processes the members' reports
     migrations          live migrations
     cleanups            deletions of history outside a transition

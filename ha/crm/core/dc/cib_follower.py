@@ -8,6 +8,7 @@ from lxml import etree
 from ha.cib.msg import Changed, Leading, Written
 from ha.crm.core.dc.cib_session import ORIGIN, WHOLE_CIB, CibSession
 from ha.crm.core.dc.departures import Departures
+from ha.crm.core.dc.remote_nodes import RemoteNodes
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.triggers import Triggers
 from ha.crm.core.member.alerts import Alerts
@@ -24,10 +25,10 @@ class CibFollower:
 
     def __init__(
         self, context: Context, cib: CibSession, status: StatusWriter, configuration: KnownConfiguration,
-        triggers: Triggers, departures: Departures, alerts: Alerts,
+        triggers: Triggers, departures: Departures, alerts: Alerts, remote_nodes: RemoteNodes,
     ) -> None:  # fmt: skip
         self._context, self._cib, self._status, self._configuration = context, cib, status, configuration
-        self._triggers, self._departures, self._alerts = triggers, departures, alerts
+        self._triggers, self._departures, self._alerts, self._remote_nodes = triggers, departures, alerts, remote_nodes
         self.has_requested_run = False
         """The CIB is being reloaded because of a change that has already triggered a scheduler run."""
         self._has_read_configuration = False
@@ -85,7 +86,7 @@ class CibFollower:
         loaded = self._cib.loaded_version
         if not self._cib.is_ready or (loaded is not None and message.version <= loaded):
             return
-        absent = {record.id for record in self._status.copy.nodes.values() if not record.in_cluster}
+        absent = {record.id for record in self._status.copy.cluster_nodes.values() if not record.in_cluster}
         impact = impact_of(message, message.origin == ORIGIN, absent, self._affects_scheduling)
         # A query that is still unanswered will be answered after this change, and so will show it.
         if impact.configuration and "configuration" not in self._cib.pending_queries.values():
@@ -95,6 +96,7 @@ class CibFollower:
             self.has_requested_run = impact.needs_scheduling
         for node_id in impact.shutdowns:
             self._departures.on_shutdown_requested(self._status.node_name(node_id))
+            self._remote_nodes.request_review()
         for change in impact.written:
             self._alert_about(change)
         if impact.needs_scheduling:

@@ -7,6 +7,8 @@ can take minutes, because it waits for a running operation of the resource.
 
 from __future__ import annotations
 
+from collections.abc import Container
+
 from ha.crm.core.dc.courier import Courier
 from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.migrations import Migrations
@@ -21,17 +23,18 @@ class Cleanups:
     def __init__(self, context: Context, courier: Courier, history: HistoryRecorder, migrations: Migrations) -> None:
         self._context, self._courier, self._history, self._migrations = context, courier, history, migrations
         self._pending: dict[str, tuple[str, ForgetResource]] = {}
-        """The node and the request of each unfinished cleanup, by key."""
+        """The member and the request of each unfinished cleanup, by key."""
         self._unacknowledged: set[str] = set()
 
     @property
     def delays_scheduling(self) -> bool:
         return bool(self._unacknowledged)
 
-    def request(self, node: str, resource_id: str) -> None:
+    def request(self, node: str, resource_id: str, remote_node: str = "") -> None:
+        """Have the member `node` delete a history: its own, or that of a remote node to which it is connected."""
         assert len(self._pending) < MAX_PENDING, "too many pending cleanups"
         key = f"clean-up-{self._context.new_request_id()}"
-        request = ForgetResource(resource_id=resource_id, user_data=key)
+        request = ForgetResource(resource_id=resource_id, user_data=key, node=remote_node)
         self._pending[key] = (node, request)
         self._unacknowledged.add(key)
         self._courier.add(node, key, request)
@@ -45,11 +48,16 @@ class Cleanups:
         self.on_acknowledged(key)
         self._pending.pop(key, None)
 
-    def on_rejoined(self, node: str) -> None:
-        """Clear the resources again, because the history that the node has just sent may still contain them."""
+    def on_rejoined(self, node: str, remote_nodes: Container[str]) -> None:
+        """Clear the resources again, because the history that the node has just sent may still contain them.
+
+        `remote_nodes` are those to which it is still connected.
+        """
         for request in self._on_node(node):
-            if not self._migrations.involves(node, request.resource_id):
-                self._history.clear_resource(node, request.resource_id)
+            if request.node and request.node not in remote_nodes:
+                self.on_done(request.user_data)
+            elif not self._migrations.involves(request.node or node, request.resource_id):
+                self._history.clear_resource(request.node or node, request.resource_id)
                 self._unacknowledged.add(request.user_data)
         self.resend_to(node)
 
@@ -62,5 +70,10 @@ class Cleanups:
         for request in self._on_node(node):
             self.on_done(request.user_data)
 
+    def on_new_session(self, node: str, host: str) -> None:
+        """End the cleanups of a remote node that went to its previous connection host."""
+        for key in [key for key, (where, request) in self._pending.items() if request.node == node and where != host]:
+            self.on_done(key)
+
     def _on_node(self, node: str) -> list[ForgetResource]:
-        return [request for where, request in self._pending.values() if where == node]
+        return [request for where, request in self._pending.values() if node in (where, request.node)]

@@ -27,8 +27,11 @@ from ha.crm.core.dc.node_states import NodeStates
 from ha.crm.core.dc.operator_requests import NodeRequests, ResourceRequests
 from ha.crm.core.dc.pending_actions import PendingActions
 from ha.crm.core.dc.recovery import Recovery
+from ha.crm.core.dc.remote_history import RemoteRecorder
+from ha.crm.core.dc.remote_nodes import RemoteNodes
 from ha.crm.core.dc.restarts import Restarts
 from ha.crm.core.dc.results import Results
+from ha.crm.core.dc.routes import Routes
 from ha.crm.core.dc.scheduler import Scheduler
 from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.dc.status_writer import StatusWriter
@@ -40,7 +43,8 @@ from ha.crm.core.member.request_router import RC_NO_DC, Call
 from ha.crm.core.takeover.quorum_loss import is_frozen_unfenced, must_stop_in_time
 from ha.crm.msg import AddNode, Cleanup, Done, FailResource, JoinConfirm, JoinRequest, OrderDone, RemoveNode
 from ha.pe.msg import Scheduled
-from ha.te.msg import TransitionDone
+from ha.stonith.msg import Fenced
+from ha.te.msg import GuestFenced, MaintenanceChanged, TransitionDone
 
 TIMERS = (
     "actions", "alerts", "cib", "courier", "fail-counts", "fencing", "grace", "join", "schedule", "status",
@@ -58,6 +62,8 @@ class Dc:
 
     def __init__(self, member: Member) -> None:
         self._member = member
+        self.held_fencing_results: list[Fenced] = []
+        """Results for nodes outside the cluster, which can be judged only when the CIB is loaded."""
         self._create_cib_parts(member)
         self._create_action_parts(member)
         self._create_deciding_parts(member)
@@ -85,13 +91,19 @@ class Dc:
         self.migrations = Migrations(m.membership, self.status, self.joins, self.triggers)
         self.cleanups = Cleanups(m.context, courier, self.history, self.migrations)
         self.restarts = Restarts()
+        self.routes = Routes(m.membership, self.status, self.joins, self.actions)
         self.dispatcher = Dispatcher(
             m.context, m.membership, m.configuration, m.timeline, self.cib, self.status, self.history, self.nodes,
-            courier, self.transition, self.migrations, self.actions,
+            courier, self.transition, self.migrations, self.actions, self.routes,
+        )  # fmt: skip
+        self.remote_nodes = RemoteNodes(
+            m.context, m.membership, m.configuration, self.status, self.history,
+            RemoteRecorder(m.context, self.status, self.history, self.actions), self.nodes, self.triggers,
+            self.dispatcher, self.migrations, self.cleanups, self.fail_counts,
         )  # fmt: skip
         self.results = Results(
             m.context, m.role, m.configuration, m.timeline, self.cib, self.joins, self.history, self.actions,
-            self.dispatcher, self.fail_counts, self.restarts, self.triggers,
+            self.dispatcher, self.fail_counts, self.restarts, self.triggers, self.remote_nodes,
         )  # fmt: skip
         self.fencing = Fencing(
             m.context, m.membership, m.configuration, m.losses, m.confirmations, m.timeline, self.status,
@@ -108,7 +120,14 @@ class Dc:
 
     def _create_deciding_parts(self, m: Member) -> None:
         self.follower = CibFollower(
-            m.context, self.cib, self.status, m.configuration, self.triggers, self.departures, m.alerts
+            m.context,
+            self.cib,
+            self.status,
+            m.configuration,
+            self.triggers,
+            self.departures,
+            m.alerts,
+            self.remote_nodes,
         )
         self.recovery = Recovery(
             m.context, m.membership, m.configuration, m.losses, m.cold_start, m.lease, self.status, self.history,
@@ -117,7 +136,7 @@ class Dc:
         guard = StartGuard(m.membership, m.configuration, m.cold_start, m.sbd, self.status, self.joins, self.recovery)
         self.graph = GraphActions(
             m.context, m.membership, m.role, m.configuration, m.timeline, self.status, self.history, self.nodes,
-            self.transition, self.dispatcher, self.migrations, guard, self.fencing, self.fail_counts,
+            self.transition, self.dispatcher, self.migrations, guard, self.fencing, self.fail_counts, self.routes,
         )  # fmt: skip
         self.scheduler = Scheduler(
             m.context, m.fsm, m.configuration, m.cold_start, m.timeline, m.scheduler_runs, self.status, self.triggers,
@@ -125,11 +144,12 @@ class Dc:
         )  # fmt: skip
         self.resource_requests = ResourceRequests(
             m.context, self.status, self.history, self.joins, self.triggers, self.migrations, self.cleanups,
-            self.fail_counts, self.restarts, self.results,
+            self.fail_counts, self.restarts, self.results, self.remote_nodes,
         )  # fmt: skip
         self.node_requests = NodeRequests(
-            m.membership, m.configuration, m.node_list, self.cib, self.status, self.triggers
-        )
+            m.membership, m.configuration, m.node_list, self.cib, self.status, self.triggers, self.remote_nodes,
+            self.fail_counts,
+        )  # fmt: skip
         self.waits = Waits(
             m.membership, m.cold_start, self.status, self.joins, self.recovery, self.fencing, self.triggers, guard,
             self.actions,
@@ -154,6 +174,8 @@ class Dc:
 
     def finish_step(self) -> None:
         """Write what the step has changed, and only then send the actions and start the run that depend on it."""
+        if self.cib.is_ready:
+            self.remote_nodes.review()
         self.status.finish_step(may_wait=self.transition.phase is TransitionPhase.RUNNING)
         self.dispatcher.send_recorded()
         self.courier.send_due()
@@ -190,7 +212,7 @@ class Dc:
         self._member.timeline.on_status(self.status.copy.nodes)
         self.transition.abort("a new view")
         self.dispatcher.on_new_view(stayed)
-        sources = {each.source for each in self.migrations.in_flight()}
+        sources = {self.status.copy.router_of(each.source) for each in self.migrations.in_flight()}
         self.joins.drop(node for node in self.joins.joiners if node not in stayed or node in sources)
         self.recovery.on_new_view(view)
 
@@ -248,8 +270,9 @@ class Dc:
         Commitments are reviewed before any decision that reads the options. Confirmed fencing comes before recovery, so
         that a fenced node gets no takeover grace. A member's history comes before its later reports.
         """
-        joined = self.joins.confirmed_members()
+        joined, remote_nodes = self.joins.confirmed_members(), self.status.copy.remote_nodes
         self.status.load(cib, joined)
+        self.remote_nodes.on_cib_loaded(remote_nodes, joined)
         self.properties.load(cib)
         self.follower.load_attribute_names(cib)
         self._member.timeline.on_status(self.status.copy.nodes)
@@ -286,13 +309,14 @@ class Dc:
         self._member.context.log("info", text)
         new_failures = self.history.replace_history(node, message.results, message.running)
         self.nodes.set_member(node)
+        self.remote_nodes.on_joined(node, message.remotes)
         self.commitments.review()
         if not message.leaving:
             self.departures.cancel_shutdown(node)  # the last node to shut down had no DC to delete the attribute
         for result in new_failures:
             self.fail_counts.count(node, result)
         self.courier.on_rejoined(node)
-        self.cleanups.on_rejoined(node)
+        self.cleanups.on_rejoined(node, {each.begun.node for each in message.remotes})
         self.dispatcher.on_rejoined(node, message)
         self.results.process_early_reports(node)
         self.alerts.send()
@@ -312,6 +336,9 @@ class Dc:
                 self.nodes.set_joining(node)
 
     def on_fenced(self, node: str) -> None:
+        if remote_node := self.remote_nodes.name_of(node):
+            self.remote_nodes.on_fenced(remote_node)
+            return
         self.joins.drop([node])  # it stays in the view until ccm misses it
         if self.cib.is_ready:
             self._mark_fenced(node)
@@ -319,11 +346,12 @@ class Dc:
     def _mark_fenced(self, node: str) -> None:
         self.recovery.end_grace(node)
         self.departures.on_fenced(node)
+        self.remote_nodes.request_review()
 
     def _review_fencing(self) -> None:
         """Record the fencing that was confirmed under another DC, and request the one that no graph can contain."""
         for node in sorted(self._member.confirmations.fenced):
-            record = self.status.copy.nodes.get(node)
+            record = self.status.copy.cluster_nodes.get(node)
             if record is not None and (record.in_cluster or record.attributes.get("expected") != "down"):
                 self._mark_fenced(node)
         self.fencing.fence_lost_peer()
@@ -335,6 +363,16 @@ class Dc:
         may_act = member.role.is_dc and not member.membership.is_in_doubt and member.context.is_linked("tengine")
         if self.scheduler.on_scheduled(message, may_act=may_act):
             member.election.step_aside(message.error)
+
+    def on_pseudo_action(self, message: GuestFenced | MaintenanceChanged) -> None:
+        """Record the effect of a pseudo action. If that is not possible now, a later transition repeats it."""
+        if message.transition_id != self.transition.id or not self.cib.is_ready:
+            return
+        if isinstance(message, GuestFenced):
+            self._member.timeline.on_status(self.status.copy.nodes, fenced=message.node)
+            self.remote_nodes.on_guest_fenced(message.node)
+        else:
+            self.remote_nodes.on_maintenance(message.nodes)
 
     def on_action_acknowledged(self, node: str, key: str) -> None:
         self.cleanups.on_acknowledged(key)

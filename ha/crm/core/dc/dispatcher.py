@@ -8,7 +8,9 @@ Problem. A node may be lost after it has received a start and before it has answ
 elsewhere (guarantee: single instance).
 
 Rule. Fencing ensures that. Without fencing, the action is recorded in the CIB before it is sent. A migrate_to is always
-recorded first, because fencing its source does not stop the resource on its target.
+recorded first, because fencing its source does not stop the resource on its target. So is an action
+on a remote node, which the fencing of the connection host does not reach, and the start of a connection, whose session
+must never meet a history that shows the connection as stopped.
 """
 
 from __future__ import annotations
@@ -21,6 +23,7 @@ from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.migrations import Migrations
 from ha.crm.core.dc.node_states import NodeStates
 from ha.crm.core.dc.pending_actions import MAKES_ACTIVE, ActionPhase, Content, PendingAction, PendingActions
+from ha.crm.core.dc.routes import Routes
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.transition import Transition
 from ha.crm.core.member.configuration import KnownConfiguration
@@ -29,7 +32,7 @@ from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.timeline import Timeline
 from ha.crm.core.takeover.quorum_loss import must_stop_in_time
 from ha.crm.model.history import is_failure
-from ha.crm.model.operations import operation_for
+from ha.crm.model.operations import operation_for, remote_node_of
 from ha.crm.msg import JoinConfirm, Leave, OrderDone
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOperation
 from ha.te.msg import RequestAction
@@ -45,11 +48,12 @@ class Dispatcher:
     def __init__(
         self, context: Context, membership: Membership, configuration: KnownConfiguration, timeline: Timeline,
         cib: CibSession, status: StatusWriter, history: HistoryRecorder, nodes: NodeStates, courier: Courier,
-        transition: Transition, migrations: Migrations, actions: PendingActions,
+        transition: Transition, migrations: Migrations, actions: PendingActions, routes: Routes,
     ) -> None:  # fmt: skip
         self._context, self._membership, self._configuration = context, membership, configuration
         self._timeline, self._cib, self._status, self._history, self._nodes = timeline, cib, status, history, nodes
         self._courier, self._transition, self._migrations, self._actions = courier, transition, migrations, actions
+        self._routes = routes
         self.has_probe_found_active = False
         """A probe of the current transition has found its resource active, as happens after a refresh."""
 
@@ -76,7 +80,8 @@ class Dispatcher:
 
     def dispatch(self, request: RequestAction, content: Content, next_action: RequestAction | None = None) -> None:
         """Accept an action and send it as soon as that is allowed, or end it at once if its node cannot run it."""
-        node, record = request.node, self._status.copy.nodes.get(request.node)
+        node = request.router or request.node
+        record = self._status.copy.nodes.get(node)
         if record is None and node not in self._membership.nodes:
             self._transition.finish_action(request, False, f"unknown node {node}")
             return
@@ -87,6 +92,11 @@ class Dispatcher:
             if record is not None and record.is_pending_recovery:
                 self._transition.finish_action(request, False, f"{node} is unreachable")
                 return
+        if objection := self._routes.objection(request):
+            self._transition.finish_action(request, False, objection)
+            return
+        if remote_node_of(request):
+            self._status.remote_record_of(request.node)
         if not self._actions.by_key:
             self._context.arm_in(RECORD_TIMER, RECORD_MS)
         action = self._actions.by_key[request.transition_key] = PendingAction(request, content, next_action)
@@ -101,13 +111,19 @@ class Dispatcher:
         content, configuration = action.content, self._configuration.current
         if not isinstance(content, RunOperation) or content.operation not in MAKES_ACTIVE:
             return
-        if content.operation == "migrate_to" or not (
-            configuration.stonith_enabled or configuration.takeover_grace_ms == 0
-        ):
+        is_beyond_fencing = content.operation == "migrate_to" or content.node or content.resource.is_connection
+        if is_beyond_fencing or not (configuration.stonith_enabled or configuration.takeover_grace_ms == 0):
             action.phase, action.is_recorded, action.blocking_writes = ActionPhase.RECORDING, False, None
             self._actions.recording[action.key] = action
-            self._courier.remove(action.node, action.key)
+            self._courier.remove(action.member, action.key)
             self._record(action)
+
+    def record_remote_actions_again(self) -> None:
+        """Record the waiting actions for remote nodes, whose entries a reload of the CIB may have dropped."""
+        for action in list(self._actions.by_key.values()):
+            if action.phase is ActionPhase.RECORDING and remote_node_of(action.request):
+                self._status.remote_record_of(action.node)
+                self._record_first_if_needed(action)
 
     def _record(self, action: PendingAction) -> None:
         content = action.content
@@ -134,7 +150,7 @@ class Dispatcher:
     def _send(self, action: PendingAction) -> None:
         if action.phase is not ActionPhase.RECORDING:
             action.phase = ActionPhase.SENDING
-            self._courier.add(action.node, action.key, action.content)
+            self._courier.add(action.member, action.key, action.content)
 
     def resend_to(self, node: str) -> None:
         for action in self._actions.on_node(node):
@@ -154,7 +170,7 @@ class Dispatcher:
 
     def _find(self, node: str, key: str) -> PendingAction | None:
         action = self._actions.by_key.get(key)
-        return action if action is not None and action.node == node else None
+        return action if action is not None and action.member == node else None
 
     def on_acknowledged(self, node: str, key: str) -> bool:
         """Record that a node has received an action. Return True if that completes the node's shutdown."""
@@ -176,18 +192,18 @@ class Dispatcher:
         content = action.content
         if message.ok and isinstance(content, CancelOperation):
             entry_id = operation_key(content.resource_id, content.operation, content.interval_ms)
-            self._status.copy.drop_operation(node, content.resource_id, entry_id)
+            self._status.copy.drop_operation(action.node, content.resource_id, entry_id)
         elif message.ok and isinstance(content, ForgetResource):
-            self._status.copy.drop_resource(node, content.resource_id)
+            self._status.copy.drop_resource(action.node, content.resource_id)
         self._end(action, message.ok, message.reason)
 
-    def on_result(self, node: str, result: OperationResult) -> bool:
-        """End the action that has this result. Return True if tengine was expecting the result."""
-        self._actions.end_detached(node, result)
+    def on_result(self, node: str, result: OperationResult, *, is_recorded: bool = True) -> bool:
+        """End the action whose result the member `node` has reported. Return True if tengine was expecting it."""
+        self._actions.end_detached(result.node or node, result)
         action = self._find(node, result.user_data)
         if action is None or not isinstance(action.content, RunOperation):
             return False
-        ok = not is_failure(result) and result.status != "cancelled"
+        ok = is_recorded and not is_failure(result) and result.status != "cancelled"
         reason = "" if ok else f"rc {result.rc}, {result.status}, expected rc {action.request.target_rc}"
         self.has_probe_found_active |= action.is_probe and result.rc in (OK, RUNNING_PROMOTED)
         self._end(action, ok, f"{reason} ({result.exit_reason})" if result.exit_reason else reason)
@@ -200,11 +216,18 @@ class Dispatcher:
         self._actions.drop_detached({node})
         for result in history.results:
             self.on_result(node, result)
-        running = {operation.user_data for operation in history.running}
+        for remote in history.remotes:
+            is_current = self._status.copy.router_of(remote.begun.node) == node
+            for result in remote.results:
+                self.on_result(node, result, is_recorded=is_current)
+        running = {each.user_data for each in history.running}
+        running.update(each.user_data for remote in history.remotes for each in remote.running)
         for action in self._actions.on_node(node):
             if action.key in running:
                 continue
-            if action.request.task == "migrate_to":
+            if objection := self._routes.release_objection(action.request):
+                self._end(action, False, objection)
+            elif action.request.task == "migrate_to":
                 self._end(action, False, f"{node} rejoined before the action began")
             else:
                 self._record_first_if_needed(action)  # the node's history has replaced the pending entry
@@ -214,15 +237,27 @@ class Dispatcher:
         for action in self._actions.on_node(node):
             self._end(action, isinstance(action.content, Leave), f"{node} is lost")
 
+    def on_remote_node_down(self, node: str) -> None:
+        self._actions.drop_detached({node})
+        self.on_node_lost(node)
+
+    def on_new_session(self, node: str, host: str) -> None:
+        """Stop waiting for the operations of a remote node that another connection host was running."""
+        if self._actions.member_of(node) != host:
+            self._actions.drop_detached({node})
+
+    def has_actions_on(self, node: str) -> bool:
+        return self._actions.has_operations_on(node)
+
     def on_new_view(self, stayed: set[str]) -> None:
         """Fail the actions of all nodes that have left the view, even if they are back: they may have rebooted."""
-        self._actions.drop_detached({node for node, _, _ in self._actions.detached} - stayed)
-        for node in sorted({action.node for action in self._actions.by_key.values()} - stayed):
+        self._actions.drop_detached({self._actions.member_of(node) for node, _, _ in self._actions.detached} - stayed)
+        for node in sorted({action.member for action in self._actions.by_key.values()} - stayed):
             self.on_node_lost(node)
 
     def _drop(self, action: PendingAction) -> None:
         del self._actions.by_key[action.key]
-        self._courier.remove(action.node, action.key)
+        self._courier.remove(action.member, action.key)
 
     def _end(self, action: PendingAction, ok: bool, reason: str) -> None:
         self._drop(action)
@@ -248,7 +283,7 @@ class Dispatcher:
     def drop_unanswerable(self) -> None:
         """Drop the actions of nodes outside the view, which tengine has stopped waiting for."""
         for action in list(self._actions.by_key.values()):
-            if action.node not in self._membership.members and not isinstance(action.content, Leave):
+            if action.member not in self._membership.members and not isinstance(action.content, Leave):
                 self._drop(action)
 
     def orphan_all(self) -> None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
-from ha.attrd.msg import ClearFailures, CountFailure, UpdateAttribute, Updated
+from ha.attrd.msg import ClearFailures, ClearNode, CountFailure, UpdateAttribute, Updated
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
 from ha.crm.model.history import counts_as_failure
@@ -24,7 +24,7 @@ MAX_ANSWER_TIMEOUT_MS = 30_000
 MAX_PENDING = 1_000
 """The limit on unanswered updates. Further ones are dropped, with an error in the log."""
 
-Update: TypeAlias = UpdateAttribute | CountFailure | ClearFailures
+Update: TypeAlias = UpdateAttribute | CountFailure | ClearFailures | ClearNode
 
 
 class FailCounts:
@@ -65,6 +65,10 @@ class FailCounts:
             request_id=self._context.new_request_id(), resource_id=resource_id, node=node, operation=operation,
             interval_ms=interval_ms,
         ))  # fmt: skip
+
+    def clear_node(self, node: str) -> None:
+        """Delete all transient attributes of a remote node."""
+        self._send(ClearNode(request_id=self._context.new_request_id(), node=node))
 
     def set_attribute(self, node: str, name: str, value: str | None) -> None:
         """Set any other transient attribute of a node, or delete it if `value` is None."""

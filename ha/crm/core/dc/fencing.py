@@ -13,6 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.ccm.msg import View
+from ha.cib.language.node_names import node_key
 from ha.crm.core.dc.fail_counts import FailCounts
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.transition import Transition
@@ -24,8 +25,9 @@ from ha.crm.core.member.losses import Losses
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.timeline import Timeline
 from ha.crm.model.priorities import weight_of
+from ha.crm.model.remote_nodes import runs_without_failure
 from ha.log_events import FencingFailed
-from ha.stonith.msg import FenceAction, Fenced, FenceNode
+from ha.stonith.msg import FenceAction, Fenced, FenceNode, RemoteTarget
 from ha.te.msg import RequestAction
 
 DEFAULT_TIMEOUT_MS = 60_000
@@ -85,18 +87,31 @@ class Fencing:
     ) -> None:  # fmt: skip
         """Send a request to stonithd. If an equal one is pending, its result answers this one too."""
         for pending in self.requests.values():
-            if (pending.message.target, pending.message.action) == (target, kind):
+            if (pending.message.target, pending.message.action) == (target, kind) and self._is_for_session(pending):
                 pending.action = action or pending.action
                 return
         message = FenceNode(
             request_id=self._context.new_request_id(), target=target, action=kind,
             timeout_ms=max(timeout_ms, DEFAULT_TIMEOUT_MS), delay_ms=delay_ms, race_delay_ms=race_delay_ms,
-            view=self._membership.view_id, cause=cause,
+            view=self._membership.view_id, cause=cause, remote=self._remote_target(target),
         )  # fmt: skip
         self.requests[message.request_id] = FencingRequest(message, action)
         self._timeline.on_fencing(target, kind)
         self._context.log("warning", f"fencing {target} ({kind})" + (f": {cause}" if cause else ""))
         self._context.send_to_worker("stonithd", message)
+
+    def _remote_target(self, node: str) -> RemoteTarget | None:
+        """Describe a node of the scheduler that is not a cluster node, and so is a remote one."""
+        if node_key(node) in self._membership.nodes or node in self._configuration.current.node_ids:
+            return None
+        record = self._status.remote_record_of(node)
+        is_connected = runs_without_failure(self._status.copy, record.connection_host, node)
+        return RemoteTarget(session=record.session, is_connected=is_connected and record.in_cluster)
+
+    def _is_for_session(self, pending: FencingRequest) -> bool:
+        """Return False if the target is a remote node that has been connected again since the request."""
+        requested, current = pending.message.remote, self._remote_target(pending.message.target)
+        return requested is None or current is None or requested.session == current.session
 
     def resend(self) -> None:
         """Resend the requests to a stonithd that has restarted, with the same ids and the current view."""

@@ -5,12 +5,14 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ha.cib.language.history import NOT_INSTALLED, OK
 from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fail_counts import FailCounts
 from ha.crm.core.dc.fencing import Fencing
 from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.migrations import Migrations, target_probe
 from ha.crm.core.dc.node_states import NodeStates
+from ha.crm.core.dc.routes import Routes
 from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.transition import Transition
@@ -20,7 +22,13 @@ from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.role import Role
 from ha.crm.core.member.timeline import Timeline
 from ha.crm.core.takeover.quorum_loss import must_stop_in_time
-from ha.crm.model.operations import cancellation_for
+from ha.crm.model.operations import (
+    cancellation_for,
+    is_for_connection,
+    operation_for,
+    remote_node_of,
+    result_without_agent,
+)
 from ha.crm.msg import Leave
 from ha.lrm.msg import ForgetResource
 from ha.te.msg import RequestAction
@@ -37,11 +45,12 @@ class GraphActions:
         self, context: Context, membership: Membership, role: Role, configuration: KnownConfiguration,
         timeline: Timeline, status: StatusWriter, history: HistoryRecorder, nodes: NodeStates, transition: Transition,
         dispatcher: Dispatcher, migrations: Migrations, guard: StartGuard, fencing: Fencing, fail_counts: FailCounts,
+        routes: Routes,
     ) -> None:  # fmt: skip
         self._context, self._membership, self._role, self._configuration = context, membership, role, configuration
         self._timeline, self._status, self._history, self._nodes = timeline, status, history, nodes
         self._transition, self._dispatcher, self._migrations = transition, dispatcher, migrations
-        self._guard, self._fencing, self._fail_counts = guard, fencing, fail_counts
+        self._guard, self._fencing, self._fail_counts, self._routes = guard, fencing, fail_counts, routes
 
     def start(self, graph: str) -> None:
         """Start a transition."""
@@ -63,8 +72,8 @@ class GraphActions:
         self._migrations.on_request(request)
         if request.kind == "crm_event":
             self._on_cluster_action(request)
-        elif request.router and request.router != request.node:
-            self._refuse(request, "remote nodes are not supported")
+        elif is_for_connection(request) and (objection := self._routes.release_objection(request)):
+            self._answer_for_old_release(request, objection)
         elif request.task == "migrate_to":
             self._migrate(request)
         elif objection := self._guard.check(request):
@@ -98,11 +107,20 @@ class GraphActions:
         else:
             self._refuse(request, f"unknown event {request.task!r}")
 
+    def _answer_for_old_release(self, request: RequestAction, reason: str) -> None:
+        """Record that a member lacks the agent for connections, so that the scheduler chooses another member."""
+        rc = OK if request.task == "stop" else NOT_INSTALLED
+        if request.task in ("monitor", "start", "stop"):
+            operation, number = operation_for(request, {}, None, urgent=False), self._history.next_call_id(request.node)
+            result = result_without_agent(operation, rc, reason if rc else "", number, self._context.unix_s())
+            self._history.record_result(request.node, result)
+        self._transition.finish_action(request, rc == OK, reason)
+
     def _migrate(self, request: RequestAction) -> None:
         """Probe the target and then migrate. If this migration is already in flight, wait for it under its own key."""
         in_flight = self._migrations.in_flight(request.resource["id"], source=request.node)
         if not in_flight:
-            self._dispatcher.run_operation(target_probe(request), next_action=request)
+            self._dispatcher.run_operation(target_probe(request, self._status.copy), next_action=request)
         elif in_flight[0].target == request.meta.get("migrate_target"):
             self._dispatcher.run_operation(replace(request, transition_key=in_flight[0].transition_key))
         else:
@@ -113,12 +131,14 @@ class GraphActions:
         if self._migrations.involves(request.node, name):
             self._refuse(request, "the resource is migrating")
         else:
-            self._dispatcher.dispatch(request, ForgetResource(resource_id=name, user_data=request.transition_key))
+            content = ForgetResource(resource_id=name, user_data=request.transition_key, node=remote_node_of(request))
+            self._dispatcher.dispatch(request, content)
 
     def _allow_shutdown(self, request: RequestAction) -> None:
         """Let a node leave, unless a resource is migrating to it or its resources are not all probed."""
         node, record = request.node, self._status.copy.nodes.get(request.node)
-        incoming = [each for each in self._migrations.in_flight(target=node) if each.source in self._membership.members]
+        router_of, members = self._status.copy.router_of, self._membership.members
+        incoming = [each for each in self._migrations.in_flight(target=node) if router_of(each.source) in members]
         if incoming:
             name = incoming[0].resource_id
             self._context.log("notice", f"the shutdown of {node} waits until {name} has migrated there and stopped")

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -58,17 +58,25 @@ class HistoryRecorder:
         is_new = False
         new_entries = entries(result, node, metadata)
         if new_entries and result.operation == "stop":
-            is_new = self._drop_recurring(node, name)
+            is_new = self.drop_recurring(node, name)
         if result.operation in CHANGES_ROLE:
-            self._drop_recurring(node, name, before=result.call_id)
+            self.drop_recurring(node, name, before=result.call_id)
         _keep_chronological(new_entries, self._copy.find(node, name))
         is_new = self._copy.put(node, result.resource, new_entries) or is_new
+        self._note_container(node, result)
+        if new_entries and not result.interval_ms:
+            self._copy.set_unverified(node, name, False)
         record = self._copy.find(node, name)
         if record is not None and record.lock and leaves_active(record.operations.values()):
             self._copy.set_lock(node, name, "0")  # the action has no lock attribute if shutdown-lock is off by now
         elif lock := lock_after(result):
             self._copy.set_lock(node, name, lock)
         return self._drop_finished_pending(node, result) or is_new
+
+    def _note_container(self, node: str, result: OperationResult) -> None:
+        """Store a guest's container, which the scheduler needs after the guest is deleted from the configuration."""
+        if result.resource.is_connection and "container" in result.meta:
+            self._copy.set_container(node, result.resource.id, result.meta["container"])
 
     def _drop_finished_pending(self, node: str, result: OperationResult) -> bool:
         """Delete the pending entries that this result ends. Return True if there were any.
@@ -88,7 +96,7 @@ class HistoryRecorder:
                 has_dropped = self._copy.drop_operation(node, name, entry_id)
         return has_dropped
 
-    def _drop_recurring(self, node: str, resource_id: str, before: int = 0) -> bool:
+    def drop_recurring(self, node: str, resource_id: str, before: int = 0) -> bool:
         """Delete a resource's recurring operations, or only those with a call id below `before`. Failures stay."""
         record = self._copy.find(node, resource_id)
         ended = [
@@ -120,12 +128,12 @@ class HistoryRecorder:
 
     def record_pending(self, node: str, operation: RunOperation) -> None:
         """Record an operation that may be running from now on."""
-        entry = pending_entry(operation, node, self._next_call_id(node), self._context.unix_s())
+        entry = pending_entry(operation, node, self.next_call_id(node), self._context.unix_s())
         self._copy.put(node, operation.resource, [entry])
 
     def record_detached(self, node: str, operation: RunOperation) -> None:
         """Record an operation that the next scheduler run does not wait for, if its entry hides nothing."""
-        number, record = self._next_call_id(node), self._copy.find(node, operation.resource.id)
+        number, record = self.next_call_id(node), self._copy.find(node, operation.resource.id)
         if entry := self._entry_for_running(node, operation, record.operations if record is not None else {}, number):
             self._copy.put(node, operation.resource, [entry])
 
@@ -140,7 +148,7 @@ class HistoryRecorder:
                 probe = RunOperation(resource=record.resource, operation="monitor", timeout_ms=0, user_data=key)
                 self.record_pending(node, probe)
 
-    def _next_call_id(self, node: str) -> int:
+    def next_call_id(self, node: str) -> int:
         record = self._status.record_of(node)
         return (record.highest_call_id if record.resources else 0) + 1
 
@@ -149,9 +157,10 @@ class HistoryRecorder:
     ) -> dict[str, str] | None:
         """Return the entry for a running operation, or None if it would hide the last result.
 
-        A recurring operation gets no entry either, because it can be cancelled without a result.
+        A recurring operation gets no entry either, because it can be cancelled without a result. Nor does a probe on a
+        remote node, where an empty history must stay empty to show that the resource may be active.
         """
-        if operation.interval_ms:
+        if operation.interval_ms or (operation.node and operation.operation == "monitor"):
             return None
         if operation.operation == "stop" and not leaves_active(history.values()):
             # The resource may have arrived by live migration. It counts as active until the stop has succeeded.
@@ -173,6 +182,12 @@ class HistoryRecorder:
             self._copy.drop_operations(node, resource_id)
         else:
             self._copy.drop_resource(node, resource_id)
+
+    def verify_again(self, node: str, resource_id: str) -> None:
+        """Delete the failures and recurring operations of a running resource, and have it probed. It stays active."""
+        self.drop_recurring(node, resource_id)
+        self._copy.drop_operation(node, resource_id, resource_id + LAST_FAILURE)
+        self._copy.set_unverified(node, resource_id, True)
 
     def clear_failure(self, node: str, resource_id: str) -> None:
         """Delete an expired failure.
@@ -197,7 +212,7 @@ class HistoryRecorder:
     # A node that joins -----------------------------------------------------------------------------------------------
 
     def replace_history(
-        self, node: str, results: Iterable[OperationResult], running: Iterable[RunOperation]
+        self, node: str, results: Sequence[OperationResult], running: Iterable[RunOperation]
     ) -> list[OperationResult]:
         """Replace a node's history by that of its lrmd. Return the failures that the CIB did not have."""
         stored = self._status.record_of(node).resources
@@ -226,6 +241,8 @@ class HistoryRecorder:
             for entry_id in [entry_id for entry_id in operations if entry_id not in wanted[name]]:
                 self._copy.drop_operation(node, name, entry_id)
             self._copy.put(node, resources[name], _with_stored_digests(operations, wanted[name]))
+        for result in results:
+            self._note_container(node, result)
         return new_failures
 
 

@@ -44,6 +44,7 @@ class Joiner(Struct):
     last_ack: JoinAck | None = None
     reports_sbd: bool = False
     """The member's release reports whether sbd runs there."""
+    knows_remote_nodes: bool = False
 
 
 class Joins:
@@ -58,6 +59,10 @@ class Joins:
 
     def is_confirmed(self, node: str) -> bool:
         return node in self.joiners and self.joiners[node].phase is JoinPhase.CONFIRMED
+
+    def lacks_remote_nodes(self, node: str) -> bool:
+        """Return True if the member is known to run a release without remote nodes."""
+        return node in self.joiners and not self.joiners[node].knows_remote_nodes
 
     def confirmed_members(self) -> list[str]:
         return [node for node in self._membership.members if self.is_confirmed(node)]
@@ -97,6 +102,7 @@ class Joins:
             if joiner.last_report >= request.taken:
                 return True
             self.joiners[node] = Joiner(request.incarnation)  # the DC of another partition has taken reports
+        self.joiners[node].knows_remote_nodes = request.knows_remote_nodes
         # A member answers both the candidate's offer and the DC's. Its history is needed only once.
         if self.joiners[node].last_ack != self._current_ack():
             self._send_ack(node)

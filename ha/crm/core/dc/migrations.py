@@ -26,7 +26,7 @@ from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.triggers import Triggers
 from ha.crm.core.member.membership import Membership
 from ha.crm.model.history import migrated_to
-from ha.crm.model.status import Migration
+from ha.crm.model.status import Migration, Status
 from ha.lrm.msg import ARRIVES_FROM, OF_ONE_OPERATION
 from ha.te.msg import RequestAction
 
@@ -42,7 +42,7 @@ class Migrations:
 
     def on_request(self, request: RequestAction) -> None:
         """Request a follow-up run if this action cleans up after the migration of an earlier transition."""
-        if request.node not in self._membership.members:
+        if (request.router or request.node) not in self._membership.members:
             return
         name = request.resource.get("id", "")
         if request.task == "migrate_to":
@@ -84,9 +84,8 @@ class Migrations:
     def may_begin(self, request: RequestAction) -> bool:
         """Return True if the source of a migrate_to runs the resource, and its target has joined and expects it."""
         target, name, status = request.meta.get("migrate_target", ""), request.resource["id"], self._status.copy
-        return (
-            status.is_active(request.node, name) and self._joins.is_confirmed(target) and status.is_active(target, name)
-        )
+        has_joined = self._joins.is_confirmed(status.router_of(target))
+        return status.is_active(request.node, name) and has_joined and status.is_active(target, name)
 
     def on_source_down(self, node: str) -> None:
         """End the migrations from a node that is down, and schedule again so that their targets are probed."""
@@ -100,7 +99,7 @@ def _is_one_shot(request: RequestAction, *tasks: str) -> bool:
     return request.task in tasks and request.meta.get("interval", "0") == "0"
 
 
-def target_probe(request: RequestAction) -> RequestAction:
+def target_probe(request: RequestAction, status: Status) -> RequestAction:
     """Return the probe of the target that precedes a migrate_to. tengine sees both as one action."""
     key = parse_transition_key(request.transition_key)
     assert key is not None, "the transition engine gives every action a key"
@@ -110,6 +109,7 @@ def target_probe(request: RequestAction) -> RequestAction:
         request,
         task="monitor",
         node=target,
+        router=status.router_of(target),
         attributes=request.attributes if request.target_attributes is None else request.target_attributes,
         transition_key=str(key._replace(target_rc=NOT_RUNNING)),
         target_rc=NOT_RUNNING,

@@ -79,6 +79,11 @@ class NodeStates:
         self._status.copy.drop_history(node)
         self._status.copy.drop_transient(node)
 
+    def set_remote(self, node: str, attributes: dict[str, str]) -> None:
+        """Set attributes of a remote node or guest node."""
+        self._status.remote_record_of(node)
+        self._set(node, attributes)
+
     def set_commitment(self, node: str, commitment: StopCommitment | None) -> None:
         record = self._status.copy.nodes[node]
         if commitment == record.commitment:

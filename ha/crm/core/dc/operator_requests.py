@@ -3,13 +3,17 @@
 
 from __future__ import annotations
 
-from ha.cib.language.history import LAST_FAILURE, operation_key
+from msgspec.structs import replace
+
+from ha.cib.language.history import LAST_FAILURE
+from ha.cib.language.node_names import find_node_name
 from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.cleanups import Cleanups
 from ha.crm.core.dc.fail_counts import FailCounts
 from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.joins import Joins
 from ha.crm.core.dc.migrations import Migrations
+from ha.crm.core.dc.remote_nodes import RemoteNodes
 from ha.crm.core.dc.restarts import Restarts
 from ha.crm.core.dc.results import Results
 from ha.crm.core.dc.status_writer import StatusWriter
@@ -19,9 +23,10 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.node_list import NodeListChanges
 from ha.crm.core.member.request_router import RC_NO_OBJECT, RC_REFUSED, Call
-from ha.crm.model.status import ResourceRecord, xpath_literal
+from ha.crm.model.operations import simulated_failure
+from ha.crm.model.remote_nodes import may_be_active, may_run_resources, possible_hosts, runs_without_failure
+from ha.crm.model.status import NodeRecord, ResourceRecord, xpath_literal
 from ha.crm.msg import AddNode, Cleanup, Done, FailResource, RemoveNode
-from ha.lrm.msg import OperationResult
 
 
 class ResourceRequests:
@@ -30,29 +35,32 @@ class ResourceRequests:
     def __init__(
         self, context: Context, status: StatusWriter, history: HistoryRecorder, joins: Joins, triggers: Triggers,
         migrations: Migrations, cleanups: Cleanups, fail_counts: FailCounts, restarts: Restarts, results: Results,
+        remote_nodes: RemoteNodes,
     ) -> None:  # fmt: skip
         self._context, self._status, self._history, self._joins = context, status, history, joins
         self._triggers, self._migrations, self._cleanups = triggers, migrations, cleanups
         self._fail_counts, self._restarts, self._results = fail_counts, restarts, results
+        self._remote_nodes = remote_nodes
 
     def clean_up(self, request: Cleanup) -> Done:
         """Delete the history and the fail counts of the selected resources, so that the scheduler probes them again."""
-        nodes = self._status.copy.nodes
-        if request.node and request.node not in nodes:
+        status = self._status.copy
+        selected = find_node_name(request.node, status.nodes) if request.node else None
+        if request.node and selected is None:
+            if self._remote_nodes.name_of(request.node):
+                return Done(request_id=request.request_id, reason="cleared 0 operation histories")
             return Done(request_id=request.request_id, rc=RC_NO_OBJECT, reason=f"unknown node {request.node}")
         cleared, migrating = 0, set()
-        for node in [request.node] if request.node else sorted(nodes):
-            if not self._joins.is_confirmed(node) and not nodes[node].is_down:
-                continue  # the history of a lost node shows what it may still be running
-            for name in [name for name, record in sorted(nodes[node].resources.items()) if _selects(request, record)]:
+        containers = {record.container for record in status.remote_nodes.values()}
+        for node in [selected] if selected else sorted(status.nodes):
+            member = self._member_for(status.nodes[node])
+            for name in self._clearable(request, status.nodes[node], is_reachable=bool(member)):
                 if self._migrations.involves(node, name):
                     migrating.add(name)
                     continue
                 cleared += 1
-                self._history.clear_resource(node, name)
                 self._restarts.clear(name, node)
-                if self._joins.is_confirmed(node):
-                    self._cleanups.request(node, name)
+                self._clear(node, name, member, is_container=name in containers)
         self._fail_counts.clear(request.resource_id, request.node, request.operation, request.interval_ms)
         self._triggers.request_run(f"cleanup of {request.resource_id or 'all resources'}")
         if migrating:
@@ -60,22 +68,43 @@ class ResourceRequests:
             return Done(request_id=request.request_id, rc=RC_REFUSED, reason=reason)
         return Done(request_id=request.request_id, reason=f"cleared {cleared} operation histories")
 
+    def _member_for(self, node: NodeRecord) -> str:
+        """Return the joined member that can have the node's resources probed, or "" if there is none."""
+        status = self._status.copy
+        member = status.router_of(node.name)
+        is_connected = not node.is_remote or (node.in_cluster and runs_without_failure(status, member, node.name))
+        return member if is_connected and self._joins.is_confirmed(member) else ""
+
+    @staticmethod
+    def _clearable(request: Cleanup, node: NodeRecord, *, is_reachable: bool) -> list[str]:
+        """Return the selected resources, except those whose history shows what a lost node may still be running."""
+        if not (is_reachable or node.is_down or node.is_remote):
+            return []
+        selected = (each for _, each in sorted(node.resources.items()) if _selects(request, each))
+        return [each.resource.id for each in selected if is_reachable or node.is_down or not may_be_active(each)]
+
+    def _clear(self, node: str, resource_id: str, member: str, *, is_container: bool) -> None:
+        """Delete one history. A running connection or container keeps its state, or its node would look lost."""
+        status = self._status.copy
+        carries_node = is_container or status.nodes[node].resources[resource_id].resource.is_connection
+        if member and carries_node and runs_without_failure(status, node, resource_id):
+            self._history.verify_again(node, resource_id)
+            return
+        self._history.clear_resource(node, resource_id)
+        if member:
+            self._cleanups.request(member, resource_id, "" if member == node else node)
+
     def fail(self, request: FailResource) -> Done:
         """Process a made-up failure of the resource's monitor with the longest interval."""
-        record = self._status.copy.find(request.node, request.resource_id)
-        if record is None:
+        status = self._status.copy
+        node = find_node_name(request.node, status.nodes) or request.node
+        if (record := status.find(node, request.resource_id)) is None:
             reason = f"{request.resource_id} has no history on {request.node}"
             return Done(request_id=request.request_id, rc=RC_NO_OBJECT, reason=reason)
-        history = record.operations.values()
-        interval_ms = max((int(e.get("interval", "0")) for e in history if e.get("operation") == "monitor"), default=0)
-        monitor = record.operations.get(operation_key(request.resource_id, "monitor", interval_ms), {})
-        failure = OperationResult(
-            resource=record.resource, operation="monitor", interval_ms=interval_ms,
-            call_id=max((int(entry.get("call-id", "0")) for entry in history), default=0) + 1, rc=1, status="done",
-            exit_reason="simulated failure", last_rc_change_s=self._context.unix_s(),
-            user_data=monitor.get("transition-key", f"0:0:0:{self._context.te_uuid}"),
-        )  # fmt: skip
-        self._results.process(request.node, failure)
+        failure = simulated_failure(record, "simulated failure", self._context.unix_s(), self._context.te_uuid)
+        if status.nodes[node].is_remote:
+            failure = replace(failure, call_id=self._history.next_call_id(node))
+        self._results.process(node, failure)
         return Done(request_id=request.request_id)
 
 
@@ -97,14 +126,17 @@ class NodeRequests:
 
     def __init__(
         self, membership: Membership, configuration: KnownConfiguration, node_list: NodeListChanges, cib: CibSession,
-        status: StatusWriter, triggers: Triggers,
+        status: StatusWriter, triggers: Triggers, remote_nodes: RemoteNodes, fail_counts: FailCounts,
     ) -> None:  # fmt: skip
         self._membership, self._configuration, self._node_list = membership, configuration, node_list
         self._cib, self._status, self._triggers = cib, status, triggers
+        self._remote_nodes, self._fail_counts = remote_nodes, fail_counts
 
     def change(self, call: Call, request: AddNode | RemoveNode) -> Done | None:
         """Return the answer, or None if ccm must change the node list first and the caller is answered later."""
         if isinstance(request, RemoveNode):
+            if remote_node := self._remote_nodes.name_of(request.node):
+                return self._remove_remote_node(remote_node, request.request_id)
             if refusal := self._refusal(request.node):
                 return Done(request_id=request.request_id, rc=refusal[0], reason=refusal[1])
             if request.node not in self._membership.nodes:
@@ -128,12 +160,27 @@ class NodeRequests:
         if record is None and node not in self._configuration.current.node_ids and node not in self._membership.nodes:
             return RC_NO_OBJECT, f"unknown node {node}"
         if record is not None and not record.is_down:
-            remedy = f"Make sure that it is off, then run: ha fencing confirm {node}"
-            return RC_REFUSED, f"{node} may still run resources. {remedy}"
+            return RC_REFUSED, _may_still_run(node)
         return None
+
+    def _remove_remote_node(self, node: str, request_id: str) -> Done:
+        record = self._status.copy.nodes.get(node)
+        if hosts := possible_hosts(self._status.copy, node):
+            reason = f"remote node {node} is connected to {hosts[0]}; stop its connection resource first"
+            return Done(request_id=request_id, rc=RC_REFUSED, reason=reason)
+        if record is not None and may_run_resources(record):
+            return Done(request_id=request_id, rc=RC_REFUSED, reason=_may_still_run(node))
+        self._fail_counts.clear_node(node)
+        self._remove_from_cib(node)
+        return Done(request_id=request_id)
 
     def _remove_from_cib(self, node: str) -> None:
         self._status.copy.drop_node(node)
-        if (node_id := self._configuration.current.node_ids.get(node)) is not None:
+        configuration = self._configuration.current
+        if (node_id := configuration.node_ids.get(node, configuration.remote_node_ids.get(node))) is not None:
             self._cib.write("delete", xpath=f"/cib/configuration/nodes/node[@id={xpath_literal(node_id)}]")
         self._triggers.request_run(f"node {node} is removed")
+
+
+def _may_still_run(node: str) -> str:
+    return f"{node} may still run resources. Make sure that it is off, then run: ha fencing confirm {node}"

@@ -50,6 +50,11 @@ class PendingAction(Struct):
         return self.request.node
 
     @property
+    def member(self) -> str:
+        """The member that gets the action: its node, or the connection host of a remote node."""
+        return self.request.router or self.request.node
+
+    @property
     def key(self) -> str:
         return self.request.transition_key
 
@@ -68,9 +73,25 @@ class PendingActions:
         """The actions in phase RECORDING. One that has ended stays here until the end of the step."""
         self.detached: dict[tuple[str, str, str], RunOperation] = {}
         """Running operations that no transition waits for, by node, resource and operation."""
+        self._routers: dict[str, str] = {}
+        """The member that relays the detached operations of each remote node."""
 
     def on_node(self, node: str) -> list[PendingAction]:
-        return [action for action in self.by_key.values() if action.node == node]
+        """Return the actions that run on the node, or that it relays."""
+        return [action for action in self.by_key.values() if node in (action.node, action.member)]
+
+    def has_operations_on(self, node: str) -> bool:
+        return bool(self.on_node(node)) or any(where == node for where, _, _ in self.detached)
+
+    def awaits(self, result: OperationResult) -> bool:
+        """Return True if a result from a remote node is that of a pending or detached operation."""
+        detached = self.detached.get((result.node, result.resource.id, result.operation))
+        return result.user_data in self.by_key or (detached is not None and detached.user_data == result.user_data)
+
+    def activations(self, node: str, resource_id: str) -> list[RunOperation]:
+        """Return the operations of the transition that may still make the resource active on the node."""
+        contents = (action.content for action in self.on_node(node) if action.request.task in MAKES_ACTIVE)
+        return [each for each in contents if isinstance(each, RunOperation) and each.resource.id == resource_id]
 
     def has_operations(self) -> bool:
         """Return True if any action waits for a resource agent."""
@@ -88,6 +109,7 @@ class PendingActions:
             assert action.content.operation in DETACHABLE, f"{action.content.operation} cannot be detached"
             if action.content.interval_ms == 0:
                 self.detached[action.node, action.content.resource.id, action.content.operation] = action.content
+                self._routers[action.node] = action.member
         self.by_key = {}
 
     def end_detached(self, node: str, result: OperationResult) -> None:
@@ -97,4 +119,11 @@ class PendingActions:
                 del self.detached[key]
 
     def drop_detached(self, nodes: set[str]) -> None:
-        self.detached = {key: each for key, each in self.detached.items() if key[0] not in nodes}
+        """Stop tracking the detached operations that run on these nodes, or that they relay."""
+        self.detached = {
+            key: each for key, each in self.detached.items() if not nodes & {key[0], self.member_of(key[0])}
+        }
+
+    def member_of(self, node: str) -> str:
+        """Return the member that reports the results of a node's detached operations."""
+        return self._routers.get(node, node)

@@ -47,7 +47,7 @@ class Recovery:
     def review(self) -> None:
         """Decide on every absent node from scratch, because the CIB may have come from another partition."""
         self.close()
-        nodes = self._status.copy.nodes
+        nodes = self._status.copy.cluster_nodes
         for node, record in sorted(nodes.items()):
             if node in self._membership.members or not (record.in_cluster or self._was_spared_fencing(record)):
                 continue
@@ -92,9 +92,8 @@ class Recovery:
 
     def _decide(self, record: NodeRecord, loss: Loss) -> None:
         node, members, configuration = record.name, self._membership.members, self._configuration.current
-        unreachable = [
-            each for each in self._status.copy.nodes.values() if each.in_cluster and each.name not in members
-        ]
+        records = self._status.copy.cluster_nodes.values()
+        unreachable = [each for each in records if each.in_cluster and each.name not in members]
         verdict = recovery_verdict(loss, record, unreachable, self._settings_for(loss), self._context.now)
         is_automatic = configuration.takeover_grace_ms is None and not ignores_quorum(record, configuration)
         if is_automatic and isinstance(verdict, WaitUntil | RecoverNow):

@@ -9,6 +9,7 @@ from ha.crm.core.dc.fail_counts import FailCounts
 from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.joins import Joins
 from ha.crm.core.dc.pending_actions import PendingActions
+from ha.crm.core.dc.remote_nodes import RemoteNodes
 from ha.crm.core.dc.restarts import Restarts
 from ha.crm.core.dc.triggers import Triggers
 from ha.crm.core.member.configuration import KnownConfiguration
@@ -18,6 +19,7 @@ from ha.crm.core.member.timeline import Timeline
 from ha.crm.model.history import is_failure
 from ha.crm.msg import AgentTraits, Report
 from ha.lrm.msg import OperationResult
+from ha.remote.msg import SessionBegun
 
 MAX_EARLY_REPORTS = 10_000
 """The number of a node's reports that are kept while the CIB is loading. The node resends further ones."""
@@ -27,16 +29,12 @@ class Results:
     def __init__(
         self, context: Context, role: Role, configuration: KnownConfiguration, timeline: Timeline, cib: CibSession,
         joins: Joins, history: HistoryRecorder, actions: PendingActions, dispatcher: Dispatcher,
-        fail_counts: FailCounts, restarts: Restarts, triggers: Triggers,
+        fail_counts: FailCounts, restarts: Restarts, triggers: Triggers, remote_nodes: RemoteNodes,
     ) -> None:  # fmt: skip
         self._context, self._role, self._configuration, self._timeline = context, role, configuration, timeline
         self._cib, self._joins, self._history, self._actions = cib, joins, history, actions
-        self._dispatcher, self._fail_counts, self._restarts, self._triggers = (
-            dispatcher,
-            fail_counts,
-            restarts,
-            triggers,
-        )
+        self._dispatcher, self._fail_counts, self._restarts = dispatcher, fail_counts, restarts
+        self._triggers, self._remote_nodes = triggers, remote_nodes
         self._early: dict[str, dict[tuple[str, int], Report]] = {}
         """The reports that wait for the CIB or their node's history, by node and then by incarnation and serial."""
 
@@ -50,29 +48,40 @@ class Results:
         if not self._cib.is_loaded or self._joins.is_deferred(node):
             if len(early := self._early.setdefault(node, {})) < MAX_EARLY_REPORTS:
                 early[report.incarnation, report.serial] = report
-        elif self._joins.accept_report(node, report):
+        elif not self._joins.accept_report(node, report):
+            return
+        elif isinstance(report.result, SessionBegun):
+            self._remote_nodes.on_session(node, report.result)
+        else:
             self.process(node, report.result, report.traits)
 
     def process_early_reports(self, node: str) -> None:
         for report in self._early.pop(node, {}).values():
             self.on_report(node, report)
 
-    def process(self, node: str, result: OperationResult, metadata: AgentTraits | None = None) -> None:
+    def process(self, member: str, result: OperationResult, metadata: AgentTraits | None = None) -> None:
         """Record a result, end its action, count a failure, and request a scheduler run if it was not expected.
 
         The result is recorded first, so that an action that follows from it sees the new status.
         """
-        name, has_failed = result.resource.id, is_failure(result)
-        is_new = self._history.record_result(node, result, metadata)
-        was_expected = self._dispatcher.on_result(node, result)
+        node, name, has_failed = result.node or member, result.resource.id, is_failure(result)
+        if not result.node:
+            is_new = self._history.record_result(node, result, metadata)
+        elif self._remote_nodes.is_current_host(member, node):
+            is_new = self._remote_nodes.record_result(member, result, metadata)
+        else:
+            self._dispatcher.on_result(member, result, is_recorded=False)
+            return
+        was_expected = self._dispatcher.on_result(member, result)
         for operation in self._actions.detached_activations(node, name):
             self._history.record_pending(node, operation)  # the result may have replaced its pending entry
         if is_new:
+            self._remote_nodes.on_new_result(node, result)
             self._restarts.on_result(node, result, self._context.now, self._configuration.current.recheck_interval_ms)
         if is_new and has_failed:
             self._timeline.on_failure(node, result)
             self._fail_counts.count(node, result)
-        if has_failed and (is_new or was_expected):
+        if has_failed and (is_new or (was_expected and not result.node)):
             self._triggers.request_run(f"{name} {result.operation} on {node} returned {result.rc}")
         elif is_new and (result.deleted or not was_expected):
             self._triggers.request_run(f"unexpected result of {name} {result.operation} on {node}")

@@ -57,7 +57,7 @@ class Scheduler:
     def run(self, generation: int) -> None:
         """Have pengine schedule this generation of the CIB, unless a cold start or a stream of changes delays it."""
         context = self._context
-        if wait_ms := self._cold_start.remaining_ms(self._status.copy.nodes):
+        if wait_ms := self._cold_start.remaining_ms(self._status.copy.cluster_nodes):
             if not self._has_logged_cold_start:
                 context.log("info", f"waiting up to {wait_ms} ms for configured nodes that were not seen yet")
             self._has_logged_cold_start = True

@@ -4,7 +4,8 @@
 * With no-quorum-policy=freeze, a partition without quorum may restart its own resources. The scheduler includes all
   that may be active there, such as one whose probe has failed or that has migrated to the other side.
 * With fencing, an action is not recorded before it is sent. A member whose crmd or lrmd is down has not joined and is
-  not fenced either. It may have started anything for the previous DC, except what a joined member is running.
+  not fenced either. It may have started anything for the previous DC, except what a joined member is running,
+  itself or on a remote node.
 * Without fencing, an action is recorded first, but only in memory if most disks have failed. So after a cold start, a
   node that is in its takeover grace may also be running anything.
 * A node may lack the sbd daemon that its fence device needs (`member.sbd_guard`).
@@ -48,7 +49,7 @@ class StartGuard:
         held = self._held_by_joined_members() if unreported or is_frozen else set()
         self._permitted = held | self._permitted if unreported and unreported == self._unreported else held
         self._unreported, self.refusals = unreported, []
-        records = self._records(list(view.names()) if is_frozen else [])
+        records = self._records([*view.names(), *self._status.copy.remote_nodes] if is_frozen else [])
         active = (name for record in records for name in record.active_resources())
         self._maybe_elsewhere = {name for name in active if ("start", name) not in held}
 
@@ -80,9 +81,11 @@ class StartGuard:
         return [self._status.copy.nodes[node] for node in nodes if node in self._status.copy.nodes]
 
     def _held_by_joined_members(self) -> set[tuple[str, str]]:
+        members, remote_nodes = self._joins.confirmed_members(), self._status.copy.remote_nodes.values()
+        connected = [each.name for each in remote_nodes if each.in_cluster and each.connection_host in members]
         return {
             (task, name)
-            for record in self._records(self._joins.confirmed_members())
+            for record in self._records(members + connected)
             for name in record.active_resources()
             for task, has_role in (("start", is_held), ("promote", is_promoted))
             if has_role(record.resources[name].operations.values())

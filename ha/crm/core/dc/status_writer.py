@@ -52,22 +52,29 @@ class StatusWriter:
     def load(self, cib: etree._Element, joined: Iterable[str]) -> None:
         """Replace the copy by the status of `cib`, but keep the history of the `joined` members, which is newer."""
         previous, self.copy = self.copy, Status.read(cib.find("status"))
+        self.drop_former_remote_nodes()
         for node in joined:
-            if (newer := previous.nodes.get(node)) is None:
-                continue
-            loaded = self.record_of(node).resources
-            for name in [name for name in loaded if name not in newer.resources]:
-                self.copy.drop_resource(node, name)
-            for name, kept in newer.resources.items():
-                operations = loaded[name].operations if name in loaded else {}
-                for entry_id in [entry_id for entry_id in operations if entry_id not in kept.operations]:
-                    self.copy.drop_operation(node, name, entry_id)
-                self.copy.put(node, kept.resource, kept.operations.values())
-                self.copy.set_lock(node, name, kept.lock)
+            if (newer := previous.nodes.get(node)) is not None:
+                self.record_of(node)
+                self.copy.restore_history(newer)
 
     def record_of(self, node: str) -> NodeRecord:
         """Return the record of a node, and create it if there is none."""
-        return self.copy.node(node, self.node_id(node))
+        record = self.copy.nodes.get(node)
+        return record if record is not None and record.is_remote else self.copy.node(node, self.node_id(node))
+
+    def remote_record_of(self, node: str) -> NodeRecord:
+        """Return the record of a remote node, and create it if there is none. As in Pacemaker, its id is its name."""
+        record = self.copy.node(node, node)
+        if not record.is_remote:
+            self.copy.set_state(node, {"remote_node": "true", "in_ccm": "false"})
+        return record
+
+    def drop_former_remote_nodes(self) -> None:
+        """Delete the node_state that a member still has from its time as a remote node."""
+        for node in self.copy.remote_nodes:
+            if node in self._membership.members:
+                self.copy.drop_node(node)
 
     def node_id(self, node: str) -> str:
         """Return the node's id from the nodes section, else from the status, else a new number.

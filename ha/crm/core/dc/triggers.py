@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
-from ha.crm.core.dc.transition import Transition
+from ha.crm.core.dc.transition import Transition, TransitionPhase
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.role import Role
 from ha.machine import Instant
@@ -80,6 +80,13 @@ class Triggers:
     def request_follow_up(self, reason: str) -> None:
         """Request a run after the current transition, without aborting it."""
         self.follow_up = reason
+
+    def request_run_after_transition(self, reason: str) -> None:
+        """Request a run after the current transition, or at once if there is none."""
+        if self._transition.phase is TransitionPhase.RUNNING:
+            self.request_follow_up(reason)
+        else:
+            self.request_run(reason)
 
     def on_elected(self) -> None:
         self.demand, self.run, self.reason = Demand.DUE, Run.NONE, "a new DC"

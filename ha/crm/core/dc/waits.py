@@ -41,8 +41,8 @@ class Waits:
         return (*first, "and more") if next(found, "") else first
 
     def _for_nodes(self, now: Instant) -> Iterator[str]:
-        if wait_ms := self._cold_start.remaining_ms(self._status.copy.nodes):
-            names = ", ".join(self._cold_start.unseen_nodes(self._status.copy.nodes))
+        if wait_ms := self._cold_start.remaining_ms(self._status.copy.cluster_nodes):
+            names = ", ".join(self._cold_start.unseen_nodes(self._status.copy.cluster_nodes))
             yield f"{names} may still be starting: nothing is decided for up to {_seconds(wait_ms)} (initdead)"
         for node, deadline in sorted(self._recovery.deadlines.items()):
             yield f"the takeover grace of {node} ends in {_seconds(deadline - now)}"

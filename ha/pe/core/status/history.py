@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element, attribute_values
-from ha.cib.language.history import JOIN, operation_key
+from ha.cib.language.history import JOIN, SESSION, UNVERIFIED, operation_key
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cib.language.values import integer, ms_to_s
 from ha.pe.core.actions.fencing import fence_node
@@ -34,10 +34,12 @@ def read_node_history(cluster: Cluster, state: Element, node: Node) -> None:
     """Read the operation history in one node_state, and update the state of every resource that it mentions."""
     orphaned_launch = False
     histories = histories_of(cluster, state)
+    is_disconnected = not node.online and node.is_remote_kind and state.get(SESSION) is not None
     for history in histories:
         if not history.operations and state.get("crm-debug-origin") == JOIN:
             cluster.refreshed.setdefault(base_name(history.id or ""), []).append(node)
-        resource = _read_resource_history(cluster, node, history)
+        is_unknown = is_disconnected and not history.operations and not integer(history.element.get("shutdown-lock"))
+        resource = _read_resource_history(cluster, node, history, is_unknown)
         orphaned_launch = orphaned_launch or (resource is not None and resource.removed_launched)
     if orphaned_launch:
         _adopt_removed_launched(cluster, histories)
@@ -46,9 +48,14 @@ def read_node_history(cluster: Cluster, state: Element, node: Node) -> None:
 # One resource on one node ------------------------------------------------------------------------------------------
 
 
-def _read_resource_history(cluster: Cluster, node: Node, history: ResourceHistory) -> Resource | None:
+def _read_resource_history(cluster: Cluster, node: Node, history: ResourceHistory, is_unknown: bool) -> Resource | None:
+    """Apply one resource's history on one node.
+
+    Two extensions protect the single instance guarantee. An unverified history holds, but the resource is probed again.
+    `is_unknown` is for a resource that was refreshed on a remote node which cannot be probed now: it counts as active.
+    """
     id, entry, operations = history.id, history.element, history.operations
-    if id is None or (not operations and not cluster.shutdown_lock):
+    if id is None or not (operations or cluster.shutdown_lock or is_unknown):
         return None
     resource = _find_resource(cluster, node, id)
     if resource is None:
@@ -59,7 +66,8 @@ def _read_resource_history(cluster: Cluster, node: Node, history: ResourceHistor
             return None
     if cluster.shutdown_lock:
         _read_shutdown_lock(resource, node, entry)
-    if history.finds_nothing and _has_simple_state(resource):
+    is_verified = not is_unknown and entry.get(UNVERIFIED) != "true"
+    if is_verified and history.finds_nothing and _has_simple_state(resource):
         _record_not_running(resource, node)
         return resource
     saved_role = resource.orig_role
@@ -69,9 +77,14 @@ def _read_resource_history(cluster: Cluster, node: Node, history: ResourceHistor
         read_operation(resource, node, operation, findings)
     if node.awaited and operations and (resource.orig_role is Role.UNKNOWN or findings.on_fail is not OnFail.IGNORE):
         cluster.roles_in_doubt.add(resource.top.id)
+    if is_unknown:
+        set_active(resource)
+        cluster.roles_in_doubt.add(resource.top.id)
     if resource.orig_role <= Role.STOPPED:
         _assume_active_if_in_doubt(resource, node, history, findings)
     _record_recurring(resource, node, history)
+    if is_verified and resource.orig_role is not Role.UNKNOWN:
+        _record_probed(resource, node)
     _apply_resulting_state(resource, node, findings.on_fail)
     _limit_role(resource)
     resource.orig_role = max(resource.orig_role, saved_role)
@@ -219,8 +232,6 @@ def _record_inactive(resource: Resource, node: Node) -> None:
 
 def _apply_resulting_state(resource: Resource, node: Node, on_fail: OnFail) -> None:
     known_active = resource.orig_role > Role.STOPPED
-    if resource.orig_role is not Role.UNKNOWN:
-        _record_probed(resource, node)
     if known_active and not node.online and not node.maintenance and resource.managed:
         _fence_for(resource, node)
     reaction = OnFail.IGNORE if node.unclean else on_fail

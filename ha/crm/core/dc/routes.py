@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Decides whether an action can reach a remote node, or may change its connection.
+
+An action for a remote node goes to its *router*, the member that the scheduler expects to hold the connection. A
+migration of the connection ends the router's session, and with it the results of all operations that are running.
+So operations and a migration never overlap: whichever comes second is refused, and the next transition repeats it.
+"""
+
+from __future__ import annotations
+
+from ha.cib.language.node_names import node_key
+from ha.crm.core.dc.joins import Joins
+from ha.crm.core.dc.pending_actions import PendingActions
+from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.member.membership import Membership
+from ha.crm.model.history import last_operation
+from ha.crm.model.operations import is_for_connection, remote_node_of
+from ha.crm.model.remote_nodes import may_be_active
+from ha.te.msg import RequestAction
+
+
+class Routes:
+    def __init__(self, membership: Membership, status: StatusWriter, joins: Joins, actions: PendingActions) -> None:
+        self._membership, self._status, self._joins, self._actions = membership, status, joins, actions
+
+    def release_objection(self, request: RequestAction) -> str:
+        """Return why the release on the receiving member must not get this action, or ""."""
+        member = request.router or request.node
+        is_new_kind = remote_node_of(request) or (is_for_connection(request) and request.task != "delete")
+        if is_new_kind and self._joins.lacks_remote_nodes(member):
+            return f"{member} runs a release that cannot connect to remote nodes; upgrade it"
+        return ""
+
+    def objection(self, request: RequestAction) -> str:
+        """Return why the action must not be sent now, or ""."""
+        if reason := self.release_objection(request):
+            return reason
+        if node := remote_node_of(request):
+            return self._objection_to_router(node, request.router)
+        record = self._status.copy.nodes.get(request.node)
+        if record is not None and record.is_remote and request.node not in self._membership.nodes:
+            return f"no member is connected to remote node {request.node}"
+        return self._objection_to_connection(request) if is_for_connection(request) else ""
+
+    def _objection_to_router(self, node: str, router: str) -> str:
+        connection = self._status.copy.find(router, node)
+        if connection is None or not may_be_active(connection):
+            return f"{router} is not connected to remote node {node}"
+        is_migrating = any(each.resource_id == node for each in self._status.copy.migrations())
+        if is_migrating or last_operation(connection.operations.values()).get("operation") == "migrate_to":
+            return f"the connection to remote node {node} is migrating"
+        return ""
+
+    def _objection_to_connection(self, request: RequestAction) -> str:
+        node = request.resource["id"]
+        if request.task == "start" and node_key(node) in self._membership.nodes:
+            return f"{node} is a cluster node, so no remote node can have that name"
+        if request.task == "migrate_to" and self._actions.has_operations_on(node):
+            return f"operations are still running on remote node {node}"
+        return ""
