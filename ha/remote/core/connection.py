@@ -29,6 +29,8 @@ from ha.remote.model.frames import ProtocolError
 from ha.remote.msg import ConnectionLost, ConnectionOperation, ConnectionOperationDone, SessionBegun
 
 MIN_RESTORE_TIMEOUT_MS = 60_000
+UNMONITORED_AFTER_MS = 5_000
+"""lrmd runs the monitor of a lost connection at once. If none comes in this time, it was paused for maintenance."""
 NOT_STARTED = "its connection resource is not started on this node"
 _PERMANENT_FAILURES = {"key": codes.ERR_ARGS, "library": codes.ERR_INSTALLED}
 _STARTS = ("start", "migrate_from")
@@ -57,10 +59,12 @@ class Connection:
         """Set while connected, like `_link`."""
         self._failure = NOT_STARTED
         """The reason why there is neither a dialer nor a session."""
+        self._dropped_ms: int | None = None
+        """The time at which the channel failed, until a monitor has reported that."""
         self._expects_takeover = False
         self._action: _Action | None = None
         self._held: HeldRequests | None = None
-        """Set while the connection of the previous connectd is being restored."""
+        """Set while a started connection is being restored."""
         self._restore_timer = ""
 
     @property
@@ -72,7 +76,7 @@ class Connection:
         return not self.is_stopped and self._dialer is None and self.session is None
 
     def restore(self, request: RunOperation) -> None:
-        """Connect again to a node that the previous connectd was connected to."""
+        """Connect again for a resource that counts as started, and hold the crmd's requests meanwhile."""
         try:
             self._dial(address_of(self._node, request.parameters))
         except ValueError as error:
@@ -139,7 +143,13 @@ class Connection:
             self._finish(codes.SUCCESS)
 
     def _check(self, request: RunOperation) -> None:
-        """Begin a monitor or a migrate_to. Each succeeds when the daemon answers a poke."""
+        """Begin a monitor or a migrate_to. Each succeeds when the daemon answers a poke.
+
+        A host that was restarted during maintenance has not failed, so the first monitor afterwards reconnects.
+        """
+        dropped_ms, self._dropped_ms = self._dropped_ms, None
+        if request.interval_ms and dropped_ms is not None and self._context.now - dropped_ms > UNMONITORED_AFTER_MS:
+            self.restore(request)
         if self._link is not None:
             self._poke()
         elif self._held is not None:
@@ -242,7 +252,9 @@ class Connection:
         if self._dialer is not None:
             self._dialer.retry(reason)
         else:
+            is_unnoticed = self._action is None and not self._expects_takeover
             self._lose(reason)
+            self._dropped_ms = self._context.now if is_unnoticed else None
 
     # Changes of state ------------------------------------------------------------------------------------------------
 
@@ -287,7 +299,7 @@ class Connection:
     def _close(self, reason: str) -> None:
         dialer, link, session = self._dialer, self._link, self.session
         self._dialer = self._link = self.session = None
-        self._failure, self._expects_takeover = reason, False
+        self._failure, self._expects_takeover, self._dropped_ms = reason, False, None
         if dialer is not None:
             dialer.cancel()
         if link is not None and session is not None:

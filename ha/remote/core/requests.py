@@ -14,7 +14,7 @@ from ha.remote.core.context import CRMD, Context
 Request: TypeAlias = RunOperation | CancelOperation | ForgetResource
 
 MAX_HELD_REQUESTS = 10_000
-"""The number of requests that wait while a restarted connectd reconnects. The crmd repeats those that are dropped."""
+"""The number of requests that wait while a restarted connectd reconnects. Further ones fail at once."""
 
 
 def answer_to(request: CancelOperation | ForgetResource) -> Cancelled | Forgotten:
@@ -62,8 +62,7 @@ class HeldRequests:
         if len(self._requests) < MAX_HELD_REQUESTS:
             self._requests.append(request)
         else:
-            text = f"dropping a request for {request.node}: {MAX_HELD_REQUESTS} are already waiting for a connection"
-            self._context.outbox.log("error", text)
+            answer_unconnected(self._context, request, f"{MAX_HELD_REQUESTS} requests are already waiting for it")
 
     def take(self) -> list[Request]:
         requests, self._requests = self._requests, []

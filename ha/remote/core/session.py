@@ -14,7 +14,16 @@ from msgspec.structs import replace
 
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult
-from ha.lrm.model.queue import KEEPS_RECURRING, RELOADS, Recurring, ResourceQueue, Task
+from ha.lrm.model.queue import (
+    HAS_MIGRATED,
+    KEEPS_RECURRING,
+    OVERTAKEN,
+    RELOADS,
+    WITHDRAWN,
+    Recurring,
+    ResourceQueue,
+    Task,
+)
 from ha.lrm.model.results import cancelled_result, describe, failure_details, refused_result, result_of
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOperation
 from ha.remote.core.calls import Call, Calls, exec_request
@@ -28,7 +37,6 @@ MAX_TASKS = 100
 """The number of waiting and recurring operations of one resource. A request beyond either limit is rejected."""
 MAX_REMEMBERED_CLEANUPS = 1_000
 
-HAS_MIGRATED = "the resource has already migrated"
 HAS_MOVED = "the connection has moved to another node"
 
 
@@ -76,12 +84,14 @@ class Session:
             if self._answer_duplicate(queue, request):
                 return
             if request.operation == "stop":
-                self._reject(queue, queue.waiting_activations(), "a stop was requested before the operation began")
+                self._reject(queue, queue.waiting_activations(), OVERTAKEN)
             if queue.merge(request):
                 self._proceed(queue)
                 return
         if request.interval_ms and self.has_moved:
             self._send(refused_result(request, HAS_MOVED, stale=True))
+        elif queue is not None and (refusal := queue.check_migration(request)):
+            self._send(refused_result(request, refusal, stale=True))
         elif refusal := self._check_limits(request, queue):
             self._context.outbox.log("warning", f"rejecting {describe(request)} on {request.node}: {refusal}")
             self._send(refused_result(request, refusal, stale=False))
@@ -93,9 +103,7 @@ class Session:
         if (result := queue.find_result(request)) is not None:
             self._send(result)
             return True
-        known = queue.recurring.get((request.operation, request.interval_ms))
-        is_registered = known is not None and request.user_data != "" and known.request.user_data == request.user_data
-        return is_registered or queue.find_pending(request) is not None
+        return queue.is_registered(request) or queue.find_pending(request) is not None
 
     def _check_limits(self, request: RunOperation, queue: ResourceQueue | None) -> str:
         if min(request.interval_ms, request.timeout_ms, request.start_delay_ms) < 0:
@@ -157,7 +165,7 @@ class Session:
     def cancel_activations(self) -> None:
         """Cancel the starts, promotions and migrations that have not been sent."""
         for _, queue in sorted(self._queues.items()):
-            self._reject(queue, queue.waiting_activations(), "the DC aborted the transition")
+            self._reject(queue, queue.waiting_activations(), WITHDRAWN)
             self._proceed(queue)
 
     def on_moved(self) -> None:

@@ -121,12 +121,26 @@ def test_a_lost_connection_fails_its_monitor_and_stays_lost():
     assert bench.take(ConnectionLost) == [ConnectionLost(node="r1")]
     bench.step(Connected(LRMD))
     assert bench.take(ConnectionLost) == [ConnectionLost(node="r1")]
-    bench.advance(600_000)
-    bench.act("monitor", interval_ms=10_000)
-    done = bench.done()
-    assert (done.rc, done.exit_reason, len(bench.hosts), bench.has_exited) == (1, "reset by peer", 1, False)
+    for _ in range(2):
+        bench.act("monitor", interval_ms=10_000)
+        done = bench.done()
+        assert (done.rc, done.exit_reason, len(bench.hosts), bench.has_exited) == (1, "reset by peer", 1, False)
+        bench.advance(600_000)
     bench.run("stop")
     assert bench.take(OperationResult)[0].exit_reason == "no connection to r1: reset by peer"
+
+
+@pytest.mark.parametrize("is_back", [True, False])
+def test_the_first_monitor_after_maintenance_reconnects(is_back):
+    bench = Bench()
+    bench.connect().finish(Failed("closed", "reset by peer"))
+    bench.advance(600_000)
+    bench.act("monitor", interval_ms=10_000)
+    if is_back:
+        host = bench.hosts[1].accept()
+        host.reply(host.last("poke"), 0)
+    bench.advance(20_000)
+    assert (bench.done().rc, len(bench.take(SessionBegun))) == ((0, 2) if is_back else (1, 1))
 
 
 def test_each_connection_is_a_new_session():
@@ -164,6 +178,7 @@ def test_an_unexpected_takeover_is_a_failure():
     host.notify("lrmd_rsc_new_client")
     assert host.is_closed
     assert bench.take(ConnectionLost)
+    bench.advance(600_000)
     bench.act("monitor", interval_ms=10_000)
     assert "another client has connected" in bench.done().exit_reason
 

@@ -124,6 +124,16 @@ def test_a_monitor_requested_during_a_migration_is_cancelled(bench, host):
     assert host.actions() == ["migrate_to"]
 
 
+def test_a_resource_that_has_migrated_is_not_migrated_again(bench, host):
+    bench.run("migrate_to")
+    host.begin()()
+    bench.run("migrate_to")
+    assert (bench.results(), host.actions()) == (
+        [("migrate_to", "done", 0), ("migrate_to", "cancelled", 1)],
+        ["migrate_to"],
+    )
+
+
 def test_a_cancelled_monitor_is_not_resent(bench, host):
     bench.run("monitor", interval_ms=1_000)
     monitor = host.begin()
