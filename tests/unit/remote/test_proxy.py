@@ -148,7 +148,7 @@ def test_only_connectd_acts_for_a_user(world):
 @pytest.mark.parametrize(
     ("writable", "request_xml", "is_allowed"),
     [
-        ("//node_state[@uname='r1']", SCORE, True),
+        ("//node_state[@uname='r1']/transient_attributes", SCORE, True),
         ("//nvpair[@name='master-db']", SCORE, True),
         ("//nvpair[@name='other']", SCORE, False),
         ("//resources", SCORE, False),
