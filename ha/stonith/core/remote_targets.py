@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from lxml import etree
 
+from ha.cib.language.history import SESSION
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.parse import parse_own
 from ha.cib.msg import Answer, Query
@@ -62,4 +63,4 @@ class RemoteTargets:
             return
         for state in states:
             if is_same_node(state.get("uname"), request.target):
-                request.remote = RemoteTarget(state.get("session", ""), is_connected=state.get("in_ccm") == "true")
+                request.remote = RemoteTarget(state.get(SESSION, ""), is_connected=state.get("in_ccm") == "true")
