@@ -1,13 +1,19 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The console's frame and cluster view, in Chromium against a playground."""
 
+import json
 import re
 import signal
 
+import msgspec
 import pytest
 from playwright.sync_api import expect
 
+from ha.client.status.from_cib import status_of
+from ha.pe.view import view_of
+from ha.root import Root
 from tests.real.support.browser import DESCRIPTION, scrolls_sideways
+from tests.unit.cli.test_remote_nodes import NOW_S, settled
 
 pytestmark = pytest.mark.real
 
@@ -47,7 +53,8 @@ def large_status():
         resource.update(state="stopped", nodes=[], running=0, wanted=0)
     return {
         "cluster": "large", "quorum": True, "dc": names[0], "mode": "crm", "waiting": [], "resources": resources,
-        "nodes": [{"name": name, "state": "online", "flags": [], "lost": False} for name in names],
+        "nodes": [{"name": name, "state": "online", "flags": [], "lost": False, "kind": "cluster"} for name in names],
+        "bundles": [],
         "problems": [{"severity": "warning", "text": f"problem {n}", "remedy": "`ha status`"} for n in range(9)],
     }  # fmt: skip
 
@@ -108,6 +115,18 @@ def test_a_frozen_server_is_shown_with_the_age_of_the_data(console, mgmtd, page)
         mgmtd.process.send_signal(signal.SIGCONT)
     expect(banner).to_contain_text("Live")
     expect(banner).not_to_contain_text("Connection lost")
+
+
+def test_remote_nodes_show_their_connection_and_replicas_stand_on_their_hosts(console, page, short_path):
+    cib = settled(Root.choose(str(short_path))).cib
+    console.log_in(page)
+    show(page, json.loads(msgspec.json.encode(status_of(view_of(cib, NOW_S)))))
+    expect(page.get_by_text("connected from n2")).to_be_visible()
+    expect(node(page, "g1").get_by_text("guest", exact=True)).to_be_visible()
+    expect(link(node(page, "r1"), "app")).to_be_visible()
+    for name in ("n1", "n2", "n3"):
+        expect(link(node(page, name), "httpd")).to_be_visible()
+    expect(page.get_by_role("region", name="Not running")).to_have_count(0)
 
 
 def test_a_large_cluster_shows_trouble_first_and_updates_keep_the_users_place(console, page):

@@ -9,6 +9,7 @@ import pytest
 from click.testing import CliRunner
 from lxml import etree
 
+from ha import log_events as logged
 from ha.cli.ha.root_group import main
 from ha.client import remote_nodes
 from ha.client.check.remote_nodes import connection_findings
@@ -21,6 +22,8 @@ from ha.client.rehearsal.baseline import settle
 from ha.client.rehearsal.cases import Fault, Stage
 from ha.client.rehearsal.source import read_source
 from ha.client.status.from_cib import status_of
+from ha.client.timeline.incidents import incidents_in
+from ha.client.timeline.log_lines import LogLine
 from ha.config.agents import Catalog
 from ha.config.validation import validate
 from ha.pe.simulate.edited_cib import EditedCib, Result
@@ -288,3 +291,21 @@ def test_a_remote_node_that_is_not_fenced_blocks_its_resources(root, old, new, r
     [outcome] = Stage(settled(root, CLUSTER.replace(old, new))).play(Fault(("r1",))).outcomes
     assert (outcome.resource, outcome.result, outcome.is_problem) == ("app", "blocked", True)
     assert reason in outcome.reasons[0].text
+
+
+# The time line -------------------------------------------------------------------------------------------------------
+
+
+def test_the_loss_of_a_remote_node_is_one_incident():
+    events = [
+        logged.RemoteNodeConnected("r1", "n2"), logged.RemoteNodeLost("r1", "n2"),
+        logged.RecoveryResourceFailed(100_002, "r1", "monitor", "n2"), logged.RecoveryFencing(100_003, "r1"),
+        logged.RecoveryFenced(100_004, "r1"), logged.RecoveryStarted(100_005, "app", "n3"),
+        logged.RemoteNodeConnected("r1", "n2"), logged.RecoveryDone(100_007, "idle", True, (), 0),
+    ]  # fmt: skip
+    lines = [LogLine(100_000 + at, "n1", "crmd", 9, "notice", "text", event) for at, event in enumerate(events)]
+    [incident] = incidents_in(lines)
+    assert (incident.lost, incident.outcome.state) == (["r1"], "recovered")
+    assert [entry.kind for entry in incident.entries] == [
+        "disconnected", "loss-seen", "fencing", "fenced", "started", "connected", "done",
+    ]  # fmt: skip

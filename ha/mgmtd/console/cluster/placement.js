@@ -69,6 +69,7 @@ export function arrange(status, filter) {
     if (!hosts.length && matches(id, parent, agent, description, state)) idle.push({ resource, state });
   }
   const places = [...onNodes.values()]
+    .sort((one, other) => (one.node.kind !== "cluster") - (other.node.kind !== "cluster"))
     .filter(({ node, instances }) => instances.length || matches(node.name, node.state))
     .map(({ node, instances }) => ({ node, units: unitsOf(instances, memberCounts) }));
   return { places, idle: unitsOf(idle, memberCounts) };
