@@ -27,6 +27,7 @@ from ha.client.proposals import Goal, Proposal, Proposer, Result, commit
 from ha.client.source.cib import open_cib
 from ha.client.source.durations import DurationError
 from ha.client.status.model import ResourceStatus
+from ha.client.status.remote_nodes import is_implicit
 from ha.client.status.resources import resource_statuses
 from ha.client.workers import require_running_cluster
 from ha.config.form.export import resource_data
@@ -68,7 +69,7 @@ def statuses(root: Root, *, node: str | None = None) -> list[ResourceStatus]:
 def details(root: Root, name: str) -> Details:
     """Return the definition, the state, the constraints and the failures of a resource."""
     proposer = Proposer(root)
-    resource = proposer.editor.whole_resource(name)
+    resource = _configured(proposer.editor, name)
     if resource.removed:
         raise ClientError(Exit.NO_SUCH_OBJECT, f"{name} is deleted; only its history is left")
     parts = {each.xml_id for each in view.primitives([resource])}
@@ -113,7 +114,7 @@ def start(root: Root, names: Sequence[str]) -> Proposal:
     """Let resources run. A stopped group or clone around one of them is started too."""
     proposer = Proposer(root)
     meta = Values(proposer.editor, META)
-    resources = [proposer.editor.whole_resource(name) for name in names]
+    resources = [_configured(proposer.editor, name) for name in names]
     for resource in resources:
         outer: Resource | None = resource
         while outer is not None:
@@ -131,7 +132,7 @@ def stop(root: Root, names: Sequence[str]) -> Proposal:
     """Stop resources and keep them stopped, by the meta attribute target-role."""
     proposer = Proposer(root)
     meta = Values(proposer.editor, META)
-    resources = [proposer.editor.whole_resource(name) for name in names]
+    resources = [_configured(proposer.editor, name) for name in names]
     for resource in resources:
         for element in meta.holders(resource, "target-role"):
             meta.set(element, "target-role", "Stopped")
@@ -147,7 +148,7 @@ def set_values(
     for tag, wanted in ((PARAMETERS, parameters), (META, meta or {})):
         values = Values(editor, tag)
         for key, value in wanted.items():
-            resource = editor.reload().whole_resource(name)
+            resource = _configured(editor.reload(), name)
             holders = values.holders(resource, key)
             pairs = [pair for each in holders if (pair := find_pair(each, tag, key)) is not None]
             if any(pair.get("value") == SECRET_MARK for pair in pairs):
@@ -171,7 +172,7 @@ def move(root: Root, name: str, node: str | None = None, *, lifetime: str | None
     """
     proposer = Proposer(root)
     editor = proposer.editor
-    resource, end = editor.whole_resource(name), _end(lifetime)
+    resource, end = _placeable(editor, name), _end(lifetime)
     promoted, subject = resource.top.promotable, _subject(resource, name)
     here = moves.current_nodes(resource, promoted=promoted)
     if node is None:
@@ -212,7 +213,7 @@ def ban(
     """Keep a resource, or only its `promoted` role, off `node` (default: its node), until `clear` or for `lifetime`."""
     proposer = Proposer(root)
     editor = proposer.editor
-    resource = editor.whole_resource(name)
+    resource = _placeable(editor, name)
     if promoted and not moves.can_be_promoted(resource):
         raise ClientError(Exit.USAGE, f"{name} is not promotable")
     target = editor.node(node) if node else moves.only_node(resource, name, "Name the node to ban it from")
@@ -229,6 +230,24 @@ def clear(root: Root, name: str, node: str | None = None) -> Proposal:
         for identity in moves.moves_and_bans(editor, subject, editor.node(node) if node else None):
             moves.delete(editor, identity)
     return proposer.propose()
+
+
+def _configured(editor: Editor, name: str) -> Resource:
+    """Return the resource. Refuse one that the cluster has defined itself: it has no definition to show or change."""
+    resource = editor.whole_resource(name)
+    if is_implicit(resource) and not resource.removed:
+        owner = resource.parent or resource.launcher
+        assert owner is not None
+        raise ClientError(
+            Exit.INVALID_PARAMETER, f"the cluster defines {name} as a part of {owner.id}: name {owner.id}"
+        )
+    return resource
+
+
+def _placeable(editor: Editor, name: str) -> Resource:
+    """Like `_configured`, but a part of a bundle stands for the bundle."""
+    resource = editor.whole_resource(name)
+    return resource if resource.is_bundled else _configured(editor, name)
 
 
 def _subject(resource: Resource, name: str) -> str:
@@ -248,7 +267,7 @@ def delete(root: Root, names: Iterable[str]) -> Proposal:
     proposer = Proposer(root)
     names = list(names)
     for name in names:
-        proposer.editor.whole_resource(name)
+        _configured(proposer.editor, name)
     configuration = copy.deepcopy(proposer.before.find("configuration"))
     assert configuration is not None, "a resource was found in it"
     references.delete_with_references(configuration, "resources", names)
@@ -258,6 +277,7 @@ def delete(root: Root, names: Iterable[str]) -> Proposal:
 def propose_restart(root: Root, name: str, node: str | None = None) -> Proposal:
     """Return the plan of a restart's first half, the stop. It is for display: `restart` does the work."""
     proposer = Proposer(root)
+    _configured(proposer.editor, name)
     with restarting.kept_stopped(proposer.editor, name, proposer.editor.node(node) if node else None):
         return proposer.propose()
 
@@ -272,6 +292,7 @@ def restart(
     require_running_cluster("a restart")
     nothing = Proposer(root).propose().plan
     editor = Editor(open_cib(root, changes.author()))
+    _configured(editor, name)
     restarting.restart(editor, name, node, lambda: changes.wait(root, nothing, timeout_s=timeout_s), wait=wait)
 
 

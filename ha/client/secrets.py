@@ -65,8 +65,9 @@ def stored_value(root: Root, resource: str, parameter: str) -> str | None:
 
 
 def send(root: Root, cib: Element, entries: Sequence[Entry], *, replace_all: bool = False) -> Delivery:
-    """Have every other node that is online `store` the entries."""
-    known = {node_key(node.get("uname", "")) for node in cib.iterfind("configuration/nodes/node")}
+    """Have every other cluster node that is online `store` the entries."""
+    listed = (node for node in cib.iterfind("configuration/nodes/node") if node.get("type") != "remote")
+    known = {node_key(node.get("uname", "")) for node in listed}
     peers = sorted(known - {root.node_name(), ""})
     up = {node_key(state.get("uname", "")) for state in cib.iterfind("status/node_state[@crmd='online']")}
     delivery = Delivery([name for name in peers if name in up], [name for name in peers if name not in up], {})

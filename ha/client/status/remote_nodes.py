@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.cib.language.values import integer
+from ha.cib.language.values import integer, is_true
 from ha.client.status.model import BundleStatus, Problem, ReplicaStatus, ResourceState, error, warning
 from ha.pe.core.instances.replicas import Replica
 from ha.pe.core.kinds.bundle import Bundle
@@ -23,8 +23,8 @@ def host_of(resource: Resource | None) -> str | None:
 
 def is_implicit(resource: Resource) -> bool:
     """Return True for a guest's connection, and for the containers, addresses and connections of a bundle."""
-    is_of_guest = resource.is_remote_connection and resource.launcher is not None
-    return is_of_guest or (resource.parent is not None and resource.parent.is_bundle)
+    is_of_guest = resource.is_remote_connection and is_true(resource.meta.get("internal_rsc"))
+    return is_of_guest or (resource.is_primitive and resource.parent is not None and resource.parent.is_bundle)
 
 
 def is_switched_off(node: Node) -> bool:

@@ -60,9 +60,12 @@ def planned_nodes(cluster: Cluster, resource: Resource) -> list[str]:
 
 
 def present(resource: Resource) -> list[str]:
-    """Return the names of the nodes on which any part of the resource runs now, each once."""
+    """Return the names of the nodes on which any part of the resource runs now, each once.
+
+    A bundle runs where its containers do.
+    """
     found: list[str] = []
-    for one in primitives([resource]):
+    for one in (each for each in primitives([resource]) if each.replica_container or not resource.is_bundle):
         found.extend(node.name for node in one.active if node.name not in found)
     return found
 

@@ -142,6 +142,7 @@ def test_a_resource_is_explained_by_the_connection_of_its_only_node(file):
     lose_for_good(file, "r1", "n1", "the key differs")
     assert "app depends on r1; on n1, n2, n3: start of r1 failed: the key differs" in ha("explain app")
     assert "remote node" not in ha("explain r1")
+    assert "and will stay there" in ha("explain web --node n1")
 
 
 def test_a_new_remote_node_is_pending_and_not_lost(file):
@@ -199,6 +200,11 @@ def test_a_refusal_names_its_cause_and_changes_nothing(file, line, code, message
     result = CliRunner().invoke(main, ["node", *line.split()])
     assert result.exit_code in (code, 64 if code == 2 else code) and message in " ".join(result.output.split())
     assert file.read_bytes() == before
+
+
+@pytest.mark.parametrize("line", ["show g1", "stop g1", "move g1 n1", "delete web-0", "set web-podman-0 a=b"])
+def test_a_verb_on_an_implicit_resource_names_its_owner(file, line):
+    assert ha(f"resource {line}", 2).endswith("name vm" if "g1" in line else "name web")
 
 
 def test_a_host_that_is_a_node_under_another_name_is_not_contacted(root, file):
