@@ -80,10 +80,11 @@ class Timeline:
             self._recovery, self._affected, self._down = Recovery.RUNNING, {}, []
 
     def on_status(self, nodes: Mapping[str, NodeRecord], fenced: str = "") -> None:
-        """Remember what ran outside the view, and on a member that was `fenced`, before that history is dropped."""
+        """Remember what ran outside the view, and on a node that was `fenced`, before that history is dropped."""
         if self._recovery is Recovery.NONE:
             return
-        for node in sorted(nodes.keys() - (set(self._membership.members) - {fenced})):
+        running = {*self._membership.members, *(name for name, record in nodes.items() if record.is_remote)}
+        for node in sorted(nodes.keys() - (running - {fenced})):
             for name, record in nodes[node].resources.items():
                 if is_held(record.operations.values()):
                     self._affect(name, promoted=is_promoted(record.operations.values()))
@@ -147,6 +148,7 @@ class Timeline:
         if self._recovery is Recovery.NONE:
             return
         members = [nodes[node] for node in self._membership.members if node in nodes]
+        members += [each for each in nodes.values() if each.is_remote and each.in_cluster]
         wanted = {name: role for name, role in self._affected.items() if configuration.has(name.partition(":")[0])}
         down = _not_running(wanted, members)
         if self._recovery is Recovery.STALLED and down == self._down:
