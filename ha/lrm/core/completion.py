@@ -131,6 +131,8 @@ class Completion:
         known = task.recurring
         self._recurring.schedule_next_run(queue, known)
         changed = previous is None or (previous.rc, previous.status) != (result.rc, result.status)
+        if previous is not None and result.resource.is_connection:
+            changed = previous.rc != result.rc  # a timeout and the error that follows it are one loss
         if changed:
             self._report(queue, result, known, drop)
         else:

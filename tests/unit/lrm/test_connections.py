@@ -38,8 +38,9 @@ class Node(World):
     def forwarded(self):
         return [each.request.operation for each in self.to_connectd if isinstance(each, ConnectionOperation)]
 
-    def answer(self, rc=0):
-        self.give(Received(CONNECTD, ConnectionOperationDone(request_id=self.to_connectd[-1].request_id, rc=rc)))
+    def answer(self, rc=0, **more):
+        done = ConnectionOperationDone(request_id=self.to_connectd[-1].request_id, rc=rc, **more)
+        self.give(Received(CONNECTD, done))
 
 
 def request(operation, name="r1", **more):
@@ -122,6 +123,13 @@ def test_a_lost_connection_fails_its_monitor_at_once_and_is_not_made_again(conne
     assert told(connected) == ["r1 monitor 1 done"]
     connected.give(Lost(CONNECTD))
     assert connected.link() == {}
+
+
+def test_one_loss_is_one_failure(connected):
+    for timed_out in (True, False):
+        connected.advance(30_000)
+        connected.answer(1, timed_out=timed_out)
+    assert (connected.forwarded(), told(connected)) == (["monitor"] * 2, ["r1 monitor 1 timeout"])
 
 
 def test_a_connection_is_kept_through_its_cleanup(connected):
