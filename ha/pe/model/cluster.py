@@ -664,7 +664,7 @@ class Cluster(ClusterProperties):
         self.parameter_checks: list[ParameterCheck] = []
         self.stop_needed: list[Resource] = []
         self.refreshed: dict[str, list[Node]] = {}
-        """For each resource id, the nodes where its history was erased while it may have been active."""
+        """For each resource id, the nodes where it may be active although its history is erased or unverified."""
         self.arrivals: list[tuple[Resource, Node]] = []
         """The resources that a finished live migration may have left on a node, and that must be probed there."""
         self.roles_in_doubt: set[str] = set()

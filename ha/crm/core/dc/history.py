@@ -184,10 +184,13 @@ class HistoryRecorder:
             self._copy.drop_resource(node, resource_id)
 
     def verify_again(self, node: str, resource_id: str) -> None:
-        """Delete the failures and recurring operations of a running resource, and have it probed. It stays active."""
+        """Delete the failures and recurring operations of a running resource, which stays active.
+
+        Its new monitor verifies it. A remote node also probes it; release 0.1.0 rejects that mark on a cluster node.
+        """
         self.drop_recurring(node, resource_id)
         self._copy.drop_operation(node, resource_id, resource_id + LAST_FAILURE)
-        self._copy.set_unverified(node, resource_id, True)
+        self._copy.set_unverified(node, resource_id, self._copy.nodes[node].is_remote)
 
     def clear_failure(self, node: str, resource_id: str) -> None:
         """Delete an expired failure.

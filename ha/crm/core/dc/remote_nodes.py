@@ -149,6 +149,22 @@ class RemoteNodes:
         record = self._status.copy.find(host, node)
         return record is not None and any(each.get("interval", "0") != "0" for each in record.operations.values())
 
+    def excuse_failure(self, host: str, result: OperationResult) -> bool:
+        """Return True if a connection was lost during its node's maintenance. It is then started again, as if stopped.
+
+        As in Pacemaker, an operator may restart pacemaker-remoted there without causing a fencing.
+        """
+        node, record = result.resource.id, self._status.copy.nodes.get(result.resource.id)
+        if not (result.resource.is_connection and result.interval_ms and is_failure(result)) or record is None:
+            return False
+        if record.attributes.get("node_in_maintenance") != "1" or record.connection_host != host:
+            return False
+        self._context.log("notice", f"{host} has lost the connection to remote node {node}, which is in maintenance")
+        self._history.clear_resource(host, node)
+        self._cleanups.request(host, node)
+        self._triggers.request_run(f"the connection to remote node {node} has ended")
+        return True
+
     def on_new_result(self, node: str, result: OperationResult) -> None:
         """React to a new result of any resource, which may be a connection or a container."""
         name = result.resource.id

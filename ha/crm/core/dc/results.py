@@ -65,6 +65,9 @@ class Results:
         The result is recorded first, so that an action that follows from it sees the new status.
         """
         node, name, has_failed = result.node or member, result.resource.id, is_failure(result)
+        if self._remote_nodes.excuse_failure(member, result):
+            self._dispatcher.on_result(member, result)
+            return
         if not result.node:
             is_new = self._history.record_result(node, result, metadata)
         elif self._remote_nodes.is_current_host(member, node):

@@ -6,7 +6,7 @@ from __future__ import annotations
 from enum import Enum, auto
 
 from ha.pe.core.actions.fencing import fence_node
-from ha.pe.core.actions.orders import new_ordering
+from ha.pe.core.actions.orders import new_ordering, order_actions
 from ha.pe.core.configuration.digests import meta_name
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.status.shutdown_requests import shutdown_requested
@@ -19,6 +19,7 @@ from ha.pe.model.action import (
     PSEUDO,
     THEN_IMPLIES_FIRST,
     UNRUNNABLE_FIRST_BLOCKS,
+    actions_on_node,
 )
 from ha.pe.model.cluster import Action, Cluster, Node, Resource
 from ha.pe.model.roles import Role
@@ -118,10 +119,19 @@ def order_remote_actions(cluster: Cluster) -> None:
                         then_resource=resource,
                         then=other,
                     )
+        _order_after_verification(action, resource, node)
         if node.remote.launcher is not None:
             _order_on_guest(action, node, node.remote, node.remote.launcher)
         else:
             _order_on_remote(action, node, node.remote)
+
+
+def _order_after_verification(action: Action, resource: Resource, node: Node) -> None:
+    """Order a monitor or a change of role after the probe of an unverified history, which may be out of date."""
+    needs_state = action.interval_ms > 0 or action.task in ("promote", "demote")
+    if needs_state and node in resource.cluster.refreshed.get(resource.xml_id, ()):
+        for probe in actions_on_node(resource, resource.key("monitor"), node):
+            order_actions(probe, action, ORDERED)
 
 
 def _effective_task(action: Action) -> str:

@@ -85,6 +85,8 @@ def _read_resource_history(cluster: Cluster, node: Node, history: ResourceHistor
     _record_recurring(resource, node, history)
     if is_verified and resource.orig_role is not Role.UNKNOWN:
         _record_probed(resource, node)
+    elif not is_verified and resource.orig_role > Role.STOPPED:
+        cluster.refreshed.setdefault(base_name(id), []).append(node)
     _apply_resulting_state(resource, node, findings.on_fail)
     _limit_role(resource)
     resource.orig_role = max(resource.orig_role, saved_role)
