@@ -243,8 +243,15 @@ class NoRestarts(Watcher):
 
     def __init__(self, armed: bool = False) -> None:
         self.armed = armed
+        self._sources: set[tuple[str, str]] = set()
+        """The node and resource of each live migration. It ends with a stop of what is left on its source."""
 
     def agent_begins(self, node: Computer, call: AgentCall) -> None:
+        place = (node.name, call.resource_id)
+        if call.operation == "migrate_to":
+            self._sources.add(place)
+        elif call.operation == "stop" and place in self._sources and not node.agents.may_be_active(call.resource_id):
+            return
         if self.armed and call.operation in ("start", "stop", "promote", "demote"):
             raise Violation(
                 "worker recovery", f"{call.operation} of {call.resource_id} on {node.name} after faults of workers only"

@@ -30,7 +30,7 @@ def configuration_of(plan: Plan) -> list[str]:
         f"location db-home db 100: {GUEST if plan.has_guest else names[-1]}",
     ]
     if plan.has_guest:
-        meta = f"remote-node={GUEST} allow-migrate={'true' if plan.migrates_guest else 'false'}"
+        meta = f"remote-node={GUEST}" + " allow-migrate=true remote-allow-migrate=true" * plan.migrates_guest
         lines.append(f"primitive {GUEST_RESOURCE} ocf:heartbeat:Dummy meta {meta} op monitor interval=10s")
     return lines
 
