@@ -29,6 +29,8 @@ def configuration_of(plan: Plan) -> list[str]:
         f"location site-home site 200: {names[0]}",
         f"location db-home db 100: {GUEST if plan.has_guest else names[-1]}",
     ]
+    if plan.profile == "workers":  # otherwise a connection that migrates makes the scheduler rebalance resources
+        lines.append("rsc_defaults resource-stickiness=50")
     if plan.has_guest:
         meta = f"remote-node={GUEST}" + " allow-migrate=true remote-allow-migrate=true" * plan.migrates_guest
         lines.append(f"primitive {GUEST_RESOURCE} ocf:heartbeat:Dummy meta {meta} op monitor interval=10s")
