@@ -28,7 +28,9 @@ def fenced(at_s: int) -> dict[str, str]:
 
 def may_be_active(record: ResourceRecord | None) -> bool:
     """Return True if the history leaves the resource active, or was deleted while the resource was active."""
-    return record is not None and (leaves_active(record.operations.values()) or not record.operations)
+    if record is None:
+        return False
+    return leaves_active(record.operations.values()) or not last_operation(record.operations.values())
 
 
 def may_run_resources(node: NodeRecord) -> bool:
@@ -50,10 +52,11 @@ def possible_hosts(status: Status, node: str) -> list[str]:
 def runs_without_failure(status: Status, node: str, resource_id: str) -> bool:
     """Return True if the resource runs on the node, and every failure of it there has been recovered from."""
     record = status.find(node, resource_id)
-    if record is None or not is_held(record.operations.values()):
+    if record is None or not record.operations or record.pending_keys:
         return False
-    is_pending = last_operation(record.operations.values()).get("op-status") == "-1"
-    return not is_pending and all(name != resource_id for name, _ in status.nodes[node].failures())
+    operations = record.operations.values()
+    is_running = is_held(operations) or not last_operation(operations)  # a cleanup may have left only its monitor
+    return is_running and all(name != resource_id for name, _ in status.nodes[node].failures())
 
 
 def is_disconnected_cleanly(status: Status, node: NodeRecord) -> bool:

@@ -77,6 +77,11 @@ class ResourceRecord(Struct):
         return self.unverified == "true"
 
     @property
+    def pending_keys(self) -> set[str]:
+        """The transition keys of the operations that may be running."""
+        return {each.get("transition-key", "") for each in self.operations.values() if each.get("op-status") == "-1"}
+
+    @property
     def has_result(self) -> bool:
         return any(entry.get("op-status") != "-1" for entry in self.operations.values())
 
@@ -354,6 +359,8 @@ class Status:
             operations = loaded[name].operations if name in loaded else {}
             for entry_id in [entry_id for entry_id in operations if entry_id not in kept.operations]:
                 self.drop_operation(uname, name, entry_id)
+            if newer.is_remote and name not in loaded and not kept.operations:
+                self.mark_unknown(uname, kept.resource)
             self.put(uname, kept.resource, kept.operations.values())
             self.set_lock(uname, name, kept.lock)
             self.set_container(uname, name, kept.container)

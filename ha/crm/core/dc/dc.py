@@ -91,7 +91,7 @@ class Dc:
         self.migrations = Migrations(m.membership, self.status, self.joins, self.triggers)
         self.cleanups = Cleanups(m.context, courier, self.history, self.migrations)
         self.restarts = Restarts()
-        self.routes = Routes(m.membership, self.status, self.joins, self.actions)
+        self.routes = Routes(m.membership, m.configuration, self.status, self.joins, self.actions)
         self.dispatcher = Dispatcher(
             m.context, m.membership, m.configuration, m.timeline, self.cib, self.status, self.history, self.nodes,
             courier, self.transition, self.migrations, self.actions, self.routes,

@@ -44,7 +44,7 @@ class RemoteRecorder:
         resources = status.nodes[node].resources
         for name, record in resources.items():
             self._history.drop_recurring(node, name)
-            is_pending = bool(_pending_keys(record))
+            is_pending = bool(record.pending_keys)
             if not (is_history_current or is_pending) and leaves_active(record.operations.values()):
                 status.drop_operations(node, name)
             elif is_pending or not is_migration:
@@ -61,7 +61,7 @@ class RemoteRecorder:
         if record is not None and (_is_known(record, result) or self._is_outdated(record, result)):
             return False
         was_unverified = record is not None and record.is_unverified
-        had_pending = record is not None and bool(_pending_keys(record) - {result.user_data})
+        had_pending = record is not None and bool(record.pending_keys - {result.user_data})
         numbered = replace(result, call_id=self._history.next_call_id(node))
         is_new = self._history.record_result(node, numbered, metadata)
         if record is not None and was_unverified and not record.is_unverified and result.status == "done":
@@ -82,7 +82,7 @@ class RemoteRecorder:
         new = [each for each in current if self.record_result(each)]
         running = {operation.user_data for operation in history.running}
         for name, record in status.nodes[node].resources.items():
-            if _pending_keys(record) - running:
+            if record.pending_keys - running:
                 status.set_unverified(node, name, True)
         for operation in (each for each in history.running if each.operation != "notify"):
             self._history.record_detached(node, operation)
@@ -93,7 +93,7 @@ class RemoteRecorder:
         if self._actions.awaits(result):
             return False
         if not result.interval_ms:
-            pending = _pending_keys(record)
+            pending = record.pending_keys
             return bool(pending) and result.user_data not in pending
         last = last_operation(record.operations.values())
         success = record.operations.get(operation_key(record.resource.id, result.operation, result.interval_ms), {})
@@ -110,10 +110,6 @@ class RemoteRecorder:
         if key is None or key.te_uuid != self._context.te_uuid:
             return False
         return other is None or other.te_uuid != key.te_uuid or other.transition_id <= key.transition_id
-
-
-def _pending_keys(record: ResourceRecord) -> set[str]:
-    return {each.get("transition-key", "") for each in record.operations.values() if each.get("op-status") == "-1"}
 
 
 def _is_known(record: ResourceRecord, result: OperationResult) -> bool:

@@ -12,15 +12,20 @@ from ha.cib.language.node_names import node_key
 from ha.crm.core.dc.joins import Joins
 from ha.crm.core.dc.pending_actions import PendingActions
 from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.membership import Membership
 from ha.crm.model.history import last_operation
 from ha.crm.model.operations import is_for_connection, remote_node_of
-from ha.crm.model.remote_nodes import may_be_active
+from ha.crm.model.remote_nodes import connection_histories, may_be_active
 from ha.te.msg import RequestAction
 
 
 class Routes:
-    def __init__(self, membership: Membership, status: StatusWriter, joins: Joins, actions: PendingActions) -> None:
+    def __init__(
+        self, membership: Membership, configuration: KnownConfiguration, status: StatusWriter, joins: Joins,
+        actions: PendingActions,
+    ) -> None:  # fmt: skip
+        self._configuration = configuration
         self._membership, self._status, self._joins, self._actions = membership, status, joins, actions
 
     def release_objection(self, request: RequestAction) -> str:
@@ -36,7 +41,7 @@ class Routes:
         if reason := self.release_objection(request):
             return reason
         if node := remote_node_of(request):
-            return self._objection_to_router(node, request.router)
+            return self._objection_to_router(node, request.router) or self._objection_to_lost_host(request)
         record = self._status.copy.nodes.get(request.node)
         if record is not None and record.is_remote and request.node not in self._membership.nodes:
             return f"no member is connected to remote node {request.node}"
@@ -49,6 +54,20 @@ class Routes:
         is_migrating = any(each.resource_id == node for each in self._status.copy.migrations())
         if is_migrating or last_operation(connection.operations.values()).get("operation") == "migrate_to":
             return f"the connection to remote node {node} is migrating"
+        return ""
+
+    def _objection_to_lost_host(self, request: RequestAction) -> str:
+        """Object while a lost connection host may still deliver an operation of the resource, until it is fenced.
+
+        The connection starts elsewhere before that, and pacemaker-remoted serves both connections.
+        """
+        status = self._status.copy
+        record = status.find(request.node, request.resource["id"])
+        if record is None or not (record.is_unverified and self._configuration.current.stonith_enabled):
+            return ""
+        for host, connection in connection_histories(status, request.node).items():
+            if record.pending_keys and status.nodes[host].is_lost and may_be_active(connection):
+                return f"{host} is not fenced yet, and may still be running operations on remote node {request.node}"
         return ""
 
     def _objection_to_connection(self, request: RequestAction) -> str:
