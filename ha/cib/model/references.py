@@ -32,12 +32,12 @@ _RSC_ATTRIBUTES = ("rsc", "with-rsc", "first", "then")
 def duplicates(root: etree._Element, line: Callable[[etree._Element], int] = line_of) -> list[Refusal]:
     """Return a refusal for each element of the configuration whose id an earlier element already has.
 
-    Node ids are a separate namespace, because a remote node has the same id as its connection resource.
+    Nodes and ACL users have a namespace each, because a remote node and its user have its connection resource's id.
     """
-    seen: dict[tuple[bool, str], etree._Element] = {}
+    seen: dict[tuple[str, str], etree._Element] = {}
     found: list[Refusal] = []
     for element in cast("list[etree._Element]", _with_id(root)):
-        identity = (element.tag == "node", str(element.get("id")))
+        identity = (element.tag if element.tag in ("node", "acl_target") else "", str(element.get("id")))
         if identity in seen:
             rule = f"the id is already used by {describe(seen[identity])}"
             if line(seen[identity]):

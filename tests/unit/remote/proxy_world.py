@@ -55,7 +55,7 @@ class ProxyWorld:
         self.configure(
             '<cib><configuration><crm_config><cluster_property_set id="options"><nvpair id="acl" value="true"/>'
             f'</cluster_property_set></crm_config><acls><acl_role id="role">{rights}</acl_role>'
-            f'<acl_target id="target" name="{user}"><role id="role"/></acl_target></acls></configuration></cib>'
+            f'<acl_target id="{user}"><role id="role"/></acl_target></acls></configuration></cib>'
         )
 
     def cib(self):
