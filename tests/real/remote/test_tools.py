@@ -10,6 +10,8 @@ from tests.real.support import remote_lab
 pytestmark = [pytest.mark.real, pytest.mark.lab, pytest.mark.slow]
 
 DUMMY = '<primitive id="{}" class="ocf" provider="pacemaker" type="Dummy"/>'
+WEB = """<primitive id="web" class="ocf" provider="pacemaker" type="Dummy">
+<operations><op id="web-monitor" name="monitor" interval="60s"/></operations></primitive>"""
 STATEFUL = """<clone id="db-clone">
 <meta_attributes id="db-meta"><nvpair id="db-promotable" name="promotable" value="true"/></meta_attributes>
 <primitive id="db" class="ocf" provider="pacemaker" type="Stateful"/></clone>"""
@@ -20,14 +22,14 @@ ACLS = """<configuration><acls><acl_role id="host">
 <acl_permission id="host-reads" kind="read" xpath="/cib"/>
 <acl_permission id="host-hidden" kind="deny" reference="db-clone"/>
 <acl_permission id="host-writes" kind="write" xpath="//node_state[@uname='r1']"/>
-</acl_role><acl_target id="host-user" name="r1"><role id="host"/></acl_target></acls></configuration>"""
+</acl_role><acl_target id="r1"><role id="host"/></acl_target></acls></configuration>"""
 
 
 @pytest.fixture(scope="module")
 def cluster():
     with remote_lab.running(hosts=2, remotes=1) as cluster, cluster.logs_on_failure():
         cluster.connect()
-        cluster.load(DUMMY.format("web") + STATEFUL, PLACES)
+        cluster.load(WEB + STATEFUL, PLACES)
         cluster.wait(lambda: cluster.location("web") == "r1", "web runs on r1")
         cluster.settle()
         yield cluster
@@ -73,7 +75,7 @@ def test_crm_attribute(tool, where, scope):
 
 def test_attrd_updater(tool):
     tool("attrd_updater -n load -U 3 && attrd_updater -n load -U 4 -N n1 && attrd_updater -R")
-    assert tool("attrd_updater -n load -Q") == 'name="load" host="r1" value="3"'
+    assert tool("attrd_updater -n load -Q -N r1") == 'name="load" host="r1" value="3"'
     assert tool("attrd_updater -n load -Q -A") == 'name="load" host="n1" value="4"\nname="load" host="r1" value="3"'
     tool("crm_attribute -l reboot -P '^lo.*' -v 5")
     assert tool("crm_attribute -l reboot -n load -G -q") == "5"
@@ -141,10 +143,18 @@ def test_crm_mon_shows_the_status_and_follows_changes(cluster, tool):
     assert status.find("resources/resource[@id='web']/node").get("name") == "r1"
     assert status.find("fence_history[@status]") is None
     host = cluster.lab["r1"]
-    host.spawn(["timeout", "60", "crm_mon", "--daemonize", "--output-to=/tmp/status", "--show-node-attributes"])
+    host.spawn(["crm_mon", "--daemonize", "--output-as=text", "--output-to=/tmp/status", "--show-node-attributes"])
     cluster.wait(lambda: host.path("/tmp/status").exists() and "r1" in host.read("/tmp/status"), "crm_mon has begun")
     cluster.run("attrd_updater -n followed -U 1")
     cluster.wait(lambda: "followed" in host.read("/tmp/status"), "crm_mon shows the change")
+
+
+def test_the_cib_passes_the_schemas_of_the_tools_and_is_written_back_unchanged(cluster, tool):
+    cluster.run(["cibadmin", "--modify", "--xml-text", '<cib validate-with="pacemaker-4.0"/>'])
+    tool("crm_verify --live-check && crm_resource -r web --locate")
+    tool("cibadmin -Q | cibadmin -R -p")
+    cib = cluster.run("cibadmin -Q").stdout
+    assert 'validate-with="pacemaker-4.0"' in cib and 'value="heartbeat"' in cib
 
 
 def test_a_remote_host_cannot_fence(cluster, tool):

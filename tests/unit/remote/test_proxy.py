@@ -94,6 +94,18 @@ def test_a_write_is_made_although_its_tool_has_exited(world):
     assert not world.to_host
 
 
+def test_values_that_pacemakers_schemas_reject_are_replaced_and_restored(world):
+    layer = '<nvpair id="layer" name="cluster-infrastructure" value="heartbeat"/>'
+    world.configure(f'<cluster_property_set id="options">{layer}</cluster_property_set>')
+    world.configure('<cib validate-with="pacemaker-4.0"/>')
+    tool, values = world.connect("cib_rw"), "/cib/@validate-with | //*[@id='layer']/@value"
+    seen = etree.fromstring(etree.tostring(tool.cib("cib_query")[1]))
+    assert seen.xpath(values) == ["pacemaker-3.9", "Heartbeat"]
+    seen.find(".//resources").append(etree.fromstring(NEW))
+    assert tool.cib("cib_replace", xml=etree.tostring(seen))[0] == 0
+    assert world.cib().xpath(f"{values} | //*[@id='new']/@id") == ["pacemaker-4.0", "heartbeat", "new"]
+
+
 def test_a_follower_is_notified_of_new_versions_and_polling_ends_with_it(world):
     tool = world.connect("cib_ro")
     tool.send('<cib-callback cib_op="cib_notify" cib_notify_type="cib_diff_notify" cib_notify_activate="1"/>')

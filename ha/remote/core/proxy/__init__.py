@@ -3,13 +3,14 @@
 
 pacemaker-remoted offers the sockets of Pacemaker's daemons on its host, and forwards what the tools write to them.
 
-    router      sessions, queues and limits; the entry point
-    calls       one request of a tool, and the ways to answer it
-    tasks       runs a request's handler, a generator, while it waits for our workers
-    cib_server, attrd_server, crmd_server, fencer_server     the handlers, by Pacemaker's daemon
-    access      ACLs for changes that other workers make on a host's behalf
-    followers   tells a running crm_mon that the CIB has changed
-    shutdown    the daemon's own request to shut down
+    router          sessions, queues and limits; the entry point
+    calls           one request of a tool, and the ways to answer it
+    tasks           runs a request's handler, a generator, while it waits for our workers
+    *_server        the handlers, one module for each of Pacemaker's daemons
+    access          ACLs for changes that other workers make on a host's behalf
+    stock_schema    makes the CIB pass the schemas of the tools
+    followers       notifies a running crm_mon that the CIB has changed
+    shutdown        the daemon's own request to shut down
 
 Trust. Without `enable-acl`, a remote host may read and change the whole CIB. With it, every request runs as the user
 that is named like the node, whatever user the host claims.

@@ -13,6 +13,8 @@ from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.query import MAX_XPATH_LENGTH, is_direct, section
 from ha.cib.msg import Answer, Operation, Query, Write, Written
 from ha.escaping import printable
+from ha.remote.core.proxy import stock_schema
+from ha.remote.core.proxy.access import read_cib
 from ha.remote.core.proxy.calls import Call, Element, name_in, number_in, wrapped
 from ha.remote.core.proxy.tasks import CIB, Ask, Asking, Task, Unanswered
 
@@ -106,7 +108,9 @@ def _query(call: Call) -> Asking[Element | None]:
         request_id="", scope=scope, xpath=xpath, no_children=_has_option(call, _NO_CHILDREN),
         addresses=_has_option(call, _ADDRESSES), user=call.node,
     )  # fmt: skip
-    return (yield from _answer_to(query))
+    output = yield from _answer_to(query)
+    stock_schema.adapt(output)
+    return output
 
 
 def _answer_to(query: Query) -> Asking[Element]:
@@ -124,6 +128,9 @@ def _write(call: Call, operation: Operation) -> Asking[Element | None]:
     operand = call.request.find("cib_calldata/*")
     if operand is not None and operand.tag == "cib" and operation in ("modify", "delete"):
         operand = section(operand, scope)
+    if operand is not None:
+        roots = (yield from read_cib(no_children=True)) if operand.tag == "cib" else []
+        stock_schema.restore(operand, roots[0].get("validate-with", "") if roots else "")
     write = Write(
         request_id="",
         operation="delete-all" if operation == "delete" and xpath and _has_option(call, _MULTIPLE) else operation,
