@@ -11,7 +11,7 @@ from tests.lab import remoted
 from tests.lab.hosts import Lab, now, wait_until
 from tests.real.programs.lab_chaos import Judge, Rack
 
-TIMEOUT_S = 90
+TIMEOUT_S = 60
 
 
 def skip_without_remoted():
