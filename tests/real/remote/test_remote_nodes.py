@@ -10,6 +10,7 @@ import threading
 
 import pytest
 
+from ha.remote.core.connection import UNMONITORED_AFTER_MS
 from tests.lab import remoted
 from tests.lab.hosts import now, wait_until
 from tests.real.support import remote_lab
@@ -257,6 +258,8 @@ def test_the_daemon_may_be_restarted_in_maintenance_mode(c):
     try:
         c.settle()
         remoted.stop(c.lab["r1"])
+        with pytest.raises(TimeoutError):
+            c.lab.wait_event(c.since, timeout=UNMONITORED_AFTER_MS / 1000)
         remoted.start(c.lab["r1"])
     finally:
         c.run("crm_attribute --name maintenance-mode --delete")
