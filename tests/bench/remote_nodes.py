@@ -133,12 +133,11 @@ def _watch(dc: Host, lab: Lab, begin: Callable[[], object], is_done: Callable[[]
         pause(POLL_S)
     phase = Phase(now() - began, None, {})
     while now() - began < (limit_s if phase.settled_s is None else phase.settled_s + STAYS_IDLE_S):
-        asked_s = now() - began
         state = dc.run(["crmadmin", "--status", dc.name], check=False)
         if "S_IDLE" not in state.stdout:
             phase.settled_s = None
         elif phase.settled_s is None:
-            phase.settled_s, phase.cpu_s = asked_s, Usage(lab).cpu_since(before)
+            phase.settled_s, phase.cpu_s = now() - began, Usage(lab).cpu_since(before)
         pause(STATE_POLL_S)
     phase.cpu_s = phase.cpu_s or Usage(lab).cpu_since(before)
     return phase
