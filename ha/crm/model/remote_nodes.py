@@ -77,7 +77,7 @@ def container_of(status: Status, node: NodeRecord) -> str:
     """Return the resource in which a guest node runs, or "" for a remote node."""
     histories = connection_histories(status, node.name).values()
     holders = [each for each in histories if leaves_active(each.operations.values()) and each.has_result]
-    return holders[0].container if holders else node.container
+    return (holders[0].container or "") if holders else node.container
 
 
 def is_guest_off(status: Status, node: NodeRecord) -> bool:

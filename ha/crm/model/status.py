@@ -69,8 +69,8 @@ class ResourceRecord(Struct):
     """
     unverified: str = ""
     """The attribute UNVERIFIED. A merge cannot delete an attribute, so it becomes "false" after it was "true"."""
-    container: str = ""
-    """For the connection to a guest node: the resource in which the guest runs."""
+    container: str | None = None
+    """For the connection to a guest node: the resource in which the guest runs. "" if it is no longer a guest."""
 
     @property
     def is_unverified(self) -> bool:
@@ -336,7 +336,7 @@ class Status:
     def set_lock(self, uname: str, resource_id: str, lock: str) -> None:
         self._set_field(uname, resource_id, "lock", lock)
 
-    def set_container(self, uname: str, resource_id: str, container: str) -> None:
+    def set_container(self, uname: str, resource_id: str, container: str | None) -> None:
         self._set_field(uname, resource_id, "container", container)
 
     def set_unverified(self, uname: str, resource_id: str, is_unverified: bool) -> None:
@@ -344,7 +344,7 @@ class Status:
         if stored is not None and stored.is_unverified != is_unverified:
             self._set_field(uname, resource_id, "unverified", "true" if is_unverified else "false")
 
-    def _set_field(self, uname: str, resource_id: str, field: str, value: str) -> None:
+    def _set_field(self, uname: str, resource_id: str, field: str, value: str | None) -> None:
         stored = self.nodes[uname].resources.get(resource_id)
         if stored is not None and getattr(stored, field) != value:
             setattr(stored, field, value)
@@ -493,16 +493,15 @@ def _read_resource(element: etree._Element) -> ResourceRecord:
         for op in element.iterfind("lrm_rsc_op")
     }
     lock, unverified = element.get("shutdown-lock", ""), element.get(UNVERIFIED, "")
-    return ResourceRecord(resource, operations, lock, unverified, element.get("container", ""))
+    return ResourceRecord(resource, operations, lock, unverified, element.get("container"))
 
 
 def _resource_attributes(record: ResourceRecord) -> dict[str, str]:
     resource = record.resource
     attributes = {"id": resource.id, "class": resource.agent_class, "type": resource.agent_type}
-    optional = {
-        "provider": resource.provider, "shutdown-lock": record.lock, UNVERIFIED: record.unverified,
-        "container": record.container,
-    }  # fmt: skip
+    if record.container is not None:
+        attributes["container"] = record.container
+    optional = {"provider": resource.provider, "shutdown-lock": record.lock, UNVERIFIED: record.unverified}
     return attributes | {name: value for name, value in optional.items() if value}
 
 

@@ -304,6 +304,14 @@ def test_a_guest_loses_its_history_when_its_container_has_stopped():
     assert not cluster.r1.resources
 
 
+def test_a_guest_that_has_become_a_remote_node_keeps_its_history_after_a_stop():
+    cluster = Cluster(container="vm")
+    cluster.report("n2", cluster.result(R1, "start", meta={"timeout": "20000"}))
+    cluster.on_r1("start")
+    cluster.report("n2", cluster.result(R1, "stop"))
+    assert cluster.r1.is_active("web")
+
+
 def test_a_connection_that_is_lost_in_maintenance_has_not_failed():
     cluster = Cluster()
     cluster.dc.remote_nodes.on_maintenance({"r1": True})

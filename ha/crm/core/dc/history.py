@@ -75,8 +75,9 @@ class HistoryRecorder:
 
     def _note_container(self, node: str, result: OperationResult) -> None:
         """Store a guest's container, which the scheduler needs after the guest is deleted from the configuration."""
-        if result.resource.is_connection and "container" in result.meta:
-            self._copy.set_container(node, result.resource.id, result.meta["container"])
+        record = self._copy.find(node, result.resource.id) if result.resource.is_connection else None
+        if record is not None and result.meta and (record.container or "container" in result.meta):
+            self._copy.set_container(node, result.resource.id, result.meta.get("container", ""))
 
     def _drop_finished_pending(self, node: str, result: OperationResult) -> bool:
         """Delete the pending entries that this result ends. Return True if there were any.
@@ -244,7 +245,7 @@ class HistoryRecorder:
             for entry_id in [entry_id for entry_id in operations if entry_id not in wanted[name]]:
                 self._copy.drop_operation(node, name, entry_id)
             self._copy.put(node, resources[name], _with_stored_digests(operations, wanted[name]))
-        for result in results:
+        for result in sorted(results, key=lambda each: each.call_id):
             self._note_container(node, result)
         return new_failures
 

@@ -46,11 +46,11 @@ class RemoteNodes:
         self._cleanups, self._fail_counts = cleanups, fail_counts
         self._sessions: dict[str, dict[str, str]] = {}
         """The last session that each member has reported, by remote node and then by member."""
-        self._containers: set[str] = set()
-        """The resources in which guest nodes run."""
+        self._guests: dict[str, str] = {}
+        """The guest node in each container resource."""
         self._cleared: set[str] = set()
         """The nodes that are down, and whose attributes this DC has deleted."""
-        self._is_review_due = False
+        self._to_review: set[str] = set()
 
     def name_of(self, name: str) -> str | None:
         """Return the name as the status spells it if it is that of a remote node, and otherwise None."""
@@ -84,7 +84,7 @@ class RemoteNodes:
         self._dispatcher.on_new_session(node, host)
         self._cleanups.on_new_session(node, host)
         self._cleared.discard(node)
-        self._is_review_due = True
+        self._to_review.add(node)
         self._context.log("notice", f"remote node {node} is connected to {host}", RemoteNodeConnected(node, host))
         if has_history and not begun.is_migration:
             self._triggers.request_run(f"remote node {node} has reconnected")
@@ -108,7 +108,7 @@ class RemoteNodes:
             if self.is_current_host(host, node):
                 for result in filter(is_failure, self._recorder.merge(history)):
                     self._fail_counts.count(node, result)
-        self._is_review_due = True
+        self.request_review()
 
     def _has_reported_current_session(self, record: NodeRecord) -> bool:
         host = record.connection_host
@@ -132,7 +132,7 @@ class RemoteNodes:
             elif newer.in_cluster:
                 self.on_session(newer.connection_host, SessionBegun(node=node, session=newer.session))
         self._dispatcher.record_remote_actions_again()
-        self._is_review_due = True
+        self.request_review()
 
     # Results ---------------------------------------------------------------------------------------------------------
 
@@ -171,8 +171,8 @@ class RemoteNodes:
         if result.resource.is_connection and result.operation == "monitor" and counts_as_failure(result):
             text = f"{node} has lost the connection to remote node {name}: {result.exit_reason or result.status}"
             self._context.log("warning", text, RemoteNodeLost(name, node))
-        if not result.interval_ms and (result.resource.is_connection or name in self._containers):
-            self._is_review_due = True
+        if result.resource.is_connection or name in self._guests:
+            self._to_review.add(self._guests.get(name, name))
 
     def _fail_connection(self, host: str, node: str, reason: str) -> None:
         """Record a failure of a connection that is known to be dead, although no monitor has found that yet."""
@@ -198,7 +198,7 @@ class RemoteNodes:
         self._set_down(node, rules.fenced(self._context.unix_s()))
         self._drop_history(node)
         self._fail_connection(self._status.copy.router_of(node), node, "the node was fenced")
-        self._is_review_due = True  # it may have run the containers of guest nodes
+        self.request_review()  # it may have run the containers of guest nodes
         self._triggers.request_run_after_transition(f"{node} was fenced")
 
     def on_guest_fenced(self, node: str) -> None:
@@ -215,22 +215,21 @@ class RemoteNodes:
                 self._nodes.set_remote(node, {"node_in_maintenance": "1" if is_in_maintenance else "0"})
 
     def request_review(self) -> None:
-        self._is_review_due = True
+        self._to_review.update(self._status.copy.remote_nodes)
 
     def review(self) -> None:
         """Draw the conclusions from the histories of connections and containers, if they may have changed."""
-        if not self._is_review_due:
-            return
-        self._is_review_due = False
-        records = self._status.copy.remote_nodes.values()
-        for record in records:
-            self._review_node(record)
-        self._containers = {record.container for record in records if record.container}
+        due, self._to_review = self._to_review, set()
+        for record in map(self._status.copy.nodes.get, sorted(due)):
+            if record is not None and record.is_remote:
+                self._review_node(record)
 
     def _review_node(self, record: NodeRecord) -> None:
         status, node = self._status.copy, record.name
         if (container := rules.container_of(status, record)) != record.container:
             self._nodes.set_remote(node, {"container": container})
+        if container:
+            self._guests[container] = node
         if hosts := rules.possible_hosts(status, node):
             reported = [(host, session) for host, session in self._sessions.get(node, {}).items() if host in hosts]
             if record.in_cluster and record.connection_host not in hosts and reported:
@@ -240,7 +239,7 @@ class RemoteNodes:
         if record.in_cluster and (is_off or rules.is_disconnected_cleanly(status, record)):
             self._context.log("notice", f"remote node {node} is disconnected")
             self._set_down(node, rules.STOPPED)
-        elif not record.in_cluster and (node not in self._cleared or record.shutting_down):
+        elif record.session and not record.in_cluster and (node not in self._cleared or record.shutting_down):
             self._clear_attributes(node)  # an earlier DC may have died before attrd had its request
         if is_off and self._drop_history(node):
             self._triggers.request_run_after_transition(f"guest node {node} is off")

@@ -173,7 +173,7 @@ def _removed_resource(cluster: Cluster, entry: Element, id: str) -> Resource | N
         node = cluster.node(id) or create_node(cluster, id, id, True, 0)
         link_remote_node(cluster, resource)
         node.shutdown = True
-    resource.removed_launched = entry.get("container") is not None
+    resource.removed_launched = bool(entry.get("container"))
     resource.removed = True
     cluster.resources.append(resource)
     if cluster.stop_removed_resources or any(
