@@ -229,6 +229,16 @@ def test_an_operation_that_lost_its_connection_stays_pending_until_a_probe():
     assert not cluster.r1.resources["web"].pending_keys
 
 
+def test_without_fencing_a_stop_that_lost_its_connection_waits_for_the_next_one():
+    cluster = Cluster(fencing=False)
+    cluster.on_r1("start")
+    cluster.report("n2", cluster.result(R1, "monitor", 1, interval_ms=10_000))
+    cluster.on_r1("stop", 1, status="not connected", call_id=0)
+    graph = plan(cluster.document(primitive("web", meta={"target-role": "Stopped"})))
+    (start,) = (name for name in graph.executed() if name.startswith("r1_start"))
+    assert graph.is_after("web_stop_0@r1", start)
+
+
 def test_a_repeated_old_result_does_not_replace_a_pending_start():
     cluster = Cluster()
     stop = cluster.on_r1("stop")
@@ -286,6 +296,15 @@ def test_a_refreshed_resource_counts_as_active_when_its_node_cannot_be_probed():
     graph = plan(text)
     (start,) = (name for name in graph.executed() if name.startswith("web_start"))
     assert graph.is_after(start, "stonith-r1-reboot@r1")
+
+
+def test_a_simulated_failure_has_the_digest_of_the_real_monitor():
+    cluster = Cluster()
+    cluster.on_r1("start")
+    cluster.on_r1("monitor", interval_ms=10_000, meta={"timeout": "20000"}, parameters={"state": "/a"})
+    cluster.dc.resource_requests.fail(msg.FailResource(request_id="f", resource_id="web", node="R1"))
+    operations = cluster.r1.resources["web"].operations
+    assert operations["web_last_failure_0"]["op-digest"] == operations["web_monitor_10000"]["op-digest"]
 
 
 def test_a_refresh_leaves_a_running_connection_active():

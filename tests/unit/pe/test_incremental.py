@@ -33,6 +33,7 @@ from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
 
 CASE_COUNT = os.environ.get("HA_DIFF_CASES", "12")
 DISTURBANCES = 5
+VERSION_ATTRIBUTES = b'<cib admin_epoch="0" epoch="1" num_updates="0" '
 
 
 @pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
@@ -144,3 +145,17 @@ def test_an_incremental_scheduler_error_falls_back_to_a_full_run(root: Root, mon
     assert kept.schedule(Decide(text, NOW, 2)).graph_xml == schedule(text, NOW).graph_xml
     assert kept.fault == ""
     kept.close()
+
+
+def test_adding_and_deleting_a_remote_node_equals_scheduling_from_scratch() -> None:
+    history = [running("A", "n1"), absent("A", ["n2"])]
+    connection = '<primitive id="r1" class="ocf" provider="pacemaker" type="remote"/>'
+    before, after = (
+        cib(resources=primitive("A") + more, history=history).replace(b"<cib ", VERSION_ATTRIBUTES)
+        for more in ("", connection)
+    )
+    follower = Follower(before)
+    for text in (after, before):
+        follower.check(NOW)
+        follower.follow(text)
+    follower.check(NOW)

@@ -18,6 +18,7 @@ from ha.crm.model.history import (
     is_ending,
     is_failure,
     is_held,
+    last_operation,
     leaves_active,
     lock_after,
     pending_entry,
@@ -62,6 +63,8 @@ class HistoryRecorder:
         if result.operation in CHANGES_ROLE:
             self.drop_recurring(node, name, before=result.call_id)
         _keep_chronological(new_entries, self._copy.find(node, name))
+        if not result.meta:
+            _inherit_digests(new_entries, self._copy.find(node, name))
         is_new = self._copy.put(node, result.resource, new_entries) or is_new
         self._note_container(node, result)
         if new_entries and not result.interval_ms:
@@ -277,6 +280,14 @@ def _keep_chronological(new_entries: list[dict[str, str]], record: ResourceRecor
         ]
         if times and changed_s(entry) <= max(times):
             entry["last-rc-change"] = str(max(times) + 1)
+
+
+def _inherit_digests(new_entries: list[dict[str, str]], record: ResourceRecord | None) -> None:
+    """Give a simulated failure the digests of the real operation. It has no parameters, which would look changed."""
+    operations = record.operations if record is not None else {}
+    for entry in new_entries:
+        real = operations.get(entry["operation_key"]) or last_operation(operations.values())
+        entry.update({name: value for name, value in real.items() if name.startswith("op-") and name != "op-status"})
 
 
 def _has_entry(record: ResourceRecord | None, entry: dict[str, str]) -> bool:

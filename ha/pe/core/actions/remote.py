@@ -55,7 +55,7 @@ def connection_state(node: Node) -> Connection:
         return Connection.FAILED
     if host is None:
         return Connection.UNKNOWN
-    if host.unclean or not host.online:
+    if host.unclean or not host.online or _has_lost_operations(node, connection):
         return Connection.RECOVERING
     if (
         len(connection.active) > 1
@@ -64,6 +64,14 @@ def connection_state(node: Node) -> Connection:
     ):
         return Connection.RECOVERING
     return Connection.ALIVE
+
+
+def _has_lost_operations(node: Node, connection: Resource) -> bool:
+    """Return True if the connection has failed, and the crmd has marked results on the node as missing.
+
+    An extension. Stops then wait for the connection's restart. Pacemaker sends them first, and records them as failed.
+    """
+    return connection.failed and any(node in nodes for nodes in connection.cluster.refreshed.values())
 
 
 def is_failed_remote_node(node: Node) -> bool:
@@ -173,7 +181,9 @@ def _order_on_guest(action: Action, node: Node, connection: Resource, container:
         _after_start(container, action, FIRST_IMPLIES_THEN)
         _after_start(connection, action, NONE)
     elif task in ("stop", "demote"):
-        if not container.failed:
+        if not container.failed and _has_lost_operations(node, connection):
+            _after_start(connection, action, NONE)
+        elif not container.failed:
             _before_stop(action, connection, NONE)
     elif action.interval_ms > 0:
         if task in KNOWN_TASKS:
