@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Bundles under podman on lab hosts, with an image made of this machine's files and Debian's pacemaker-remoted."""
 
+import io
 import re
 import shutil
 import subprocess
@@ -35,6 +36,11 @@ DATABASE = f"""<bundle id="pair"><podman image="{IMAGE}" replicas="2" promoted-m
 <network control-port="3125"/>{EVENTS.format(name="pair")}
 <primitive id="db" class="ocf" provider="lab" type="replica"><meta_attributes id="db-m">
 <nvpair id="db-target" name="container-attribute-target" value="host"/></meta_attributes></primitive></bundle>"""
+ON_HOST = b"""#!/bin/bash
+[ "$OCF_RESKEY_CRM_meta_container_attribute_target" = host ] || exit 1
+exec /usr/sbin/crm_attribute --node "$OCF_RESKEY_CRM_meta_physical_host" "$@"
+"""
+"""Names the host as stock agents do with ocf_attribute_target. The crm_attribute of 2.1.5 does not do so by itself."""
 
 
 def write_image(path):
@@ -47,6 +53,9 @@ def write_image(path):
         for name, source in (programs | files | agents).items():
             image.add(source, name)
         image.add(HERE, "/run/probe", recursive=False)
+        wrapper = tarfile.TarInfo("usr/local/sbin/crm_attribute")
+        wrapper.size, wrapper.mode = len(ON_HOST), 0o755
+        image.addfile(wrapper, io.BytesIO(ON_HOST))
 
 
 @pytest.fixture(scope="module")

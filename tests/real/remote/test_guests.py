@@ -8,11 +8,13 @@ from pathlib import Path
 import pytest
 
 from tests.lab import remoted
-from tests.lab.hosts import Process, now
+from tests.lab.hosts import Process, now, wait_until
 from tests.real.support import remote_lab
 
 pytestmark = [pytest.mark.real, pytest.mark.lab]
 
+RECOVERY_S = 120
+"""A silent guest is noticed only after the 30 s interval and the 30 s timeout of its monitor."""
 AGENT = Path(__file__).parents[1] / "support/agents/machine"
 RESOURCES = """
 <primitive id="vm" class="ocf" provider="lab" type="machine">
@@ -48,12 +50,14 @@ def child_of(pid):
 
 
 def daemon_on(host):
-    return child_of(host.processes("unshare")[0].pid)
+    """Return the guest's daemon. As process 1 it forks, and the parent only reaps."""
+    init = child_of(host.processes("unshare")[0].pid)
+    return child_of(init.pid)
 
 
 def wait_for_restart(cluster, since):
     """Wait until web has started again, and return all changes since then."""
-    cluster.wait(lambda: "start web g1" in cluster.changes(since), "web starts again")
+    wait_until(lambda: "start web g1" in cluster.changes(since), RECOVERY_S, every=0.3, what="web starts again")
     cluster.settle()
     assert cluster.location("web") == "g1" and "g1" in cluster.online()
     return cluster.changes(since)
@@ -67,6 +71,13 @@ def test_a_crashed_guest_is_recovered_by_restarting_its_resource(cluster):
     assert not cluster.powered_off(began)
 
 
+def test_a_hung_guest_is_recovered_by_restarting_its_resource(cluster):
+    host, began = cluster.location("vm"), now()
+    daemon_on(cluster.lab[host]).signal(signal.SIGSTOP)
+    assert wait_for_restart(cluster, began) == [f"stop vm {host}", f"start vm {host}", "start web g1"]
+    assert not cluster.powered_off(began)
+
+
 def test_a_resource_that_fails_in_the_guest_restarts_alone(cluster):
     host, began = cluster.lab[cluster.location("vm")], now()
     inside = ["nsenter", "--target", str(daemon_on(host).pid), "--mount", "--pid"]
@@ -76,7 +87,7 @@ def test_a_resource_that_fails_in_the_guest_restarts_alone(cluster):
 
 def test_the_death_of_a_worker_restarts_nothing(cluster):
     host, began = cluster.lab[cluster.location("vm")], now()
-    for worker in ("ha-connectd", "ha-lrmd", "ha-crmd"):
+    for worker in ("ha-connectd *", "ha-lrmd *", "ha-crmd *"):
         (process,) = host.processes(worker)
         process.signal(signal.SIGKILL)
         cluster.wait(lambda: any(each.pid != process.pid for each in host.processes(worker)), f"a new {worker}")  # noqa: B023
