@@ -239,6 +239,15 @@ def test_without_fencing_a_stop_that_lost_its_connection_waits_for_the_next_one(
     assert graph.is_after("web_stop_0@r1", start)
 
 
+@pytest.mark.parametrize("is_monitor_pending", [False, True])
+def test_a_missing_connection_fails_unless_its_monitor_will_decide(is_monitor_pending):
+    cluster = Cluster()
+    if is_monitor_pending:
+        cluster.request("monitor", R1, "n2", "", interval="10000")
+    cluster.on_r1("monitor", 1, status="not connected", call_id=0)
+    assert bool(list(cluster.dc.status.copy.nodes["n2"].failures())) is not is_monitor_pending
+
+
 def test_a_repeated_old_result_does_not_replace_a_pending_start():
     cluster = Cluster()
     stop = cluster.on_r1("stop")

@@ -246,6 +246,9 @@ class Dispatcher:
         if self._actions.member_of(node) != host:
             self._actions.drop_detached({node})
 
+    def has_action(self, node: str, resource_id: str) -> bool:
+        return any(each.request.resource.get("id") == resource_id for each in self._actions.on_node(node))
+
     def has_actions_on(self, node: str) -> bool:
         return self._actions.has_operations_on(node)
 

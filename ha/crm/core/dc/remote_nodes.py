@@ -146,8 +146,10 @@ class RemoteNodes:
         return self._recorder.record_result(result, metadata)
 
     def _is_monitored(self, host: str, node: str) -> bool:
+        """Return True if an operation of the connection will show its state. A first monitor may even reconnect."""
         record = self._status.copy.find(host, node)
-        return record is not None and any(each.get("interval", "0") != "0" for each in record.operations.values())
+        operations = record.operations.values() if record is not None else ()
+        return any(each.get("interval", "0") != "0" for each in operations) or self._dispatcher.has_action(host, node)
 
     def excuse_failure(self, host: str, result: OperationResult) -> bool:
         """Return True if a connection was lost during its node's maintenance. It is then started again, as if stopped.
