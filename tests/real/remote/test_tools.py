@@ -117,8 +117,13 @@ def test_crm_resource_fails_cleans_up_and_refreshes(cluster, tool):
     """Pacemaker ignores --fail from a remote host."""
     count = "crm_failcount -r web -N r1 -G -q"
     tool("crm_resource -r web --fail -N r1")
-    cluster.wait(lambda: tool(count) == "1", "the failure is counted")
+    cluster.wait(lambda: "simulated failure" in tool("cibadmin -Q -o status"), "the failure is recorded")
     cluster.settle()
+    tool("crm_resource -r web --cleanup")
+    cluster.wait(lambda: "simulated failure" not in tool("cibadmin -Q -o status"), "the failure is cleaned up")
+    cluster.settle()
+    tool("attrd_updater -n fail-count-web#monitor_60000 -U 2")
+    assert tool(count) == "2"
     tool("crm_resource -r web --cleanup")
     assert tool(count) == "0"
     history = "cibadmin -Q --xpath \"//node_state[@id='r1']//lrm_resource[@id='{}']\""
