@@ -18,11 +18,13 @@ STATEFUL = """<clone id="db-clone">
 PLACES = """<rsc_location id="web-r1" rsc="web" node="r1" score="1000"/>
 <rsc_location id="db-r1" rsc="db-clone"><rule id="db-rule" score="-INFINITY">
 <expression id="db-name" attribute="#uname" operation="ne" value="r1"/></rule></rsc_location>"""
-ACLS = """<configuration><acls><acl_role id="host">
-<acl_permission id="host-reads" kind="read" xpath="/cib"/>
+ACLS = """<configuration><acls><acl_role id="host">{}</acl_role>
+<acl_target id="r1"><role id="host"/></acl_target></acls></configuration>"""
+FOR_AGENTS = """<acl_permission id="host-reads" kind="read" xpath="//node_state[@uname='r1']"/>
+<acl_permission id="host-writes" kind="write" xpath="//node_state[@uname='r1']/transient_attributes"/>"""
+FOR_CLEANUP = """<acl_permission id="host-reads" kind="read" xpath="/cib"/>
 <acl_permission id="host-hidden" kind="deny" reference="db-clone"/>
-<acl_permission id="host-writes" kind="write" xpath="//node_state[@uname='r1']"/>
-</acl_role><acl_target id="r1"><role id="host"/></acl_target></acls></configuration>"""
+<acl_permission id="host-writes" kind="write" xpath="//node_state[@uname='r1']"/>"""
 
 
 @pytest.fixture(scope="module")
@@ -115,18 +117,21 @@ def test_crm_resource_changes_parameters_and_moves(cluster, tool):
 
 def test_crm_resource_fails_cleans_up_and_refreshes(cluster, tool):
     """Pacemaker ignores --fail from a remote host."""
-    count = "crm_failcount -r web -N r1 -G -q"
-    tool("crm_resource -r web --fail -N r1")
-    cluster.wait(lambda: "simulated failure" in tool("cibadmin -Q -o status"), "the failure is recorded")
-    cluster.settle()
-    tool("crm_resource -r web --cleanup")
-    cluster.wait(lambda: "simulated failure" not in tool("cibadmin -Q -o status"), "the failure is cleaned up")
-    cluster.settle()
-    tool("attrd_updater -n fail-count-web#monitor_60000 -U 2")
-    assert tool(count) == "2"
-    tool("crm_resource -r web --cleanup")
-    assert tool(count) == "0"
     history = "cibadmin -Q --xpath \"//node_state[@id='r1']//lrm_resource[@id='{}']\""
+
+    def start_call():
+        start = ET.fromstring(tool(history.format("web"))).find("*[@operation='start'][@rc-code='0']")
+        return None if start is None else start.get("call-id")
+
+    first = start_call()
+    tool("crm_resource -r web --fail -N r1")
+    cluster.wait(lambda: start_call() not in (None, first), "web is restarted")
+    cluster.settle()
+    count = "crm_failcount -r web -N r1 -G -q"
+    tool("crm_resource -r web --cleanup && attrd_updater -n fail-count-web#start_0 -U 2")
+    assert tool(count) == "2"
+    tool("crm_failcount -r web -D")
+    assert tool(count) == "0"
     for resource, options in (("web", "-r web"), ("db", "-r db-clone"), ("web", "-N r1")):
         cluster.settle()
         before = tool(history.format(resource))
@@ -176,7 +181,9 @@ def test_acls_apply_to_the_user_that_is_named_like_the_node(cluster, tool):
         tool("cibadmin -Q", 4)
         tool("cibadmin -Q --user root", 4)
         assert tool("crm_node -n") == "r1"
-        cluster.run(["cibadmin", "--modify", "--allow-create", "--xml-text", ACLS])
+        cluster.run(["cibadmin", "--modify", "--allow-create", "--xml-text", ACLS.format(FOR_AGENTS)])
+        assert tool("crm_attribute --promotion=other -v 3 && crm_attribute --promotion=other -G -q") == "3"
+        cluster.run(["cibadmin", "--modify", "--xml-text", ACLS.format(FOR_CLEANUP)])
         assert "Stateful" not in tool("cibadmin -Q -o resources")
         tool(f"cibadmin -C -o resources --user hacluster -X '{DUMMY.format('denied')}'", 4)
         tool("crm_attribute -l reboot -n allowed -v 1")
