@@ -11,11 +11,14 @@ from collections.abc import Callable
 
 from ha.sim.administrators import USUAL, meta_xml
 from ha.sim.configuration import to_xml
+from ha.sim.guarantees import NoRestarts
 from ha.sim.plan import REPLICA, Plan, plan
+from ha.sim.remote.faults import hit_connection_worker
 from ha.sim.remote.hosts import Guest, add_guest, add_remote_host, remote_hosts
 from ha.sim.swarm import MakeWorld, Swarm
 
 GUEST, GUEST_RESOURCE = "g1", "box"
+RECOVERY_MS = 10_000
 
 
 def configuration_of(plan: Plan) -> list[str]:
@@ -67,6 +70,21 @@ class RemoteSwarm(Swarm):
             self.world.run_for(1_000)
             self._settle()
             assert host.agents.may_be_promoted(REPLICA), f"the promotion score of {host.name} has no effect"
+
+    def _inject_faults(self) -> None:
+        super()._inject_faults()
+        if not self._is_rough and self.plan.fencing and self.plan.nodes > 2 and not self.plan.has_guest:
+            self._lose_connection_host()
+
+    def _lose_connection_host(self) -> None:
+        """Power off a connection host that runs nothing else to recover. That must restart nothing either."""
+        self._heal()
+        node = self.cluster.node(self._hosts[0].connection_hosts()[0])
+        if set(node.agents.states) <= {REPLICA}:
+            node.power_off("pulled plug")
+            self.context.later(0, RECOVERY_MS // 5, lambda: hit_connection_worker(self.context))
+            self.world.run_for(RECOVERY_MS)
+            self._watcher(NoRestarts).armed = False  # the node starts its clone instance when it returns
 
     def _switch_on(self) -> None:
         super()._switch_on()
