@@ -15,6 +15,7 @@ from ha.sim.plan import (
     GIVING_UP_SEEDS,
     LONG_PARTITION_SEEDS,
     RAPID_CHANGE_SEEDS,
+    REMOTE_SEEDS,
     UCAST_SEEDS,
     UNCONFIRMED_SEEDS,
 )
@@ -28,6 +29,7 @@ LATER_KINDS = (
     UCAST_SEEDS,
     UNCONFIRMED_SEEDS,
     BLOCKING_SEEDS,
+    REMOTE_SEEDS,
 )
 
 FOUND = (
@@ -70,6 +72,7 @@ FOUND = (
     10001221,  # a monitor that was cancelled before its first result stayed in the status as pending
     12100164,  # a frozen DC sent a start whose record it had committed alone
     13000026,  # a monitor failed with on-fail=block just after the partition: the guest ran on
+    14000037,  # a connection was cleaned up while it started: it was monitored, but counted as stopped
 )
 
 
