@@ -151,7 +151,9 @@ def attribute(
 @click.option("--port", type=click.IntRange(1, 65535), help="The port of its pacemaker-remoted (default: 3121).")
 @click.option("--reconnect-interval", metavar="TIME", help="After a loss, try to connect again at this interval.")
 @click.option("--monitor", metavar="TIME", help="How often its connection is checked (default: 60s).")
-@click.option("--force", is_flag=True, help="Add the remote node even if it cannot be reached now.")
+@click.option(
+    "--force", is_flag=True, help="Add the remote node without trying it. If it is unreachable, it is fenced."
+)
 @change_options
 @root_option
 def add(

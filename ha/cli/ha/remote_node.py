@@ -43,7 +43,9 @@ def _check(root: Root, name: str, address: str, port: int | None) -> None:
         with terminal.progress(f"connecting to {address}"):
             remote_nodes.check_host(root, address, port)
     except ClientError as error:
-        remedy = ". To add it anyway, use --force" if error.code == Exit.UNAVAILABLE else ""
+        remedy = (
+            ". With --force it is added, and fenced if no node can connect" if error.code == Exit.UNAVAILABLE else ""
+        )
         raise ClientError(error.code, f"{name} is not added: {error}{remedy}") from error
 
 

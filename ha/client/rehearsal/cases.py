@@ -6,12 +6,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property, partial
 
-from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.cib.language.ids import derive_id
 from ha.cib.language.values import integer
 from ha.client.rehearsal.baseline import Baseline, configuration_of
 from ha.client.rehearsal.convergence import MAX_TRANSITIONS, Converged, Simulator
@@ -90,7 +88,7 @@ class Stage:
         return self._conclude(case, cib, end, loss.detection_ms, {**end.fences, **loss.fences}, loss.obstacles)
 
     def _lose_remote_node(self, cib: EditedCib, name: str, lost_members: Collection[str], loss: Loss) -> None:
-        """Let the node's connection fail, and keep it from starting again."""
+        """Let the node's connection fail, unless its connection host is lost too."""
         connection = self._instances[name][0]
         host = connection.active[0].name
         if _monitor(self._idle, connection, host) is None:
@@ -102,11 +100,6 @@ class Stage:
         if host not in lost_members:
             _record_failure(cib, connection, host)
         loss.detection_ms = max(loss.detection_ms, self._detection_ms(connection, host))
-        constraints = configuration_of(cib).find("constraints")
-        constraints = etree.SubElement(configuration_of(cib), "constraints") if constraints is None else constraints
-        for node in self._baseline.nodes:
-            ban = {"id": derive_id("lost", name, node), "rsc": name, "node": node, "score": "-INFINITY"}
-            etree.SubElement(constraints, "rsc_location", ban)
         if not self._decided.fencing_enabled:
             loss.notes.append(f"fencing is disabled: nothing stops the resources on {name} if it is only cut off")
 

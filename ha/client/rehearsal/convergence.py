@@ -6,6 +6,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import NamedTuple
 
+from lxml import etree
+
+from ha.cib.language.ids import derive_id
 from ha.client.rehearsal.fencing import Fence, Fencer
 from ha.client.rehearsal.model import Reason
 from ha.client.rehearsal.outcomes import Census, census
@@ -77,9 +80,25 @@ class Simulator:
             fence = fences[target] = self.fencer.fence(target, members, lost, quorate=cluster.quorate)
             return fence.bound_ms if isinstance(fence, Fence) else None
 
-        player = TimedPlayer(cib, graph, lambda id: cluster.find(id) is not None, start, self.durations, fencing_ms)
+        futile_starts = {name: len(set(members) - set(lost)) for name in lost}
+        player = TimedPlayer(
+            cib, graph, lambda id: cluster.find(id) is not None, start, self.durations, fencing_ms, futile_starts
+        )
         player.play()
+        for connection in (each.resource for each in player.performed if each.operation == "connect"):
+            _ban(cib, connection, members)
         return player.performed
+
+
+def _ban(cib: EditedCib, resource: str, nodes: Collection[str]) -> None:
+    """Keep a resource off these nodes, as failed starts would."""
+    configuration = cib.root.find("configuration")
+    assert configuration is not None
+    constraints = configuration.find("constraints")
+    constraints = etree.SubElement(configuration, "constraints") if constraints is None else constraints
+    for node in nodes:
+        values = {"id": derive_id("lost", resource, node), "rsc": resource, "node": node, "score": "-INFINITY"}
+        etree.SubElement(constraints, "rsc_location", values)
 
 
 def _assume_scores(cib: EditedCib, cluster: Cluster, performed: list[Performed]) -> set[str]:

@@ -47,17 +47,22 @@ def latest(times: Iterable[Elapsed]) -> Elapsed:
 
 
 class TimedPlayer(ClusterPlayer):
-    """Plays a transition and adds up its times. `fencing_ms` returns the time to fence a node, or None if it cannot."""
+    """Plays a transition and adds up its times. `fencing_ms` returns the time to fence a node, or None if it cannot.
+
+    `futile_starts` has the connections to lost remote nodes, each with the number of nodes that try it in turn. Such a
+    start is performed as "connect", and the actions that wait for it are left to the next transition.
+    """
 
     def __init__(
         self, cib: EditedCib, graph: bytes, is_known: Callable[[str], bool], start: Elapsed, durations: Durations,
-        fencing_ms: Callable[[str], int | None],
+        fencing_ms: Callable[[str], int | None], futile_starts: Mapping[str, int],
     ) -> None:  # fmt: skip
         super().__init__(cib, graph, (), is_known, lambda _: None, lambda _: None)
         self.performed: list[Performed] = []
         self._start = start
         self._durations = durations
         self._fencing_ms = fencing_ms
+        self._futile_starts = futile_starts
         self._inputs = {action: step.inputs for step in self.left for action in step.actions}
         self._ends: dict[str, Elapsed] = {}
 
@@ -75,6 +80,10 @@ class TimedPlayer(ClusterPlayer):
             self.performed.append(Performed("fence", "", node, end))
         elif action.tag == "rsc_op" and primitive is not None:
             resource = base_name(str(primitive.get("id")))
+            if operation == "start" and resource in self._futile_starts:
+                total_ms = end.total_ms + self._futile_starts[resource] * _number(action, "timeout")
+                self.performed.append(Performed("connect", resource, node, end._replace(total_ms=total_ms)))
+                return
             if operation not in ("cancel", "delete"):
                 end = self._after(end, action, self._durations.get((resource, operation)))
             self.performed.append(Performed(operation, resource, node, end))

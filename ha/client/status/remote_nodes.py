@@ -16,7 +16,7 @@ from ha.pe.view import disabled, is_there, reason_of
 
 def host_of(resource: Resource | None) -> str | None:
     """Return the reachable node on which a connection or a container runs."""
-    if resource is None or resource.failed:
+    if resource is None or resource.failed or resource.pending_action == "start":
         return None
     return next((node.name for node in resource.active if is_there(node) and not node.unclean), None)
 

@@ -289,6 +289,17 @@ def test_a_lost_remote_node_is_fenced_and_its_resources_move(root, lost):
     assert results(case).get("app") == ("moved" if "r1" in lost else None)
 
 
+def test_a_remote_node_that_is_lost_with_its_connection_host_is_fenced_when_every_node_has_tried_it(root):
+    stage = Stage(settled(root))
+    alone, together = (
+        next(each.recovery.bound_ms for each in stage.play(Fault(lost)).outcomes if each.resource == "app")
+        for lost in (("r1",), ("n1", "r1"))
+    )
+    monitor, fencing, connection, start = 10_000 + 30_000, 60_000, 60_000, 20_000
+    assert alone == monitor + fencing + start
+    assert together >= 2 * connection + fencing + start
+
+
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
     [("r1 r2}", "r2}", "r1 cannot be fenced"), ("monitor: 10s", "operations: []", "has no monitor")],
