@@ -26,7 +26,7 @@ def with_added(cib: Element, data: Mapping[str, object], catalog: Catalog) -> El
 def require_unused(cib: Element, name: str) -> None:
     """Raise ClientError (108) if an element of the configuration has this id."""
     for element in cib.iterfind("configuration//*[@id]"):
-        if element.get("id") == name and element.tag not in ("node", "resource_ref", "obj_ref"):
+        if element.get("id") == name and element.tag not in ("node", "acl_target", "resource_ref", "obj_ref"):
             raise ClientError(Exit.EXISTS, f"the name {name!r} is already used by a {element.tag}")
 
 

@@ -70,6 +70,11 @@ def test_pcs_adds_and_removes_a_remote_node(cluster):
     tools = ("cibadmin", "crm_attribute", "crm_diff", "crm_mon", "crm_node", "crm_resource", "crm_simulate")
     cluster.run("".join(f"ln -sf {COMMANDS / tool} /usr/sbin/{tool};" for tool in tools))
     address = cluster.lab["r1"].address
+    # No pcsd runs, so pcs skips copying the key and starting the daemon. It still wants to know a cluster node.
+    known = {name: {"token": "t", "dest_list": [{"addr": "127.0.0.1", "port": 2224}]} for name in ("n1", "r1")}
+    first = cluster.lab["n1"]
+    first.write("/var/lib/pcsd/known-hosts", json.dumps({"format_version": 1, "data_version": 1, "known_hosts": known}))
+    first.write("/etc/corosync/corosync.conf", "nodelist {\nnode {\nname: n1\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\n")
     cluster.run(f"pcs cluster node add-remote r1 {address} --skip-offline --wait=90", timeout=180)
     assert "r1" in cluster.online()
     cluster.run("pcs cluster node remove-remote r1 --skip-offline", timeout=180)

@@ -103,3 +103,9 @@ def test_a_mistake_names_its_line(node, message):
 
 def test_a_remote_node_and_a_resource_cannot_share_a_name():
     assert "the id 'r1' is already used" in refusal('{nodes: {r1: {remote: {}}}, resources: {r1: {agent: "lsb:a"}}}')
+
+
+def test_the_acl_user_of_a_remote_node_has_its_name():
+    cib = applied("{nodes: {r1: {remote: {}}}, acls: {roles: {host: {}}, users: {r1: [host]}}}")
+    assert [each.tag for each in cib.xpath("//*[@id='r1']")] == ["primitive", "acl_target"]
+    assert xml(applied(export_text(cib), cib)) == xml(cib)
