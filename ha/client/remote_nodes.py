@@ -26,9 +26,11 @@ from ha.cib.language.values import integer
 from ha.client import changes, nodes
 from ha.client.definitions import given, require_unused, with_added
 from ha.client.editing import references
-from ha.client.errors import ClientError
+from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Goal, Proposal, Proposer, read_cluster
+from ha.client.source.cib import open_cib
+from ha.client.source.nodes import find_node
 from ha.ipc.credentials import CLUSTER_GROUP
 from ha.pe.core.configuration.operations import parameters
 from ha.remote.io.key import key_path
@@ -116,8 +118,12 @@ def add(
 
 def is_remote(root: Root, name: str) -> bool:
     """Return True if this is the name of a remote node, a guest node or a bundle's node."""
-    node = read_cluster(root).node(name)
-    return node is not None and node.is_remote_kind
+    try:
+        return find_node(open_cib(root, changes.PROGRAM), name).kind in ("remote", "guest")
+    except SourceError as error:
+        if error.code != Exit.NO_SUCH_OBJECT:
+            raise
+        return False
 
 
 def delete(root: Root, name: str) -> Proposal:

@@ -50,7 +50,7 @@ def _state(node: Node) -> NodeState:
         return "unclean"
     if node.pending:
         return "pending"
-    if not is_there(node):
+    if not is_there(node) or remote_nodes.is_reconnecting(node):
         return "offline"
     return "maintenance" if node.maintenance else "standby" if node.standby else "online"
 
@@ -106,7 +106,7 @@ def _problems(node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[
         )
     elif node.pending:
         yield warning(f"{name} is joining the cluster", "wait; if it takes long, run on that node: ha status")
-    elif not node.online:
+    elif not node.online or remote_nodes.is_reconnecting(node):
         yield _offline(node, fence, left)
     elif node.fail_standby:
         yield warning(

@@ -40,6 +40,14 @@ def awaits_first_connection(node: Node) -> bool:
     return is_new and not is_switched_off(node) and _last_failure(node) is None
 
 
+def is_reconnecting(node: Node) -> bool:
+    """Return True for a node that is down while its connection is being started. The scheduler counts it as online."""
+    if node.remote is None or node.remote.pending_action != "start":
+        return False
+    states = node.remote.cluster.document.root.iterfind("status/node_state")
+    return not any(state.get("id") == node.id and is_true(state.get("in_ccm")) for state in states)
+
+
 def _last_failure(node: Node) -> FailedOperation | None:
     if node.remote is None:
         return None
@@ -50,7 +58,7 @@ def _last_failure(node: Node) -> FailedOperation | None:
 def offline_reason(node: Node) -> str:
     """Return why a remote or guest node is not online, or "" if it is."""
     connection = node.remote
-    if is_there(node) and not node.unclean:
+    if is_there(node) and not node.unclean and not is_reconnecting(node):
         return ""
     if connection is None or connection.removed:
         return "it has no connection resource"
@@ -87,8 +95,8 @@ def offline_problem(node: Node, fenced: str) -> Problem:
 
 def explained_connections(cluster: Cluster) -> set[str]:
     """Return the ids of the connections whose trouble is reported as that of their node."""
-    nodes = (node for node in cluster.nodes if not node.is_bundle_node and (node.unclean or not node.online))
-    return {node.remote.id for node in nodes if node.remote is not None}
+    nodes = (node for node in cluster.nodes if node.unclean or not node.online or is_reconnecting(node))
+    return {node.remote.id for node in nodes if node.remote is not None and not node.is_bundle_node}
 
 
 def bundle_statuses(cluster: Cluster) -> Iterator[BundleStatus]:

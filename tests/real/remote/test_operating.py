@@ -31,7 +31,7 @@ def r1_in_status(cluster):
 
 def add_with_a_new_key(cluster):
     first, second, r1 = (cluster.lab[name] for name in ("n1", "n2", "r1"))
-    add = f"node add --remote r1 --address {r1.address} --monitor 2s"
+    add = f"node add --remote r1 --address {r1.address} --monitor 2s --reconnect-interval 60s"
     first.run(["rm", remoted.KEY_FILE])
     assert "Created the key" in ha(cluster, add, 69)
     assert "the key (authkey) differs" in ha(cluster, add, 69)

@@ -145,6 +145,19 @@ def test_a_resource_is_explained_by_the_connection_of_its_only_node(file):
     assert "and will stay there" in ha("explain web --node n1")
 
 
+def test_a_fenced_node_stays_offline_while_its_connection_is_being_started(file):
+    cib = EditedCib(file.read_bytes())
+    cib.forget_node("r1")
+    cib.set_node("r1", up=False)
+    history = cib.histories(cib.node_state("n1"))["r1"]
+    history[:] = [history.find("lrm_rsc_op[@operation='start']")]
+    history[0].attrib.update({"op-status": "-1", "call-id": "-1", "rc-code": "193"})
+    file.write_bytes(cib.text())
+    [node] = (each for each in status()["nodes"] if each["name"] == "r1")
+    assert (node["state"], node["connection_host"]) == ("offline", None)
+    assert node["reason"] == "the cluster is connecting to it"
+
+
 def test_a_new_remote_node_is_pending_and_not_lost(file):
     ha("node add --remote r3")
     [node] = (each for each in status()["nodes"] if each["name"] == "r3")
