@@ -96,6 +96,13 @@ def test_the_death_of_a_worker_restarts_nothing(cluster):
     assert (cluster.changes(began), cluster.location("web")) == ([], "g1")
 
 
+def test_a_refresh_restarts_nothing(cluster):
+    began = now()
+    cluster.run(["crm_resource", "--refresh"])
+    cluster.settle()
+    assert (cluster.changes(began), cluster.location("web")) == ([], "g1")
+
+
 def test_a_guest_moves_after_its_resources_have_stopped(cluster):
     source, began = cluster.location("vm"), now()
     target = next(host.name for host in cluster.lab if host.name != source)
