@@ -141,7 +141,10 @@ class Completion:
             self._watches.on_monitor_result(queue, known, recurring_timer(queue, known), result, changed)
 
     def _report(self, queue: ResourceQueue, result: OperationResult, recurring: Recurring | None, drop: str) -> None:
-        """Send the result to the crmd, save it, and drop the job, in this order."""
+        """Send the result to the crmd, save it, and drop the job, in this order.
+
+        A connection's result is saved first. It has no job from which a restarted lrmd could learn that it is started.
+        """
         queue.remember(result, recurring)
         level: Level = "info" if result.status == "done" and result.rc in codes.NO_FAILURES else "warning"
         details = failure_details(result) if level == "warning" else result.exit_reason
@@ -150,8 +153,12 @@ class Completion:
         event = OperationFinished(
             queue.resource.id, result.operation, result.interval_ms, result.status, result.rc, result.exec_ms
         )
-        self._outbox.send(CRMD, result)
-        self._resources.save(queue, drop)
+        if result.resource.is_connection:
+            self._resources.save(queue)
+            self._outbox.send(CRMD, result)
+        else:
+            self._outbox.send(CRMD, result)
+            self._resources.save(queue, drop)
         self._outbox.log(level, text, event)
 
     def on_overdue(self, job: str) -> None:

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import contextlib
+
 import pytest
 
 from ha.lrm.core.forwarding import START_RETRY_MS
@@ -11,7 +13,7 @@ from ha.lrm.msg import ForgetResource, Resource, RunOperation
 from ha.machine import Connected, Local, Lost, Received, Send
 from ha.remote.msg import ConnectionLost, ConnectionOperation, ConnectionOperationDone, HoldConnections
 from ha.rmd.msg import ResourcesStopped, StartWorker, StopResources
-from tests.unit.lrm.world import World, order, told
+from tests.unit.lrm.world import Killed, World, order, told
 
 CONNECTD = Local("connectd")
 START_CONNECTD = StartWorker(worker="connectd")
@@ -105,6 +107,18 @@ def test_a_started_connection_survives_the_death_of_a_worker(connected, dies):
     assert connected.to_rmd == [START_CONNECTD]
     assert connected.link() == {"r1": {"server": "host"}}
     assert told(connected) == []
+
+
+@pytest.mark.parametrize("effects", range(5))
+def test_a_start_that_was_reported_survives_a_crash_of_lrmd(effects):
+    node = Node()
+    node.link()
+    node.crmd_says(request("start"))
+    node.effects_left = effects
+    with contextlib.suppress(Killed):
+        node.answer()
+    node.restart()
+    assert not told(node) or "r1" in node.link()
 
 
 @pytest.mark.parametrize(("operation", "rc"), [("stop", 0), ("stop", 1), ("migrate_to", 0), ("start", 1)])
