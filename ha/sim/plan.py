@@ -207,7 +207,7 @@ class Plan(Struct, frozen=True):
             return remote_faults.UNNOTICED
         if self.fencing:
             return EVERYTHING + remote_faults.EVERYTHING * 2
-        return HARMLESS + remote_faults.HARMLESS * 2
+        return HARMLESS + remote_faults.WITHOUT_FENCING * 2
 
     def _with_closed_ports(self) -> tuple[FaultInjector, ...]:
         if self.profile == "workers":

@@ -166,7 +166,10 @@ HARMLESS: tuple[FaultInjector, ...] = (
     lose_during_move, move_to_remote, move_to_remote, standby_remote, disable_connection, refresh_connection,
     break_remote_resource, power_off_remote, slow_start, clean_up,
 )  # fmt: skip
-"""Faults that never leave a remote host unreachable with active resources. They are safe without fencing."""
+"""Faults that never make a running remote host unreachable."""
+
+WITHOUT_FENCING = tuple(injector for injector in HARMLESS if injector is not disable_connection)
+"""A connection that is disabled while its host is lost leaves resources running. Only fencing covers that."""
 
 EVERYTHING: tuple[FaultInjector, ...] = (
     *HARMLESS, maintain_remote, stop_remoted, kill_remoted, freeze_remoted, pause_remote, cut_off_remote,
