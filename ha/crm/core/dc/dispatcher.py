@@ -95,8 +95,6 @@ class Dispatcher:
         if objection := self._routes.objection(request):
             self._transition.finish_action(request, False, objection)
             return
-        if remote_node_of(request):
-            self._status.remote_record_of(request.node)
         if not self._actions.by_key:
             self._context.arm_in(RECORD_TIMER, RECORD_MS)
         action = self._actions.by_key[request.transition_key] = PendingAction(request, content, next_action)
@@ -122,7 +120,6 @@ class Dispatcher:
         """Record the waiting actions for remote nodes, whose entries a reload of the CIB may have dropped."""
         for action in list(self._actions.by_key.values()):
             if action.phase is ActionPhase.RECORDING and remote_node_of(action.request):
-                self._status.remote_record_of(action.node)
                 self._record_first_if_needed(action)
 
     def _record(self, action: PendingAction) -> None:

@@ -132,11 +132,15 @@ class HistoryRecorder:
 
     def record_pending(self, node: str, operation: RunOperation) -> None:
         """Record an operation that may be running from now on."""
+        if operation.node:
+            self._status.remote_record_of(node)
         entry = pending_entry(operation, node, self.next_call_id(node), self._context.unix_s())
         self._copy.put(node, operation.resource, [entry])
 
     def record_detached(self, node: str, operation: RunOperation) -> None:
         """Record an operation that the next scheduler run does not wait for, if its entry hides nothing."""
+        if operation.node:
+            self._status.remote_record_of(node)
         number, record = self.next_call_id(node), self._copy.find(node, operation.resource.id)
         if entry := self._entry_for_running(node, operation, record.operations if record is not None else {}, number):
             self._copy.put(node, operation.resource, [entry])
