@@ -175,6 +175,10 @@ class RemoteNodes:
             self._context.log("warning", text, RemoteNodeLost(name, node))
         if result.resource.is_connection or name in self._guests:
             self._to_review.add(self._guests.get(name, name))
+        is_stop_on_remote = result.node and result.operation == "stop" and not self._status.copy.nodes[node].container
+        if is_stop_on_remote and not self._configuration.current.has(node):
+            # Like Pacemaker's, the scheduler omits a deleted connection's stop while a resource there could migrate.
+            self._triggers.request_run_after_transition(f"{name} has stopped on the deleted remote node {node}")
 
     def _fail_connection(self, host: str, node: str, reason: str) -> None:
         """Record a failure of a connection that is known to be dead, although no monitor has found that yet."""
