@@ -5,6 +5,7 @@ import xml.etree.ElementTree as ET
 
 import pytest
 
+from tests.lab import remoted
 from tests.real.support import remote_lab
 
 pytestmark = [pytest.mark.real, pytest.mark.lab, pytest.mark.slow]
@@ -195,3 +196,10 @@ def test_acls_apply_to_the_user_that_is_named_like_the_node(cluster, tool):
         assert "allowed" in cib and "denied" not in cib and "fail-count-web" not in cib
     finally:
         cluster.run("crm_attribute -n enable-acl -D")
+
+
+def test_the_daemons_request_to_shut_down_arrives(cluster, tool):
+    """This test is the last, because Debian's daemon exits without waiting for the answer."""
+    connection_host = cluster.lab[cluster.location("r1")]
+    remoted.stop(cluster.lab["r1"])
+    cluster.wait(lambda: "r1 requests to shut down" in connection_host.read(cluster.stack.log), "the request is logged")
