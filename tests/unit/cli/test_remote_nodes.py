@@ -211,7 +211,7 @@ def test_a_remote_node_is_added_and_deleted(file):
 def test_a_refusal_names_its_cause_and_changes_nothing(file, line, code, message):
     before = file.read_bytes()
     result = CliRunner().invoke(main, ["node", *line.split()])
-    assert result.exit_code in (code, 64 if code == 2 else code) and message in " ".join(result.output.split())
+    assert result.exit_code == code and message in " ".join(result.output.split())
     assert file.read_bytes() == before
 
 
