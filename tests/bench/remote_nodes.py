@@ -18,6 +18,7 @@ from pathlib import Path
 
 import msgspec
 
+from ha.stonith.core.device_tests import FIRST_TEST_DELAY_MS
 from tests.bench.at_rest import SETTLE_S
 from tests.bench.burst import Usage, placements
 from tests.bench.lab_stack import FENCE_AGENT, FenceServer, Ours, add_fence_device, prepare
@@ -41,8 +42,10 @@ class Plan(msgspec.Struct, frozen=True):
     remotes: int = 64
     resources: int = 256
     settle_s: float = SETTLE_S
+    idle_from_s: float = FIRST_TEST_DELAY_MS / 1000 + 20
+    """The idle period begins no earlier after the load, so that the first of the hourly device tests has ended."""
     idle_s: float = MONITOR_INTERVAL_S
-    limit_s: float = 150
+    limit_s: float = 240
     """The longest wait for the start, and for the recovery."""
 
 
@@ -62,6 +65,7 @@ class Figures(msgspec.Struct):
 
     start: Phase
     idle_cpu_percent: float | None = None
+    idle_cpu_s: dict[str, float] | None = None
     idle_memory_mb: float | None = None
     recovery: Phase | None = None
     lost_connections: int | None = None
@@ -153,10 +157,11 @@ def _measure(lab: Lab, stack: Pacemaker, plan: Plan) -> Figures:
         return Figures(start)
     all_ran_at = now()
 
-    pause(plan.settle_s)
+    pause(max(plan.settle_s, plan.idle_from_s - start.settled_s))
     before, began = Usage(lab), now()
     pause(plan.idle_s)
-    cpu_percent = 100 * sum(Usage(lab).cpu_since(before).values()) / (now() - began) / HOSTS
+    cpu_s = Usage(lab).cpu_since(before)
+    cpu_percent = 100 * sum(cpu_s.values()) / (now() - began) / HOSTS
     memory_mb = sum(host.memory(*stack.daemons).distinct for host in lab) / HOSTS / MB
 
     holders = list(connection_hosts(lab).values())
@@ -165,7 +170,7 @@ def _measure(lab: Lab, stack: Pacemaker, plan: Plan) -> Figures:
     recovery = _watch(dc, lab, victim.power_off, lambda: len(connection_hosts(lab)) == plan.remotes, plan.limit_s)
     online = stack.members(dc)
     return Figures(
-        start, cpu_percent, memory_mb, recovery, holders.count(victim.name),
+        start, cpu_percent, cpu_s, memory_mb, recovery, holders.count(victim.name),
         restarted=sorted({event.resource for event in lab.events(all_ran_at)}),
         offline=[name for name, host in lab.remotes.items() if name not in online or not host.is_on],
     )  # fmt: skip
@@ -195,14 +200,13 @@ def main() -> int:
     parser.add_argument("--stack", choices=("ours", "pacemaker"), default="ours")
     parser.add_argument("--remotes", type=int, default=usual.remotes)
     parser.add_argument("--resources", type=int, default=usual.resources)
-    parser.add_argument("--idle", type=float, default=usual.idle_s, metavar="SECONDS", help="settle and watch so long")
     parser.add_argument("--logs", type=Path, metavar="DIRECTORY", help="save the logs of the cluster nodes there")
     options = parser.parse_args()
     if reason := remoted.why_not():
         print(f"skipped: {reason}")
         return 0
     prepare()
-    figures = measure(options.stack, Plan(options.remotes, options.resources, options.idle, options.idle), options.logs)
+    figures = measure(options.stack, Plan(options.remotes, options.resources), options.logs)
     print(msgspec.json.format(msgspec.json.encode(figures)).decode())
     return 0 if figures.restarted == figures.offline == [] else 1
 

@@ -24,7 +24,7 @@ from tests.bench.lab_stack import HOUSE, prepare
 from tests.bench.restart_latency import pause
 
 PAGE = HOUSE / "docs" / "benchmarks.md"
-SECTION_LIMIT_S = 600
+SECTION_LIMIT_S = 900
 CLEANUP_LIMIT_S = 30
 TIMED_OUT = (124, -9, 137)
 """The exit statuses of timeout(1) when it has ended the command."""

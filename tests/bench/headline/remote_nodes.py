@@ -13,7 +13,7 @@ from tests.bench.loaded_clusters import MONITOR_INTERVAL_S
 from tests.bench.remote_nodes import HOSTS, Figures, Phase, Plan
 from tests.lab import remoted
 
-QUICK_PLAN = Plan(remotes=4, resources=16, settle_s=1, idle_s=3, limit_s=60)
+QUICK_PLAN = Plan(remotes=4, resources=16, settle_s=1, idle_from_s=0, idle_s=3, limit_s=60)
 
 
 def measure(run: Run) -> dict:
@@ -49,8 +49,9 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
         f"{plan.remotes} remote nodes and {plan.resources} resources are loaded at once into a cluster of {HOSTS} "
         "hosts with fencing. The remote hosts run Debian's pacemaker-remoted. Each resource may run on two remote "
         "nodes, with `resource-discovery=exclusive`. Resources and connections are monitored every "
-        f"{MONITOR_INTERVAL_S} s. The idle figures are means for one cluster node over {plan.idle_s:g} s. Then a "
-        "connection host that is not the DC loses its power; the recovery includes detecting and fencing it."
+        f"{MONITOR_INTERVAL_S} s. The idle figures are means for one cluster node over {plan.idle_s:g} s, between two "
+        "of Heartbeat's hourly fence device tests. Then a connection host that is not the DC loses its power. The "
+        "recovery includes detecting and fencing it."
     )
     return method, [
         *phase_rows("Start", "all resources run", [each.start for each in both]),
