@@ -278,6 +278,9 @@ def stopped(c):
         wait_for_services(c, "r2")
         yield c
     finally:
+        set_connection_role(c, "Stopped")
+        c.run("crm_resource --cleanup")  # with the failed starts on record, r1 would be fenced as unrecoverable
+        c.settle()
         c.lab["r1"].power_on()
         remoted.stop(c.lab["r1"])
         for host in c.lab.all_hosts.values():
