@@ -4,11 +4,13 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
 from ha.crm import msg
 from ha.crm.core.member.join import CONNECTD_WAIT_MS, TIMER
 from ha.lrm.msg import (
+    ARRIVES_FROM,
     ForgetResource,
     Forgotten,
     GetHistory,
@@ -150,6 +152,15 @@ def test_a_node_without_connections_does_not_wait_for_connectd():
     node = Follower(linked=False)
     node.ask_history()
     node.receive(LRMD, History(results=[result("", CONNECTION, "stop")], running=[]))
+    assert len(node.take(msg.JoinConfirm)) == 1
+
+
+@pytest.mark.parametrize(("operation", "rc"), [("monitor", 7), ("stop", 0)])
+def test_the_target_of_an_announced_migration_does_not_wait_for_connectd(operation, rc):
+    node = Follower(linked=False)
+    node.ask_history()
+    announced = replace(result("", CONNECTION, operation), rc=rc, meta={ARRIVES_FROM: "n3"})
+    node.receive(LRMD, History(results=[announced], running=[]))
     assert len(node.take(msg.JoinConfirm)) == 1
 
 

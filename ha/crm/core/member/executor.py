@@ -18,7 +18,7 @@ from ha.crm.core.member.reports import Reports
 from ha.crm.core.member.role import Role
 from ha.crm.msg import OrderDone, OrderSeen
 from ha.lrm.model import codes
-from ha.lrm.msg import CancelOperation, ForgetResource, Forgotten, History, OperationResult, RunOperation
+from ha.lrm.msg import ARRIVES_FROM, CancelOperation, ForgetResource, Forgotten, History, OperationResult, RunOperation
 
 RELOAD = "reload-agent"
 """The scheduler's name for a reload. Agents before OCF 1.1 call it `reload`."""
@@ -103,8 +103,8 @@ class Executor:
 
     def read_connections(self, history: History) -> None:
         """Take the connections from lrmd's history. One that was cleaned up while connected is only in `doubtful`."""
-        known = {result.resource.id for result in history.results if result.resource.is_connection}
-        self.connections = (known & history.active()) | (self.connections & set(history.doubtful))
+        results = [_without_arrival(result) for result in history.results if result.resource.is_connection]
+        self.connections = History(results=results, running=[]).active() | (self.connections & set(history.doubtful))
 
     def on_history(self, results: list[OperationResult], *, goes_to_dc: bool) -> None:
         """Report the results that were missed while a worker was disconnected, unless the DC gets them all."""
@@ -134,7 +134,7 @@ class Executor:
         if result.status != "cancelled" or matters_if_cancelled:
             self._reports.add(result, self._metadata.get(agent_of(result)))
         if result.resource.is_connection and not result.interval_ms:
-            if result.leaves_inactive:
+            if _without_arrival(result).leaves_inactive:
                 self.connections.discard(result.resource.id)
                 self._fail_without_connectd(result.resource.id)
             elif result.rc == codes.SUCCESS:
@@ -186,3 +186,8 @@ def _operation_of(source: RunOperation | OperationResult) -> _Operation:
 def _identity_of(result: OperationResult) -> tuple[int, int, int]:
     """Return the fields that distinguish two results of one operation."""
     return (result.call_id, result.rc, result.last_rc_change_s)
+
+
+def _without_arrival(result: OperationResult) -> OperationResult:
+    """Drop the announcement of a migration. Unlike a virtual machine, a connection arrives only by its migrate_from."""
+    return replace(result, meta={name: value for name, value in result.meta.items() if name != ARRIVES_FROM})
