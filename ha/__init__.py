@@ -14,6 +14,7 @@
            ├─ crmd ────── elects the DC, and carries out the DC's actions    (package ha.crm)
            ├─ pengine ─── on the DC: computes a transition graph from the CIB (package ha.pe)
            ├─ tengine ─── on the DC: releases the graph's actions in order   (package ha.te)
+           ├─ connectd ── connects to remote nodes; started on demand        (package ha.remote)
            ├─ toolsd ──── forks commands from a preloaded image; started on demand
            └─ mgmtd ───── serves the HTTP API and the web console; off by default
 
@@ -26,6 +27,7 @@ worker of the same name.
     crmd ──► lrmd stonithd attrd cib ccm rmd heartbeat        pengine, tengine ──► crmd
     cib attrd stonithd ──► ccm heartbeat       attrd stonithd ──► cib       ccm ──► heartbeat
     every worker ──► logd, apphbd (datagrams)      lrmd ──► rmd stonithd      heartbeat ──► logd
+    connectd ──► crmd lrmd cib attrd stonithd
 
 The other packages:
 
@@ -45,10 +47,11 @@ Every worker's package has the same five parts, each a file or a folder:
     io      adapters for sockets, files and devices; no decisions
     daemon  the process: `main(root) -> int` gives the core and the adapters to ha.shell
 
-Imports point down and form no cycle. The one exception to the order is rmd, which reads corosync.conf.
+Imports point down and form no cycle. There are two exceptions to the order: rmd reads corosync.conf, and connectd
+uses lrmd's model.
 
     toolsd > cli > mgmtd > playground > client > config > sim
-        > crm > pe | te | lrm | stonith | attrd > cib > corosync, node_config > ccm > heartbeat | logd
+        > crm > pe | te | lrm | stonith | attrd | remote > cib > corosync, node_config > ccm > heartbeat | logd
         > shell > rmd > apphbd > runner > ipc > every worker's msg > whole_file > sbd
         > directives | machine | root > escaping | log_events | saved_text | system_calls
 """
