@@ -159,7 +159,7 @@ class Controller:
             member.membership.on_peer_up(node)
         if isinstance(message, msg.JoinOffer | msg.JoinRequest):
             self._context.batches.set_reader(node, message.reads_batches)
-            member.reports.set_knows_remote_nodes(node, message.knows_remote_nodes)
+            member.set_knows_remote_nodes(node, message.knows_remote_nodes)
         if isinstance(message, msg.Batch):
             for each in message.messages:
                 self._on_peer_message(node, each)
@@ -421,7 +421,7 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ("heartbeat", NodeStatus): lambda member, m: None,  # heartbeat sends these two to every worker
     ("heartbeat", LinkStatus): lambda member, m: None,
     ("ccm", LayerSettings): lambda member, m: member.context.on_layer_settings(m),
-    ("lrmd", OperationResult): lambda member, m: member.executor.on_result(m),
+    ("lrmd", OperationResult): lambda member, m: member.on_result(m),
     ("lrmd", Cancelled): lambda member, m: member.executor.on_request_done(m.user_data),
     ("lrmd", Forgotten): lambda member, m: member.executor.on_forgotten(m),
     ("lrmd", Metadata): lambda member, m: member.metadata.on_metadata(m),

@@ -13,7 +13,8 @@ majorities always share a member, so there is no second DC while the first one l
 * If two nodes stand, as after a merge of partitions, the more recent member withdraws and releases its votes.
 * A crmd that has just started does not know how its predecessor voted. It asks all other members before it takes part.
 * During a rolling upgrade the node with the oldest feature set is the DC, because all nodes understand what it writes.
-  A DC hands over to an older node that joins. A DC that cannot read the CIB steps aside for a newer node.
+  A DC hands over to an older node that joins. A DC that cannot read the CIB steps aside for a newer node. In a cluster
+  with remote nodes, release 0.1.0 ranks last (`FeatureSets.claim_precedence`).
 * A crmd that has been down for ABSENT_MS is not counted, because the votes for it died with it. This does not apply
   while the cluster may be partitioned, because that crmd may be alive and the DC on the other side.
 * Each DC of a view has a higher term than its predecessors, so that the messages of a dead DC can be recognised.
@@ -343,6 +344,15 @@ class Election:
     def on_feature_set(self, sender: str, message: FeatureSetIs) -> None:
         if self._feature_sets.record(sender, message.feature_set):
             self._recompute_favourite()
+
+    def claim_precedence(self) -> None:
+        """Keep the DC role from nodes of release 0.1.0. A DC of that release hands over when it gets the new vote."""
+        if not self._feature_sets.claim_precedence():
+            return
+        self._context.log("notice", "the cluster has remote nodes, so nodes of release 0.1.0 give way as DC")
+        self._membership.send_to_others(FeatureSetIs(feature_set=self._feature_sets.own))
+        if self._role.standing in (Standing.VOTED, Standing.FOLLOWING):
+            self._context.send_to_peer(self._role.voted_for, self._voter.vote())
 
     def on_peer_up(self, node: str) -> None:
         self._ranking.readmit(node)

@@ -46,6 +46,8 @@ class Executor:
         """By remote node or "", and then by resource id."""
         self.connections: set[str] = set()
         """The resources that may hold a connection to a remote node from here."""
+        self.has_seen_connection = False
+        """lrmd has reported an operation of a connection resource, if only a probe."""
 
     @property
     def pending_count(self) -> int:
@@ -104,6 +106,7 @@ class Executor:
     def read_connections(self, history: History) -> None:
         """Take the connections from lrmd's history. One that was cleaned up while connected is only in `doubtful`."""
         results = [_without_arrival(result) for result in history.results if result.resource.is_connection]
+        self.has_seen_connection |= bool(results)
         self.connections = History(results=results, running=[]).active() | (self.connections & set(history.doubtful))
 
     def on_history(self, results: list[OperationResult], *, goes_to_dc: bool) -> None:
@@ -134,6 +137,7 @@ class Executor:
         if result.status != "cancelled" or matters_if_cancelled:
             self._reports.add(result, self._metadata.get(agent_of(result)))
         if result.resource.is_connection and not result.interval_ms:
+            self.has_seen_connection = True
             if _without_arrival(result).leaves_inactive:
                 self.connections.discard(result.resource.id)
                 self._fail_without_connectd(result.resource.id)

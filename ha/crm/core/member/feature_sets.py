@@ -7,6 +7,9 @@ from ha.cib.language.values import compare_versions
 from ha.crm.core.member.context import Context
 from ha.crm.msg import FeatureSetIs
 
+PRECEDENCE = "3.19.4.1"
+"""Just below the feature set of release 0.1.0, whose nodes therefore leave the DC role to a node that reports this."""
+
 
 class FeatureSets:
     """Remembers the feature set that each peer has reported. A peer that has not reported one counts as equal."""
@@ -15,6 +18,25 @@ class FeatureSets:
         self._context = context
         self.own = context.settings.feature_set
         self._reported: dict[str, str] = {}
+        self._without_remote_nodes: set[str] = set()
+        """The peers that run release 0.1.0."""
+
+    def set_knows_remote_nodes(self, node: str, knows: bool) -> None:
+        if knows:
+            self._without_remote_nodes.discard(node)
+        else:
+            self._without_remote_nodes.add(node)
+
+    def claim_precedence(self) -> bool:
+        """Report an older feature set from now on if a peer runs release 0.1.0. Return True if that is a change.
+
+        Only for a cluster with remote nodes. A DC of that release would fence them, never record it, and restart their
+        resources on cluster nodes without end. The claim outlasts the upgrade, because its end would change the DC.
+        """
+        if not self._without_remote_nodes or compare_versions(self.own, PRECEDENCE) <= 0:
+            return False
+        self.own = PRECEDENCE
+        return True
 
     def of(self, node: str) -> str:
         return self.own if node == self._context.node else self._reported.get(node, self.own)

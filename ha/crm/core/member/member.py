@@ -36,7 +36,7 @@ from ha.crm.core.member.voter import Voter
 from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.msg import JoinAck, Leave, Order, SetAlerts
 from ha.heartbeat.msg import ModuleStatus
-from ha.lrm.msg import GetHistory, History
+from ha.lrm.msg import GetHistory, History, OperationResult
 from ha.rmd.msg import WatchdogArmed
 
 
@@ -61,9 +61,9 @@ class Member:
         self.shutdown = Shutdown(context, role, self.executor, self.lease)
         self.router = RequestRouter(context, membership, role)
         self.node_list = NodeListChanges(context, self.router)
-        feature_sets = FeatureSets(context)
+        self._feature_sets = feature_sets = FeatureSets(context)
         ranking = Ranking(context.node, membership, feature_sets, self.shutdown)
-        voter = Voter(context, membership, role, self.reports, self.shutdown, self.alerts)
+        voter = Voter(context, membership, role, self.reports, self.shutdown, self.alerts, feature_sets)
         self.election = Election(context, membership, self.fsm, role, feature_sets, ranking, voter, on_role_change)
 
         self.losses = Losses()
@@ -135,6 +135,19 @@ class Member:
             self.membership.on_peer_down(message.node)
             self.election.on_peer_down()
 
+    def set_knows_remote_nodes(self, node: str, knows: bool) -> None:
+        self.reports.set_knows_remote_nodes(node, knows)
+        self._feature_sets.set_knows_remote_nodes(node, knows)
+        self._review_precedence()
+
+    def on_result(self, result: OperationResult) -> None:
+        self.executor.on_result(result)
+        self._review_precedence()
+
+    def _review_precedence(self) -> None:
+        if self.executor.has_seen_connection and self.membership.members:
+            self.election.claim_precedence()
+
     def on_join_ack(self, sender: str, message: JoinAck) -> None:
         if self.election.accept_join_ack(sender, message.view, message.term):
             self.join.on_ack(message)
@@ -163,6 +176,7 @@ class Member:
         """
         self.executor.on_history(history.results, goes_to_dc=self.join.owes_history)
         self.executor.read_connections(history)
+        self._review_precedence()
         self.shutdown.on_history(history, is_transition_running=is_transition_running)
         if self.shutdown.has_left:
             return

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from ha.crm.core.member.alerts import Alerts
 from ha.crm.core.member.context import Context
+from ha.crm.core.member.feature_sets import FeatureSets
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.reports import Reports
 from ha.crm.core.member.role import Role
@@ -16,8 +17,10 @@ class Voter:
     """Builds this node's vote, which also carries what the winner needs in order to let the node join."""
 
     def __init__(
-        self, context: Context, membership: Membership, role: Role, reports: Reports, shutdown: Shutdown, alerts: Alerts
-    ) -> None:
+        self, context: Context, membership: Membership, role: Role, reports: Reports, shutdown: Shutdown,
+        alerts: Alerts, feature_sets: FeatureSets,
+    ) -> None:  # fmt: skip
+        self._feature_sets = feature_sets
         self._context, self._membership, self._role = context, membership, role
         self._reports, self._shutdown, self._alerts = reports, shutdown, alerts
 
@@ -26,7 +29,7 @@ class Voter:
             view=self._membership.required_view().id,
             term=self._role.term,
             incarnation=self._context.incarnation,
-            feature_set=self._context.settings.feature_set,
+            feature_set=self._feature_sets.own,
             taken=self._reports.acknowledged_up_to,
             to_established=bool(self._role.dc_node),
             leaving=self._shutdown.is_requested,
