@@ -12,7 +12,7 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -92,6 +92,8 @@ class Ours(stacks.Pacemaker):
     name = "ours"
     daemons = ("ha-*",)
     log = "/var/log/heartbeat/ha-log"
+    environment: Mapping[str, str] = {}
+    """Further variables for rmd."""
 
     def __init__(self, lab: Any, profile: str = "default", fencing: str = "no", directives: Sequence[str] = ()) -> None:
         super().__init__(lab)
@@ -131,7 +133,7 @@ class Ours(stacks.Pacemaker):
     def start(self, host: Any) -> None:
         host.run(BOOT_ANEW)
         (self.lab.shared / f"fence-done-{host.name}").unlink(missing_ok=True)
-        host.spawn([str(COMMANDS / "rmd"), "--foreground"], log="/var/log/heartbeat/console.log")
+        host.spawn([str(COMMANDS / "rmd"), "--foreground"], log="/var/log/heartbeat/console.log", env=self.environment)
 
     def stop(self, host: Any) -> None:
         host.run([str(COMMANDS / "rmd"), "--stop"], timeout=120)

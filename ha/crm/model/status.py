@@ -250,6 +250,11 @@ class Status:
             uname = state.get("uname") or state.get("id") or ""
             if not uname:
                 continue
+            first = status.nodes.get(uname)
+            if first is not None and first.is_remote and state.find("lrm//lrm_resource") is None:
+                # A DC of release 0.1.0 adds an empty node_state when it fences a remote node.
+                status._delete(f"{_state_path(uname)}[@id!={xpath_literal(first.id)}]")
+                continue
             history = state.find("lrm")
             record = NodeRecord(
                 id=state.get("id", uname),

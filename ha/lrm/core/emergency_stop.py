@@ -21,7 +21,7 @@ from graphlib import TopologicalSorter
 from msgspec.structs import replace
 
 from ha.cib.model.stop_chain import StopOrder
-from ha.lrm.core.forwarding import held_connection
+from ha.lrm.core.forwarding import WAS_HELD, held_connection
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.requests import Requests
 from ha.lrm.core.resources import Resources
@@ -85,7 +85,10 @@ class EmergencyStop:
         queue = self._resources.queues.get(resource_id)
         if queue is None or (resource_id in self._resources.fallback_stops and queue.last is None):
             return
-        if held_connection(queue) if queue.resource.is_connection else may_be_active(queue):
+        if held_connection(queue):
+            stop = _make_request(queue, "stop")
+            self._resources.save_fallback_stop(replace(stop, meta={**stop.meta, WAS_HELD: "true"}))
+        elif may_be_active(queue) and not queue.resource.is_connection:
             self._resources.save_fallback_stop(_make_request(queue, "stop"))
         else:
             self._resources.discard_fallback_stop(resource_id)

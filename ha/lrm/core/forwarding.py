@@ -19,6 +19,8 @@ from ha.remote.msg import ConnectionOperation, HoldConnections
 from ha.rmd.msg import StartWorker
 from ha.stonith.msg import DeviceOperation
 
+WAS_HELD = "connection_was_held"
+"""Marks the fallback stop of an established connection. Release 0.1.0 also saved one after its agent had failed."""
 START_TIMER, START_RETRY_MS = "start connectd", 500
 SHOW_CONNECTED = STARTS | RELOADS | {"monitor"}
 """The operations whose success shows that this node holds the connection."""
@@ -97,7 +99,7 @@ class Forwarding:
             return None
         if queue is not None and queue.last is not None:
             return held_connection(queue)
-        return kept if kept is not None and kept.resource.is_connection else None
+        return kept if kept is not None and WAS_HELD in kept.meta else None
 
 
 def held_connection(queue: ResourceQueue) -> RunOperation | None:

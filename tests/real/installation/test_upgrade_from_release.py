@@ -33,16 +33,20 @@ RESTARTED_BY_0_1_0 = {
 """A DC of release 0.1.0 restarts these whenever it schedules the whole cluster, unless they are unmanaged."""
 
 
-@pytest.fixture
-def installation(tmp_path):
-    """Release 0.1.0 is installed."""
+def unpack_release(folder):
     if shutil.which("git") is None:
         pytest.skip("git is not installed")
     archive = subprocess.run(["git", "-C", SOURCE, "archive", RELEASE, *PARTS], capture_output=True, check=False)
     if archive.returncode != 0:
         pytest.skip(f"commit {RELEASE} (release 0.1.0) is not in this copy's history")
-    (tmp_path / "old").mkdir()
-    subprocess.run(["tar", "-x", "-C", tmp_path / "old"], input=archive.stdout, check=True)
+    folder.mkdir()
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+
+
+@pytest.fixture
+def installation(tmp_path):
+    """Release 0.1.0 is installed."""
+    unpack_release(tmp_path / "old")
     shutil.copytree(tmp_path / "old/ha/cli/playground", tmp_path / "old/ha/playground")  # where the hub is started from
     installation = Installation(tmp_path)
     installation.switch_to(tmp_path / "old")

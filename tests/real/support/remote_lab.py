@@ -22,9 +22,9 @@ def skip_without_remoted():
 class RemoteCluster:
     """The cluster nodes are formed and the daemons listen. `connect` makes the remote hosts remote nodes."""
 
-    def __init__(self, lab):
+    def __init__(self, lab, stack=lab_stack.Ours):
         self.lab = lab
-        self.stack = lab_stack.Ours(lab, fencing="yes", directives=["deadtime 4"])
+        self.stack = stack(lab, fencing="yes", directives=["deadtime 4"])
         self.rack = Rack(lab, self.stack)
         self.judge = Judge(self.rack, [])
         self.stack.start_all()
