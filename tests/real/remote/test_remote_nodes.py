@@ -4,9 +4,11 @@
 Every test begins with `service` and the promoted `db` on r1, and ends with a check that no two instances overlapped.
 """
 
+import re
 import signal
 import socket
 import threading
+import xml.etree.ElementTree as ET
 
 import pytest
 
@@ -118,6 +120,26 @@ def test_the_death_of_a_worker_restarts_nothing(c, worker, place, number):
     c.stack.wait_ready()
     assert_undisturbed(c)
     assert c.location("r1") == host.name
+
+
+def test_a_changed_parameter_reloads_a_resource_on_a_remote_node(c):
+    def operation():
+        query = "//node_state[@uname='r1']//lrm_rsc_op[@id='tuned_last_0']"
+        return ET.fromstring(c.run(["cibadmin", "--query", "--xpath", query]).stdout)
+
+    c.load(
+        '<primitive id="tuned" class="ocf" provider="pacemaker" type="Dummy"/>',
+        '<rsc_location id="tuned-home" rsc="tuned" node="r1" score="INFINITY"/>',
+    )
+    c.settle()
+    digest = operation().get("op-digest")
+    logged = len(c.lab["r1"].read(remoted.LOG))
+    c.run("crm_resource -r tuned --set-parameter fake --parameter-value changed")
+    c.settle()
+    assert operation().get("op-digest") != digest
+    assert re.findall(r"executing - rsc:tuned action:(\S+)", c.lab["r1"].read(remoted.LOG)[logged:]) == ["reload-agent"]
+    c.run("ha resource delete tuned")
+    assert_undisturbed(c)
 
 
 def test_a_reload_restarts_nothing(c):
