@@ -4,6 +4,10 @@
 Its package conflicts with `pacemaker`, so it is unpacked into .cache/ and not installed. The package is the file that
 PACEMAKER_REMOTE_DEB names, or else comes from `apt-get download`. A remote host keeps Pacemaker's own tools, so
 `host.run(["crm_mon", "-1"])` goes through the daemon's proxy.
+
+To test another version, such as Debian 13's, unpack pacemaker-remote, pacemaker-cli-utils, pacemaker (for crm_node) and
+all their dependencies, including libc6, into one directory with `dpkg-deb --extract`, and name it in
+PACEMAKER_REMOTE_ROOT. Bundles do not use it.
 """
 
 from __future__ import annotations
@@ -20,6 +24,7 @@ from tests.lab.hosts import HERE, Host, Lab, LabError, wait_until
 
 PACKAGE = "pacemaker-remote"
 PACKAGE_VARIABLE = "PACEMAKER_REMOTE_DEB"
+ROOT_VARIABLE = "PACEMAKER_REMOTE_ROOT"
 DAEMON = "/usr/sbin/pacemaker-remoted"
 CACHED = HERE.parents[1] / ".cache" / "pacemaker-remoted"
 KEY_FILE = "/etc/pacemaker/authkey"
@@ -80,8 +85,36 @@ def install_key(host: Host, key: bytes = KEY) -> None:
 
 def install(host: Host, key: bytes = KEY) -> None:
     """Put the daemon and its key on the host's disk."""
-    shutil.copy(binary(), host.path(DAEMON))
+    if root := os.environ.get(ROOT_VARIABLE):
+        _install_unpacked(host, Path(root))
+    else:
+        shutil.copy(binary(), host.path(DAEMON))
     install_key(host, key)
+
+
+def _install_unpacked(host: Host, root: Path) -> None:
+    """Replace the host's Pacemaker with the one in `root`, whose programs run with their own loader and libraries."""
+    private = "/opt/pacemaker"
+    (loader,) = root.glob("usr/lib/*/ld-linux*")
+    shutil.copytree(loader.parent, host.path(f"{private}/lib"), symlinks=True)
+    shutil.copytree(root / "usr/sbin", host.path(f"{private}/sbin"), symlinks=True)
+    for folder in ("usr/share/pacemaker", "usr/lib/ocf/resource.d/pacemaker"):
+        shutil.rmtree(host.path(folder))
+        shutil.copytree(root / folder, host.path(folder), symlinks=True)
+    for pattern in ("pacemaker-remoted", "crm*", "cib*", "attrd_updater", "stonith_admin"):
+        for program in root.glob(f"usr/sbin/{pattern}"):
+            command = f"{private}/sbin/{program.name}"
+            if program.read_bytes().startswith(b"\x7fELF"):
+                alias = f"{private}/{program.name}"  # gives the process the program's name
+                host.path(alias).symlink_to(f"lib/{loader.name}")
+                command = f"{alias} --library-path {private}/lib {command}"
+            host.path(f"/usr/sbin/{program.name}").unlink(missing_ok=True)
+            host.write(f"/usr/sbin/{program.name}", f'#!/bin/sh\nexec {command} "$@"\n', 0o755)
+
+
+def version(host: Host) -> tuple[int, ...]:
+    """Return the version of the host's daemon, such as (2, 1, 5)."""
+    return tuple(map(int, host.run([DAEMON, "--version"]).stdout.split()[1].split(".")))
 
 
 def start(host: Host, *, port: int = PORT, env: dict[str, str] | None = None, wait: bool = True) -> None:

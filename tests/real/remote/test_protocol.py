@@ -154,7 +154,8 @@ def test_any_text_reaches_the_agent(host, node, text):
 )
 def test_any_exit_reason_comes_back(node, printed, reason):
     result = node.result("start", "reason", f"printf 'ocf-exit-reason:{printed}\\n' >&2; exit 6")
-    assert (result.rc, result.status, result.exit_reason) == (6, "done", reason)
+    received = result.exit_reason.replace("&#x1B;", "?")  # version 3.0 replaces the control character itself
+    assert (result.rc, result.status, received) == (6, "done", reason)
 
 
 def test_the_daemon_reports_timeouts_and_missing_agents(node):

@@ -59,7 +59,8 @@ def test_an_agent_is_promoted_by_the_score_that_it_sets(cluster, tool):
 
 
 def test_crm_node_and_crmadmin(cluster, tool):
-    assert [tool(f"crm_node {option}") for option in ("-n", "-q", "-i", "-p")] == ["r1", "1", "-1", "n1 n2"]
+    assert [tool(f"crm_node {option}") for option in ("-n", "-q", "-p")] == ["r1", "1", "n1 n2"]
+    assert tool("crm_node -i") in ("-1", "4294967295")  # 3.0 prints it unsigned
     assert tool("crm_node -l") == cluster.run("crm_node -l").stdout.strip()
     tool("crm_node -N 99", 68)
     assert tool("crmadmin -D") == f"Designated Controller is: {cluster.stack.dc()}"
@@ -71,7 +72,8 @@ def test_crm_node_and_crmadmin(cluster, tool):
 def test_crm_attribute(tool, where, scope):
     tool(f"crm_attribute {where} -n colour -v red")
     tool(f"crm_attribute {where} -n colour -v 'a \"blue\" <one>'")
-    assert tool(f"crm_attribute {where} -n colour -G") == f'scope={scope}  name=colour value=a "blue" <one>'
+    found = ET.fromstring(tool(f"crm_attribute {where} -n colour -G --output-as=xml")).find("attribute")
+    assert (found.get("scope"), found.get("value")) == (scope, 'a "blue" <one>')
     tool(f"crm_attribute {where} -n colour -D")
     tool(f"crm_attribute {where} -n colour -G", 105)
 
@@ -190,6 +192,8 @@ def test_acls_apply_to_the_user_that_is_named_like_the_node(cluster, tool):
         tool("crm_attribute -l reboot -n allowed -v 1")
         tool("crm_attribute -l reboot -N n1 -n denied -v 1", 4)
         tool("! attrd_updater -N n1 -n denied -U 1")
+        if remoted.version(cluster.lab["r1"]) >= (3,):  # its tools reject a CIB with references to hidden elements
+            cluster.run(["cibadmin", "--delete", "--xml-text", '<acl_permission id="host-hidden"/>'])
         assert "got reply" in tool("crm_resource -r web --refresh -N r1")
         tool("! crm_resource -r web --refresh -N n1 && ! crm_resource -r web --fail -N r1")
         cib = cluster.run("cibadmin -Q").stdout
@@ -199,7 +203,7 @@ def test_acls_apply_to_the_user_that_is_named_like_the_node(cluster, tool):
 
 
 def test_the_daemons_request_to_shut_down_arrives(cluster, tool):
-    """This test is the last, because Debian's daemon exits without waiting for the answer."""
+    """This test is the last, because the daemon exits. Version 2.1.5 does not wait for the answer."""
     connection_host = cluster.lab[cluster.location("r1")]
     remoted.stop(cluster.lab["r1"])
     cluster.wait(lambda: "r1 requests to shut down" in connection_host.read(cluster.stack.log), "the request is logged")
