@@ -84,6 +84,12 @@ class Stream:
             self._fail(failure)
 
     def _flush(self) -> None:
+        """Send queued records, in as few packets as possible.
+
+        After a frame's header, pacemaker-remoted serves no other client for up to a minute until the body arrives. If
+        they were two packets, a power loss between them would keep the next connection host out.
+        """
+        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
         try:
             for _ in range(RECORDS_PER_TURN):
                 if not self._unsent or (sent := self._session.send(bytes(self._unsent[0][:RECORD_BYTES]))) is None:
@@ -94,6 +100,7 @@ class Stream:
         except TlsError as error:
             self._fail(self._failure_for(error))
         else:
+            self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
             self._watch_writable()
 
     def _watch_writable(self) -> None:

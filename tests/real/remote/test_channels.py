@@ -7,6 +7,7 @@ import queue
 import random
 import socket
 import ssl
+import struct
 import threading
 
 import pytest
@@ -133,6 +134,27 @@ def test_each_item_is_a_record_and_close_sends_what_is_queued(driver):
         driver.do(Write(1, (b"h" * 40, b"", b"p" * 20_000)))
         driver.do(Close(1))
         assert seen.get(timeout=20) == [b"h" * 40, b"p" * 16_384, b"p" * 3_616]
+
+
+def data_packets_received(connection):
+    """Return tcpi_data_segs_in of the kernel's struct tcp_info."""
+    return struct.unpack_from("I", connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 160), 152)[0]
+
+
+def test_the_records_of_a_small_write_arrive_in_one_packet(driver):
+    seen = queue.Queue()
+
+    def count(connection):
+        peer = PskPeer(connection, KEY)
+        seen.put(data_packets_received(connection))
+        records = [peer.receive(), peer.receive()]
+        seen.put((records, data_packets_received(connection)))
+
+    with serving(count) as port:
+        driver.open(port)
+        before = seen.get(timeout=20)
+        driver.do(Write(1, (b"header", b"payload")))
+        assert seen.get(timeout=20) == ([b"header", b"payload"], before + 1)
 
 
 def test_more_data_than_the_sockets_hold_arrives_in_order(driver):
