@@ -74,6 +74,7 @@ FOUND = (
     13000026,  # a monitor failed with on-fail=block just after the partition: the guest ran on
     14000037,  # a connection was cleaned up while it started: it was monitored, but counted as stopped
     14000172,  # lrmd died between reporting a connection's migration and saving it: the connection was closed
+    14000173,  # a connection was to stop after its migrate_to: operations went to the target for ever
     14000370,  # the target of a connection's migration joined late, waiting for a connectd that did not run
 )
 

@@ -67,7 +67,7 @@ class GraphActions:
     def on_request(self, request: RequestAction) -> None:
         if request.transition_id != self._transition.id:
             return
-        request = self._with_history_name(request)
+        request = self._routes.corrected(self._with_history_name(request))
         self._timeline.on_request(request)
         self._migrations.on_request(request)
         if request.kind == "crm_event":

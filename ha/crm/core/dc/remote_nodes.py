@@ -24,7 +24,7 @@ from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.model import remote_nodes as rules
-from ha.crm.model.history import counts_as_failure, is_failure
+from ha.crm.model.history import counts_as_failure, is_failure, migrated_to
 from ha.crm.model.operations import simulated_failure
 from ha.crm.model.status import NodeRecord
 from ha.crm.msg import AgentTraits
@@ -148,8 +148,13 @@ class RemoteNodes:
     def _is_monitored(self, host: str, node: str) -> bool:
         """Return True if an operation of the connection will show its state. A first monitor may even reconnect."""
         record = self._status.copy.find(host, node)
-        operations = record.operations.values() if record is not None else ()
+        is_stale = record is None or self._has_migrated(host, node)  # migrate_to ends a monitor, but leaves its entry
+        operations = () if record is None or is_stale else record.operations.values()
         return any(each.get("interval", "0") != "0" for each in operations) or self._dispatcher.has_action(host, node)
+
+    def _has_migrated(self, host: str, node: str) -> bool:
+        record = self._status.copy.find(host, node)
+        return record is not None and bool(migrated_to(record.operations.values()))
 
     def excuse_failure(self, host: str, result: OperationResult) -> bool:
         """Return True if a connection was lost during its node's maintenance. It is then started again, as if stopped.
@@ -183,7 +188,8 @@ class RemoteNodes:
     def _fail_connection(self, host: str, node: str, reason: str) -> None:
         """Record a failure of a connection that is known to be dead, although no monitor has found that yet."""
         status = self._status.copy
-        if host in self._membership.members and rules.runs_without_failure(status, host, node):
+        looks_alive = rules.runs_without_failure(status, host, node) or self._has_migrated(host, node)
+        if host in self._membership.members and looks_alive:
             record = status.nodes[host].resources[node]
             failure = simulated_failure(record, reason, self._context.unix_s(), self._context.te_uuid)
             self._history.record_result(host, failure)

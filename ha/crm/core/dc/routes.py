@@ -8,15 +8,19 @@ So operations and a migration never overlap: whichever comes second is refused, 
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
+from ha.cib.language.history import ARRIVAL
 from ha.cib.language.node_names import node_key
 from ha.crm.core.dc.joins import Joins
 from ha.crm.core.dc.pending_actions import PendingActions
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.membership import Membership
-from ha.crm.model.history import last_operation
+from ha.crm.model.history import last_operation, migrated_to
 from ha.crm.model.operations import is_for_connection, remote_node_of
 from ha.crm.model.remote_nodes import connection_histories, may_be_active
+from ha.crm.model.status import ResourceRecord
 from ha.te.msg import RequestAction
 
 
@@ -27,6 +31,21 @@ class Routes:
     ) -> None:  # fmt: skip
         self._configuration = configuration
         self._membership, self._status, self._joins, self._actions = membership, status, joins, actions
+
+    def corrected(self, request: RequestAction) -> RequestAction:
+        """Return the request with the source of an abandoned migration of the connection as its router, if it is one.
+
+        After a migrate_to, the connection counts as active on both members. If it is then to be stopped, the scheduler
+        may route through the target, which has never connected.
+        """
+        status, node = self._status.copy, remote_node_of(request)
+        if not node or node not in status.nodes:
+            return request
+        host = status.router_of(node)
+        source, target = status.find(host, node), status.find(request.router, node)
+        if source is None or target is None or migrated_to(source.operations.values()) != request.router:
+            return request
+        return replace(request, router=host) if _is_only_expected(target) else request
 
     def release_objection(self, request: RequestAction) -> str:
         """Return why the release on the receiving member must not get this action, or ""."""
@@ -52,7 +71,10 @@ class Routes:
         if connection is None or not may_be_active(connection):
             return f"{router} is not connected to remote node {node}"
         is_migrating = any(each.resource_id == node for each in self._status.copy.migrations())
-        if is_migrating or last_operation(connection.operations.values()).get("operation") == "migrate_to":
+        target = self._status.copy.find(migrated_to(connection.operations.values()), node)
+        is_abandoned = target is not None and _is_only_expected(target)
+        has_left = last_operation(connection.operations.values()).get("operation") == "migrate_to" and not is_abandoned
+        if is_migrating or has_left:
             return f"the connection to remote node {node} is migrating"
         return ""
 
@@ -74,6 +96,11 @@ class Routes:
         node = request.resource["id"]
         if request.task == "start" and node_key(node) in self._membership.nodes:
             return f"{node} is a cluster node, so no remote node can have that name"
-        if request.task == "migrate_to" and self._actions.has_operations_on(node):
+        if request.task in ("migrate_to", "migrate_from") and self._actions.has_operations_on(node):
             return f"operations are still running on remote node {node}"
         return ""
+
+
+def _is_only_expected(record: ResourceRecord) -> bool:
+    """Return True if a migration has announced the resource on this node, and no migrate_from has followed."""
+    return last_operation(record.operations.values()).get("crm-debug-origin") == ARRIVAL
