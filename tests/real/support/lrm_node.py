@@ -105,7 +105,17 @@ class LrmNode:
             [sys.executable, "-m", "ha.shell", "ha.lrm.daemon:main", "--root", self.root.prefix],
             stderr=subprocess.PIPE,
         )
-        self.crmd = WorkerLink(self.root, "lrmd", "crmd")
+        self.crmd = wait_for(self._link, "lrmd accepts the crmd")
+
+    def _link(self) -> WorkerLink | None:
+        """Return None if the connection is reset, so that the caller retries as the crmd does.
+
+        A runner that the previous lrmd had just forked holds that lrmd's listening socket for a moment.
+        """
+        try:
+            return WorkerLink(self.root, "lrmd", "crmd")
+        except (ConnectionResetError, BrokenPipeError):
+            return None
 
     def kill(self) -> None:
         assert self.process is not None
