@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult
 from ha.lrm.model.queue import Task
@@ -71,6 +73,12 @@ def cancelled_result(request: RunOperation, call_id: int) -> OperationResult:
     return _unrun(
         request, call_id=call_id, reason="the resource was removed from lrmd", status="cancelled", deleted=True
     )
+
+
+def unconnected_result(request: RunOperation, reason: str, *, now_s: int, call_id: int = 0) -> OperationResult:
+    """Return the result for an operation on a remote node to which there is no connection. It may still have run."""
+    result = _unrun(request, call_id=call_id, reason=reason, status="not connected", deleted=False)
+    return replace(result, last_run_s=now_s, last_rc_change_s=now_s, node=request.node)
 
 
 def _unrun(

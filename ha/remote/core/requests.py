@@ -5,9 +5,7 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
-from msgspec.structs import replace
-
-from ha.lrm.model.results import refused_result
+from ha.lrm.model.results import unconnected_result
 from ha.lrm.msg import Cancelled, CancelOperation, ForgetResource, Forgotten, OperationResult, RunOperation
 from ha.remote.core.context import CRMD, Context
 
@@ -32,15 +30,7 @@ def answer_to(request: CancelOperation | ForgetResource) -> Cancelled | Forgotte
 def not_connected_result(context: Context, request: RunOperation, reason: str, call_id: int = 0) -> OperationResult:
     """Return the result of an operation whose fate is unknown: this or an earlier connectd may have sent it."""
     now_s = (context.now + context.wall_offset_ms) // 1000
-    return replace(
-        refused_result(request, reason, stale=False),
-        status="not connected",
-        exit_reason=f"no connection to {request.node}: {reason}",
-        call_id=call_id,
-        last_run_s=now_s,
-        last_rc_change_s=now_s,
-        node=request.node,
-    )
+    return unconnected_result(request, f"no connection to {request.node}: {reason}", now_s=now_s, call_id=call_id)
 
 
 def answer_unconnected(context: Context, request: Request, reason: str) -> None:

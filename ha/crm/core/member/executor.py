@@ -18,6 +18,7 @@ from ha.crm.core.member.reports import Reports
 from ha.crm.core.member.role import Role
 from ha.crm.msg import OrderDone, OrderSeen
 from ha.lrm.model import codes
+from ha.lrm.model.results import unconnected_result
 from ha.lrm.msg import ARRIVES_FROM, CancelOperation, ForgetResource, Forgotten, History, OperationResult, RunOperation
 
 RELOAD = "reload-agent"
@@ -86,7 +87,8 @@ class Executor:
             if request.node != node:
                 continue
             if isinstance(request, RunOperation):
-                self.on_result(_not_connected(request, self._context.node, self._context.unix_s()))
+                reason = f"{self._context.node} has no connection to {node}"
+                self.on_result(unconnected_result(request, reason, now_s=self._context.unix_s()))
             else:
                 self.on_request_done(key)
 
@@ -172,15 +174,6 @@ class Executor:
 
 def _worker_of(request: LrmRequest) -> str:
     return "connectd" if request.node else "lrmd"
-
-
-def _not_connected(request: RunOperation, host: str, now_s: int) -> OperationResult:
-    return OperationResult(
-        resource=request.resource, operation=request.operation, interval_ms=request.interval_ms, call_id=0,
-        rc=codes.ERR_GENERIC, status="not connected", exit_reason=f"{host} has no connection to {request.node}",
-        parameters=request.parameters, meta=request.meta, user_data=request.user_data, last_run_s=now_s,
-        last_rc_change_s=now_s, node=request.node,
-    )  # fmt: skip
 
 
 def _operation_of(source: RunOperation | OperationResult) -> _Operation:
