@@ -60,8 +60,7 @@ def _read_ticket(cluster: Cluster, element: Element) -> None:
         ticket.last_granted = last
     ticket.expires = integer(ticket.state.get("expires")) if ticket.granted else None
     if ticket.expires is not None and cluster.flag("enforce-ticket-expiry"):
-        ticket.has_lapsed = ticket.expires <= cluster.now
-        ticket.granted = not ticket.has_lapsed
+        ticket.granted = cluster.now < ticket.expires
         cluster.recheck_at(ticket.expires)
 
 
