@@ -161,8 +161,6 @@ class RootSupervisor(Supervisor):
             if self._lifecycle.core.mode is Mode.EXITING:
                 self._stop_next_group()
             self._turn()
-            if self.stopping:
-                self.ordered_stop_groups_phase_2()
 
     # Start -----------------------------------------------------------------------------------------------------------
 
@@ -310,7 +308,11 @@ class RootSupervisor(Supervisor):
             self._systemd.stopping()
             self._guard.announce_shutdown()
             events.notify(events.SupervisorStoppingEvent())
-        self.ordered_stop_groups_phase_1()
+        while self.stop_groups:
+            self.stop_groups[-1].stop_all()
+            if self.stop_groups[-1].get_unstopped_processes():
+                break
+            self.stop_groups.pop()  # at once, because a group without a process causes no further event
         if not self.shutdown_report():
             raise asyncore.ExitNow
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import socket
@@ -111,6 +112,16 @@ def test_supervisorctl_shutdown_is_a_clean_stop() -> None:
         assert node.supervisorctl("shutdown") == "Shut down\n"
         assert node.process.wait(20) == 0
         assert "one stops" in node.log("one")
+
+
+def test_a_stop_does_not_wait_for_workers_that_are_not_running() -> None:
+    """Such a worker causes no event. If rmd waited for one, each of them would cost a tick of five seconds."""
+    idle = {f"idle{number}": LATER for number in range(40)}
+    with Node({"one": BEATING, **idle, "two": BEATING}).start() as node:
+        assert node.process is not None
+        node.process.terminate()
+        assert node.process.wait(20) == 0
+        assert re.findall(r"stopped: (\w+)", node.log()) == ["two", "one", "apphbd"]
 
 
 def test_rmd_detaches_when_the_workers_are_ready_and_stops_on_command() -> None:
