@@ -9,6 +9,7 @@ from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.recurring import RecurringOperations
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
+from ha.lrm.model.admission import check_limits, check_view
 from ha.lrm.model.peers import CRMD
 from ha.lrm.model.queue import KEEPS_RECURRING, OVERTAKEN, STOPS, WITHDRAWN, ResourceQueue
 from ha.lrm.model.results import describe, refused_result
@@ -17,9 +18,6 @@ from ha.lrm.msg import (
 )
 from ha.machine import Outbox
 
-MAX_RESOURCES = 20_000
-MAX_WAITING_TASKS = 100
-"""The number of tasks that may wait for one resource. A request beyond either limit is rejected as `invalid`."""
 URGENT_STOP = "the resource must be stopped immediately"
 
 
@@ -40,25 +38,21 @@ class Requests:
         stale = self._check_view(request) or self._refusal
         queue = self._resources.queues.get(request.resource.id)
         if not stale and queue is not None:
-            if self._answer_duplicate(queue, request):
+            if (known := queue.find_result(request)) is not None:
+                self._outbox.send(CRMD, known)
+                return
+            if queue.has_accepted(request):
                 return
             if request.operation == "stop":
                 self._slots.reject_waiting(queue, queue.waiting_activations(), OVERTAKEN)
             if self._merge(queue, request):
                 return
             stale = queue.check_migration(request)
-        if refusal := stale or self._check_limits(request, queue):
+        if refusal := stale or check_limits(request, self._resources.queues):
             self._outbox.log("warning", f"rejecting {describe(request)}: {refusal}")
             self._outbox.send(CRMD, refused_result(request, refusal, stale=bool(stale)))
         else:
             self._accept(request)
-
-    def _answer_duplicate(self, queue: ResourceQueue, request: RunOperation) -> bool:
-        """Return True if this very request was received before. Its result is sent again if it is known."""
-        if (known := queue.find_result(request)) is not None:
-            self._outbox.send(CRMD, known)
-            return True
-        return queue.find_pending(request) is not None or queue.is_registered(request)
 
     def _merge(self, queue: ResourceQueue, request: RunOperation) -> bool:
         """Return True if an equal operation is pending. Its result then answers this request."""
@@ -92,12 +86,10 @@ class Requests:
     def _check_view(self, request: RunOperation) -> str:
         """Return the reason to reject a request from an older membership view, or "". A newer view is saved."""
         newest = self._resources.newest_view
-        if request.view is None or request.view == newest:
-            return ""
-        if newest is not None and request.view < newest:
-            return f"its membership view {request.view.instance} is older than the current view {newest.instance}"
-        self._resources.save_view(request.view)
-        return ""
+        refusal = check_view(request.view, newest)
+        if not refusal and request.view is not None and request.view != newest:
+            self._resources.save_view(request.view)
+        return refusal
 
     def on_delay_passed(self, serial: int, resource_id: str) -> None:
         """Let a task start after its start-delay, unless it has been cancelled in the meantime."""
@@ -140,13 +132,3 @@ class Requests:
         if task is None or not task.can_be_interrupted or task.request.operation in STOPS:
             return
         self._jobs.interrupt(task, URGENT_STOP)
-
-    def _check_limits(self, request: RunOperation, queue: ResourceQueue | None) -> str:
-        """Return the reason to reject a request that is invalid or exceeds a limit, or ""."""
-        if request.interval_ms < 0 or request.timeout_ms < 0 or request.start_delay_ms < 0:
-            return "its interval, timeout or start delay is negative"
-        if queue is None and len(self._resources.queues) >= MAX_RESOURCES:
-            return f"the limit of {MAX_RESOURCES} resources is reached"
-        if queue is not None and len(queue.waiting) >= MAX_WAITING_TASKS:
-            return f"{MAX_WAITING_TASKS} operations are already queued for the resource"
-        return ""

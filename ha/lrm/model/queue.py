@@ -196,18 +196,14 @@ class ResourceQueue(Struct, eq=False):
         """Return True if a run of the recurring operation is waiting or running."""
         return any(task.recurring is recurring for task in self.tasks())
 
-    def find_pending(self, request: RunOperation) -> Task | None:
-        """Return the unfinished task of an earlier copy of this request, or None."""
+    def has_accepted(self, request: RunOperation) -> bool:
+        """Return True if an earlier copy of this request is waiting, running or registered as a recurring operation."""
         if not request.user_data:
-            return None
-        return next(
-            (task for task in self.tasks() if is_same_request(task.request, request) and not task.discard), None
-        )
-
-    def is_registered(self, request: RunOperation) -> bool:
-        """Return True if this request for a recurring operation is already registered and waits for its first run."""
+            return False
         known = self.recurring.get((request.operation, request.interval_ms))
-        return known is not None and request.user_data != "" and known.request.user_data == request.user_data
+        if known is not None and known.request.user_data == request.user_data:
+            return True
+        return any(is_same_request(task.request, request) and not task.discard for task in self.tasks())
 
     def check_migration(self, request: RunOperation) -> str:
         """Return the reason to reject a migrate_to of a resource that has left this node or is stopping, or ""."""

@@ -7,6 +7,7 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
+from ha.lrm.model.admission import check_view
 from ha.lrm.model.results import refused_result
 from ha.lrm.msg import CancelOperation, ForgetResource, RunOperation
 from ha.machine import Connected, Effect, Event, Execute, Finished, Fired, Instant, Received, Started, Wall
@@ -114,11 +115,11 @@ class Connectd:
             answer_unconnected(self._context, request, NOT_STARTED)
 
     def _check_view(self, view: ViewId | None) -> str:
-        """Return the reason to reject a request from an older membership view, or "" (guarantee: single DC)."""
-        if view is not None and self._newest_view is not None and view < self._newest_view:
-            return f"its membership view {view.instance} is older than the current view {self._newest_view.instance}"
-        self._newest_view = view or self._newest_view
-        return ""
+        """Return the reason to reject a request from an older membership view, or "". A newer view is remembered."""
+        refusal = check_view(view, self._newest_view)
+        if not refusal:
+            self._newest_view = view or self._newest_view
+        return refusal
 
     def _send_histories(self) -> None:
         """Send the history of each session, except a migrated one, which the DC would take for the newest."""

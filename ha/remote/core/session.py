@@ -13,6 +13,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from ha.lrm.model import codes
+from ha.lrm.model.admission import check_limits
 from ha.lrm.model.execution import AgentResult
 from ha.lrm.model.queue import (
     HAS_MIGRATED,
@@ -32,9 +33,8 @@ from ha.remote.core.requests import Request, answer_to, not_connected_result
 from ha.remote.model.protocol import Cancel
 from ha.remote.msg import RemoteHistory, SessionBegun
 
-MAX_RESOURCES = 20_000
-MAX_TASKS = 100
-"""The number of waiting and recurring operations of one resource. A request beyond either limit is rejected."""
+MAX_RECURRING = 100
+"""The number of recurring operations of one resource. They wait in the daemon, so the queue's limit misses them."""
 MAX_REMEMBERED_CLEANUPS = 1_000
 
 HAS_MOVED = "the connection has moved to another node"
@@ -81,7 +81,10 @@ class Session:
     def _run(self, request: RunOperation) -> None:
         queue = self._queues.get(request.resource.id)
         if queue is not None:
-            if self._answer_duplicate(queue, request):
+            if (result := queue.find_result(request)) is not None:
+                self._send(result)
+                return
+            if queue.has_accepted(request):
                 return
             if request.operation == "stop":
                 self._reject(queue, queue.waiting_activations(), OVERTAKEN)
@@ -92,27 +95,11 @@ class Session:
             self._send(refused_result(request, HAS_MOVED, stale=True))
         elif queue is not None and (refusal := queue.check_migration(request)):
             self._send(refused_result(request, refusal, stale=True))
-        elif refusal := self._check_limits(request, queue):
+        elif refusal := check_limits(request, self._queues) or _check_recurring(request, queue):
             self._context.outbox.log("warning", f"rejecting {describe(request)} on {request.node}: {refusal}")
             self._send(refused_result(request, refusal, stale=False))
         else:
             self._accept(self._queues.setdefault(request.resource.id, ResourceQueue(request.resource)), request)
-
-    def _answer_duplicate(self, queue: ResourceQueue, request: RunOperation) -> bool:
-        """Return True if this very request was received before. Its result is sent again if it is known."""
-        if (result := queue.find_result(request)) is not None:
-            self._send(result)
-            return True
-        return queue.is_registered(request) or queue.find_pending(request) is not None
-
-    def _check_limits(self, request: RunOperation, queue: ResourceQueue | None) -> str:
-        if min(request.interval_ms, request.timeout_ms, request.start_delay_ms) < 0:
-            return "its interval, timeout or start delay is negative"
-        if queue is None and len(self._queues) >= MAX_RESOURCES:
-            return f"the limit of {MAX_RESOURCES} resources is reached"
-        if queue is not None and len(queue.waiting) + len(queue.recurring) >= MAX_TASKS:
-            return f"{MAX_TASKS} operations are already queued for the resource"
-        return ""
 
     def _accept(self, queue: ResourceQueue, request: RunOperation) -> None:
         if request.operation not in KEEPS_RECURRING and not request.interval_ms:
@@ -288,3 +275,10 @@ class Session:
     @property
     def _node(self) -> str:
         return self.begun.node
+
+
+def _check_recurring(request: RunOperation, queue: ResourceQueue | None) -> str:
+    """Return the reason to reject a recurring operation beyond the limit, or ""."""
+    if request.interval_ms and queue is not None and len(queue.recurring) >= MAX_RECURRING:
+        return f"the resource already has {MAX_RECURRING} recurring operations"
+    return ""

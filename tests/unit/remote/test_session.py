@@ -5,9 +5,10 @@ import pytest
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
+from ha.lrm.model.admission import MAX_WAITING_TASKS
 from ha.lrm.msg import Cancelled, CancelOperation, ForgetResource, Forgotten, OperationResult
 from ha.remote.core.calls import GUARD_MARGIN_MS, MAX_EARLY_RESULTS
-from ha.remote.core.session import MAX_TASKS
+from ha.remote.core.session import MAX_RECURRING
 from ha.remote.model import frames
 from ha.remote.msg import ConnectionLost, GetRemoteHistories, RemoteHistories
 from tests.unit.remote.scripted_host import WEB, Bench
@@ -220,9 +221,17 @@ def test_an_operation_that_never_ends_times_out(bench, host):
 
 
 def test_too_many_operations_for_a_resource_are_rejected(bench, host):
-    for _ in range(MAX_TASKS + 2):
+    for _ in range(MAX_WAITING_TASKS + 2):
         bench.run("notify")
     assert bench.results() == [("notify", "invalid", 1)]
+
+
+def test_too_many_recurring_operations_are_rejected_but_a_stop_is_not(bench, host):
+    for interval_s in range(1, MAX_RECURRING + 2):
+        bench.run("monitor", interval_ms=interval_s * 1_000)
+    assert bench.results() == [("monitor", "invalid", 1)]
+    bench.run("stop")
+    assert host.actions()[-1] == "stop"
 
 
 def test_a_cleanup_waits_for_the_running_operation_and_runs_once(bench, host):
