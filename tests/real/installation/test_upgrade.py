@@ -62,6 +62,8 @@ def c(installation: Installation, monkeypatch: pytest.MonkeyPatch) -> Iterator[T
     monkeypatch.setenv("PYTHONPATH", str(installation.current))
     with cluster.running(3) as running:
         monkeypatch.delenv("PYTHONPATH")
+        # Without stickiness, the scheduler may move the service to make room for a lost node's fence device.
+        running.run("n1", "crm_attribute", "--type", "rsc_defaults", "--name", "resource-stickiness", "--update", "1")
         running.add_recorder(SERVICE)
         running.settle()
         wait_for(lambda: all(has_everything_in_memory(running, node) for node in running.layout.nodes), "all is loaded")
