@@ -56,4 +56,4 @@ uses lrmd's model.
         > directives | machine | root > escaping | log_events | saved_text | system_calls
 """
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
