@@ -22,7 +22,7 @@ from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.apphbd.io import stop_notice
 from ha.directives import ConfigError
 from ha.rmd.core.handover import Handover
-from ha.rmd.io import handover, image, pidfile
+from ha.rmd.io import corosync_unit, handover, image, pidfile
 from ha.rmd.io.announcement import announce
 from ha.rmd.io.config_check import refused, verify
 from ha.rmd.io.configuration import read_settings
@@ -78,6 +78,9 @@ def _run(arguments: Sequence[str] | None) -> int:
         if options.check:
             verify(root)
             return 0
+        if options.update_unit:
+            corosync_unit.follow_layer(root)
+            return 0
         if options.status:
             return _status(root)
         return _start(root, foreground=options.foreground, takeover=options.takeover)
@@ -107,6 +110,7 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("--status", action="store_true", help="exit with 0 if rmd is running, else with 3")
     p.add_argument("--reload", action="store_true", help="reload the code and the stanzas; resources keep running")
     p.add_argument("--check", action="store_true", help="check the configuration as a start or a reload would")
+    p.add_argument("--update-unit", action="store_true", help=argparse.SUPPRESS)  # for an upgrade's installation
     p.add_argument("--takeover", metavar="REASON", help=argparse.SUPPRESS)
     p.add_argument("--version", action="version", version=f"rmd {ha.__version__}")
     return p
@@ -122,6 +126,7 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
         # Before any file is read: a half-edited configuration must not leave a running node outside its unit.
         pid_file = root.run_dir / "rmd.pid"
         if (running := pidfile.holder(pid_file)) is not None:
+            corosync_unit.follow_layer(root)  # it may have been started outside its unit
             return _adopt(systemd, AlreadyRunning(pid_file, running))
     if takeover is None and former is None and (pacemaker := _competing_pacemaker(root)) is not None:
         print(
@@ -146,6 +151,8 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
         (root.run_dir / STOP_ASKED).unlink(missing_ok=True)
         if pidfile.holder(root.run_dir / "rmd.pid") is None:
             refuse_shared_watchdog(root, watchdog)
+        if systemd.present:
+            corosync_unit.follow_layer(root, start_corosync=True)
         if _is_refused(root, has_watchdog=bool(watchdog)):
             return EXIT_CONFIG
     lock = PidFile(root.run_dir / "rmd.pid", wait_ms=TAKEOVER_WAIT_MS if takeover else 0)
@@ -345,6 +352,7 @@ def _reload(root: Root) -> int:
     if pid is None:
         print("rmd: not running", file=sys.stderr)
         return EXIT_NOT_RUNNING
+    corosync_unit.follow_layer(root)  # an older release has not done so at its start
     verify(root)  # rmd repeats this check, but reports a failure only in its log
     os.kill(pid, signal.SIGHUP)
     return 0

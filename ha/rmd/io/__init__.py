@@ -29,6 +29,7 @@ Configuration and startup:
                   supervisor's configuration and the stanzas
   configuration, accounts, mode
                   rmd.cf, recoverymgrd.conf, and whether the node has a CRM
+  corosync_unit   makes systemd stop the node before corosync
   directories, pidfile, pacemaker, image, loading
 
 For other processes:
