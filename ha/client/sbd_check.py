@@ -12,8 +12,10 @@ from ha.ipc.client import Connection, NotConnected
 from ha.root import Root
 from ha.saved_text import ConfigError
 from ha.sbd.settings import read_sbd_settings, refuse_shared_watchdog
-from ha.stonith.model.configuration import ConfigurationError, parse_configuration
-from ha.stonith.model.sbd import REQUIRED_SETTINGS, remedy, sbd_devices
+from ha.stonith.io.sbd import msgwait_s
+from ha.stonith.model.configuration import Configuration, ConfigurationError, parse_configuration
+from ha.stonith.model.sbd import REQUIRED_SETTINGS, disks_of, remedy, sbd_devices
+from ha.stonith.model.sbd_timeout import short_timeouts
 from ha.stonith.msg import FencingStatus, GetFencingStatus
 
 SbdFinding: TypeAlias = tuple[Literal["error", "warning"], str, str]
@@ -28,8 +30,29 @@ def sbd_findings(root: Root, cib: bytes | None) -> Iterator[SbdFinding]:
         yield from _settings(root)
     except ConfigError as error:
         yield "error", str(error), ""
-    if cib is not None and b"sbd" in cib:
-        yield from _nodes(root, cib)
+    yield from _nodes(root, _configuration(cib))
+
+
+def sbd_timeout_findings(root: Root, cib: bytes | None) -> Iterator[SbdFinding]:
+    """Compare the timeouts of each sbd device with its msgwait. This reads the shared disks, and can take seconds."""
+    configuration = _configuration(cib)
+    for device in sbd_devices(configuration):
+        try:
+            wait_s = msgwait_s(root, disks_of(device))
+        except OSError as error:
+            what = f"the fencing timeout of {device.id} was not compared with its disk's msgwait: {error}"
+            yield "warning", what, "run this check as root, on a node that has sbd and the disk"
+            continue
+        for problem, advice in short_timeouts(configuration, device, wait_s):
+            yield "error" if configuration.options.enabled else "warning", problem, advice
+
+
+def _configuration(cib: bytes | None) -> Configuration:
+    """Return the CIB's fencing configuration, or an empty one if it cannot have an sbd device."""
+    try:
+        return parse_configuration(cib) if cib is not None and b"sbd" in cib else Configuration()
+    except ConfigurationError:
+        return Configuration()  # the check of the CIB reports it
 
 
 def _settings(root: Root) -> Iterator[SbdFinding]:
@@ -46,11 +69,7 @@ def _settings(root: Root) -> Iterator[SbdFinding]:
     refuse_shared_watchdog(root, read_settings(root).watchdog_device)
 
 
-def _nodes(root: Root, cib: bytes) -> Iterator[SbdFinding]:
-    try:
-        configuration = parse_configuration(cib)
-    except ConfigurationError:
-        return  # the check of the CIB reports it
+def _nodes(root: Root, configuration: Configuration) -> Iterator[SbdFinding]:
     devices = sbd_devices(configuration)
     if not devices:
         return

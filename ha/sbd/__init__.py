@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Local facts about the stock sbd daemon, which resets its node when a fence agent writes to a shared disk.
 
+model     the state of the daemon
 settings  sbd's configuration file, and who owns the watchdog
 watchers  which disks a running sbd watches
+header    the timeouts that are stored on a disk
 """

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Finds the disks that a running sbd daemon watches, by the titles of its processes.
+"""Finds a running sbd daemon and the disks that it watches, by the titles of its processes.
 
-sbd's main process, the inquisitor, forks one watcher per disk. A watcher sets its title only after it has opened the
-disk and found its node's slot. The disk itself is never touched here, because shared storage can hang.
+sbd's main process, the inquisitor, feeds the watchdog and forks one watcher per disk. A watcher sets its title only
+after it has opened the disk and found its node's slot, and exits when a read fails. The disk itself is never touched
+here, because shared storage can hang. Source: sbd 1.5.2, sbd-inquisitor.c and sbd-md.c.
 """
 
 from __future__ import annotations
@@ -12,28 +13,57 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
+from msgspec import Struct
+
+from ha.sbd.model import Daemon
+
 PROC = Path("/proc")
 _INQUISITOR = "sbd: inquisitor"
 _WATCHER = re.compile(r"sbd: watcher: (.+?) - slot: \d")
-_INACTIVE_STATES = "TtZX"
+_CLUSTER_WATCHERS = ("sbd: watcher: Pacemaker", "sbd: watcher: Cluster")
+_STOPPED_STATES = "Tt"
+_ENDED_STATES = "ZX"
 
 
-def watched_among(disks: Iterable[str], proc: Path = PROC) -> frozenset[str]:
-    """Return those of `disks` that sbd watches, under the same path or another link to the same device.
+class _Process(Struct, frozen=True):
+    title: str
+    parent: int
+    is_stopped: bool
+
+
+def find_daemon(disks: Iterable[str], proc: Path = PROC) -> Daemon:
+    """Return sbd's state. A disk counts as watched under the same path or another link to the same device.
 
     Reading another process's title can block, so a worker calls this in a thread. Raises OSError.
     """
-    titles = {pid: found for pid in os.listdir(proc) if pid.isdigit() and (found := _sbd_process(proc / pid))}
-    watched = {
-        os.path.realpath(watcher[1])
-        for title, parent in titles.values()
-        if (watcher := _WATCHER.match(title)) and parent in titles and titles[parent][0].startswith(_INQUISITOR)
-    }
-    return frozenset(disk for disk in disks if os.path.realpath(disk) in watched)
+    found = {int(pid): each for pid in os.listdir(proc) if pid.isdigit() and (each := _sbd_process(proc / pid))}
+    # A new watcher has the inquisitor's title until it has opened its disk.
+    inquisitors = {pid for pid, each in found.items() if each.title.startswith(_INQUISITOR)}
+    pid = min((pid for pid in inquisitors if found[pid].parent not in inquisitors), default=0)
+    if not pid:
+        return Daemon(feeding="ceased" if _active_watchers(found.values()) else "unknown")
+    if found[pid].is_stopped:
+        return Daemon(pid, feeding="ceased")
+    children = [each for each in found.values() if each.parent == pid]
+    paths = _active_watchers(children)
+    is_starting = found[pid].parent in found  # `sbd watch` exits when the watchdog is armed
+    follows_cluster = any(each.title.startswith(_CLUSTER_WATCHERS) for each in children)
+    return Daemon(
+        pid=pid,
+        watched=frozenset(disk for disk in disks if os.path.realpath(disk) in paths),
+        watchers=len(paths),
+        feeding="unknown" if is_starting or follows_cluster else "on disks",
+    )
 
 
-def _sbd_process(folder: Path) -> tuple[str, str] | None:
-    """Return the title and the parent's pid of an active sbd process. Any user can set a title, so the owner counts."""
+def _active_watchers(processes: Iterable[_Process]) -> set[str]:
+    """Return the real paths of the disks that these processes watch."""
+    matches = (_WATCHER.match(each.title) for each in processes if not each.is_stopped)
+    return {os.path.realpath(match[1]) for match in matches if match}
+
+
+def _sbd_process(folder: Path) -> _Process | None:
+    """Return the process if it is a living one of sbd. Any user can set a title, so the owner counts."""
     try:
         if (folder / "comm").read_bytes() != b"sbd\n" or folder.stat().st_uid not in (0, os.geteuid()):
             return None
@@ -41,4 +71,4 @@ def _sbd_process(folder: Path) -> tuple[str, str] | None:
         title = os.fsdecode((folder / "cmdline").read_bytes())
     except (FileNotFoundError, ProcessLookupError, PermissionError):
         return None  # it has ended, or /proc hides it
-    return None if state in _INACTIVE_STATES else (title, parent)
+    return None if state in _ENDED_STATES else _Process(title, int(parent), state in _STOPPED_STATES)

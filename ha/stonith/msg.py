@@ -247,7 +247,7 @@ class SbdReport(msgspec.Struct, frozen=True):
     view: ViewId
     serial: int = 0
     watched: tuple[str, ...] = ()
-    """Fence devices whose disks sbd watches on the node."""
+    """Fence devices whose disks sbd watches on the node, or has lost so that it is about to reset the node."""
     unwatched: tuple[str, ...] = ()
     """The other fence devices that use sbd."""
     blocks_starts: bool = False

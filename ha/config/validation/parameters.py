@@ -16,6 +16,7 @@ from ha.config.validation.finding import Finding, Severity
 from ha.config.validation.remote_nodes import Whereabouts, meant_for_remote_nodes
 from ha.config.validation.tree import Pair, Tree, label
 from ha.stonith.model.device import FENCE_LEGACY, FENCE_WATCHDOG, NOT_OPTIONS, PORT
+from ha.stonith.model.sbd import FENCE_SBD
 
 EVERY_AGENT = frozenset({"trace_ra", "trace_file", "trace_dir", "OCF_CHECK_LEVEL"})
 """Parameters that every OCF agent accepts through the shell library, although its metadata does not list them."""
@@ -118,6 +119,8 @@ def _missing_parameters(resource: str, agent: Agent, metadata: Metadata, given: 
     names = {name for name, value in given.items() if value}
     if agent.agent_class == "stonith":
         names |= {*SET_BY_STONITHD, given.get("pcmk_host_argument", "")}
+        if agent.type == FENCE_SBD:
+            names.add("devices")  # stonithd takes them from sbd's configuration
     for parameter in metadata.parameters:
         if parameter.must_be_given and names.isdisjoint((parameter.name, *parameter.old_names)):
             summary = f" ({parameter.summary.rstrip('.')})" if parameter.summary else ""

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from ha.runner.model import Adopted, AdoptedJob
+from ha.sbd.model import Daemon
 from ha.sim.host import Host
 from ha.sim.power import SwitchOutcome
 from ha.sim.process import Process
@@ -32,10 +33,12 @@ from ha.stonith.model.execution import (
     RunFenceAgent,
 )
 from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers
+from ha.stonith.model.sbd_timeout import ReadSbdMsgwait
 
 MEMORY = "fence spool"
 SBD_DISKS = "sbd disks"
 """The key in `Host.memory` for the set of disks that the node's sbd watches."""
+SBD_MSGWAIT_S = 10
 AGENT = "fence_switch"
 PARAMETERS = ("action", "plug", "port", "nodename", "ip", "username", "password")
 ACTIONS = ("on", "off", "reboot", "status", "list", "monitor", "metadata")
@@ -90,7 +93,9 @@ def serve(world: World, process: Process, operation: str, request: object) -> No
         case FindSbdWatchers():
             disks = process.host.memory.get(SBD_DISKS, frozenset())
             assert isinstance(disks, frozenset)
-            process.finish(operation, SbdWatchers(disks))
+            process.finish(operation, SbdWatchers(Daemon(watched=disks)))
+        case ReadSbdMsgwait():
+            process.finish(operation, SBD_MSGWAIT_S)
         case _:
             raise AssertionError(f"no request of stonithd: {request!r}")
 
@@ -139,6 +144,7 @@ def _await(process: Process, operation: str, request: AwaitFenceAgent) -> None:
 REQUESTS: tuple[type, ...] = (
     RunFenceAgent, AwaitFenceAgent, KillFenceAgent, DropFenceJob, KeepFenceRecord, AdoptFenceAgents, ReadFenceMetadata,
     FindSbdWatchers,
+    ReadSbdMsgwait,
 )  # fmt: skip
 
 SERVICES: dict[type, Service] = dict.fromkeys(REQUESTS, serve)

@@ -4,6 +4,8 @@
     due ──► monitor ──► list ──► status of each target ──► report to all nodes
                └── fails ──► report at once; further calls would only wait for the same dead device
 
+For an sbd device, the disks' msgwait is read after the monitor, and compared with the fencing timeout.
+
 The three calls are read-only. They wait in the device's queue like a monitor, and fencing goes first. The first test
 runs a minute after a device was added or changed, and later ones every `fencing-drill-interval`. The nodes take turns,
 because many devices accept few sessions. Commands, options and messages call a test a "drill".
@@ -15,7 +17,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ha.machine import Instant, Outbox, Persist
+from ha.machine import Execute, Instant, Outbox, Persist
 from ha.stonith.core.cluster import EVERY_STONITHD, Cluster
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.registry import Registry
@@ -23,6 +25,8 @@ from ha.stonith.model.device import Device
 from ha.stonith.model.device_test import definition, judge_call, judge_list, judge_status, takes_outlet
 from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.model.records import DRILLS, Drills, RecordError, decode, encode
+from ha.stonith.model.sbd import disks_of, uses_sbd
+from ha.stonith.model.sbd_timeout import ReadSbdMsgwait, short_timeouts
 from ha.stonith.msg import DeviceDrill, DrillCheck, DrillReport
 
 FIRST_TEST_DELAY_MS = 60_000
@@ -198,10 +202,10 @@ class DeviceTests:
                 test.checks.append(DrillCheck("monitor", not reason, "", reason, remedy, result.exec_ms))
                 if reason:
                     self._end(test)
-                    return
-                if "list" in metadata.actions and takes_outlet(device, metadata):
-                    self._call(test, "list", "")
-                    return
+                elif uses_sbd(device):
+                    self._outbox.emit(Execute(f"msgwait {device.id}", ReadSbdMsgwait(disks_of(device))))
+                else:
+                    self._check_targets(test)
             case "list":
                 reason, remedy = judge_call(device, "list", result)
                 test.checks.append(DrillCheck("list", not reason, "", reason, remedy, result.exec_ms))
@@ -210,10 +214,35 @@ class DeviceTests:
                         self._registry.store_list(device.id, result.output)  # the device's targets may have changed
                     nodes = {*self._registry.configuration.targets, *self._cluster.members}
                     test.checks += judge_list(device, metadata, result.output, test.targets, nodes)
+                self._ask_targets(test)
             case _:
                 is_member = target in self._cluster.members
                 test.checks.append(judge_status(device, metadata, target, result, is_member=is_member))
-        if action != "status" and "status" in metadata.actions:
+                self._ask_next(test)
+
+    def on_msgwait(self, name: str, msgwait_s: int | OSError) -> None:
+        """Compare an sbd device's timeouts with its msgwait, and go on with its test."""
+        test = self._running[name]
+        if isinstance(msgwait_s, OSError):
+            self._outbox.log("warning", f"test of fence device {name}: cannot read msgwait: {msgwait_s}")
+        else:
+            # Older releases cannot decode a check with a new action.
+            test.checks += [
+                DrillCheck("monitor", False, "", problem, f"{remedy}, then: ha fencing drill {name}")
+                for problem, remedy in short_timeouts(self._registry.configuration, test.device, msgwait_s)
+            ]
+        self._check_targets(test)
+
+    def _check_targets(self, test: RunningTest) -> None:
+        metadata = self._registry.metadata(test.device.agent)
+        if "list" in metadata.actions and takes_outlet(test.device, metadata):
+            self._call(test, "list", "")
+        else:
+            self._ask_targets(test)
+
+    def _ask_targets(self, test: RunningTest) -> None:
+        """Begin to read the status of each target that the list has not ruled out."""
+        if "status" in self._registry.metadata(test.device.agent).actions:
             missing = {check.target for check in test.checks if not check.ok}
             test.to_ask = [target for target in test.targets if target not in missing]
         self._ask_next(test)

@@ -61,6 +61,7 @@ from ha.stonith.model.records import (
     OUTCOMES,
     REGISTERED,
     SBD,
+    SBD_SEEN,
     VIEW,
     WATCHDOGS,
     RecordError,
@@ -186,6 +187,8 @@ class FenceManager:
                 self._device_calls.restore(records[OUTCOMES])
             if REGISTERED in records:
                 self._devices.restore(records[REGISTERED])
+            if SBD_SEEN in records:
+                self._sbd_monitor.restore(records[SBD_SEEN])
         except RecordError as error:
             self._outbox.log("error", f"cannot read the fencing results from before the restart: {error}")
             return
@@ -422,6 +425,8 @@ class FenceManager:
                 self._executor.on_job_ended(name, outcome)
             case "sbd", (SbdWatchers() | OSError()):
                 self._sbd_monitor.on_result(outcome)
+            case "msgwait", (int() | OSError()):
+                self._device_tests.on_msgwait(name, outcome)
             case "metadata", FenceMetadata():
                 self._registry.on_metadata(name, outcome)
                 self._on_configuration()

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Checks every second whether sbd runs on this node, while a fence device depends on it."""
+"""Checks every second whether sbd runs on this node, while a fence device depends on it.
+
+A device counts as watched while sbd would read its message, and also once sbd has lost the disks or its inquisitor and
+is about to reset the node. The node's last report before such a reset decides whether its resources are recovered.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +11,9 @@ from ha.machine import Execute, Outbox
 from ha.stonith.core.plan import sbd_devices_for
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import Device
-from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers, disks_of, remedy, sbd_devices
+from ha.stonith.model.execution import KeepFenceRecord
+from ha.stonith.model.records import SBD_SEEN, decode, encode
+from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers, SeenWatchers, disks_of, remedy, sbd_devices
 
 INTERVAL_MS = 1_000
 NAME = "sbd"
@@ -23,6 +29,11 @@ class SbdMonitor:
         """The devices of the check in flight."""
         self._problem = ""
         """The problem that was logged last, or ""."""
+        self._seen = SeenWatchers()
+
+    def restore(self, data: bytes) -> None:
+        """Load what the previous stonithd has seen of sbd. Raises RecordError."""
+        self._seen = decode(data, SeenWatchers)
 
     def check(self) -> None:
         """Start a check. Called by the timer, and when the configuration or the view has changed."""
@@ -43,7 +54,10 @@ class SbdMonitor:
             self.check()
             return
         found = result if isinstance(result, SbdWatchers) else SbdWatchers()
-        watched = tuple(device.id for device in devices if found.cover(device))
+        if isinstance(result, SbdWatchers):
+            self._keep(self._seen.updated(result.daemon))
+        lost = [device for device in devices if not found.cover(device) and self._seen.reset_is_due(found, device)]
+        watched = tuple(device.id for device in devices if found.cover(device) or device in lost)
         unwatched = tuple(device.id for device in devices if device.id not in watched)
         needed = [device for device in sbd_devices_for(self._registry, self._node) if device.id in unwatched]
         blocks_starts = bool(needed) and self._registry.configuration.options.enabled
@@ -54,9 +68,16 @@ class SbdMonitor:
                 f"no sbd daemon on this node watches the disk of {needed[0].id}{cause}: that device cannot fence this "
                 f"node, and no resources start here; {remedy(needed[0], self._node)}"
             )
+        elif lost:
+            problem = f"sbd no longer reads the disk of {lost[0].id}: the watchdog will reset this node"
         self._log(problem)
         self._registry.sbd.report_own(watched, unwatched, blocks_starts)
         self._outbox.arm_in(NAME, INTERVAL_MS)
+
+    def _keep(self, seen: SeenWatchers) -> None:
+        if seen != self._seen:
+            self._seen = seen
+            self._outbox.emit(Execute(f"keep {SBD_SEEN}", KeepFenceRecord(name=SBD_SEEN, data=encode(seen))))
 
     def _log(self, problem: str) -> None:
         former, self._problem = self._problem, problem
@@ -65,4 +86,4 @@ class SbdMonitor:
         if problem:
             self._outbox.log("error", problem)
         else:
-            self._outbox.log("notice", "sbd no longer blocks starts on this node")
+            self._outbox.log("notice", "the problem with sbd on this node has ended")

@@ -2,6 +2,7 @@
 """Reads the cluster options that stonithd uses.
 
 stonith-enabled           true  false also turns the fence device tests off
+stonith-action          reboot  with stonith-timeout (60s): what the DC requests, to compare with sbd's msgwait
 fencing-drill-interval    1h    how often each node tests each device that it may use; 0: never
 fencing-disarmed-until    0     the Unix time until which automatic fencing is refused (`ha fencing disarm`)
 fencing-mass-limit        0     fencing is delayed if more nodes than this are lost within a minute; 0: no limit
@@ -19,12 +20,14 @@ from ha.cib.language.options import option_value
 from ha.cib.language.values import is_true, milliseconds
 from ha.stonith.model.device import duration_ms
 
+DEFAULT_TIMEOUT_MS = 60_000
 DEFAULT_DRILL_INTERVAL_MS = 3_600_000
 MIN_DRILL_INTERVAL_MS = 10_000
 DEFAULT_MASS_HOLD_MS = 300_000
 OPTIONS = frozenset(
     ("stonith-enabled", "fencing-enabled", "fencing-drill-interval", "fencing-disarmed-until", "fencing-mass-limit",
-     "fencing-mass-hold", "stonith-watchdog-timeout")
+     "fencing-mass-hold", "stonith-watchdog-timeout", "stonith-action", "fencing-action", "stonith-timeout",
+     "fencing-timeout")
 )  # fmt: skip
 """The names of these options. A change of any other option does not make stonithd read the configuration."""
 AUTO = -1
@@ -39,6 +42,8 @@ class FencingOptions(Struct, frozen=True):
     mass_hold_ms: int = DEFAULT_MASS_HOLD_MS
     watchdog_wait_ms: int = 0
     """stonith-watchdog-timeout, or AUTO for twice the timeout of the node's watchdog."""
+    fences_off: bool = False
+    timeout_ms: int = DEFAULT_TIMEOUT_MS
 
     def disarmed_at(self, unix_s: float) -> bool:
         return unix_s < self.disarmed_until_s
@@ -75,5 +80,7 @@ def read_options(configuration: etree._Element) -> tuple[FencingOptions, list[st
         mass_limit=number("fencing-mass-limit", 1_000),
         mass_hold_ms=duration("fencing-mass-hold", DEFAULT_MASS_HOLD_MS),
         watchdog_wait_ms=AUTO if is_auto else duration("stonith-watchdog-timeout", 0),
+        fences_off=given.get("fencing-action", given.get("stonith-action")) in ("off", "poweroff"),
+        timeout_ms=duration_ms(option_value(given, "fencing-timeout")) or DEFAULT_TIMEOUT_MS,
     )
     return options, complaints

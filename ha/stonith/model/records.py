@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The records that stonithd keeps across restarts.
 
-Job tickets, OUTCOMES and REGISTERED last until the next reboot. The other records are saved on disk.
+Job tickets, OUTCOMES, REGISTERED and SBD_SEEN last until the next reboot. The other records are saved on disk.
 """
 
 from __future__ import annotations
@@ -26,6 +26,8 @@ OUTCOMES = "outcomes"
 """The name of the record that holds this node's recent fencing results, for repeated requests."""
 REGISTERED = "registered"
 """The name of the record that holds the devices that lrmd has started on this node."""
+SBD_SEEN = "sbd-seen"
+"""The name of the record that holds the disks that the running sbd daemon has watched."""
 
 Kind = Literal["fence", "monitor", "list", "drill"]
 T = TypeVar("T")

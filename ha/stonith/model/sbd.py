@@ -5,10 +5,12 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from ha.sbd.model import Daemon
 from ha.stonith.model.configuration import Configuration
 from ha.stonith.model.device import Device
 
-AGENTS = ("fence_sbd", "external/sbd")
+FENCE_SBD = "fence_sbd"
+AGENTS = (FENCE_SBD, "external/sbd")
 REQUIRED_SETTINGS = "SBD_PACEMAKER=no and SBD_SYNC_RESOURCE_STARTUP=no"
 
 
@@ -21,15 +23,47 @@ class FindSbdWatchers(Struct, frozen=True):
 
 
 class SbdWatchers(Struct, frozen=True):
-    watched: frozenset[str] = frozenset()
-    """The requested and configured disks that sbd watches on this node."""
+    daemon: Daemon = Daemon()
+    """Its `watched` are among the requested and the configured disks."""
     configured: tuple[str, ...] = ()
-    """The disks in sbd's own configuration, which external/sbd uses if its device names none."""
+    """The disks in sbd's own configuration, which a device uses if it names none."""
 
     def cover(self, device: Device) -> bool:
-        """Return True if sbd would read the device's message. The agent succeeds once most disks have the message."""
-        disks = disks_of(device) or self.configured
-        return 2 * sum(disk in self.watched for disk in disks) > len(disks)
+        """Return True if sbd would read the device's message."""
+        return _meets_every_majority(self.daemon.watched, disks_of(device) or self.configured)
+
+
+class SeenWatchers(Struct, frozen=True):
+    """The most that the inquisitor `pid` has been seen to watch. It is stored until the next reboot."""
+
+    pid: int = 0
+    disks: frozenset[str] = frozenset()
+    watchers: int = 0
+
+    def updated(self, daemon: Daemon) -> SeenWatchers:
+        """Return this record with a new observation. It ends with the daemon that it describes."""
+        if daemon.feeding == "ceased":
+            return self
+        known = self if daemon.pid == self.pid else SeenWatchers()
+        return SeenWatchers(daemon.pid, known.disks | daemon.watched, max(known.watchers, daemon.watchers))
+
+    def reset_is_due(self, found: SbdWatchers, device: Device) -> bool:
+        """Return True if sbd has watched the device's disks and no longer feeds the watchdog.
+
+        The watchdog then resets the node within msgwait, so the fence holds although nothing reads its message. sbd
+        needs two of three disks, or else one.
+        """
+        disks = disks_of(device) or found.configured
+        if not _meets_every_majority(self.disks, disks):
+            return False
+        needed = 2 if max(self.watchers, len(disks)) > 2 else 1
+        daemon = found.daemon
+        return daemon.feeding == "ceased" or (daemon.feeding == "on disks" and daemon.watchers < needed)
+
+
+def _meets_every_majority(watched: frozenset[str], disks: tuple[str, ...]) -> bool:
+    """Return True if a message is on a watched disk once the agent succeeds, which needs more than half of `disks`."""
+    return bool(disks) and 2 * sum(disk in watched for disk in disks) >= len(disks)
 
 
 def uses_sbd(device: Device) -> bool:
@@ -41,7 +75,7 @@ def sbd_devices(configuration: Configuration) -> list[Device]:
 
 
 def disks_of(device: Device) -> tuple[str, ...]:
-    name, separator = ("devices", ",") if device.agent == "fence_sbd" else ("sbd_device", ";")
+    name, separator = ("devices", ",") if device.agent == FENCE_SBD else ("sbd_device", ";")
     return tuple(filter(None, (disk.strip() for disk in device.parameters.get(name, "").split(separator))))
 
 

@@ -12,8 +12,9 @@ from ha.client.sbd_check import sbd_findings
 from ha.config.convert import older_cib
 from ha.root import Root
 from ha.saved_text import ConfigError
+from ha.sbd.model import Daemon
 from ha.sbd.settings import read_sbd_settings, refuse_shared_watchdog
-from ha.sbd.watchers import watched_among
+from ha.sbd.watchers import find_daemon
 
 GENERATOR = Path(__file__).parents[3] / "init/heartbeat-sbd-generator"
 GOOD = "SBD_DEVICE=/dev/a\nSBD_PACEMAKER=no\nSBD_SYNC_RESOURCE_STARTUP=no\n"
@@ -21,6 +22,16 @@ CIB = b"""<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epo
 <nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes>
 <resources><primitive id="disk" class="stonith" type="fence_sbd"/></resources><constraints/>
 </configuration><status/></cib>"""
+INQUISITOR = (10, "sbd: inquisitor", "S 1")
+WATCHER = (11, "sbd: watcher: /dev/a - slot: 0", "S 10")
+
+
+def fill_proc(proc, processes):
+    """Create an entry for each (pid, title, "STATE PARENT")."""
+    for pid, title, stat in processes:
+        (proc / str(pid)).mkdir()
+        for name, content in {"comm": "sbd\n", "cmdline": f"{title}\0", "stat": f"{pid} (sbd) {stat} 0"}.items():
+            (proc / str(pid) / name).write_text(content)
 
 
 def node_with(folder, settings, apphbd_cf=""):
@@ -98,9 +109,25 @@ def test_the_conversion_names_the_nodes_and_the_settings():
 def test_only_an_active_watcher_of_the_disk_counts(tmp_path, title, state, parent, found):
     disk, link = tmp_path / "disk", tmp_path / "by-id"
     link.symlink_to(disk)
-    for pid, text, stat in ((10, "sbd: inquisitor", "S 1"), (11, title.format(disk=disk), f"{state} {parent}")):
-        (tmp_path / str(pid)).mkdir()
-        for name, content in {"comm": "sbd\n", "cmdline": f"{text}\0", "stat": f"{pid} (sbd) {stat} 0"}.items():
-            (tmp_path / str(pid) / name).write_text(content)
+    fill_proc(tmp_path, [INQUISITOR, (11, title.format(disk=disk), f"{state} {parent}")])
     (tmp_path / "12").mkdir()  # a process that has just ended
-    assert watched_among([str(link)], tmp_path) == ({str(link)} if found else set())
+    assert find_daemon([str(link)], tmp_path).watched == ({str(link)} if found else set())
+
+
+@pytest.mark.parametrize(
+    ("processes", "expected"),
+    [
+        ([], Daemon()),
+        ([INQUISITOR], Daemon(10, feeding="on disks")),
+        ([INQUISITOR, WATCHER], Daemon(10, watchers=1, feeding="on disks")),
+        pytest.param([INQUISITOR, (9, "sbd: inquisitor", "S 10")], Daemon(10, feeding="on disks"), id="new watcher"),
+        pytest.param([(9, "sbd\0watch", "S 1"), (10, "sbd: inquisitor", "S 9")], Daemon(10), id="starting"),
+        ([INQUISITOR, (11, "sbd: watcher: Pacemaker", "S 10")], Daemon(10)),
+        ([INQUISITOR, (11, "sbd: watcher: Cluster", "S 10")], Daemon(10)),
+        ([(10, "sbd: inquisitor", "T 1"), WATCHER], Daemon(10, feeding="ceased")),
+        ([(10, "sbd: inquisitor", "Z 1"), WATCHER], Daemon(feeding="ceased")),
+    ],
+)
+def test_the_processes_show_when_sbd_feeds_the_watchdog(tmp_path, processes, expected):
+    fill_proc(tmp_path, processes)
+    assert find_daemon([], tmp_path) == expected

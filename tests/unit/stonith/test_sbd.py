@@ -6,9 +6,11 @@ from __future__ import annotations
 import pytest
 
 from ha.machine import Received, Remote
+from ha.sbd.model import Daemon
 from ha.stonith.model.device import Device
 from ha.stonith.model.sbd import SbdWatchers, uses_sbd
 from ha.stonith.msg import (
+    DrillDevices,
     Fenced,
     FenceEvent,
     FenceReport,
@@ -23,9 +25,14 @@ from tests.unit.stonith.world import POWER, World, primitive
 DISK = primitive("disk", "fence_sbd", devices="/dev/a", pcmk_host_list="n1 n2 n3")
 
 
+def sbd(disks, feeding="on disks", pid=7):
+    """Return the state of an sbd with a watcher for each letter of `disks`."""
+    return Daemon(pid, frozenset(f"/dev/{disk}" for disk in disks), len(disks), feeding)
+
+
 def run_sbd(world, *nodes):
     for name, node in world.nodes.items():
-        node.sbd_disks = frozenset(["/dev/a"] if name in nodes else [])
+        node.sbd = sbd("a") if name in nodes else Daemon()
     world.advance(1_000)
 
 
@@ -78,6 +85,54 @@ def test_the_report_tracks_whether_the_sbd_daemon_runs():
     assert (sbd_findings(world), blocked(world)) == ({"n2": "missing"}, ["n2"])
 
 
+@pytest.mark.parametrize("restarts", [False, True], ids=["same stonithd", "new stonithd"])
+@pytest.mark.parametrize(
+    ("disks", "before", "after", "counts"),
+    [
+        pytest.param("a", sbd("a"), sbd(""), True, id="the only disk is lost"),
+        pytest.param("abc", sbd("abc"), sbd("c"), True, id="two of three are lost"),
+        pytest.param("abc", sbd("ab"), sbd("b"), True, id="a second of three is lost"),
+        pytest.param("ab", sbd("ab"), sbd(""), True, id="both of two are lost"),
+        pytest.param("a", sbd("abc"), sbd("c"), True, id="the device's disk and another are lost"),
+        pytest.param("a", sbd("a"), sbd("", "ceased"), True, id="the inquisitor is stopped"),
+        pytest.param("a", sbd("a"), Daemon(feeding="ceased"), True, id="the inquisitor is killed"),
+        pytest.param("a", sbd("abc"), sbd("bc"), False, id="sbd survives on disks that the device lacks"),
+        pytest.param("a", sbd("ab"), sbd("b"), False, id="sbd survives on the second disk"),
+        pytest.param("a", sbd("a", "unknown"), sbd("", "unknown"), False, id="sbd may survive on the cluster"),
+        pytest.param("a", sbd("a"), Daemon(), False, id="sbd exits"),
+        pytest.param("a", sbd("a"), sbd("", pid=8), False, id="another sbd has not watched anything"),
+        pytest.param("a", sbd("z"), sbd(""), False, id="sbd never watched the disk"),
+        pytest.param("abc", sbd("a"), sbd("a"), False, id="the device has disks that sbd does not know yet"),
+    ],
+)
+def test_a_fence_counts_without_a_watcher_only_if_sbd_resets_the_node(disks, before, after, counts, restarts):
+    world = World(DISK.replace("/dev/a", ",".join(f"/dev/{disk}" for disk in disks)))
+    for state in (before, after):
+        world.nodes["n3"].sbd = state
+        if restarts:
+            world.restart("n3")
+        world.advance(2_000)
+    assert any("will reset this node" in note.text for note in world.nodes["n3"].notes) == counts
+    world.lose("n3")
+    assert fence_n3(world).ok == counts
+
+
+@pytest.mark.parametrize(
+    ("timeout", "msgwait_s", "passes"), [("60s", 120, False), ("150s", 120, True), ("60s", OSError("no header"), True)]
+)
+def test_the_device_test_compares_the_timeout_with_msgwait(timeout, msgwait_s, passes):
+    world = cluster("n1", "n2", "n3", stonith_timeout=timeout)
+    node = world.nodes["n1"]
+    node.msgwait_s = msgwait_s
+    node.program(DrillDevices(request_id="d"))
+    world.advance(10_000)
+    node.program(GetFencingStatus(request_id="s"))
+    status = node.replies[-1]
+    assert [drill.ok for drill in status.drills if drill.node == "n1"] == [passes]
+    assert any("set stonith-timeout to 144 or more" in finding.remedy for finding in status.findings) != passes
+    assert any("no header" in note.text for note in node.notes) == isinstance(msgwait_s, OSError)
+
+
 def test_the_next_level_is_tried():
     levels = "".join(
         f'<fencing-level id="l{index}" target="n3" index="{index}" devices="{device}"/>'
@@ -103,7 +158,7 @@ def test_a_rejoining_node_gets_the_latest_report_of_an_absent_node():
 def test_a_report_that_arrives_while_the_agent_runs_voids_the_fence():
     world = cluster("n1", "n2", "n3")
     world.advance(999)
-    world.nodes["n3"].sbd_disks = frozenset()
+    world.nodes["n3"].sbd = Daemon()
     assert not fence_n3(world).ok
     assert len(world.called()) == 1
 
@@ -156,14 +211,15 @@ def test_a_cluster_without_an_sbd_device_stores_and_sends_no_reports():
     [
         ("fence_sbd", {"devices": "a, b,c"}, "ab", True),
         ("fence_sbd", {"devices": "a,b,c"}, "a", False),
-        ("fence_sbd", {"devices": "a,b"}, "a", False),
+        ("fence_sbd", {"devices": "a,b"}, "a", True),  # the agent must write to both
+        ("fence_sbd", {}, "z", True),
         ("fence_sbd", {"devices": "a"}, "z", False),
         ("external/sbd", {"sbd_device": "a;b;"}, "ab", True),
         ("external/sbd", {}, "z", True),
         ("fence_legacy", {"plugin": "external/sbd"}, "", False),
     ],
 )
-def test_most_of_the_disks_must_be_watched(agent, parameters, watched, covered):
+def test_every_majority_of_the_disks_must_include_a_watched_one(agent, parameters, watched, covered):
     device = Device("disk", agent, parameters)
     assert uses_sbd(device)
-    assert SbdWatchers(frozenset(watched), configured=("z",)).cover(device) == covered
+    assert SbdWatchers(Daemon(watched=frozenset(watched)), configured=("z",)).cover(device) == covered

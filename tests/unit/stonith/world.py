@@ -27,6 +27,7 @@ from ha.machine import (
     Wall,
 )
 from ha.runner.model import Adopted, AdoptedJob
+from ha.sbd.model import Daemon
 from ha.stonith.core import build
 from ha.stonith.model.execution import (
     AdoptFenceAgents,
@@ -41,6 +42,7 @@ from ha.stonith.model.execution import (
     RunFenceAgent,
 )
 from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers
+from ha.stonith.model.sbd_timeout import ReadSbdMsgwait
 from ha.stonith.msg import DeviceOperation, DeviceOperationDone, Fenced, FenceNode
 from tests.harness import Killed as Killed
 from tests.harness import Simulation, Worker
@@ -88,7 +90,8 @@ class Node(Worker):
         self.told: list[Message] = []
         self.replies: list[Message] = []
         self.lrmd: list[DeviceOperationDone] = []
-        self.sbd_disks: frozenset[str] = frozenset()
+        self.sbd = Daemon()
+        self.msgwait_s: int | OSError = 10
         self.start()
 
     def start(self) -> None:
@@ -187,7 +190,9 @@ class Node(Worker):
                 jobs = tuple(AdoptedJob(job=job, ticket=ticket) for job, (ticket, _) in sorted(self.jobs.items()))
                 self.give(Finished(operation, Adopted(records=dict(self.records), jobs=jobs)))
             case FindSbdWatchers():
-                self.give(Finished(operation, SbdWatchers(self.sbd_disks)))
+                self.give(Finished(operation, SbdWatchers(self.sbd)))
+            case ReadSbdMsgwait():
+                self.give(Finished(operation, self.msgwait_s))
             case ReadFenceMetadata():
                 if self.world.answers_metadata:
                     self.give(Finished(operation, self.world.metadata))

@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The state of the local sbd daemon."""
+
+from __future__ import annotations
+
+from typing import Literal, TypeAlias
+
+from msgspec import Struct
+
+Feeding: TypeAlias = Literal["on disks", "ceased", "unknown"]
+"""When sbd feeds the watchdog.
+
+on disks  only while it can read enough of its disks
+ceased    no more: the inquisitor is stopped, or was killed and has left its watchers behind
+unknown   sbd does not run, has not armed the watchdog yet, or may go on without disks while the cluster is healthy
+"""
+
+
+class Daemon(Struct, frozen=True):
+    """The state of the local sbd daemon. The default stands for none."""
+
+    pid: int = 0
+    """The inquisitor's pid; 0 if there is none."""
+    watched: frozenset[str] = frozenset()
+    """Those of the requested disks that an active watcher reads."""
+    watchers: int = 0
+    """The number of active watchers, also of other disks."""
+    feeding: Feeding = "unknown"
