@@ -34,6 +34,7 @@ The other packages:
     cli         the commands: `ha`, and Pacemaker's and Heartbeat's tools
     client      the Python API that commands and mgmtd call
     config      the YAML form, validation and conversion
+    environment the files that set variables for agents, such as /etc/default/heartbeat
     node_config a node's members and timings, on either cluster layer
     playground  real nodes on one machine
     sim         whole clusters under virtual time
@@ -52,7 +53,7 @@ uses lrmd's model.
 
     toolsd > cli > mgmtd > playground > client > config > sim
         > crm > pe | te | lrm | stonith | attrd | remote > cib > corosync, node_config > ccm > heartbeat | logd
-        > shell > rmd > apphbd > runner > ipc > every worker's msg > whole_file > sbd
+        > shell > rmd > apphbd > runner > ipc > every worker's msg > whole_file > sbd > environment
         > directives | machine | root > escaping | log_events | saved_text | system_calls
 """
 

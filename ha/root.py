@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 import sys
 from pathlib import Path
+from typing import Literal
 
 from ha.saved_text import ConfigError, decoded
 
@@ -17,6 +18,8 @@ MAX_NODE_NAME_LENGTH = 100  # heartbeat's own limit
 MAX_NODEINFO_BYTES = 64 * 1024
 NAME_IN_USE = "node"
 """The file in the run directory that holds the node's name while rmd runs."""
+LAYER_IN_USE = "cluster_layer"
+"""The file in the run directory that names the cluster layer while rmd runs."""
 # A unix socket's path must fit sun_path (108 bytes with the NUL, unix(7)); the longest name below the root is
 # /run/heartbeat/.heartbeat.sock.4194304 with 38.
 MAX_ROOT_LENGTH = 64
@@ -175,6 +178,15 @@ class Root:
             return (self.run_dir / "boot_id").read_text(encoding="ascii").strip()
         except FileNotFoundError:
             return kernel_boot_id()
+
+
+def layer_in_use(root: Root) -> Literal["heartbeat", "corosync"] | None:
+    """Return the cluster layer that the running node started on, or None if that is not recorded."""
+    try:
+        with open(f"{root.prefix}/run/heartbeat/{LAYER_IN_USE}", "rb") as file:
+            return "corosync" if file.readline().strip() == b"corosync" else "heartbeat"
+    except OSError:
+        return None
 
 
 def _read_name(path: str) -> str:

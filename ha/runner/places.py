@@ -24,7 +24,9 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ha.root import Root, shipped
+from ha.environment.files import read_environment
+from ha.environment.settings import value_of
+from ha.root import Root, layer_in_use, shipped
 
 AGENT_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+@-]{0,127}")
 """A valid agent or provider name. Without a slash or a leading dot, it cannot lead out of the search path."""
@@ -109,7 +111,9 @@ def _entries(directory: Path) -> Iterator[Path]:
 
 
 def agent_environment(root: Root, node: str) -> dict[str, str]:
-    """Return the base environment of every agent on this node. Nothing is inherited from the worker.
+    """Return the base environment of every agent on this node: what the environment files and the cluster set.
+
+    Nothing is inherited from the worker. As under Pacemaker there is no HOME, so programs look up their user's.
 
     HA_ROOT makes the commands that an agent calls address this node. HA_PYTHON is Heartbeat's interpreter. Its
     directory holds Heartbeat's commands and is HA_SBIN_DIR, because agents call `$HA_SBIN_DIR/crm_attribute`. On the
@@ -117,23 +121,47 @@ def agent_environment(root: Root, node: str) -> dict[str, str]:
 
     Agents log to syslog and to standard error, so that the result of a failure includes its cause.
     """
-    commands = os.path.dirname(sys.executable)
-    environment = {
-        "PATH": f"{commands}:{SYSTEM_PATH}" if root.prefix else search_path(commands),
+    configured = read_environment(root).variables
+    commands, system = os.path.dirname(sys.executable), _system_path(configured.get("PATH", ""))
+    return {
+        "HA_LOGFACILITY": value_of(configured, "PCMK_logfacility") or "daemon",
+        "HA_debug": "0",
+        **configured,
+        "PATH": f"{commands}:{system}" if root.prefix else search_path(commands, system),
         "LC_ALL": "C",
-        "HOME": "/",
         "HA_PYTHON": sys.executable,
         "HA_CURHOST": node,
         "HA_SBIN_DIR": commands,
         "HA_RSCTMP": str(root.agents_dir),
-        "HA_cluster_type": "heartbeat",
-        "HA_LOGFACILITY": "daemon",
         "HA_LOGFILE": "/dev/stderr",
-        "HA_debug": "0",
+        "OCF_OUTPUT_FORMAT": "text",
+        "PCMK_service": "pacemaker-execd",
+        **_layer_variables(root),
+        **_root_variables(root),
     }
-    if root.prefix:
-        environment["HA_ROOT"] = root.prefix
-    return environment
+
+
+def _system_path(configured: str) -> str:
+    """Return the absolute directories of a configured PATH, followed by the system's. `$PATH` is not expanded."""
+    folders = (*configured.split(":"), *SYSTEM_PATH.split(":"))
+    return ":".join(dict.fromkeys(folder for folder in folders if folder.startswith("/")))
+
+
+def _layer_variables(root: Root) -> dict[str, str]:
+    if layer_in_use(root) != "corosync":
+        return {"HA_cluster_type": "heartbeat"}
+    return dict.fromkeys(("HA_cluster_type", "HA_quorum_type", "PCMK_cluster_type", "PCMK_quorum_type"), "corosync")
+
+
+def _root_variables(root: Root) -> dict[str, str]:
+    """Return what keeps the agents of a node with its own root directory from sharing state with other nodes.
+
+    Source of the names: ocf-directories of resource-agents.
+    """
+    if not root.prefix:
+        return {}
+    transient = dict.fromkeys(("HA_VARRUN", "HA_VARLOCK", "HA_RSCTMP_OLD"), str(root.agents_dir))
+    return {"HA_ROOT": root.prefix, "HA_VARLIB": str(root.state_dir), **transient}
 
 
 def search_path(commands: str, system: str = SYSTEM_PATH) -> str:

@@ -8,20 +8,19 @@ from __future__ import annotations
 
 import getopt
 import os
-import re
+from collections.abc import Mapping
 
 from msgspec import Struct
 
 from ha.directives import TRUE_WORDS
+from ha.environment.files import read_file, sbd_file
 from ha.root import Root
-from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
+from ha.saved_text import ConfigError
 
-FILES = ("/etc/default/sbd", "/etc/sysconfig/sbd")
 PROGRAM = "/usr/sbin/sbd"
 DEFAULT_WATCHDOG = "/dev/watchdog"
 """sbd's default device, which is the kernel's alias for /dev/watchdog0."""
 _OPTIONS = "czC:DPRTWZhvw:d:n:p:1:2:3:4:5:t:I:F:S:s:r:"
-_ASSIGNMENT = re.compile(r"""^[ \t]*(SBD_\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(.*))""", re.MULTILINE)
 
 
 class SbdSettings(Struct, frozen=True):
@@ -39,22 +38,14 @@ def read_sbd_settings(root: Root) -> SbdSettings | None:
     """Return sbd's settings, or None if sbd is not installed or has no disk. Raises ConfigError."""
     if not root.prefix and not os.path.exists(PROGRAM):
         return None  # a removed package leaves its file behind
-    for path in map(root.path, FILES):
-        try:
-            with path.open("rb") as file:
-                data = file.read(MAX_CONFIG_BYTES + 1)
-        except FileNotFoundError:
-            continue
-        except OSError as error:
-            raise ConfigError(f"{path}: {error.strerror}") from error
-        return parse_sbd_settings(decoded_with_raw_bytes(data, str(path)), str(path))
-    return None
+    path = sbd_file(root)
+    if path is None:
+        return None
+    return _settings_of({each.name: each.value.strip() for each in read_file(path).assignments}, str(path))
 
 
-def parse_sbd_settings(text: str, source: str) -> SbdSettings | None:
-    """Parse a systemd environment file. Return None if it names no disk. Raises ConfigError."""
-    assignments = _ASSIGNMENT.findall(text.replace("\\\n", ""))
-    values = {name: "".join(value).strip() for name, *value in assignments}
+def _settings_of(values: Mapping[str, str], source: str) -> SbdSettings | None:
+    """Interpret the variables of sbd's file. Return None if they name no disk. Raises ConfigError."""
     try:
         options, _ = getopt.gnu_getopt(values.get("SBD_OPTS", "").split(), _OPTIONS)
     except getopt.GetoptError as error:

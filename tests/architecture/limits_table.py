@@ -134,6 +134,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
     ),
     "Agents": (
         ("runner.model.MAX_JOB_BYTES", "bytes", "an agent's arguments, environment and input", "the operation fails"),
+        ("environment.files.MAX_FILE_BYTES", "bytes", "an environment file", "skipped"),
         ("runner.model.MAX_OUTPUT_BYTES", "bytes", "its output, and its errors", "truncated"),
         ("lrm.model.classes.MAX_OUTPUT_LENGTH", "characters", "output in a result", "truncated"),
         ("lrm.model.classes.MAX_EXIT_REASON_LENGTH", "characters", "a resource agent's exit reason", "truncated"),

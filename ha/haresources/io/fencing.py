@@ -7,9 +7,10 @@ import os
 import shutil
 import signal
 import subprocess
+from collections.abc import Mapping
 
 from ha.haresources.model.execution import FenceEnd, FencePeer
-from ha.runner.places import NO_INNER_TIMEOUTS, SYSTEM_PATH
+from ha.runner.places import NO_INNER_TIMEOUTS, agent_environment
 from ha.shell import Loop
 
 PROGRAM = "stonith"
@@ -22,16 +23,17 @@ class StonithAdapter:
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
+        self._environment = agent_environment(loop.root, loop.node)
 
     def close(self) -> None:
         """Do nothing: the adapter holds nothing open."""
 
     def execute(self, operation: str, request: object) -> None:
         assert isinstance(request, FencePeer)
-        self._loop.in_thread(operation, fence, request)
+        self._loop.in_thread(operation, fence, request, self._environment)
 
 
-def fence(request: FencePeer) -> FenceEnd:
+def fence(request: FencePeer, environment: Mapping[str, str]) -> FenceEnd:
     """Reset the node with the program `stonith`, wait for it to exit, and return whether it succeeded."""
     program = shutil.which(PROGRAM)
     if program is None:
@@ -42,7 +44,7 @@ def fence(request: FencePeer) -> FenceEnd:
     source = ["-F", file] if device.parameters else ["-p", ""]
     words = [program, "-t", device.plugin, *source, "-T", "reset", request.node]
     try:
-        done = _run(words, given)
+        done = _run(words, given, environment)
     except subprocess.TimeoutExpired:
         return FenceEnd(False, f"{device.plugin} did not finish within {TIMEOUT_S} s")
     except (OSError, ValueError) as error:
@@ -51,14 +53,14 @@ def fence(request: FencePeer) -> FenceEnd:
     return FenceEnd(done.returncode == 0, output or f"exit code {done.returncode}")
 
 
-def _run(words: list[str], given: str) -> subprocess.CompletedProcess[str]:
+def _run(words: list[str], given: str, environment: Mapping[str, str]) -> subprocess.CompletedProcess[str]:
     """Run the program, and kill its whole process group at the timeout.
 
     A fence agent behind a plug-in has no timeout of its own. If it survived, it could reset the node much later.
     """
     with subprocess.Popen(
         words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, errors="replace",
-        env={"PATH": SYSTEM_PATH, **NO_INNER_TIMEOUTS}, process_group=0,
+        env={**environment, **NO_INNER_TIMEOUTS}, process_group=0,
     ) as process:  # fmt: skip
         try:
             stdout, stderr = process.communicate(given, timeout=TIMEOUT_S)

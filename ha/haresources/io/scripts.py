@@ -10,6 +10,7 @@ import itertools
 import uuid
 from collections.abc import Mapping
 
+from ha.environment.files import read_environment
 from ha.haresources.model.execution import CUT_SHORT, MISSING, RunScript, ScriptEnd, SettleScripts
 from ha.root import Root
 from ha.runner.model import End, Job
@@ -51,6 +52,8 @@ class ScriptAdapter:
             "HA_LOGD": "no",
             **agent_environment(self._root, loop.node),
         }
+        for problem in read_environment(self._root).problems:
+            loop.note("warning", problem)
         self._runners = Runners(self._spool, loop)
 
     def close(self) -> None:

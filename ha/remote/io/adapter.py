@@ -4,12 +4,12 @@
 from __future__ import annotations
 
 import ctypes
-import os
 import signal
 import socket
 from functools import partial
 from pathlib import Path
 
+from ha.environment.settings import TLS_PRIORITIES, setting
 from ha.remote.io import gnutls
 from ha.remote.io.key import KeyFileError, key_path, read_key
 from ha.remote.io.opening import Address, Opening
@@ -18,7 +18,6 @@ from ha.remote.model.channel import Close, Data, Done, Exit, Failed, Open, Opene
 from ha.shell import Loop
 from ha.shell.threads import Threads
 
-PRIORITIES_VARIABLE = "PCMK_tls_priorities"
 RESOLVER_THREADS = 16
 MAX_PORT = 65_535
 
@@ -107,7 +106,7 @@ class ChannelAdapter:
             waiting = [each for each in self._lookups.get(host, ()) if each[0].is_pending]
             self._lookups[host] = [*waiting, (opening, library, key)]
         else:
-            _connect(opening, library, key, addresses)
+            _connect(opening, library, key, addresses, self._priorities())
 
     def _on_resolved(self, host: str, outcome: object) -> None:
         for opening, library, key in self._lookups.pop(host):
@@ -115,7 +114,10 @@ class ChannelAdapter:
                 opening.fail(Failed("resolve", f"cannot resolve {host!r}: {outcome.strerror}"))
             else:
                 assert isinstance(outcome, list)
-                _connect(opening, library, key, outcome)
+                _connect(opening, library, key, outcome, self._priorities())
+
+    def _priorities(self) -> str:
+        return setting(self._loop.root, TLS_PRIORITIES) or gnutls.DEFAULT_PRIORITIES
 
 
 def _prepare(library_name: str, key_file: Path) -> tuple[ctypes.CDLL, bytes]:
@@ -132,11 +134,11 @@ def _resolve(host: str, flags: int = 0) -> list[Address]:
     return list(dict.fromkeys((family, address) for family, _, _, _, address in found))
 
 
-def _connect(opening: Opening, library: ctypes.CDLL, key: bytes, addresses: list[Address]) -> None:
+def _connect(opening: Opening, library: ctypes.CDLL, key: bytes, addresses: list[Address], priorities: str) -> None:
     if not opening.is_pending:
         return
     try:
-        session = gnutls.Session(library, key, os.environ.get(PRIORITIES_VARIABLE) or gnutls.DEFAULT_PRIORITIES)
+        session = gnutls.Session(library, key, priorities)
     except gnutls.LibraryError as error:
         opening.fail(Failed("library", str(error)))
     else:

@@ -3,14 +3,13 @@
 
 from __future__ import annotations
 
-import os
 import stat
 from pathlib import Path
 
+from ha.environment.settings import KEY_LOCATION, setting
 from ha.ipc.credentials import CLUSTER_GROUP
 from ha.root import Root
 
-LOCATION_VARIABLE = "PCMK_authkey_location"
 MAX_KEY_BYTES = 65_535
 """TLS gives the length of a pre-shared key two bytes."""
 
@@ -21,7 +20,7 @@ class KeyFileError(OSError):
 
 def key_path(root: Root) -> Path:
     """Return the key file. Unlike Pacemaker, we never fall back to another file, such as corosync's key."""
-    location = os.environ.get(LOCATION_VARIABLE)
+    location = setting(root, KEY_LOCATION)
     return Path(location) if location else root.path("/etc/pacemaker/authkey")
 
 

@@ -13,6 +13,7 @@ import uuid
 from collections.abc import Mapping
 from pathlib import Path
 
+from ha.environment.files import read_environment
 from ha.root import Root
 from ha.runner.model import End, Job
 from ha.runner.places import NO_INNER_TIMEOUTS, AgentPlaces, agent_environment, find
@@ -96,6 +97,10 @@ class FenceAdapter:
     def open(self, loop: Loop) -> None:
         self._loop = loop
         self._environment = agent_environment(self._root, loop.node) | NO_INNER_TIMEOUTS
+        configured = read_environment(self._root)
+        self._configured = configured.variables.keys() - {"PATH"}
+        for problem in configured.problems:  # logged here for all agents of the node
+            loop.note("warning", problem)
         self._runners = Runners(self._spool, loop)
 
     def close(self) -> None:
@@ -166,7 +171,9 @@ class FenceAdapter:
             more_options, variables = key_source(self._root, request.agent, request.target, options)
             return (str(path),), self._environment | variables, stdin_lines(request.action, options | more_options)
         argv = plugin.argv(request.action, options.get(PLUGIN_TARGET, request.target))
-        return argv, plugin_environment(self._environment, options), b""
+        overridden = self._configured & options.keys()  # a plug-in's parameters are variables too
+        environment = {name: value for name, value in self._environment.items() if name not in overridden}
+        return argv, plugin_environment(environment, options), b""
 
     def _read_metadata(self, operation: str, agent: str) -> None:
         path = find(self._places.fence, agent)

@@ -92,7 +92,7 @@ def test_operation_alerts_come_from_the_node_that_ran_the_operation(alerts: Aler
 
 def test_an_alert_agent_inherits_no_environment_from_the_worker(alerts: Alerts) -> None:
     start = alerts.await_one(kind="resource", rsc=SERVICE, task="start")
-    own = ("HA_", "CRM_alert_", "LC_", "PATH", "HOME", "PWD", "SHLVL", "OLDPWD", "_", "loud", "by", "descriptors")
+    own = ("HA_", "CRM_", "OCF_", "PCMK_", "LC_", "PATH", "PWD", "SHLVL", "OLDPWD", "_", "loud", "by", "descriptors")
     assert [name for name in start if not name.startswith(own)] == []
     assert set(start["descriptors"].split()) <= {"0", "1", "2", "3"}, "3 is the listing's own"
 

@@ -13,6 +13,7 @@ from ha.haresources.io.fencing import fence
 from ha.haresources.model.execution import FenceDevice, FencePeer
 
 REQUEST = FencePeer(FenceDevice("*", "external/switch", "alpha beta"), "beta")
+ENVIRONMENT = {"PATH": "/bin:/usr/bin", "https_proxy": "http://proxy", "PCMK_service": "pacemaker-execd"}
 
 
 @pytest.mark.parametrize(
@@ -23,6 +24,7 @@ REQUEST = FencePeer(FenceDevice("*", "external/switch", "alpha beta"), "beta")
         ('echo "${PYTEST_CURRENT_TEST:-nothing of ours}"', True, "nothing of ours"),
         ("echo no power >&2; exit 1", False, "no power"),
         ("echo $PCMK_service", True, "pacemaker-fenced"),
+        ("echo $https_proxy", True, "http://proxy"),
         ("exit 5", False, "exit code 5"),
     ],
 )
@@ -33,13 +35,13 @@ def test_the_exit_code_decides_whether_fencing_is_confirmed(
     program.write_text(f"#!/bin/sh\n{script}\n")
     program.chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:/bin:/usr/bin")
-    end = fence(REQUEST)
+    end = fence(REQUEST, ENVIRONMENT)
     assert (end.confirmed, end.text) == (confirmed, text)
 
 
 def test_without_the_program_nothing_is_confirmed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert not fence(REQUEST).confirmed
+    assert not fence(REQUEST, ENVIRONMENT).confirmed
 
 
 def test_the_timeout_also_ends_the_agent_behind_the_program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -51,6 +53,6 @@ def test_the_timeout_also_ends_the_agent_behind_the_program(tmp_path: Path, monk
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(fencing, "TIMEOUT_S", 0.5)
     with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as device:
-        assert not fence(REQUEST).confirmed
+        assert not fence(REQUEST, ENVIRONMENT).confirmed
         os.set_blocking(device.fileno(), True)
         assert device.read() == b""

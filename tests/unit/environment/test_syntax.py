@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Environment files are read as systemd reads them."""
+
+from __future__ import annotations
+
+import pytest
+
+from ha.environment.syntax import parse
+
+CASES = [
+    ("A=1\nB=2\nA=3", {"A": "3", "B": "2"}),
+    ("  A \t= two words \t\n\n", {"A": "two words"}),
+    ("A=\nB= \nC=''\nD=\"\"", {"A": "", "B": "", "C": "", "D": ""}),
+    ("# A=1\n  ; B=2\nC=3#4;5", {"C": "3#4;5"}),
+    ("# it's a comment\nA=1", {"A": "1"}),
+    ("A=http://u:p%40=@proxy:3128/?a=b", {"A": "http://u:p%40=@proxy:3128/?a=b"}),
+    ("A=' a \\n\n\"b\" # c '", {"A": ' a \\n\n"b" # c '}),
+    ('A="a \\" \\\\ \\$ \\` \\n b\\\nc"', {"A": 'a " \\ $ ` \\n bc'}),
+    ("A=\"a\" 'b' c", {"A": "abc"}),
+    ('A=it\'s "so"\nB=1', {"A": 'it\'s "so"', "B": "1"}),
+    ("A=a\\\n  b\\\\\\x\nB=1", {"A": "a  b\\x", "B": "1"}),
+    ("A=a\\  \nB=\\ b", {"A": "a ", "B": " b"}),
+    ("A=$HOME:${B}", {"A": "$HOME:${B}"}),
+    ("A=größe", {"A": "größe"}),
+    ("A=a\\", {"A": "a"}),
+]
+
+
+@pytest.mark.parametrize(("text", "variables"), CASES)
+def test_a_valid_file(text: str, variables: dict[str, str]) -> None:
+    parsed = parse(text, "file")
+    assert ({each.name: each.value for each in parsed.assignments}, parsed.mistakes) == (variables, ())
+
+
+@pytest.mark.parametrize(
+    ("line", "value", "mistake"),
+    [
+        ("export A=secret", None, "without `export`"),
+        ("secret", None, "expected NAME=VALUE"),
+        ("my-secret=1", None, "a variable's name"),
+        ("=secret", None, "a variable's name"),
+        ("A=secret\udcff", None, "not UTF-8"),
+        ("A=secret\0", None, "not UTF-8"),
+        ("A=secret # why", "secret # why", "comment"),
+        ("A='secret' # why", "secret# why", "comment"),
+        ('A="secret\nB=1', "secret\nB=1\n", "closing quote"),
+    ],
+)
+def test_a_mistake_is_named_by_its_line_and_without_the_value(line: str, value: str | None, mistake: str) -> None:
+    parsed = parse(f"Z='two\nlines'\n\n{line}\n", "file")
+    assert [each.value for each in parsed.assignments] == ["two\nlines", *([value] if value else [])]
+    (text,) = parsed.mistakes
+    assert text.startswith("file:4: ") and mistake in text and "secret" not in text
