@@ -21,11 +21,11 @@ UNIT = "org.freedesktop.systemd1.Unit"
 SERVICE = "org.freedesktop.systemd1.Service"
 PROPERTIES = "org.freedesktop.DBus.Properties"
 NO_SUCH_UNIT = "org.freedesktop.systemd1.NoSuchUnit"
+NO_SUCH_JOB = "org.freedesktop.systemd1.NoSuchJob"
 INVALID_ARGUMENTS = "org.freedesktop.DBus.Error.InvalidArgs"
 UNKNOWN_METHOD = "org.freedesktop.DBus.Error.UnknownMethod"
+UNKNOWN_PROPERTY = "org.freedesktop.DBus.Error.UnknownProperty"
 
-JOB_SIGNAL_TIMEOUT_MS = 2_000
-"""After this time the unit's state is polled: a manager that was restarted does not signal the end of a job."""
 OBJECT_PATH = re.compile(r"/|(/[A-Za-z0-9_]{1,255}){1,20}")
 
 
@@ -63,7 +63,12 @@ class Ask(Struct, frozen=True):
 
 class WriteDropIn(Struct, frozen=True):
     unit: str
-    text: str
+
+
+class EnsureDropIn(Struct, frozen=True):
+    """Order a running unit before the node, unless a drop-in does so already. The daemon-reload follows later."""
+
+    unit: str
 
 
 class RemoveDropIn(Struct, frozen=True):
@@ -80,7 +85,7 @@ class AwaitJob(Struct, frozen=True):
     """Wait for a systemd job. The result of this step is the job's result, or "" if it takes over `timeout_ms`."""
 
     job: str
-    timeout_ms: int = JOB_SIGNAL_TIMEOUT_MS
+    timeout_ms: int
 
 
 class Pause(Struct, frozen=True):
@@ -89,7 +94,7 @@ class Pause(Struct, frozen=True):
     """Becomes part of the exit reason if the operation times out."""
 
 
-Step = Ask | WriteDropIn | RemoveDropIn | AwaitReload | AwaitJob | Pause
+Step = Ask | WriteDropIn | EnsureDropIn | RemoveDropIn | AwaitReload | AwaitJob | Pause
 
 
 def get_property(path: str, interface: str, name: str, kind: type) -> Generator[Step, Any, Any]:

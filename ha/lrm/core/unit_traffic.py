@@ -5,7 +5,7 @@ Problem. systemd serves no other call during a daemon-reload, which takes half a
 each operation makes simultaneous stops time out.
 
 Rule. One reload serves all starts that wait. A stop waits for none: the reload that makes systemd forget its drop-in is
-sent when no unit has been stopping for a while.
+sent when no unit has been stopping for a while. So is the reload for the drop-in of a unit that was found running.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ GATHER_MS = 50
 STOPS_FIRST_MS = 3_000
 """A start's reload waits this long for running stops. It cannot wait for ever: one stop may take many minutes."""
 QUIET_MS = 2_000
-"""The time without a stop after which removed drop-ins are reloaded. It spans the gaps between ordered stops."""
+"""The time without a stop after which changed drop-ins are reloaded. It spans the gaps between ordered stops."""
 CALL_WINDOW = 100
 """dbus-daemon's system bus rejects a connection's calls beyond 128 pending replies. The rest is for our own calls."""
 
@@ -36,13 +36,13 @@ class Reloads(Generic[Operation]):
         """The operations that the reload in flight serves."""
         self._last_stop_ms = 0
         self._last_served_ms = 0
-        self.has_removed_drop_ins = False
+        self.has_changed_drop_ins = False
 
     def on_stop_begun(self, operation: Operation) -> None:
         self._stops.add(operation)
 
-    def on_drop_in_removed(self, now: int) -> None:
-        self.has_removed_drop_ins = True
+    def on_drop_in_changed(self, now: int) -> None:
+        self.has_changed_drop_ins = True
         self._last_stop_ms = now
 
     def request(self, operation: Operation, now: int) -> None:
@@ -66,7 +66,7 @@ class Reloads(Generic[Operation]):
         if self._waiting:
             oldest = next(iter(self._waiting.values()))
             return max(oldest, self._last_served_ms) + (STOPS_FIRST_MS if self._stops else GATHER_MS)
-        if self.has_removed_drop_ins and not self._stops:
+        if self.has_changed_drop_ins and not self._stops:
             return self._last_stop_ms + QUIET_MS
         return None
 
@@ -75,7 +75,7 @@ class Reloads(Generic[Operation]):
         assert not self._served, "a reload is in flight"
         served = list(self._waiting)
         self._served, self._waiting = set(served), {}
-        self.has_removed_drop_ins = False
+        self.has_changed_drop_ins = False
         return served
 
 

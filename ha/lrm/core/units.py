@@ -3,7 +3,8 @@
 
     start    write the drop-in, shared reload, StartUnit ──► JobRemoved ──► the unit must be active
     stop     StopUnit ──► JobRemoved ──► the unit's processes must be gone ──► remove the drop-in
-    monitor  ActiveState, polled while it is in transition ──► an inactive unit must have no processes
+    monitor  ActiveState, polled while it is in transition ──► an inactive unit must have no processes, and an
+             active one gets a drop-in if it has none
 
 The result of a job proves little: "done" is also the result of a start that was skipped, and of a stop that gave up.
 """
@@ -15,6 +16,7 @@ from typing import Any
 
 from msgspec import Struct
 
+from ha.lrm.core.unit_jobs import run_job
 from ha.lrm.core.unit_processes import await_exec, describe, remaining_processes
 from ha.lrm.core.unit_steps import (
     INVALID_ARGUMENTS,
@@ -22,8 +24,8 @@ from ha.lrm.core.unit_steps import (
     SERVICE,
     UNIT,
     Ask,
-    AwaitJob,
     AwaitReload,
+    EnsureDropIn,
     InvalidReply,
     Pause,
     Refused,
@@ -34,7 +36,7 @@ from ha.lrm.core.unit_steps import (
     object_path,
 )
 from ha.lrm.model import codes
-from ha.lrm.model.units import LISTED_SUFFIXES, PASSING_STATES, RUNNING_STATES, STOPPED_STATES, drop_in, resource_name
+from ha.lrm.model.units import LISTED_SUFFIXES, PASSING_STATES, RUNNING_STATES, STOPPED_STATES, resource_name
 
 STATE_POLL_MS = 100
 PROCESS_POLL_MS = 250
@@ -70,7 +72,7 @@ def _start(unit: str) -> Dialogue:
     path = yield from _load(unit)
     if not path:
         return _not_installed(unit)
-    yield WriteDropIn(unit, drop_in(unit))
+    yield WriteDropIn(unit)
     yield AwaitReload()  # even if the file is unchanged: the start that wrote it may have ended before its reload
     return (yield from _activate("StartUnit", "start", unit, path))
 
@@ -83,7 +85,7 @@ def _restart(unit: str) -> Dialogue:
 
 
 def _activate(method: str, verb: str, unit: str, path: str) -> Dialogue:
-    result = yield from _job(method, unit, path, wanted=RUNNING_STATES)
+    result = yield from run_job(method, unit, path, wanted=RUNNING_STATES)
     if result != "done":
         return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to {verb} {unit} ended with the result {result}")
     yield from await_exec(unit, path)
@@ -101,7 +103,7 @@ def _stop(unit: str) -> Dialogue:
     path = yield from _load(unit)
     if path:
         try:
-            result = yield from _job("StopUnit", unit, path, wanted=STOPPED_STATES)
+            result = yield from run_job("StopUnit", unit, path, wanted=STOPPED_STATES)
         except Refused as refusal:
             if refusal.name != NO_SUCH_UNIT:  # the reply for an inactive unit whose file is missing or invalid
                 raise
@@ -129,6 +131,7 @@ def _monitor(unit: str) -> Dialogue:
     if remaining:  # they may belong to a start by someone else since the state was read
         state = yield from _settled_state(unit, path)
     if state in RUNNING_STATES:
+        yield EnsureDropIn(unit)
         return UnitOutcome(codes.SUCCESS)
     if state not in STOPPED_STATES:
         return UnitOutcome(codes.ERR_GENERIC, f"{unit} is in the unknown state {state[:40]!r}")
@@ -214,12 +217,3 @@ def _settled_state(unit: str, path: str) -> Generator[Step, Any, str]:
     while (state := (yield from get_property(path, UNIT, "ActiveState", str))) in PASSING_STATES:
         yield Pause(STATE_POLL_MS, f"{unit} to leave the state {state}")
     return str(state)
-
-
-def _job(method: str, unit: str, path: str, *, wanted: frozenset[str]) -> Generator[Step, Any, str]:
-    """Run a job and return its result. If the signal JobRemoved is lost, a `wanted` state counts as "done"."""
-    job = object_path((yield Ask(method, "ss", (unit, "replace"))))
-    while not (result := (yield AwaitJob(job))):
-        if (yield from get_property(path, UNIT, "ActiveState", str)) in wanted:
-            return "done"  # other states prove nothing: "failed" may be from the last run, while the job still waits
-    return str(result)

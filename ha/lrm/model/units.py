@@ -24,6 +24,11 @@ DROP_IN_NAME = "zz-heartbeat.conf"
 """systemd applies drop-ins in the order of their names, and this one must follow override.conf of `systemctl edit`."""
 OLD_DROP_IN_NAME = "50-heartbeat.conf"
 """Release 0.1.0 wrote this one. It is still there for units that kept running through the upgrade."""
+PACEMAKER_DROP_IN_NAME = "50-pacemaker.conf"
+"""Pacemaker's drop-in. Our ordering before pacemaker.service has this name too: after a move back, Pacemaker removes
+only this file before it stops the unit, and that ordering in any other file would deadlock its shutdown."""
+NODE_UNITS = ("heartbeat.service", "pacemaker.service")
+"""The units that run a cluster node: the second after `ha commands switch`."""
 
 
 def unit_name(agent_type: str) -> str:
@@ -38,15 +43,23 @@ def resource_name(unit: str) -> str:
     return unit.removesuffix(".service")
 
 
-def drop_in(unit: str) -> str:
-    """Return a drop-in that keeps systemd from restarting the unit, or stopping it at shutdown before the
-    cluster does.
+def ordering_drop_ins(unit: str) -> dict[str, str]:
+    """Return the drop-ins, by file name, that keep systemd from stopping the unit at shutdown before the cluster does.
+
+    A unit that the cluster only found running gets no more than these, because it may be unmanaged.
     """
-    text = (
-        f"# Written by Heartbeat while it manages {unit}; removed when it stops the unit.\n"
-        f"[Unit]\nDescription=Cluster Controlled {unit}\nBefore=heartbeat.service pacemaker.service\n"
-    )
-    return text + ("\n[Service]\nRestart=no\nRestartForceExitStatus=\n" if unit.endswith(".service") else "")
+    header = f"# Written by Heartbeat while it manages {unit}; removed when it stops the unit.\n[Unit]\n"
+    names = (DROP_IN_NAME, PACEMAKER_DROP_IN_NAME)
+    return {name: f"{header}Before={node_unit}\n" for name, node_unit in zip(names, NODE_UNITS, strict=True)}
+
+
+def drop_ins(unit: str) -> dict[str, str]:
+    """Return the drop-ins of a unit that the cluster starts. They also keep systemd from restarting it."""
+    texts = ordering_drop_ins(unit)
+    texts[DROP_IN_NAME] += f"Description=Cluster Controlled {unit}\n"
+    if unit.endswith(".service"):
+        texts[DROP_IN_NAME] += "\n[Service]\nRestart=no\nRestartForceExitStatus=\n"
+    return texts
 
 
 def unit_metadata(agent_type: str) -> str:

@@ -170,6 +170,122 @@ def test_the_drop_in_of_release_0_1_0_is_removed_and_reloaded_before_lrmd_exits(
     assert systemd.get("web.service", "Restart") == "always"
 
 
+def add_logging(systemd, name, unit="", stop_s=0):
+    """Add a service that appends its name to a file when it has stopped. Return a function that reads the names."""
+    log = systemd.units.parent / "stopped"
+    log.touch()
+    systemd.add(name, f"{SLEEP}\nExecStop=/bin/sh -c 'sleep {stop_s}; echo {name} >>{log}'", unit)
+    return lambda: log.read_text().split()
+
+
+def start_by_hand(systemd, *units):
+    for unit in units:
+        systemd.call("StartUnit", "ss", unit, "replace")
+        wait_for(lambda unit=unit: systemd.get(unit, "ActiveState", "Unit") == "active", f"{unit} runs")
+
+
+def run_node_unit(systemd, name="heartbeat", unit=""):
+    """Start a unit that stands for the cluster node. Like the node while it has resources, it does not stop."""
+    systemd.add(name, f"{SLEEP}\nExecStop=/bin/sleep 1000\nTimeoutStopSec=infinity", unit)
+    start_by_hand(systemd, f"{name}.service")
+
+
+def shut_down(systemd, *units):
+    """Queue irreversible stop jobs for the units in one transaction, as a reboot does."""
+    (systemd.units / "down.target").write_text(f"[Unit]\nConflicts={' '.join(units)}\nAfter={' '.join(units)}\n")
+    systemd.call("StartUnit", "ss", "down.target", "replace-irreversibly")
+
+
+def run_soon(node, operation, name):
+    return node.run(operation, name, "systemd", id=name, timeout_ms=10_000).rc
+
+
+@pytest.mark.parametrize("method", ["StopUnit", "RestartUnit"])
+@pytest.mark.parametrize("node_unit", ["heartbeat", "pacemaker"])
+def test_units_start_and_stop_while_systemd_stops_the_node(node, systemd, node_unit, method):
+    run_node_unit(systemd, node_unit)
+    stopped = add_logging(systemd, "web")
+    assert run_soon(node, "start", "web") == 0
+    systemd.call(method, "ss", f"{node_unit}.service", "replace")
+    assert [run_soon(node, operation, "web") for operation in ("stop", "start", "restart", "stop")] == [0] * 4
+    assert stopped() == ["web"] * 3
+
+
+def test_at_a_reboot_each_unit_waits_for_its_stop_by_the_cluster(node, systemd, drop_ins):
+    """systemd's own order is the opposite. The units were started by the cluster, by hand, and by Pacemaker."""
+    run_node_unit(systemd)
+    stopped = add_logging(systemd, "ours")
+    add_logging(systemd, "found", "After=ours.service")
+    add_logging(systemd, "moved", "After=found.service")
+    (drop_ins / "moved.service.d").mkdir()
+    (drop_ins / "moved.service.d/50-pacemaker.conf").write_text("[Unit]\nBefore=pacemaker.service\n")
+    assert run_soon(node, "start", "ours") == 0
+    start_by_hand(systemd, "found.service", "moved.service")
+    assert [run_soon(node, "monitor", name) for name in ("found", "moved")] == [0, 0]
+    wait_for(lambda: "heartbeat.service" in systemd.get("moved.service", "Before", "Unit"), "systemd has reloaded")
+    names = ["ours", "found", "moved"]
+    shut_down(systemd, "heartbeat.service", *(f"{name}.service" for name in names))
+    for count, name in enumerate(names, start=1):
+        assert run_soon(node, "stop", name) == 0
+        systemd.call("Reload")
+        assert stopped() == names[:count]
+    assert not list(drop_ins.iterdir())
+
+
+def test_a_unit_that_was_found_running_keeps_its_restart_setting(node, systemd):
+    systemd.add("web", f"{SLEEP}\nRestart=always")
+    start_by_hand(systemd, "web.service")
+    assert run_soon(node, "monitor", "web") == 0
+    wait_for(lambda: "heartbeat.service" in systemd.get("web.service", "Before", "Unit"), "systemd has reloaded")
+    assert systemd.get("web.service", "Restart") == "always"
+
+
+def test_pacemaker_can_undo_the_ordering_before_its_unit_after_a_move_back(node, systemd, drop_ins):
+    systemd.add("web", SLEEP)
+    assert run_soon(node, "start", "web") == 0
+    (drop_ins / "web.service.d/50-pacemaker.conf").unlink()
+    systemd.call("Reload")
+    assert "pacemaker.service" not in systemd.get("web.service", "Before", "Unit")
+
+
+@pytest.mark.parametrize("moment", ["never", "before", "during", "reboot"])
+@pytest.mark.parametrize("dependency", ["Requires", "BindsTo", "PartOf"])
+def test_dependants_stop_first_whenever_the_node_stops(node, systemd, dependency, moment):
+    """`app` is a resource too, so systemd holds its stop back as well."""
+    run_node_unit(systemd)
+    stopped = add_logging(systemd, "db")
+    add_logging(systemd, "app", f"{dependency}=db.service\nAfter=db.service", stop_s=0.3)
+    add_logging(systemd, "proxy", f"{dependency}=app.service\nAfter=app.service", stop_s=0.6)
+    assert [result.rc for result in run_all(node, "start", ["db", "app"])] == [0, 0]
+    start_by_hand(systemd, "proxy.service")
+    if moment == "before":
+        systemd.call("StopUnit", "ss", "heartbeat.service", "replace")
+    elif moment == "reboot":
+        shut_down(systemd, "heartbeat.service", "db.service")
+    node.crmd.send(node.order("stop", "db", "systemd", id="db", timeout_ms=10_000))
+    if moment == "during":
+        wait_for(lambda: systemd.get("proxy.service", "ActiveState", "Unit") != "active", "the stop has begun")
+        systemd.call("StopUnit", "ss", "heartbeat.service", "replace")
+    assert node.crmd.receive(OperationResult, timeout_s=60).rc == 0
+    assert stopped() == ["proxy", "app", "db"]
+
+
+@pytest.mark.parametrize(
+    ("unit", "section"),
+    [("web.socket", "[Socket]\nListenStream=%t/web"), ("web.timer", "[Timer]\nOnActiveSec=1h"), ("web.target", "")],
+)
+def test_at_a_reboot_a_unit_does_not_wait_for_the_node_through_a_target(node, systemd, unit, section):
+    """A real socket is ordered before sockets.target, and a mount before local-fs.target."""
+    systemd.add("web", SLEEP)
+    (systemd.units / unit).write_text(f"[Unit]\nDefaultDependencies=no\nBefore=early.target\n{section}\n")
+    (systemd.units / "early.target").write_text(f"[Unit]\nDefaultDependencies=no\nRequires={unit}\n")
+    assert run_soon(node, "start", unit) == 0
+    run_node_unit(systemd, unit="Wants=early.target\nAfter=early.target")
+    shut_down(systemd, "heartbeat.service", "early.target", unit)
+    assert run_soon(node, "stop", unit) == 0
+    assert systemd.get("early.target", "ActiveState", "Unit") == "active"
+
+
 @pytest.mark.parametrize("scope", ["libpod-0123.scope", "libpod-conmon-0123.scope"])
 def test_podmans_containers_outlive_the_node_at_shutdown(systemd, scope):
     shutil.copytree(Path(__file__).parents[3] / "init/libpod-.scope.d", systemd.units / "libpod-.scope.d")

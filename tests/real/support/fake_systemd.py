@@ -160,6 +160,9 @@ class Manager:
         rows = [(name, "", "loaded", u.state, "", "", unit_path(name), 0, "", "/") for name, u in self.units.items()]
         self.connection.send(new_method_return(message, "a(ssssssouso)", (rows,)))
 
+    def _on_listunitsbypatterns(self, message: Message) -> None:
+        self.connection.send(new_method_return(message, "a(ssssssouso)", ([],)))
+
     def _on_listunitfiles(self, message: Message) -> None:
         rows = [("/lib/systemd/system/idle.service", "enabled"), ("/lib/systemd/system/multi-user.target", "static")]
         self.connection.send(new_method_return(message, "a(ss)", (rows,)))

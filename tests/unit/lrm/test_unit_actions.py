@@ -35,8 +35,10 @@ def run(operation, processes=(), unit="web.service", **properties):
                 reply = (("v", (DEFAULTS | properties)[name]),)
             case Ask("GetUnitProcesses"):
                 reply = processes if isinstance(processes, Refused) else (list(processes),)
+            case Ask("ListUnitsByPatterns"):
+                reply = ([],)
             case Ask():
-                reply = ("/object",)
+                reply = ("/object/1",)
             case _:
                 reply = "done" if isinstance(step, AwaitJob) else None
     return None, steps
@@ -122,7 +124,7 @@ def test_one_reload_serves_the_starts_that_waited_before_it():
 def test_removed_drop_ins_are_reloaded_after_the_last_stop():
     reloads = Reloads()
     reloads.on_stop_begun("slow")
-    reloads.on_drop_in_removed(100)
+    reloads.on_drop_in_changed(100)
     assert reloads.due_at() is None
     reloads.release("slow", 60_000)
     assert reloads.due_at() == 60_000 + QUIET_MS

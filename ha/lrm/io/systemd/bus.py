@@ -31,6 +31,7 @@ from ha.lrm.core.unit_steps import (
     AwaitJob,
     AwaitReload,
     BusFailure,
+    EnsureDropIn,
     InvalidReply,
     Pause,
     Refused,
@@ -40,7 +41,7 @@ from ha.lrm.core.unit_steps import (
 )
 from ha.lrm.core.unit_traffic import Reloads, may_call
 from ha.lrm.core.units import reload
-from ha.lrm.io.systemd.files import remove_drop_in, write_drop_in
+from ha.lrm.io.systemd.files import ensure_drop_in, remove_drop_in, write_drop_in
 
 DESTINATION = "org.freedesktop.systemd1"
 BUS = DBusAddress("/org/freedesktop/DBus", bus_name="org.freedesktop.DBus", interface="org.freedesktop.DBus")
@@ -122,6 +123,7 @@ class SystemBus:
         self._reload_timer: int | None = None
         self._removed: OrderedDict[str, str] = OrderedDict()
         """The results of systemd jobs that ended before a dialogue waited for them, by job path."""
+        self._without_drop_in: set[str] = set()
 
     def run(
         self, dialogue: Generator[Step, Any, Answer], timeout_ms: int, on_end: OnEnd, *, is_stop: bool = False
@@ -143,12 +145,12 @@ class SystemBus:
         return abort
 
     def close(self) -> None:
-        """Close the connection, after the reload that removed drop-ins still need. systemd finishes its jobs."""
+        """Close the connection, after the reload that changed drop-ins still need. systemd finishes its jobs."""
         for running in self._dialogues:
             running.ended = True
         self._dialogues.clear()
         self._waiting.clear()
-        if self._reloads.has_removed_drop_ins:
+        if self._reloads.has_changed_drop_ins:
             self._reload_before_closing()
         self._reloads = Reloads()
         if self._link is not None:
@@ -178,16 +180,19 @@ class SystemBus:
             case Ask():
                 running.doing = f"calling systemd's {step.method}"
                 self._ask(running, step)
-            case WriteDropIn(unit, text):
+            case WriteDropIn(unit):
                 try:
-                    write_drop_in(self._drop_ins, unit, text)
+                    write_drop_in(self._drop_ins, unit)
                 except OSError as error:
                     return self._end(running, BusFailure(f"cannot write the drop-in of {unit}: {error}"))
+                self._advance(running, None)
+            case EnsureDropIn(unit):
+                self._ensure_drop_in(unit)
                 self._advance(running, None)
             case RemoveDropIn(unit):
                 try:
                     if remove_drop_in(self._drop_ins, unit):
-                        self._reloads.on_drop_in_removed(self._watcher.now())
+                        self._reloads.on_drop_in_changed(self._watcher.now())
                 except OSError as error:
                     self._note("warning", f"{unit} is stopped, but its drop-in cannot be removed: {error}")
                 self._advance(running, None)
@@ -205,6 +210,16 @@ class SystemBus:
                 running.doing = f"waiting for {waiting_for}"
                 self._later(running, duration_ms, None)
         return None
+
+    def _ensure_drop_in(self, unit: str) -> None:
+        """Write the drop-in of a unit that was found running. A failure is logged once, and fails no monitor."""
+        try:
+            if ensure_drop_in(self._drop_ins, unit):
+                self._reloads.on_drop_in_changed(self._watcher.now())
+        except OSError as error:
+            if unit not in self._without_drop_in:
+                self._note("warning", f"cannot write the drop-in of {unit}, so a reboot may stop it early: {error}")
+            self._without_drop_in.add(unit)
 
     def _later(self, running: RunningDialogue, delay_ms: int, answer: object) -> None:
         """Continue the dialogue with `answer` after the delay, unless something else has continued or ended
@@ -246,7 +261,7 @@ class SystemBus:
 
         def reloaded(failure: BusFailure | None) -> None:
             if failure is not None and not served:
-                self._note("warning", f"systemd may still apply the drop-ins of stopped units: {failure.reason}")
+                self._note("warning", f"systemd may still apply outdated drop-ins: {failure.reason}")
             for running in served:
                 self._reloads.release(running, self._watcher.now())
                 if failure is not None:

@@ -7,7 +7,7 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
-from ha.lrm.model.units import DROP_IN_NAME, OLD_DROP_IN_NAME
+from ha.lrm.model.units import DROP_IN_NAME, OLD_DROP_IN_NAME, PACEMAKER_DROP_IN_NAME, drop_ins, ordering_drop_ins
 from ha.root import Root
 
 ADDRESS_VARIABLE = "DBUS_SYSTEM_BUS_ADDRESS"
@@ -35,23 +35,38 @@ def bus_address(root: Root, environment: Mapping[str, str] = os.environ) -> str 
     raise ValueError(f"invalid {ADDRESS_VARIABLE}={address!r}: expected unix:path=... or unix:abstract=...")
 
 
-def write_drop_in(directory: Path, unit: str, text: str) -> None:
-    """Write the unit's drop-in, in place of one that release 0.1.0 left. Raises OSError."""
+def write_drop_in(directory: Path, unit: str) -> None:
+    """Write the drop-ins of a unit that is about to start, in place of one that release 0.1.0 left. Raises OSError."""
     folder = directory / f"{unit}.d"
-    folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-    scratch = folder / f".{DROP_IN_NAME}-{os.getpid()}"
-    scratch.write_text(text, encoding="utf-8")
-    scratch.chmod(0o644)
-    scratch.rename(folder / DROP_IN_NAME)
+    for name, text in drop_ins(unit).items():
+        _write(folder / name, text)
     (folder / OLD_DROP_IN_NAME).unlink(missing_ok=True)
 
 
-def remove_drop_in(directory: Path, unit: str) -> bool:
-    """Remove the unit's drop-in of this or an earlier release, and return True if there was one. Raises OSError."""
+def ensure_drop_in(directory: Path, unit: str) -> bool:
+    """Write the ordering drop-ins that a running unit lacks, and return True if it lacked any. Raises OSError."""
     folder = directory / f"{unit}.d"
-    present = [path for path in (folder / DROP_IN_NAME, folder / OLD_DROP_IN_NAME) if path.exists()]
+    missing = {name: text for name, text in ordering_drop_ins(unit).items() if not (folder / name).exists()}
+    for name, text in missing.items():
+        _write(folder / name, text)
+    return bool(missing)
+
+
+def remove_drop_in(directory: Path, unit: str) -> bool:
+    """Remove the unit's drop-ins, also old ones and Pacemaker's. Return True if it had any. Raises OSError."""
+    folder = directory / f"{unit}.d"
+    names = (DROP_IN_NAME, OLD_DROP_IN_NAME, PACEMAKER_DROP_IN_NAME)
+    present = [folder / name for name in names if (folder / name).exists()]
     for path in present:
         path.unlink()
     if present and not any(folder.iterdir()):
         folder.rmdir()
     return bool(present)
+
+
+def _write(path: Path, text: str) -> None:
+    path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
+    scratch = path.with_name(f".{path.name}-{os.getpid()}")
+    scratch.write_text(text, encoding="utf-8")
+    scratch.chmod(0o644)
+    scratch.rename(path)
