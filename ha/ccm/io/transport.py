@@ -79,6 +79,8 @@ def _load_context(tls: Tls, modification_times: tuple[int, ...]) -> ssl.SSLConte
         context = ssl.create_default_context(cafile=tls.ca or None)
     except OSError as error:
         raise OSError(f"cannot load the CA file {tls.ca}: {error.strerror}") from error
+    # From Python 3.13 this flag is on. It rejects the CA of a plain `openssl req -x509`, which etcd accepts.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if tls.cert:
         read_protected(tls.cert_key or tls.cert)
         try:
