@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from msgspec import Struct
@@ -23,7 +23,8 @@ from msgspec import Struct
 from ha.root import Root
 from ha.stonith.model.device import EXTERNAL, PLUGIN_TARGET
 
-PLUGINS = "/usr/lib/stonith/plugins/external"
+PLUGIN_FOLDERS = ("/usr/lib/stonith/plugins/external", "/usr/lib64/stonith/plugins/external")
+"""cluster-glue and sbd install below the system's library directory, which is /usr/lib64 on SUSE and Fedora."""
 STONITH = "/usr/sbin/stonith"
 HELPERS = "/usr/share/cluster-glue"
 """Holds ha_log.sh, which most external plug-ins call by its bare name."""
@@ -76,8 +77,8 @@ def find_plugin(root: Root, name: str) -> Plugin | None:
     bare = name.removeprefix(EXTERNAL)
     if not NAME.fullmatch(bare) or bare.startswith("fence_"):
         return None
-    standard = f"{PLUGINS}/{bare}" if bare != name else STONITH
-    for path in dict.fromkeys((root.path(standard), Path(standard))):
+    standard = [f"{folder}/{bare}" for folder in PLUGIN_FOLDERS] if bare != name else [STONITH]
+    for path in _places(root, standard):
         if path.is_file():
             return Plugin(name, path)
     return None
@@ -86,10 +87,15 @@ def find_plugin(root: Root, name: str) -> Plugin | None:
 def list_external(root: Root) -> list[str]:
     """Return the sorted names of the installed external plug-ins."""
     found = set()
-    for folder in dict.fromkeys((root.path(PLUGINS), Path(PLUGINS))):
+    for folder in _places(root, PLUGIN_FOLDERS):
         if folder.is_dir():
             found |= {path.name for path in folder.iterdir() if os.access(path, os.X_OK) and path.is_file()}
     return sorted(EXTERNAL + name for name in found if NAME.fullmatch(name))
+
+
+def _places(root: Root, paths: Sequence[str]) -> list[Path]:
+    """Return the paths below the node's root, and then those of the machine."""
+    return list(dict.fromkeys((*map(root.path, paths), *map(Path, paths))))
 
 
 def plugin_environment(environment: Mapping[str, str], options: Mapping[str, str]) -> dict[str, str]:

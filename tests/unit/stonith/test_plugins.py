@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from ha.root import Root
-from ha.stonith.io.plugins import Plugin, PluginError, find_plugin, plugin_environment
+from ha.stonith.io.plugins import Plugin, PluginError, find_plugin, list_external, plugin_environment
 
 SCRIPT = Plugin("external/ipmi", Path("/x/ipmi"))
 COMPILED = Plugin("apcmaster", Path("/x/stonith"))
@@ -50,11 +50,13 @@ def test_parameters_do_not_replace_the_agents_environment() -> None:
         plugin_environment({}, {"x": "\0"})
 
 
-def test_where_plugins_are_found(short_path: Path) -> None:
+@pytest.mark.parametrize("lib", ["lib", "lib64"])
+def test_where_plugins_are_found(short_path: Path, lib: str) -> None:
     root = Root.choose(short_path)
-    script = root.path("/usr/lib/stonith/plugins/external/mine")
+    script = root.path(f"/usr/{lib}/stonith/plugins/external/mine")
     script.parent.mkdir(parents=True)
-    script.touch()
+    script.touch(0o755)
+    assert "external/mine" in list_external(root)
     assert find_plugin(root, "external/mine") == Plugin("external/mine", script)
     for name in ("external/", "external/../ssh", "external/.hidden", "external/a/b", "external/fence_x", "fence_x"):
         assert find_plugin(root, name) is None
