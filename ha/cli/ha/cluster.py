@@ -37,15 +37,16 @@ from ha.client.setup.plan import Node, PlanError
 from ha.client.setup.virtualization import virtual_platform
 from ha.config.cluster_findings import fences
 from ha.corosync.io import conf as corosync_conf
-from ha.heartbeat.io import cut_keys, host_names
-from ha.heartbeat.io.config import load_authkeys
+from ha.corosync.model.conf import CorosyncConfError
+from ha.heartbeat.io import config, cut_keys, host_names
 from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.authkeys import AuthKeysError, render
-from ha.heartbeat.model.ha_cf import PROFILES, HaCfError
+from ha.heartbeat.model.ha_cf import PROFILES, HaCf, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.node_config import COROSYNC_HA_CF, load
 from ha.pe.view import view_of
 from ha.rmd.io.directories import DirectoryError, cluster_owner, prepare
+from ha.rmd.io.mode import cluster_layer, configured_layer
 from ha.rmd.io.pidfile import holder
 from ha.root import Root, RootError
 from ha.saved_text import ConfigError, decoded
@@ -95,7 +96,7 @@ def cluster() -> None:
     On every node:          systemctl enable --now heartbeat
 
     For a cluster on corosync, add --layer corosync to init. Without --force, init and join replace no file but
-    Debian's example corosync.conf.
+    Debian's example corosync.conf, and those of a node whose own cluster moves from corosync to the built-in layer.
     """
 
 
@@ -230,11 +231,12 @@ def invite_command(prefix: str | None, output: Path | None) -> None:
 
 
 def _invitation(root: Root) -> Invitation:
+    """Return the invitation to the cluster of this node's next start, whichever layer it runs on now."""
     try:
-        ha_cf = load(root)
+        ha_cf = config.load(root) if configured_layer(root) == "heartbeat" else load(root)
         if ha_cf.cluster_layer == "corosync":
             return _corosync_invitation(root, ha_cf.cluster)
-        return invite(ha_cf.cluster, read_text(root.ha_cf), HEADER + render(load_authkeys(root)))
+        return invite(ha_cf.cluster, read_text(root.ha_cf), HEADER + render(config.load_authkeys(root)))
     except HaCfError as error:
         raise Failed("\n".join(error.problems), Exit.CONFIGURATION) from error
     except (AuthKeysError, ConfigError, InvitationError, OSError) as error:
@@ -268,6 +270,9 @@ def join(
 
     Compare the fingerprint with what `ha cluster invite` showed: it is asked for on a terminal, and has to be given
     with --fingerprint where there is none. An invitation that came by ssh needs none.
+
+    A node on corosync, running or not, can join its own cluster on the built-in layer. It keeps its CIB, and its
+    former ha.cf as ha.cf.old. The layer changes at its next start.
     """
     if (file is None) == (host is None):
         raise Failed("name the file with the invitation, or --from HOST", Exit.USAGE)
@@ -295,11 +300,27 @@ def join(
         raise Failed(str(error), Exit.CONFIGURATION) from error
     except (PlanError, RootError) as error:
         raise Failed(str(error), Exit.USAGE) from error
-    _write(root, [_authkeys_file(root, content.authkeys), *_node_files(root, name, text)], dry_run, force)
-    if not dry_run:
+    files = [_authkeys_file(root, content.authkeys), *_node_files(root, name, text)]
+    changes_layer = not is_new and _is_same_cluster_on_corosync(root, ha_cf)
+    _write(root, files, dry_run, force, changes_layer=changes_layer)
+    if changes_layer and not dry_run:
+        click.echo(f"{name} moves from corosync to the built-in layer at its next start. Stop every node before you "
+                   "start one (docs/howto/from-pacemaker.md)")  # fmt: skip
+    elif not dry_run:
         steps = f"`ha node add {name}` on a node of the cluster, then here: " if is_new else ""
         click.echo(f"{name} {'can become' if is_new else 'is'} a node of cluster {content.cluster}. Next: {steps}"
                    f"{START}")  # fmt: skip
+
+
+def _is_same_cluster_on_corosync(root: Root, invited: HaCf) -> bool:
+    """Return True if this node is on corosync, in a cluster with the invitation's nodes and name."""
+    if cluster_layer(root) != "corosync":
+        return False
+    try:
+        own = corosync_conf.load(root)
+    except CorosyncConfError:
+        return False  # the node's files are then in the way, and are named
+    return set(own.votes()) == set(invited.nodes) and own.cluster in ("", invited.cluster)
 
 
 def _join_corosync(root: Root, content: Content, self_name: str | None, dry_run: bool, force: bool) -> None:
@@ -380,7 +401,7 @@ def _node_files(root: Root, name: str, ha_cf: str) -> list[NewFile]:
     """Return the files that every node needs. ha.cf comes last, so its presence means that all were written."""
     files = []
     try:
-        is_known = root.node_name() == name
+        is_known = root.node_name(anew=True) == name
     except RootError:
         is_known = False
     if not is_known:
@@ -410,9 +431,9 @@ def _replaced(root: Root, files: list[NewFile], force: bool) -> list[Path]:
     return replaced
 
 
-def _write(root: Root, files: list[NewFile], dry_run: bool, force: bool) -> None:
+def _write(root: Root, files: list[NewFile], dry_run: bool, force: bool, *, changes_layer: bool = False) -> None:
     try:
-        replaced = _replaced(root, files, force)
+        replaced = in_the_way(files) if changes_layer else _replaced(root, files, force)
     except OSError as error:
         raise Failed(f"{error.filename}: {error.strerror}: run as root, or give --root a directory of your own",
                      Exit.CANNOT_CREATE) from error  # fmt: skip

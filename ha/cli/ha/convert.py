@@ -26,6 +26,8 @@ from ha.config.convert import older_cib as from_older_cib
 from ha.config.convert import pacemaker as from_pacemaker
 from ha.config.convert.model import Conversion, ConversionError
 from ha.escaping import printable
+from ha.rmd.io.mode import configured_layer, ha_cf_directives
+from ha.root import Root
 
 _TO = click.option("--to", "directory", type=click.Path(), metavar="DIR",
                    help="Write the converted files to DIR, and only the remarks to standard output.")  # fmt: skip
@@ -85,6 +87,8 @@ def corosync(
 ) -> None:
     """Convert corosync.conf into ha.cf. Convert the CIB separately, with `cib`.
 
+    If this node runs Heartbeat on that corosync.conf, the result keeps the directives of its present ha.cf.
+
     \b
     Example:
       ha config convert corosync --interface 0=eth0
@@ -96,7 +100,10 @@ def corosync(
             raise click.UsageError(f"invalid --interface {pair!r}: expected RING=NAME")
         named[int(ring)] = name
     source = (corosync_conf, text_of(corosync_conf))
-    _run(lambda: from_corosync.convert(source, from_corosync.Surroundings(named, resolve)), directory, force, output_as)
+    root = Root.choose(None)
+    is_own = Path(corosync_conf).resolve() == root.corosync_conf.resolve() and configured_layer(root) == "corosync"
+    surroundings = from_corosync.Surroundings(named, resolve, ha_cf_directives(root) if is_own else ())
+    _run(lambda: from_corosync.convert(source, surroundings), directory, force, output_as)
 
 
 @convert.command()

@@ -18,6 +18,7 @@ from ha.client.exit_codes import Exit
 from ha.client.setup.keys import GENERATED, HEADER, new_keys
 from ha.heartbeat.model.authkeys import LEGACY, Method, render
 from ha.remote.io.key import key_path
+from ha.rmd.io.mode import configured_layer
 from ha.root import Root
 
 _method = click.option(
@@ -52,7 +53,8 @@ def generate(method: Method, output: str | None, force: bool, dry_run: bool, roo
     if output == "-":
         click.echo(HEADER + render(new_keys(method)), nl=False)
         return
-    if not output and root.ha_cf.exists():  # without ha.cf, the node may be being set up for the built-in layer
+    # A node on corosync is being set up for the built-in layer unless its ha.cf says otherwise.
+    if not output and root.ha_cf.exists() and configured_layer(root) == "corosync":
         refuse_on_corosync(root, CHANGING_KEYS)
     path = Path(output) if output else root.authkeys
     if path.exists() and not force:

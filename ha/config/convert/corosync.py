@@ -8,7 +8,7 @@ deadtime. Pacemaker's CIB is converted separately.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 
 from msgspec import Struct, field
 
@@ -16,8 +16,9 @@ from ha.cib.language.node_names import node_key
 from ha.config.convert.model import Conversion, ConversionError, Remarks
 from ha.corosync.model.conf import CorosyncConfError, Section, Setting, parse
 from ha.corosync.model.keys import DEFAULT_COEFFICIENT_MS, DEFAULT_TOKEN_MS, is_address, token_in_effect_ms
+from ha.directives import Directive
 from ha.escaping import printable
-from ha.heartbeat.model.directives import is_node_name
+from ha.heartbeat.model.directives import REPLACED_ON_COROSYNC, is_node_name
 from ha.heartbeat.model.ha_cf import MAX_NAME_LENGTH, MAX_NODES, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse as parse_ha_cf
 
@@ -53,6 +54,8 @@ class Surroundings(Struct, frozen=True):
     """The network interface of each ring."""
     resolve: Callable[[str], str | None] = field(default=lambda _name: None)
     """Returns the address of a host name, or None if it is unknown."""
+    directives: Sequence[Directive] = ()
+    """The ha.cf of a node that runs Heartbeat on corosync. Its lines that apply on both layers are kept."""
 
 
 class _Node(Struct, frozen=True):
@@ -122,7 +125,15 @@ class _Converter:
         lines += self._logging()
         self._security()
         self._report_other_settings()
-        return "\n".join(lines) + "\n"
+        return "\n".join(self._with_own_directives(lines)) + "\n"
+
+    def _with_own_directives(self, lines: list[str]) -> list[str]:
+        """Add the lines of the node's ha.cf that are in effect on corosync. They override converted ones."""
+        dropped = {"cluster_layer", *REPLACED_ON_COROSYNC}
+        kept = [each for each in self.surroundings.directives if each.name not in dropped]
+        names = {each.name for each in kept}
+        own = ["# From the former ha.cf.", *(f"{each.name} {each.value}" for each in kept)] if kept else []
+        return [*(line for line in lines if line.split()[0] not in names), *own]
 
     def _cluster(self) -> list[str]:
         given, line = self.totem.get("cluster_name"), self.totem.line_of("cluster_name")
