@@ -15,7 +15,7 @@ _REMEDIES = {
     "lease": "mount a share that has hard links, let hacluster write there, then once: touch {target}/tie-breaker",
     "http": "the server must allow GET and conditional PUT on the object and on OBJECT.trial-*",
     "s3": "check the bucket, the region, the clock and the credentials, which hacluster must be able to read; "
-    "they must allow the object and OBJECT.trial-* (docs/reference/ha.cf.md)",
+    "they must allow the object, OBJECT.trial-* and s3:ListBucket (docs/reference/ha.cf.md)",
     "etcd": "check the endpoints, the certificates and the credentials, which hacluster must be able to read; "
     "they must allow the key as a prefix (docs/reference/ha.cf.md)",
 }

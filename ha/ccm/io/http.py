@@ -70,7 +70,11 @@ class HttpRegister:
         return send(method, self._url, headers, body, tls=self._tls, timeout_ms=self._timeout_ms, ready=ready)
 
     def _failed(self, method: str, response: Response) -> Failed:
-        return Failed(f"{method} {self.name} is answered {response.status} {_error_code(response)}".rstrip())
+        code = _error_code(response)
+        reason = f"{method} {self.name} is answered {response.status} {code}".rstrip()
+        if self._sign is not None and (method, code) == ("GET", "AccessDenied"):
+            reason += ": it needs s3:GetObject, and s3:ListBucket on the bucket while the object does not exist"
+        return Failed(reason)
 
 
 def _error_code(response: Response) -> str:

@@ -74,7 +74,7 @@ def require(services: tuple[Service, ...] = SERVICES) -> None:
     if missing:
         raise CorosyncError(
             f"cannot load {', '.join(service.library for service in missing)}: the cluster layer corosync needs the "
-            f"libraries of corosync 3.1 or later. On Debian: apt install {' '.join(s.package for s in missing)}"
+            f"libraries of corosync 3.1.1 or later. On Debian: apt install {' '.join(s.package for s in missing)}"
         )
 
 
@@ -144,7 +144,7 @@ class Handle:
         try:
             return getattr(_load(self._service), f"{self._service.prefix}_{name}")
         except AttributeError as error:
-            raise CorosyncError(f"{error}: the cluster layer corosync needs corosync 3.1 or later") from error
+            raise CorosyncError(f"{error}: the cluster layer corosync needs corosync 3.1.1 or later") from error
 
     def _check(self, name: str, result: int) -> None:
         if result != OK:

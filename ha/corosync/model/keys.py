@@ -101,7 +101,8 @@ def _name(keys: Keys, prefix: str) -> str:
         return name.lower()
     address = str(keys.get(f"{prefix}ring0_addr", ""))
     if not address or is_address(address):
-        raise InvalidKey(f"{prefix}name", "a node without a name: add `name: NAME` (uname -n)")
+        remedy = "add `name: NAME` (uname -n) on every node; `corosync-cfgtool -R` applies that without a restart"
+        raise InvalidKey(f"{prefix}name", f"a node without a name{f' ({address})' if address else ''}: {remedy}")
     return address.lower()
 
 

@@ -93,6 +93,13 @@ def test_s3_shows_only_the_code_of_an_error(request, tmp_path):
     assert "/eu-west-1/s3/aws4_request" in headers["authorization"]
 
 
+def test_s3_names_the_right_without_which_a_missing_object_is_forbidden(request, tmp_path):
+    server = request.getfixturevalue("store")
+    server.status, server.error_body = 403, b"<Code>AccessDenied</Code>"
+    s3 = register(f"s3 {server.url} credentials={protected(tmp_path / 'c', KEYS)}")
+    assert "s3:ListBucket" in claim_trouble(s3)
+
+
 def test_s3_sends_nothing_without_its_credentials_file(request, tmp_path, monkeypatch):
     server = request.getfixturevalue("store")
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "ID")
