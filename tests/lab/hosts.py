@@ -154,6 +154,7 @@ class Host:
         self.name = name
         self.address = f"{lab.net}.{number}"
         self.port = f"p{number}"
+        self.mac = f"02:00:00:00:00:{number:02x}"
         self.dir = lab.base / "hosts" / self.name
         self.disk = self.dir / "disk"
         for d in ("disk", "work", "root"):
@@ -286,15 +287,9 @@ class Host:
                 preexec_fn=self._join_groups,
             )
 
-    @contextlib.contextmanager
     def network(self):
-        """Move the calling thread into the host's network namespace. Sockets made meanwhile stay there."""
-        with open("/proc/thread-self/ns/net") as own, open(f"/proc/{self.init}/ns/net") as hosts:
-            _enter_namespace(hosts)
-            try:
-                yield
-            finally:
-                _enter_namespace(own)
+        """Return a context in which the calling thread is in the host's network namespace."""
+        return network_of(self.init)
 
     # -- files ---------------------------------------------------------------
 
@@ -357,6 +352,17 @@ class Host:
         raise LabError("no cpuacct cgroup here")
 
 
+@contextlib.contextmanager
+def network_of(pid: int):
+    """Move the calling thread into the network namespace of a process. Sockets made meanwhile stay there."""
+    with open("/proc/thread-self/ns/net") as own, open(f"/proc/{pid}/ns/net") as other:
+        _enter_namespace(other)
+        try:
+            yield
+        finally:
+            _enter_namespace(own)
+
+
 def _enter_namespace(file):
     if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), 0):
         raise LabError(f"cannot enter {file.name}: {os.strerror(ctypes.get_errno())}")
@@ -406,15 +412,18 @@ class Lab:
         try:
             self._make_switch()
             for i in range(1, hosts + 1):
-                self.hosts[f"{prefix}{i}"] = Host(self, i, f"{prefix}{i}")
+                self.hosts[f"{prefix}{i}"] = self._make_host(i, f"{prefix}{i}")
             for i in range(1, remotes + 1):
-                self.remotes[f"r{i}"] = Host(self, REMOTE_NUMBERS_FROM + i, f"r{i}")
+                self.remotes[f"r{i}"] = self._make_host(REMOTE_NUMBERS_FROM + i, f"r{i}")
             self._install_agents()
             for h in self.all_hosts.values():
                 h.power_on()
         except BaseException:
             self.destroy()
             raise
+
+    def _make_host(self, number: int, name: str) -> Host:
+        return Host(self, number, name)
 
     def __enter__(self):
         return self
@@ -538,7 +547,7 @@ class Lab:
 
     def plug(self, h: Host):
         self.switch_ip(
-            f"link add {h.port} type veth peer name eth0 netns {h.init}\n"
+            f"link add {h.port} type veth peer name eth0 address {h.mac} netns {h.init}\n"
             f"link set {h.port} master br0\n"
             f"link set {h.port} up"
         )

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Lab hosts that are machines: systemd as pid 1 on a minimal Debian root, with the journal, ssh, power and reboot.
+
+Besides what the lab needs, they need debootstrap, a cgroup2 mount, and a machine whose apt uses a Debian mirror.
+HA_DEBIAN selects the hosts' release, 12 or 13. HA_LAB_CACHE names the folder of their images (/var/cache/ha-lab).
+
+layers        cached overlay layers, and the scripts that build them
+images        the images: Debian, corosync, Pacemaker, a compiler, and each release of the product
+machine       a machine, and a lab of machines
+power_switch  an APC power switch for the stock fence_apc, which really cuts the machines' power
+enter-root    mounts a root directory, then boots systemd or runs a build script in it
+"""

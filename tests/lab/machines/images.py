@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The images that machines boot from, and the product's packages, which are built in an image too.
+
+`python -m tests.lab.machines.images` fills the cache.
+"""
+
+from __future__ import annotations
+
+import functools
+import io
+import os
+import shutil
+import subprocess
+import tarfile
+from pathlib import Path
+
+from tests.documents import REPOSITORY
+from tests.lab.hosts import LabError
+from tests.lab.machines.layers import Image, cached, run_logged
+
+CODE_NAMES = {"12": "bookworm", "13": "trixie"}
+DEBIAN = os.environ.get("HA_DEBIAN", "12")
+RELEASES = {"0.1.0": "47458961", "0.2.0": "a562895f"}
+CURRENT = "current"
+"""In place of a release: the working tree."""
+SPARE_PACKAGES = "/srv/packages"
+"""Holds Debian packages that are downloaded but not installed, because machines reach no mirror."""
+
+INSTALL = "apt-get install --yes"
+SYSTEM = f"""
+echo 'APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/90lab
+echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/lab
+apt-get update
+# Debian 13 has a package for each fence agent, and fence-agents pulls in all of them.
+{INSTALL} systemd systemd-sysv dbus libpam-systemd openssh-server python3 iproute2 procps curl inetutils-telnet \\
+    init-system-helpers resource-agents fence-agents nginx-light
+apt-get clean
+mkdir -p {SPARE_PACKAGES} /var/log/journal /root/.ssh
+(cd {SPARE_PACKAGES} && apt-get download corosync supervisor)
+systemctl mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer e2scrub_reap.service \\
+    fstrim.timer getty.target
+ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
+cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
+echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >/root/.ssh/known_hosts
+# The lab configures eth0. As with a network manager, the link goes down at its place in the order of a shutdown.
+cat >/etc/systemd/system/lab-network.service <<END
+[Unit]
+DefaultDependencies=no
+Wants=network.target
+Before=network.target shutdown.target
+Conflicts=shutdown.target
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=ip link set lo up
+ExecStop=ip link set eth0 down
+[Install]
+WantedBy=multi-user.target
+END
+systemctl enable lab-network
+echo 'd /run/probe' >/etc/tmpfiles.d/lab.conf
+"""
+UNPACK = "mkdir /tmp/source && cd /tmp/source && tar -xf /lab/source.tar"
+SOURCE = "/srv/source"
+MAKE_INSTALL = f"PIP_NO_INDEX=1 PIP_FIND_LINKS=/srv/wheels make -C {SOURCE} install"
+"""Installs the working tree on a machine that has booted from `with_source`."""
+
+
+def why_not() -> str:
+    """Return why the images cannot be built here, or "" if they can."""
+    if DEBIAN not in CODE_NAMES:
+        raise LabError(f"invalid HA_DEBIAN '{DEBIAN}': expected {' or '.join(CODE_NAMES)}")
+    missing = [tool for tool in ("debootstrap", "apt-get", "git") if shutil.which(tool) is None]
+    if missing:
+        return f"needs {', '.join(missing)}"
+    return "" if mirror() else "needs a Debian mirror among the sources of apt, and apt-get update"
+
+
+@functools.cache
+def mirror() -> str:
+    """Return the address of the Debian mirror that this machine uses, or ""."""
+    query = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian"]
+    return next(iter(subprocess.check_output(query, text=True).split()), "")
+
+
+@functools.cache
+def debian() -> Image:
+    """Return a minimal Debian with systemd, ssh, nginx, and the resource and fence agents. nginx starts at boot."""
+
+    def bootstrap(layer: Path) -> None:
+        namespaces = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
+        run_logged(
+            [*namespaces, "debootstrap", "--variant=minbase", CODE_NAMES[DEBIAN], layer / "disk", mirror()], layer
+        )
+
+    return Image((cached(f"debian{DEBIAN}", [mirror().encode()], bootstrap),)).extended(f"system{DEBIAN}", SYSTEM)
+
+
+def with_packages(image: Image, *packages: str) -> Image:
+    """Return the image with these packages of Debian installed, and their services enabled as Debian does it."""
+    script = f"apt-get update && {INSTALL} {' '.join(packages)} && apt-get clean"
+    return image.extended(f"{packages[0]}{DEBIAN}", script)
+
+
+@functools.cache
+def corosync() -> Image:
+    return with_packages(debian(), "corosync")
+
+
+@functools.cache
+def pacemaker() -> Image:
+    """Return Debian with corosync, Pacemaker and pcs, none of which starts at boot."""
+    installed = with_packages(corosync(), "pacemaker", "pacemaker-cli-utils", "pcs")
+    return installed.extended(f"pacemaker-disabled{DEBIAN}", "systemctl disable corosync pacemaker pcsd")
+
+
+@functools.cache
+def compiler() -> Image:
+    """Return Debian with what the manual lists for `make deb` and `make install`."""
+    return with_packages(debian(), "gcc", "libc6-dev", "make", "python3-venv")
+
+
+@functools.cache
+def source(release: str = CURRENT) -> bytes:
+    """Return a tar archive of a release, or of the working tree without its tests. Equal files give equal bytes."""
+    git = ["git", "-C", str(REPOSITORY)]
+    if release != CURRENT:
+        return subprocess.check_output([*git, "archive", RELEASES[release]])
+    names = subprocess.check_output(
+        [*git, "ls-files", "-co", "--exclude-standard", "-z", ":!tests", ":!.ci"], text=True
+    )
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        for name in sorted(name for name in names.split("\0") if (REPOSITORY / name).is_file()):
+            content, entry = (REPOSITORY / name).read_bytes(), tarfile.TarInfo(name)
+            entry.size, entry.mode = len(content), 0o755 if os.access(REPOSITORY / name, os.X_OK) else 0o644
+            entry.mtime = 1_700_000_000  # A wheel cannot hold a file from before 1980.
+            tar.addfile(entry, io.BytesIO(content))
+    return archive.getvalue()
+
+
+@functools.cache
+def package(release: str = CURRENT) -> Path:
+    """Return the package that `make deb` builds from a release for the machines' Debian.
+
+    HA_DEB may name a file to take in place of the working tree's package.
+    """
+    if release == CURRENT and (given := os.environ.get("HA_DEB")):
+        return Path(given)
+    script = f"{UNPACK} && make deb DIST=/lab"
+    built = compiler().extended(f"deb-{release.replace('.', '')}-{DEBIAN}", script, {"source.tar": source(release)})
+    (file,) = built.results.glob("*.deb")
+    return file
+
+
+@functools.cache
+def with_product(image: Image, release: str = CURRENT) -> Image:
+    """Return the image with the package of a release installed."""
+    name = f"{image.layers[0].stem}-with-{release.replace('.', '')}"
+    return image.extended(name, f"{INSTALL} /lab/ha.deb", {"ha.deb": package(release).read_bytes()})
+
+
+@functools.cache
+def first_release() -> Image:
+    """Return Debian after the `make install` of release 0.1.0, which had no package."""
+    return compiler().extended(f"installed-010-{DEBIAN}", f"{UNPACK} && make install", {"source.tar": source("0.1.0")})
+
+
+def with_source(image: Image) -> Image:
+    """Return the image with the working tree in SOURCE, and with the libraries that `make install` would download."""
+    locks = {name: (REPOSITORY / "init/libraries" / name).read_bytes() for name in ("build.txt", "runtime.txt")}
+    download = "python3 -m venv /tmp/v && /tmp/v/bin/pip download -d /srv/wheels -r /lab/build.txt -r /lab/runtime.txt"
+    unpack = f"mkdir {SOURCE} && tar -C {SOURCE} -xf /lab/source.tar"
+    with_wheels = image.extended(f"wheels{DEBIAN}", download, locks)
+    return with_wheels.extended(f"source{DEBIAN}", unpack, {"source.tar": source()})
+
+
+if __name__ == "__main__":
+    for each in (debian(), corosync()):
+        with_product(each)
+        with_product(each, "0.2.0")
+    with_product(pacemaker())
+    with_source(first_release())

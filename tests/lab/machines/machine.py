@@ -1,0 +1,208 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A lab host with systemd as pid 1, and a lab of such hosts.
+
+A machine's root is an overlay on an image. Its disk, the upper layer, is a tmpfs of limited size that survives a power
+cycle, so it can fill up without any harm to the real disk. A power cut therefore loses no cached writes.
+
+reboot(2) in a pid namespace only ends its pid 1, with SIGHUP for a restart. A thread for each machine plays the
+firmware: it boots the machine again after a restart, and leaves it off otherwise.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+import threading
+import uuid
+from pathlib import Path
+
+from tests.lab.hosts import Host, Lab, LabError, network_of, now, wait_until
+from tests.lab.machines import images
+from tests.lab.machines.layers import ENTER_ROOT, Image
+
+DISK_MB = 1024
+NET = "192.0.2"
+SWITCH_NUMBER = 110
+"""The last part of the switch's own address, from which tests act as clients and as the power switch."""
+BOOT_TIMEOUT_S = 120
+RESTART = (-signal.SIGHUP, 128 + signal.SIGHUP)
+"""The exit status of `unshare` after a restart, which depends on its release."""
+
+
+def why_not() -> str:
+    """Return why machines cannot run here, or "" if they can."""
+    if os.geteuid() != 0:
+        return "needs root for hosts in namespaces"
+    missing = [tool for tool in ("ip", "nft", "nsenter", "unshare", "setpriv", "findmnt") if shutil.which(tool) is None]
+    if missing:
+        return f"needs {', '.join(missing)}"
+    return images.why_not() if _cgroup2() else "needs a cgroup2 mount"
+
+
+def _cgroup2() -> Path | None:
+    found = subprocess.run(["findmnt", "-nt", "cgroup2", "-o", "TARGET"], capture_output=True, text=True, check=False)
+    return next(map(Path, found.stdout.split()), None)
+
+
+class Machine(Host):
+    lab: Machines
+
+    def __init__(self, lab: Machines, number: int, name: str) -> None:
+        super().__init__(lab, number, name)
+        self.boots = 0
+        """How often systemd has been started."""
+        self.power_losses: list[float] = []
+        self.cgroup = lab.cgroup / name
+        self._firmware: threading.Thread | None = None
+        self._has_power = False
+        self._switching = threading.Lock()
+        self._failure: Exception | None = None
+        layout = f"mount -t tmpfs -o size={DISK_MB}m,mode=755 disk . && cd $PWD && mkdir -p disk/etc work root"
+        subprocess.run([*lab.with_disks, "sh", "-c", f"cd {self.dir} && {layout}"], check=True)
+        self.disk = Path(f"/proc/{lab.disks.pid}/root{self.disk}")
+        (self.disk / "etc/hostname").write_text(f"{name}\n")
+        (self.disk / "etc/machine-id").write_text(f"{uuid.uuid4().hex}\n")
+
+    @property
+    def is_on(self) -> bool:
+        return self._firmware is not None and self._firmware.is_alive()
+
+    def power_on(self) -> None:
+        """Switch the power on. The boot goes on in the background: see `await_boot`."""
+        if not self.is_on:
+            self._has_power = True
+            self._firmware = threading.Thread(target=self._boot_until_off, name=self.name, daemon=True)
+            self._firmware.start()
+
+    def power_off(self) -> float:
+        """Cut the power, and return the moment just before."""
+        at = now()
+        with self._switching:
+            self._has_power = False
+            if self.init:
+                self.power_losses.append(at)
+                self.lab.switch_ip(f"link set {self.port} down", check=False)  # A restart may have removed the link.
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(self.init, signal.SIGKILL)
+        if self._firmware is not None:
+            self._firmware.join()
+        return at
+
+    def await_boot(self, after: int = 0) -> None:
+        """Wait until systemd has finished a boot that is later than number `after`."""
+
+        def has_booted() -> bool:
+            if self._failure is not None:
+                raise self._failure
+            if self.boots <= after or not self.init:
+                return False
+            return self.run("systemctl is-system-running", check=False).stdout.strip() in ("running", "degraded")
+
+        wait_until(has_booted, BOOT_TIMEOUT_S, every=0.25, what=f"the boot of {self.name}")
+
+    def reboot(self) -> None:
+        """Reboot as an administrator does, and wait until the machine is up again."""
+        before = self.boots
+        self.run("systemd-run --no-block --quiet systemctl reboot")
+        self.await_boot(after=before)
+
+    def fill_disk(self) -> None:
+        with contextlib.suppress(FileExistsError), (self.disk.parent / "filler").open("xb", buffering=0) as filler:
+            os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(self.disk).free)
+
+    def free_disk(self) -> None:
+        (self.disk.parent / "filler").unlink()
+
+    def _boot_until_off(self) -> None:
+        try:
+            while self._run_systemd() in RESTART:
+                pass
+        except (LabError, OSError) as error:
+            self._failure = error
+
+    def _run_systemd(self) -> int:
+        """Boot once, and return the exit status of pid 1. It dies with this thread, and so with the test process."""
+        with self._switching:
+            if not self._has_power:
+                return 0
+            unshare = self._start_init()
+        status = unshare.wait()
+        with self._switching:
+            self.init = 0
+            self.lab.switch_ip(f"link del {self.port}", check=False)  # The kernel may have been faster.
+            for folder, _, _ in os.walk(self.cgroup, topdown=False):
+                os.rmdir(folder)
+        return status
+
+    def _start_init(self) -> subprocess.Popen[bytes]:
+        (self.cgroup / "init.scope").mkdir(parents=True)
+        namespaces = ["--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup"]
+        command = [
+            *self.lab.with_disks, "setpriv", "--pdeathsig", "KILL", "unshare", *namespaces, "--fork", "--kill-child",
+            str(ENTER_ROOT), "boot", self.lab.image.lower_dirs, str(self.dir), str(self.lab.shared),
+        ]  # fmt: skip
+        log = self.dir / "init.log"
+        with log.open("ab") as errors:
+            unshare = subprocess.Popen(
+                _in_group(self.cgroup, command), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors,
+                start_new_session=True, preexec_fn=self._join_groups,  # noqa: PLW1509 (it only writes to files)
+            )  # fmt: skip
+        with unshare.stdin, unshare.stdout:
+            if not unshare.stdout.readline():
+                raise LabError(f"{self.name} does not boot: {log.read_text()}")
+            self.init = int(Path(f"/proc/{unshare.pid}/task/{unshare.pid}/children").read_text())
+            self.lab.plug(self)
+            unshare.stdin.write(b"\n")
+        self.boots += 1
+        return unshare
+
+    def _enter(self, argv: str | list[str]) -> list[str]:
+        """Commands run as from a console: outside every unit, with the capabilities of pid 1."""
+        nsenter, *words = super()._enter(argv)
+        command = words.index("--") + 1
+        words[command:command] = ["setpriv", "--bounding-set", "-sys_module,-sys_time,-sys_rawio,-mknod"]
+        return _in_group(self.cgroup / "init.scope", [nsenter, "--cgroup", *words])
+
+
+def _in_group(group: Path, command: list[str]) -> list[str]:
+    return ["sh", "-c", 'echo 0 >"$0/cgroup.procs" && exec "$@"', str(group), *command]
+
+
+class Machines(Lab):
+    """`Machines(image, 3)` boots n1, n2 and n3 at 192.0.2.1 to .3. Use it as a context."""
+
+    def __init__(self, image: Image, count: int) -> None:
+        self.image = image
+        self.cgroup = _cgroup2() / f"ha-lab-{uuid.uuid4().hex[:8]}"
+        self.disks = subprocess.Popen(
+            ["unshare", "--mount", "sh", "-c", "echo && exec cat"],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True,
+        )  # fmt: skip
+        """Holds the mount namespace with the machines' disks, until this process closes its pipe or ends."""
+        self.disks.stdout.readline()
+        self.with_disks = ["nsenter", "--target", str(self.disks.pid), "--mount"]
+        self.cgroup.mkdir()
+        super().__init__(count, net=NET)
+        try:
+            self.switch_ip(f"address add {NET}.{SWITCH_NUMBER}/24 dev br0")
+            for machine in self:
+                machine.await_boot()
+        except BaseException:
+            self.destroy()
+            raise
+
+    def _make_host(self, number: int, name: str) -> Machine:
+        return Machine(self, number, name)
+
+    def network(self) -> contextlib.AbstractContextManager[None]:
+        """Return a context in which the calling thread is on the machines' network, and on none of the machines."""
+        return network_of(self.switch.pid)
+
+    def destroy(self) -> None:
+        super().destroy()
+        self.disks.communicate()
+        for folder, _, _ in os.walk(self.cgroup, topdown=False):
+            os.rmdir(folder)
