@@ -19,7 +19,7 @@ DEB_PYTHON ?= /usr/bin/python3
 DIST ?= dist
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo lint check test test-long minimum sim lab shells bench benchmarks conformance compiled fuzz chaos deb install uninstall clean
+.PHONY: help setup demo lint check test test-long test-machines minimum sim lab shells bench benchmarks conformance compiled fuzz chaos deb install uninstall clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 20
@@ -49,6 +49,9 @@ test: setup ## unit tests, scenarios, short searches, and real processes for eve
 test-long: setup ## the long searches and the other real-process tests (about twenty minutes)
 	$(PARALLEL) -m long $(IN_PROCESS)
 	$(BIN)/python -m pytest -m 'long and not lab and not slow' tests/real
+
+test-machines: setup ## as root: a cluster's life on hosts with systemd, from the package, with fencing: HA_DEBIAN=13 for Debian 13
+	$(BIN)/python -m pytest -n 2 tests/machines
 
 minimum: ## the tests of `make check` with the oldest version of each package that pyproject.toml allows
 	@PYTHON='$(PYTHON)' .ci/minimum

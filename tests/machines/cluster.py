@@ -1,0 +1,166 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A cluster on lab machines, set up and operated with the commands of the manual."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import shutil
+from collections.abc import Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+from tests.lab.hosts import now, wait_until
+from tests.lab.machines import images
+from tests.lab.machines.layers import Image
+from tests.lab.machines.machine import Machine, Machines
+from tests.lab.machines.power_switch import PowerSwitch, power_switch
+from tests.machines import services
+from tests.machines.witness import Witness
+
+TIMEOUT_S = 120
+INSTALL = "apt-get install -y ./heartbeat-ha_*.deb"
+LAYER_OPTIONS = {"heartbeat": "--directive 'deadtime 5' --directive 'initdead 60'", "corosync": "--layer corosync"}
+"""All machines share a few processors, so they need more than the default deadtime."""
+
+
+class Cluster:
+    def __init__(self, machines: Machines, switch: PowerSwitch) -> None:
+        self.machines, self.switch = machines, switch
+        self.witness = Witness(machines)
+        self.nodes = [machine.name for machine in machines]
+        """The machines that are nodes of the cluster."""
+        self.to_be_fenced: list[str] = []
+        """The fences that the test has given a cause for, in order."""
+        self._began = now()
+
+    def __getitem__(self, name: str) -> Machine:
+        return self.machines[name]
+
+    def run(self, name: str, command: str, timeout_s: float = TIMEOUT_S) -> str:
+        """Run a shell command in root's home directory, and return its output. The command must succeed."""
+        began = now()
+        done = self[name].run(f"cd /root; exec 2>&1; {command}", input="", timeout=timeout_s, check=False)
+        print(f"{began - self._began:5.1f} s {name}# {command[:200]}  ({now() - began:.1f} s)\n{done.stdout}", end="")
+        assert done.returncode == 0, f"{name}: {command}: exit status {done.returncode}\n{done.stdout}"
+        return done.stdout
+
+    def run_on_all(self, command: str, names: Iterable[str] | None = None, timeout_s: float = TIMEOUT_S) -> list[str]:
+        """Run a command on the nodes at the same time."""
+        with ThreadPoolExecutor() as pool:
+            return list(
+                pool.map(lambda name: self.run(name, command, timeout_s), self.nodes if names is None else names)
+            )
+
+    def create(self, layer: str) -> None:
+        """Write the cluster's settings and keys on all nodes, and start nothing."""
+        first, *others = self.nodes
+        nodes = " ".join(f"--node {name}={self[name].address}" for name in self.nodes)
+        self.run(first, f"ha cluster init lab {LAYER_OPTIONS[layer]} {nodes}")
+        self.run_on_all(f"ha cluster join --from {first}", others)
+
+    def start(self, layer: str, names: Iterable[str] | None = None) -> None:
+        """Start new nodes as the manual does, and enable them at boot."""
+        if layer == "corosync":
+            self.run_on_all("systemctl enable corosync && systemctl restart corosync", names)
+        self.run_on_all("systemctl enable --now heartbeat", names)
+
+    def add_services(self) -> None:
+        """Configure the fence device and the services of services.py, once all nodes are online."""
+        for machine in self.machines:
+            services.install(machine)
+        self.await_nodes(self.nodes)
+        self.run(self.nodes[0], f"cibadmin --modify --allow-create --xml-text '{services.CONFIGURATION}'")
+        self.settle()
+
+    def status(self, name: str) -> dict[str, Any]:
+        return json.loads(self[name].run("ha status --output-as json").stdout)
+
+    def await_nodes(self, online: list[str]) -> None:
+        """Wait until each of these nodes reports a DC, and just these nodes as online."""
+
+        def agrees(name: str) -> bool:
+            status = self[name].run("crm_mon --output-as xml", check=False).stdout if self[name].init else ""
+            lines = [line for line in status.splitlines() if "<node " in line and ' online="true"' in line]
+            is_clean = 'unclean="true"' not in status and '<current_dc present="true"' in status
+            return is_clean and sorted(line.split('"')[1] for line in lines) == sorted(online)
+
+        wait_until(lambda: all(map(agrees, online)), TIMEOUT_S, every=0.25, what=f"just {online} are online")
+
+    def settle(self, without: Iterable[str] = ()) -> None:
+        """Wait until all other nodes are online and the cluster has nothing left to do."""
+        online = [name for name in self.nodes if name not in without]
+        self.await_nodes(online)
+        self.run(online[0], "crm_resource --wait")
+
+    def check_services(self, without: Iterable[str] = ()) -> None:
+        """Assert, from the machines' processes, that the group runs on one node and the clone on all but `without`."""
+        assert self.hosts_of(services.CLONED) == [name for name in self.nodes if name not in without]
+        assert [self.hosts_of(name) for name in services.GROUP] == [[self.group_node()]] * len(services.GROUP)
+
+    def hosts_of(self, service: str) -> list[str]:
+        """Return the machines on which a probe or a unit really runs."""
+        if service in services.GROUP and service not in services.UNITS:
+            return self.machines.running(service)
+        is_active = ["systemctl", "is-active", "--quiet", service]
+        return [each.name for each in self.machines.on() if each.run(is_active, check=False).returncode == 0]
+
+    def group_node(self) -> str:
+        (name,) = self.hosts_of(services.GROUP[0])
+        return name
+
+    @contextlib.contextmanager
+    def disturbing(self, *names: str, without: Iterable[str] = ()) -> Iterator[None]:
+        """Allow resources to stop on these nodes. At the end, wait for a cluster of all nodes but `without`."""
+        self.witness.check_stops()
+        yield
+        if set(self.nodes) - set(without):
+            self.settle(without)
+        self.witness.check_stops(allowed_on=names)
+
+    def cut_power(self, name: str) -> None:
+        """Crash a node, and wait until the cluster has fenced it and the machine has booted again."""
+        boots = self[name].boots
+        self.to_be_fenced.append(name)
+        self[name].power_off()
+        self[name].await_boot(after=boots)
+
+    def check(self) -> None:
+        assert self.switch.fenced == self.to_be_fenced, "only a node that has failed may be fenced"
+        self.witness.check_timeouts()
+        self.witness.check_stops()
+        self.witness.check_order()
+
+
+def deliver_package(machine: Machine) -> None:
+    """Copy the working tree's package into root's home directory."""
+    shutil.copy(images.package(), machine.path("/root"))
+
+
+def image_for(layer: str, release: str = images.CURRENT) -> Image:
+    return images.with_product(images.corosync() if layer == "corosync" else images.debian(), release)
+
+
+@contextlib.contextmanager
+def booted(image: Image, count: int = 3) -> Iterator[Cluster]:
+    """Boot machines behind a power switch. At the end, check what must hold in every test."""
+    with Machines(image, count) as machines, power_switch(machines) as switch:
+        cluster = Cluster(machines, switch)
+        try:
+            yield cluster
+            cluster.check()
+        except BaseException:
+            print(f"fenced: {switch.fenced}\n{cluster.witness.report()}")
+            raise
+
+
+@contextlib.contextmanager
+def running(layer: str, image: Image | None = None, count: int = 3, spare: int = 0) -> Iterator[Cluster]:
+    """Yield a cluster of `count` nodes that runs the services, and has `spare` more machines beside it."""
+    with booted(image or image_for(layer), count + spare) as cluster:
+        del cluster.nodes[count:]
+        cluster.create(layer)
+        cluster.start(layer)
+        cluster.add_services()
+        cluster.check_services()
+        yield cluster

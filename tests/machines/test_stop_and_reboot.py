@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Every orderly way to stop a node stops its resources in order, and fences nobody. A crash gets the node fenced."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+from tests.lab.machines import images
+from tests.machines import services
+from tests.machines.cluster import running
+
+
+def crmd_pids(cluster, names):
+    return cluster.run_on_all("pgrep -f '^ha-crmd'", names)
+
+
+def test_one_node_stops_restarts_reloads_reboots_and_crashes(layer):
+    with running(layer) as cluster:
+        node = cluster.group_node()
+        with cluster.disturbing(node, without=[node]):
+            cluster.run(node, "systemctl stop heartbeat")
+            assert node not in cluster.hosts_of(services.CLONED)
+        cluster.check_services(without=[node])
+        with cluster.disturbing():
+            cluster.run(node, "systemctl start heartbeat")
+
+        node = cluster.group_node()
+        before = crmd_pids(cluster, [node])
+        with cluster.disturbing():
+            cluster.run(node, "systemctl reload heartbeat")
+            assert crmd_pids(cluster, [node]) != before
+
+        for step in (
+            lambda name: cluster.run(name, "systemctl restart heartbeat"),
+            lambda name: cluster[name].reboot(),
+        ):
+            node = cluster.group_node()
+            with cluster.disturbing(node):
+                step(node)
+            cluster.check_services()
+            assert cluster.group_node() != node
+
+        node = cluster.group_node()
+        with cluster.disturbing():
+            cluster.cut_power(node)
+        cluster.check_services()
+        assert cluster.group_node() != node
+
+
+def test_all_nodes_reload_stop_restart_and_reboot(layer):
+    with running(layer) as cluster, ThreadPoolExecutor() as pool:
+        nodes, before = cluster.nodes, crmd_pids(cluster, cluster.nodes)
+        with cluster.disturbing():
+            for node in nodes:
+                cluster.run(node, "systemctl reload heartbeat")
+        assert all(old != new for old, new in zip(before, crmd_pids(cluster, nodes), strict=True))
+
+        for stop, start in (
+            (
+                lambda: cluster.run_on_all("systemctl stop heartbeat"),
+                lambda: cluster.run_on_all("service heartbeat start"),
+            ),
+            (lambda: cluster.run("n1", "ha cluster stop --all"), lambda: cluster.run("n2", "ha cluster start --all")),
+        ):
+            with cluster.disturbing(*nodes, without=nodes):
+                stop()
+            assert not any(cluster.hosts_of(name) for name in (*services.GROUP, services.CLONED))
+            with cluster.disturbing(*nodes):  # The first nodes with quorum may take more than their share.
+                start()
+            cluster.check_services()
+
+        with cluster.disturbing(*nodes):
+            cluster.run_on_all("systemctl restart heartbeat")
+        cluster.check_services()
+        with cluster.disturbing(*nodes):
+            list(pool.map(lambda name: cluster[name].reboot(), nodes))
+        cluster.check_services()
+
+
+def test_corosync_restarts_is_upgraded_and_stops():
+    upgrade = f"dpkg --install {images.SPARE_PACKAGES}/corosync_*.deb"
+    with running("corosync") as cluster:
+        for command in ("systemctl restart corosync", upgrade):
+            node = cluster.group_node()
+            before = cluster.run(node, "pidof corosync")
+            with cluster.disturbing(node):
+                cluster.run(node, command)
+            assert cluster.run(node, "pidof corosync") != before
+            cluster.check_services()
+            assert cluster.group_node() != node
+
+        node = cluster.group_node()
+        with cluster.disturbing(node, without=[node]):
+            cluster.run(node, "systemctl stop corosync && ! systemctl is-active heartbeat")
+        cluster.check_services(without=[node])

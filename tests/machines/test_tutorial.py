@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Follows docs/tutorial.md on three machines, from the package, and compares the output that the page shows.
+
+A fourth machine plays the libvirt host. The stock fence_virsh logs in to it, and its `virsh` works the power switch.
+On corosync, the steps that docs/howto/corosync.md adds are typed too. HA_UPDATE_GOLDEN=1 writes output that differs
+into the page.
+"""
+
+from __future__ import annotations
+
+import os
+from concurrent.futures import ThreadPoolExecutor
+from itertools import repeat
+
+from tests.documents import REPOSITORY, blocks, is_shown_by, rewrite
+from tests.lab.hosts import now, wait_until
+from tests.lab.machines import images, power_switch
+from tests.machines.cluster import TIMEOUT_S, booted, deliver_package
+
+PAGE = REPOSITORY / "docs" / "tutorial.md"
+REPEATED = ("curl ", "ha status")
+"""Commands that only read. The reader repeats them until the cluster has converged."""
+HOSTS = {"every node": ("n1", "n2", "n3"), "the others": ("n2", "n3"), "the libvirt host": ("n4",)}
+MOVING = ("service heartbeat start", "ha node ")
+"""The commands after which the page expects resources to move."""
+ON_COROSYNC = {
+    "--profile vm": "--layer corosync",
+    "service heartbeat start": "systemctl restart corosync && service heartbeat start",
+}
+VIRSH = f"""#!/bin/bash
+switch() {{
+    exec 3<>/dev/tcp/{power_switch.ADDRESS}/{power_switch.PORT}
+    printf '%s\\n' {power_switch.USER} {power_switch.PASSWORD} "$*" >&3
+    for _ in 1 2; do read -r -d '>' -u 3 output; done
+}}
+case $1 in
+list) echo " Id Name State"; for name in n1 n2 n3; do echo " - $name $("$0" domstate $name)"; done ;;
+domstate) switch olStatus all; [[ $output = *"Outlet ${{2#n}}: On"* ]] && echo running || echo "shut off" ;;
+destroy) switch olOff "${{2#n}}" ;;
+start) switch olOn "${{2#n}}" ;;
+*) exit 1 ;;
+esac
+"""
+
+
+def true_output(machine, command, shown):
+    """Run the command. Return `shown` if it is empty or matches, else the actual output."""
+    began = now()
+
+    def final_attempt():
+        done = machine.run(f"cd /root; exec 2>&1; {command}", input="", check=False, timeout=TIMEOUT_S)
+        may_repeat = command.startswith(REPEATED) and now() - began < TIMEOUT_S
+        is_final = done.returncode == 0 and (not shown or is_shown_by(shown, done.stdout))
+        return None if may_repeat and not is_final else done
+
+    done = wait_until(final_attempt, 2 * TIMEOUT_S, every=0.5, what=command)
+    print(f"{machine}# {command}  ({now() - began:.1f} s)\n{done.stdout}", end="")
+    assert done.returncode == 0, f"{machine}: {command}\n{done.stdout}"
+    return shown if not shown or is_shown_by(shown, done.stdout) else done.stdout
+
+
+def follow(cluster, block, changes):
+    """Type a block's commands with these changes, and return each with its true output."""
+    where = block.reason.partition(", by ")[0].removeprefix("on ")
+    machines = [cluster[name] for name in HOSTS.get(where, (where,))]
+    for machine in machines:
+        machine.await_boot()  # Fencing has switched n1 on again.
+    session = []
+    for command, shown in block.session:
+        typed = command
+        for old, new in changes.items():
+            typed = typed.replace(old, new)
+        with ThreadPoolExecutor() as pool:
+            outputs = list(pool.map(true_output, machines, repeat(typed), repeat(shown)))
+        session.append((command, next((output for output in outputs if output != shown), shown)))
+        if command.startswith(MOVING):
+            cluster.settle()
+        cluster.witness.check_stops(allowed_on=cluster.nodes if command.startswith(MOVING) else ())
+    return session
+
+
+def test_from_the_package_to_a_failover(layer):
+    outdated, served = [], []
+    with booted(images.corosync() if layer == "corosync" else images.debian(), 4) as cluster:
+        cluster.nodes.remove("n4")
+        cluster.to_be_fenced.append("n1")
+        cluster["n4"].write("/usr/bin/virsh", VIRSH, 0o755)
+        for name in cluster.nodes:
+            deliver_package(cluster[name])
+        for block in blocks(PAGE):
+            if block.file:
+                cluster["n1"].write(f"/root/{block.file}", block.text.replace("username:", "ipport: 22, username:"))
+                continue
+            session = follow(cluster, block, ON_COROSYNC if layer == "corosync" else {})
+            served += [output.strip() for command, output in session if command.startswith("curl ")]
+            if session != block.session:
+                outdated.append((block, session))
+        assert [name for name in cluster.nodes if cluster[name].processes("nginx")] == ["n1"]
+    assert [name == "n1" for name in served] == [True, False, True, False, True] and {*served} <= {"n1", "n2", "n3"}
+    if os.environ.get("HA_UPDATE_GOLDEN") and layer == "heartbeat":
+        for block, session in reversed(outdated):
+            rewrite(block, session)
+    else:
+        assert not outdated, [str(block) for block, _ in outdated]

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Each earlier release is upgraded one node at a time, as docs/operations.md says, and no resource stops."""
+
+import ha
+from tests.lab.machines import images
+from tests.machines.cluster import INSTALL, deliver_package, image_for, running
+
+
+def reload_one_at_a_time(cluster):
+    for name in cluster.nodes:
+        before = cluster.run(name, "pgrep -f '^ha-crmd'")
+        with cluster.disturbing():
+            cluster.run(name, "systemctl reload heartbeat")
+            assert cluster.run(name, "pgrep -f '^ha-crmd'") != before
+    assert f"heartbeat{ha.__version__}" in cluster.run("n1", "crm_attribute --name dc-version --query")
+    cluster.check_services()
+
+
+def test_from_the_package_of_0_2_0(layer):
+    with running(layer, image_for(layer, "0.2.0")) as cluster:
+        assert "0.2.0" in cluster.run("n1", "ha --version")
+        for machine in cluster.machines:
+            deliver_package(machine)
+        with cluster.disturbing():
+            cluster.run_on_all(INSTALL)
+        assert cluster.run("n1", "dpkg --verify heartbeat-ha") == ""
+        reload_one_at_a_time(cluster)
+
+        # Release 0.2.0 has started these resources, and systemd has started the node from that release's unit.
+        node = cluster.group_node()
+        with cluster.disturbing(node):
+            if layer == "corosync":
+                cluster.run(node, "systemctl restart corosync")
+            else:
+                cluster[node].reboot()
+        cluster.check_services()
+
+
+def test_from_the_make_install_of_0_1_0():
+    """That release has only the built-in layer. Two nodes are enough, and each `make install` takes a processor."""
+    with running("heartbeat", images.with_source(images.first_release()), count=2) as cluster:
+        assert "0.1.0" in cluster.run("n1", "ha --version")
+        with cluster.disturbing():
+            cluster.run_on_all(images.MAKE_INSTALL, timeout_s=600)
+        reload_one_at_a_time(cluster)
+        node = cluster.group_node()
+        with cluster.disturbing(node):
+            cluster[node].reboot()
+        cluster.check_services()
+
+        node = cluster.group_node()
+        with cluster.disturbing(node, without=[node]):
+            cluster.run(node, f"systemctl stop heartbeat && make -C {images.SOURCE} uninstall")
+        cluster.check_services(without=[node])
+        assert cluster.run(node, "find /usr/local /etc/systemd /etc/init.d ! -type d -name '*heartbeat*'") == ""
+        cluster.run(node, "! systemctl is-active heartbeat-resources && ! command -v ha && test -e /etc/ha.d/authkeys")

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What really happened on the machines, and the rules that hold in every test."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection
+from itertools import pairwise
+
+from ha.client.timeline.log_lines import parse
+from ha.log_events import FencingFailed, LogEvent, OperationFinished
+from tests.lab.hosts import Event
+from tests.lab.machines.machine import Machine, Machines
+from tests.machines.services import CLONED, GROUP
+
+LOG = "var/log/heartbeat/ha-log"
+SYSTEMD_TIMEOUT = "Failed with result '(timeout|watchdog)'|timed out|Traceback"
+
+
+def logged_events(machine: Machine) -> list[LogEvent]:
+    """Return the events in the machine's ha-log, also while the machine is off."""
+    log = machine.disk / LOG
+    lines = map(parse, log.read_bytes().splitlines() if log.exists() else [])
+    return [line.event for line in lines if line and line.event]
+
+
+class Witness:
+    def __init__(self, machines: Machines) -> None:
+        self.machines = machines
+        self._explained: Counter[tuple[str, str, str]] = Counter()
+
+    def check_stops(self, allowed_on: Collection[str] = ()) -> None:
+        """Assert that since the last call resources have stopped only on these nodes."""
+        stops = Counter(
+            ("service", each.host, each.resource) for each in self.machines.events() if each.action == "stop"
+        )
+        for machine in self.machines:
+            operations = (each for each in logged_events(machine) if isinstance(each, OperationFinished))
+            stops.update(("lrmd", machine.name, each.resource) for each in operations if each.operation == "stop")
+        without_cause = [stop for stop in stops - self._explained if stop[1] not in allowed_on]
+        assert not without_cause, f"stopped without a cause: {without_cause}"
+        self._explained = stops
+
+    def check_order(self) -> None:
+        """Assert that no service ran on two nodes, and that each member of the group ran only beside the one before."""
+        losses = [Event(at, each.name, "power", "") for each in self.machines for at in each.power_losses]
+        running: set[tuple[str, str]] = set()
+        for event in sorted([*self.machines.events(), *losses], key=lambda event: event.at):
+            if event.action == "power":
+                running = {each for each in running if each[0] != event.host}
+            elif event.action == "start":
+                others = [host for host, name in running if name == event.resource != CLONED]
+                assert not others, f"{event.resource} starts on {event.host} while it runs on {others}"
+                running.add((event.host, event.resource))
+            elif event.action == "stop":
+                running.discard((event.host, event.resource))
+            for first, then in pairwise(GROUP):
+                is_in_order = (event.host, then) not in running or (event.host, first) in running
+                assert is_in_order, f"{then} runs without {first} after {event}"
+
+    def check_timeouts(self) -> None:
+        """Assert that no operation, fence or unit ran into its timeout, and that no process left a traceback."""
+        for machine in self.machines:
+            for event in logged_events(machine):
+                assert not (isinstance(event, OperationFinished) and event.status == "timeout"), f"{machine}: {event}"
+                assert not isinstance(event, FencingFailed), f"{machine}: {event}"
+            if machine.is_on:
+                machine.await_boot()
+                found = machine.run(["journalctl", "--quiet", "--grep", SYSTEMD_TIMEOUT], check=False).stdout
+                assert not found, f"{machine}: {found}"
+
+    def report(self) -> str:
+        """Return the services' events, and the end of each machine's log and journal."""
+        parts = [self.machines.events_file.read_text()]
+        for machine in self.machines:
+            for log in (machine.disk / LOG, (machine.disk / LOG).with_name("rmd.log")):
+                lines = log.read_text(errors="replace").splitlines() if log.exists() else []
+                parts += [f"--- {machine}: {log.name}", *(line.partition("\t")[0][:250] for line in lines[-100:])]
+            if machine.init:
+                journal = machine.run("journalctl --no-pager --lines 120 --output short-precise", check=False)
+                parts += [f"--- {machine}: journal", journal.stdout]
+        return "\n".join(parts)
