@@ -8,6 +8,8 @@ Rule. A switch keeps each original under a name with `.before-ha`, and replaces 
 through ANCHOR to the installation. Where there is dpkg, each path is also diverted, so that installing or upgrading the
 other package writes to the kept name. The links and diversions are the only state, so an interrupted run can be
 repeated or undone. The unit pacemaker.service is switched too (`pacemaker_unit`).
+
+supervisorctl is not one of Pacemaker's names, and is not switched: see `place_supervisorctl`.
 """
 
 from __future__ import annotations
@@ -48,6 +50,8 @@ SBIN = "/usr/sbin"
 DAEMON_FOLDER = "/usr/lib/pacemaker"
 MAN = "/usr/share/man"
 COMPLETIONS = "/usr/share/bash-completion/completions"
+SUPERVISORCTL = f"{SBIN}/supervisorctl"
+"""init/uninstall and init/deb/prerm remove this link."""
 OTHER_FOLDERS = ("/usr/bin", "/usr/share/heartbeat", "/usr/libexec/pacemaker")
 """Where Heartbeat 3, and Pacemaker on other distributions, have commands. Only existing names are switched there."""
 FOLDERS = (SBIN, DAEMON_FOLDER, *OTHER_FOLDERS, f"{MAN}/man1", f"{MAN}/man8", COMPLETIONS)
@@ -137,14 +141,7 @@ def restore(installation: Installation, *, dry_run: bool = False) -> list[str]:
         if unit:
             pacemaker_unit.remove(root)
         for path in paths:
-            place, kept = root.path(path), root.path(_kept(path))
-            if _provider(root, path) == "other":
-                kept.unlink(missing_ok=True)
-            elif os.path.lexists(kept):
-                kept.replace(place)
-            else:
-                place.unlink(missing_ok=True)
-            diversions.remove(path)
+            _give_back(root, path, diversions)
         for path in (*early, ANCHOR):
             root.path(path).unlink(missing_ok=True)
         if paths and root.path(DAEMON_FOLDER).is_dir() and not any(root.path(DAEMON_FOLDER).iterdir()):
@@ -170,6 +167,40 @@ def after_installation(installation: Installation, *, is_upgrade: bool) -> bool:
     return True
 
 
+def place_supervisorctl(installation: Installation) -> None:
+    """Link Heartbeat's supervisorctl into /usr/sbin, unless the system has another. Raises ClientError."""
+    root, target = installation.root, f"{installation.home}/bin/supervisorctl"
+    place = root.path(SUPERVISORCTL)
+    with _reported():
+        if _provider(root, SUPERVISORCTL) == "heartbeat":  # release 0.2.0 switched it with the other names
+            _give_back(root, SUPERVISORCTL, _Diversions(root))
+        if other_supervisorctl(root) is None:
+            if not place.exists():
+                _link(place, target)
+        elif _link_text(place) == target:
+            place.unlink()
+
+
+def other_supervisorctl(root: Root) -> str | None:
+    """Return the path of a supervisorctl on the system's PATH that is not Heartbeat's, or None."""
+    for folder in SYSTEM_PATH.split(":"):
+        path = root.path(f"{folder}/supervisorctl")
+        if path.is_file() and os.access(path, os.R_OK | os.X_OK) and b"ha.cli.supervisorctl" not in path.read_bytes():
+            return str(path)
+    return None
+
+
+def _give_back(root: Root, path: str, diversions: _Diversions) -> None:
+    place, kept = root.path(path), root.path(_kept(path))
+    if _provider(root, path) == "other":
+        kept.unlink(missing_ok=True)
+    elif os.path.lexists(kept):
+        kept.replace(place)
+    else:
+        place.unlink(missing_ok=True)
+    diversions.remove(path)
+
+
 def _targets(installation: Installation) -> dict[str, str]:
     """Return each path in the system with the file that it shall lead to, relative to the program."""
     root = installation.root
@@ -182,8 +213,6 @@ def _targets(installation: Installation) -> dict[str, str]:
     if root.path(SBIN).is_symlink():  # to /usr/bin
         others = {path: target for path, target in others.items() if not path.startswith("/usr/bin/")}
     wanted |= {path: target for path, target in others.items() if os.path.lexists(root.path(path))}
-    if not root.path("/usr/bin/supervisorctl").exists():  # a stock one works as well
-        wanted[f"{SBIN}/supervisorctl"] = "bin/supervisorctl"
     return {path: target for path, target in wanted.items() if (installation.program / target).exists()}
 
 

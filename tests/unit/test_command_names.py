@@ -12,7 +12,15 @@ import pytest
 
 from ha.cli.manuals.content import commands
 from ha.client import command_names, pacemaker_unit
-from ha.client.command_names import DAEMONS, TOOLS, Installation, after_installation, restore, switch
+from ha.client.command_names import (
+    DAEMONS,
+    TOOLS,
+    Installation,
+    after_installation,
+    place_supervisorctl,
+    restore,
+    switch,
+)
 from ha.client.errors import ClientError
 from ha.rmd.io.pacemaker import running_pacemaker
 from ha.root import Root
@@ -119,6 +127,34 @@ def test_the_commands_of_the_first_release_stay_until_a_restore(ours: Installati
     early.symlink_to("/usr/local/lib/ha/bin/crm_mon")
     assert after_installation(ours, is_upgrade=True) and early.is_symlink()
     assert "/usr/local/sbin/crm_mon" in restore(ours) and not early.is_symlink()
+
+
+def test_supervisorctl_is_on_the_path_only_while_the_system_has_none(ours: Installation, tmp_path: Path) -> None:
+    link, other = tmp_path / "usr/sbin/supervisorctl", tmp_path / "usr/bin/supervisorctl"
+    write(ours.program / "bin/supervisorctl")
+    place_supervisorctl(ours)
+    switch(ours)
+    restore(ours)
+    assert os.readlink(link) == "/usr/local/lib/ha/bin/supervisorctl"
+    write(other)
+    other.chmod(0o755)
+    place_supervisorctl(ours)
+    assert not link.is_symlink()
+    other.unlink()
+    place_supervisorctl(ours)
+    assert link.is_symlink()
+
+
+@needs_dpkg
+def test_the_switched_supervisorctl_of_the_second_release_is_given_back(ours: Installation, tmp_path: Path) -> None:
+    link = tmp_path / "usr/sbin/supervisorctl"
+    write(tmp_path / "var/lib/dpkg/status")
+    link.parent.mkdir()
+    link.symlink_to("/usr/lib/ha-commands/bin/supervisorctl")
+    path = "/usr/sbin/supervisorctl"
+    divert(tmp_path, "--package", "heartbeat-ha", "--no-rename", "--divert", f"{path}.before-ha", "--add", path)
+    place_supervisorctl(ours)
+    assert os.readlink(link) == "/usr/local/lib/ha/bin/supervisorctl" and divert(tmp_path, "--list") == ""
 
 
 def test_agents_find_heartbeats_commands_and_the_system_python(tmp_path: Path) -> None:

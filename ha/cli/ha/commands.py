@@ -73,8 +73,13 @@ def status(root: Root, as_json: bool) -> None:
 @click.option("--upgrade", "is_upgrade", is_flag=True, help="An earlier installation was replaced.")
 def setup(root: Root, is_upgrade: bool) -> None:
     """Take the names if no other package has them. The installer runs this."""
+    installation = Installation.running(root)
     try:
-        has_names = command_names.after_installation(Installation.running(root), is_upgrade=is_upgrade)
+        command_names.place_supervisorctl(installation)
+    except ClientError as error:
+        terminal.warn(f"{error}. Use `ha supervisorctl` instead of supervisorctl")
+    try:
+        has_names = command_names.after_installation(installation, is_upgrade=is_upgrade)
     except ClientError as error:  # the installation itself is complete and usable
         terminal.warn(f"{error}. Afterwards run: ha commands switch")
         return

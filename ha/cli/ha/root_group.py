@@ -37,6 +37,7 @@ class LazyGroup(click.Group):
         "report": ("ha.cli.ha.report", "report", "Collect the evidence of an incident, without secrets."),
         "resource": ("ha.cli.ha.resource", "resource", "Create, list, start, stop, move and delete resources."),
         "status": ("ha.cli.ha.status_command", "status", "Show what runs where, what is wrong, and the remedy."),
+        "supervisorctl": ("ha.cli.ha.supervisorctl", "supervisorctl", "List and restart this node's workers."),
         "timeline": ("ha.cli.ha.timeline", "timeline", "Show what happened in an incident, on all nodes."),
         "web": ("ha.cli.ha.web", "web", "Serve the web console and the HTTP API."),
     }
