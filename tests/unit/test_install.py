@@ -15,6 +15,7 @@ PYTHON = """#!/bin/sh
 case "$1 $2" in
 "-m venv") mkdir -p "$3/bin" "$3/lib" && cp "$0" "$3/bin/python" && (cd "$3/bin" && touch rmd ha crm_mon) ;;
 "-m pip")
+    echo "$*" >>pip-calls
     ls >built-from
     rm "${0%/*}/rmd"
     ls "$DESTDIR/usr/local/lib/ha/bin" >there-meanwhile
@@ -108,3 +109,39 @@ def test_an_upgrade_keeps_the_commands_of_the_first_release_and_uninstall_remove
 def test_the_package_is_not_hidden_by_an_installation_from_source(place: Path) -> None:
     (place / "usr/lib/ha").mkdir(parents=True)
     assert "the package heartbeat-ha is installed" in run("install", place, 1)
+
+
+def test_no_init_directory_is_created_on_a_system_without_one(place: Path) -> None:
+    """On RHEL and Fedora, that path belongs to a link of the package chkconfig."""
+    (place / SCRIPT).parent.rmdir()
+    run("install", place)
+    assert not (place / "etc/init.d").exists() and "etc/systemd/system/heartbeat.service" in files(place)
+    run("uninstall", place)
+    assert files(place) == set()
+
+
+def test_the_init_script_follows_a_link_to_its_directory(place: Path) -> None:
+    (place / "etc/rc.d").mkdir()
+    (place / "etc/init.d").rename(place / "etc/rc.d/init.d")
+    (place / "etc/init.d").symlink_to("rc.d/init.d")
+    run("install", place)
+    assert (place / "etc/rc.d/init.d/heartbeat").exists()
+
+
+def test_an_empty_destination_gets_the_init_script(place: Path) -> None:
+    shutil.rmtree(place)
+    run("install", place)
+    assert SCRIPT in files(place)
+
+
+def test_pip_fetches_nothing_but_locked_files(place: Path) -> None:
+    run("install", place)
+    calls = [set(line.split()) for line in (place.parent / "pip-calls").read_text().splitlines()]
+    assert calls
+    assert all("--require-hashes" in call or {"--no-deps", "--no-build-isolation"} <= call for call in calls)
+
+
+def test_containers_stop_after_the_node_under_either_unit(place: Path) -> None:
+    run("install", place)
+    lines = (place / "etc/systemd/system/libpod-.scope.d/heartbeat.conf").read_text().splitlines()
+    assert "Before=heartbeat.service pacemaker.service" in lines
