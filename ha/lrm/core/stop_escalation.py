@@ -20,6 +20,8 @@ from ha.lrm.core.jobs import Jobs
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult, EvidenceKept, GatherEvidence, KillProcesses, ProcessesKilled
 from ha.lrm.model.queue import CONFIRM, STOP, STOP_AGAIN, Task
+from ha.lrm.model.units import unit_name
+from ha.lrm.msg import Resource
 from ha.machine import Execute, Outbox
 
 MAX_RETRY_TIMEOUT_MS = 10_000
@@ -35,10 +37,10 @@ KILL_ATTRIBUTE = "kill_if_stop_fails"
 
 
 def is_failed_stop(task: Task, outcome: AgentResult) -> bool:
-    """Return True if the task is a stop whose failure an escalation might repair."""
+    """Return True if the task is a failed stop of a service on this node, which an escalation follows."""
     request = task.request
-    if request.operation != "stop" or request.interval_ms or task.worker or request.resource.agent_class == "systemd":
-        return False  # systemd has its own escalation
+    if request.operation != "stop" or request.interval_ms or task.worker:
+        return False
     if outcome.status in ("not installed", "invalid", "cancelled") or outcome.revoked:
         return False
     return task.killed or outcome.status != "done" or outcome.rc != codes.SUCCESS
@@ -46,6 +48,8 @@ def is_failed_stop(task: Task, outcome: AgentResult) -> bool:
 
 def may_kill(task: Task) -> bool:
     """Return True if the stop has kill-if-stop-fails set, as a meta attribute or a parameter."""
+    if task.request.resource.agent_class == "systemd":
+        return False  # the unit's KillMode and SendSIGKILL decide that
     return any(
         name.removeprefix("CRM_meta_").replace("-", "_") == KILL_ATTRIBUTE and is_true(value)
         for given in (task.request.meta, task.request.parameters)
@@ -78,7 +82,8 @@ class StopEscalation:
         """
         if task.attempt == STOP and is_failed_stop(task, outcome):
             self._failed[job] = (task, outcome)
-            gather = GatherEvidence(resource_id=task.request.resource.id, text=evidence_text(task, outcome))
+            resource = task.request.resource
+            gather = GatherEvidence(resource_id=resource.id, text=evidence_text(task, outcome), unit=_unit_of(resource))
             self._outbox.disarm(f"guard {job}")
             self._outbox.emit(Execute(f"evidence {job}", gather))
             self._outbox.arm_in(f"guard {job}", INSPECTION_TIMEOUT_MS)
@@ -149,6 +154,14 @@ class StopEscalation:
         self._outbox.log("warning", f"killed {result.killed} processes of {resource_id}; retrying the stop")
         self._jobs.run_next_step(job, "stop", STOP_AGAIN, _retry_timeout_ms(task))
         return None
+
+
+def _unit_of(resource: Resource) -> str:
+    """Return the name of the systemd unit that the resource may be, or ""."""
+    try:
+        return unit_name(resource.agent_type) if resource.agent_class in ("systemd", "service") else ""
+    except ValueError:
+        return ""  # an init script may have any name
 
 
 def _retry_timeout_ms(task: Task) -> int:

@@ -63,7 +63,7 @@ class Members:
 
         Raises OSError.
         """
-        members = sorted(self.of(request.resource_id))
+        members = sorted(self.of(request.resource_id) | _in_unit(request.unit))
         parts = [request.text, f"{len(members)} processes of {request.resource_id}: {members}"]
         parts += [_describe(pid) for pid in members[:MAX_DESCRIBED]]
         stuck = [int(e) for e in os.listdir("/proc") if e.isdigit() and _state(int(e)) == "D" and int(e) not in members]
@@ -109,6 +109,18 @@ class Members:
             return
         finally:
             os.close(pidfd)
+
+
+def _in_unit(unit: str) -> set[int]:
+    """Return the pids in the control group of a system unit. systemd is not asked, because it may be what hangs."""
+    if not unit:
+        return set()
+    found = set()
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        groups = _read(f"/proc/{pid}/cgroup", 4_096).decode("utf-8", "replace").splitlines()
+        if any(unit in group.split("/") and "/user@" not in group for group in groups):
+            found.add(pid)
+    return found
 
 
 def _has_environment(pid: int, marks: set[bytes]) -> bool:

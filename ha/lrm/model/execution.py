@@ -158,6 +158,8 @@ class GatherEvidence(msgspec.Struct, frozen=True, kw_only=True):
 
     resource_id: str
     text: str
+    unit: str = ""
+    """The systemd unit that the resource may be. The processes in its control group are then included."""
 
 
 class EvidenceKept(msgspec.Struct, frozen=True, kw_only=True):

@@ -107,6 +107,17 @@ def test_a_unit_is_not_stopped_while_its_service_runs(node, systemd, script, set
     assert node.run("monitor", "web", "systemd").rc == 7
 
 
+@pytest.mark.parametrize("kind", ["systemd", "service"])
+def test_a_failed_stop_leaves_evidence_of_the_units_processes(node, systemd, kind):
+    service = add_script(systemd, IGNORES_TERM, "SendSIGKILL=no")
+    assert node.run("start", "web", kind).rc == 0
+    pid = service()
+    assert node.run("stop", "web", kind, timeout_ms=700).status == "timeout"
+    (evidence,) = (node.root.state_dir / "evidence").iterdir()
+    assert "stop of r1 failed: timeout" in evidence.read_text()
+    assert f"--- process {pid}: sleep 1000" in evidence.read_text()
+
+
 def test_a_stop_waits_for_a_service_that_outlasts_systemds_timeout(node, systemd):
     script = "trap 'sleep 1; exit' TERM; echo $$ >$1; sleep 1000 & wait"
     service = add_script(systemd, script, "TimeoutStopSec=50ms\nSendSIGKILL=no")

@@ -40,6 +40,11 @@ def test_processes_are_killed_and_the_stop_is_retried_and_verified(more: dict[st
     assert world.jobs == {}
 
 
+def test_a_systemd_unit_gets_evidence_and_is_never_killed() -> None:
+    world = stopping([FAILED], agent_class="systemd", meta=ALLOWED)
+    assert (told(world), len(world.evidence), world.members) == (["web stop 1 done"], 1, {"web": 2})
+
+
 def test_a_stop_timeout_is_escalated_too() -> None:
     world = stopping([AgentResult(rc=1, status="timeout"), DONE, STOPPED], meta=ALLOWED)
     assert told(world) == ["web stop 0 done"]
