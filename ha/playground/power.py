@@ -11,11 +11,11 @@ import signal
 import subprocess
 import sys
 import uuid
-from collections.abc import Iterator
 from pathlib import Path
 
 from ha import system_calls
 from ha.playground.layout import Layout
+from ha.rmd.io.leftovers import shared_memory_files
 from ha.root import Root
 
 MAX_SWEEPS = 100
@@ -140,16 +140,9 @@ class PowerSupply:
                 os.waitpid(pid, os.WNOHANG)
 
 
-def segments(root: Root) -> Iterator[Path]:
-    """Yield the files of the node's shared memory segments and semaphores."""
-    prefix = root.shared_memory("").lstrip("/")
-    yield from sorted(Path("/dev/shm").glob(f"{prefix}*"))
-    yield from sorted(Path("/dev/shm").glob(f"sem.{prefix}*"))
-
-
 def clear_volatile_state(root: Root) -> None:
     """Delete what a machine loses with its power: shared memory and everything below /run."""
-    for path in segments(root):
+    for path in shared_memory_files(root):
         path.unlink(missing_ok=True)
     shutil.rmtree(root.path("/run"), ignore_errors=True)
     root.run_dir.mkdir(parents=True)

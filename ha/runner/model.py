@@ -11,6 +11,9 @@ MAX_JOB_BYTES = 4_000_000
 MAX_RESULT_BYTES = 8_000_000
 MAX_OUTPUT_BYTES = 65_536
 """The default limit on what is kept of an agent's standard output (its beginning) and standard error (its end)."""
+VIEW_RECORD = "view"
+"""The record in lrmd's spool that holds the newest membership view in which a request was accepted. rmd removes it
+when the node starts."""
 
 
 class Job(msgspec.Struct, frozen=True, kw_only=True):

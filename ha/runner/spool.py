@@ -71,6 +71,10 @@ class Spool:
         self._write(path, fresh.encode("ascii"))
         return fresh
 
+    def expire(self) -> None:
+        """Make the next call of `boot` delete all jobs and records, as after a reboot."""
+        _remove(self._prefix + "boot")
+
     # Jobs ------------------------------------------------------------------------------------------------------------
 
     def write_job(self, job: Job) -> None:

@@ -8,13 +8,14 @@ from ha.lrm.model.execution import (
     KeepRecord,
 )
 from ha.lrm.model.queue import ResourceQueue
-from ha.lrm.model.records import CALLS, DOUBT_PREFIX, RESOURCE_PREFIX, VIEW, ResourceRecord, decode, encode
+from ha.lrm.model.records import CALLS, DOUBT_PREFIX, RESOURCE_PREFIX, ResourceRecord, decode, encode
 from ha.lrm.msg import (
     OperationResult,
     Resource,
     RunOperation,
 )
 from ha.machine import Execute, Outbox
+from ha.runner.model import VIEW_RECORD
 
 
 class Resources:
@@ -34,7 +35,7 @@ class Resources:
         """Load one record that the previous lrmd wrote. Raises RecordError."""
         if name == CALLS:
             self.reserve_call_id(decode(data, int))
-        elif name == VIEW:
+        elif name == VIEW_RECORD:
             self.newest_view = decode(data, ViewId)
         elif name.startswith(DOUBT_PREFIX):
             stop = decode(data, RunOperation)
@@ -76,7 +77,7 @@ class Resources:
         The record needs no fsync: requests come only from this node's crmd, which a power cut ends too.
         """
         self.newest_view = view
-        self._write(VIEW, VIEW, encode(view))
+        self._write(VIEW_RECORD, VIEW_RECORD, encode(view))
 
     def save_fallback_stop(self, stop: RunOperation) -> None:
         name = DOUBT_PREFIX + stop.resource.id

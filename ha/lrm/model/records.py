@@ -14,9 +14,6 @@ import msgspec
 from ha.ccm.msg import ViewId
 from ha.lrm.msg import OperationResult, Resource, RunOperation
 
-VIEW = "view"
-"""The name of the record that holds the newest membership view in which a request was accepted."""
-
 CALLS = "calls"
 """The name of the record that holds the highest call id at the last removal of a resource."""
 
