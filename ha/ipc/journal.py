@@ -44,7 +44,10 @@ class Journal:
         self._dropped = 0
         self._copies_to_stderr = "HA_LOG_STDERR" in os.environ
 
-    def write(self, level: Level, text: str, now: Instant, event: LogEvent | None = None) -> None:
+    def write(
+        self, level: Level, text: str, now: Instant, event: LogEvent | None = None, *, is_in_journal: bool = False
+    ) -> None:
+        """Queue a line. `is_in_journal`: the caller has written it to systemd's journal, so logd must not."""
         record = Record(
             at_ms=time.time_ns() // 1_000_000,
             boot_ms=now,
@@ -55,6 +58,7 @@ class Journal:
             text=text[:MAX_TEXT_CHARACTERS],
             dropped=self._dropped,
             event=None if event is None else _within_limit(fields_of(event)),
+            is_in_journal=is_in_journal,
         )
         if self._copies_to_stderr and level != "debug":
             self._to_stderr(f"{self._node} {self._worker}: {level}: {record.text}\n")

@@ -13,13 +13,16 @@ from ha.logd.core import build
 from ha.logd.io.collector import Collector
 from ha.logd.io.outlets import File, Outlets, Syslog
 from ha.logd.io.records import Records
-from ha.logd.model import Settings, Target, log_format, read_ha_cf, read_logd_cf
+from ha.logd.model import DEFAULT_FACILITY, Settings, Target, log_format, read_ha_cf, read_logd_cf
 from ha.root import Root
 from ha.shell import BeatTimes, run_worker
 from ha.whole_file import config_text
 
 FORMAT_VARIABLE = "HA_LOG_FORMAT"
 """An environment variable, text or json, that overrides the configuration files."""
+
+SYSLOG_SOCKET = "/dev/log"
+JOURNAL_SOCKET = "/run/systemd/journal/socket"
 
 EXIT_CONFIG = 78  # sysexits.h: EX_CONFIG
 
@@ -51,13 +54,21 @@ def targets(root: Root, settings: Settings) -> dict[Target, File | Syslog]:
     if settings.debugfile:
         found["debug"] = File(root.path(settings.debugfile), settings.mode)
     if settings.facility:
-        found["syslog"] = Syslog(root.path("/dev/log"))
+        path = root.path(JOURNAL_SOCKET if settings.has_journal else SYSLOG_SOCKET)
+        found["syslog"] = Syslog(path, may_be_absent=settings.is_facility_default)
     return found
+
+
+def default_settings(root: Root) -> Settings:
+    """Return the settings that apply where no file sets one. Only the machine's own node logs to syslog unasked."""
+    syslog, journal = (os.path.realpath(root.path(path)) for path in (SYSLOG_SOCKET, JOURNAL_SOCKET))
+    has_journal = os.path.exists(journal) and os.path.dirname(syslog) == os.path.dirname(journal)
+    return Settings(facility="" if root.prefix else DEFAULT_FACILITY, is_facility_default=True, has_journal=has_journal)
 
 
 def read_settings(root: Root) -> Settings:
     """Read ha.cf, logd.cf and HA_LOG_FORMAT, each overriding the one before. Raises ConfigError."""
-    settings = read_ha_cf(config_text(root.ha_cf), str(root.ha_cf), Settings())
+    settings = read_ha_cf(config_text(root.ha_cf), str(root.ha_cf), default_settings(root))
     path = root.config_dir / "logd.cf"
     settings = read_logd_cf(config_text(path), str(path), settings)
     override = os.environ.get(FORMAT_VARIABLE)

@@ -2,7 +2,8 @@
 """The log settings of ha.cf and logd.cf, the formats of log lines, and the requests of logd's core.
 
 Sources: ha.cf(5) and logd.cf of Heartbeat 3.0.6 (logfile, debugfile, logfacility, debug; logmode, entity ...);
-`logformat json` is an extension. RFC 5424 for syslog's numbers, RFC 3339 for time.
+`logformat json` is an extension. RFC 5424 for syslog's numbers, RFC 3339 for time,
+systemd.journal-fields(7) for the journal.
 """
 
 from __future__ import annotations
@@ -16,7 +17,8 @@ from msgspec.structs import replace
 
 from ha.directives import ConfigError, absolute_path, directives
 from ha.escaping import printable
-from ha.logd.msg import Record
+from ha.log_events import DcElected, OperationFinished, event_of
+from ha.logd.msg import SEVERITY, Record
 from ha.machine import Level
 
 MAX_LINE_CHARACTERS = 8_192
@@ -36,13 +38,16 @@ Target: TypeAlias = Literal["log", "debug", "syslog"]
 LEVELS: tuple[Level, ...] = ("debug", "info", "notice", "warning", "error", "critical")
 """From the least to the most urgent."""
 
-SEVERITY: dict[Level, int] = {"debug": 7, "info": 6, "notice": 5, "warning": 4, "error": 3, "critical": 2}
-
 FACILITIES: dict[str, int] = {
     "kern": 0, "user": 1, "mail": 2, "daemon": 3, "auth": 4, "syslog": 5, "lpr": 6, "news": 7, "uucp": 8, "cron": 9,
     "authpriv": 10, "ftp": 11, "local0": 16, "local1": 17, "local2": 18, "local3": 19, "local4": 20, "local5": 21,
     "local6": 22, "local7": 23,
 }  # fmt: skip
+
+
+DEFAULT_FACILITY = "daemon"
+
+OCF_NOT_RUNNING = 7
 
 
 class Settings(msgspec.Struct, frozen=True):
@@ -52,6 +57,10 @@ class Settings(msgspec.Struct, frozen=True):
     debugfile: str = "/var/log/heartbeat/ha-debug"
     facility: str = ""
     """A key of FACILITIES, or "" to disable syslog."""
+    is_facility_default: bool = False
+    """No file sets `facility`. syslog then gets only notices and what is more urgent, and may be absent."""
+    has_journal: bool = False
+    """systemd's journal serves as syslog, and is sent its native format."""
     format: Format = "text"
     level: Level = "info"
     mode: int = 0o640
@@ -71,7 +80,7 @@ def read_ha_cf(text: str, source: str, settings: Settings) -> Settings:
             case "debugfile":
                 settings = replace(settings, debugfile=absolute_path(directive))
             case "logfacility":
-                settings = replace(settings, facility=_facility(value, where))
+                settings = replace(settings, facility=_facility(value, where), is_facility_default=False)
             case "logformat":
                 settings = replace(settings, format=log_format(value, where))
             case "debug":
@@ -89,7 +98,7 @@ def read_logd_cf(text: str, source: str, settings: Settings) -> Settings:
             case "debugfile":
                 settings = replace(settings, debugfile=absolute_path(directive))
             case "logfacility":
-                settings = replace(settings, facility=_facility(value, where))
+                settings = replace(settings, facility=_facility(value, where), is_facility_default=False)
             case "logformat":
                 settings = replace(settings, format=log_format(value, where))
             case "logmode":
@@ -171,11 +180,61 @@ def json_line(record: Record) -> str:
     return msgspec.json.encode(fields).decode("utf-8")
 
 
+def system_log_line(record: Record, settings: Settings) -> str | None:
+    """Return the record as it is sent to the journal or to syslog, or None if it does not belong there."""
+    if record.level == "info" and _is_milestone(record.event):
+        record = replace(record, level="notice")
+    if settings.is_facility_default and record.level == "info":
+        return None
+    if record.is_in_journal and settings.facility == DEFAULT_FACILITY:  # systemd's facility for standard error
+        return None
+    return (journal_entry if settings.has_journal else syslog_line)(record, settings.facility)
+
+
+def _is_milestone(fields: dict[str, Any] | None) -> bool:
+    """Return True for the routine events that syslog gets as notices: a new DC, or a change of a resource's state."""
+    match event_of(fields) if fields else None:
+        case DcElected():
+            return True
+        case OperationFinished(operation="monitor" | "status") as monitor:
+            return monitor.interval_ms > 0 and monitor.rc == OCF_NOT_RUNNING
+        case OperationFinished(operation=operation):
+            return operation != "notify"
+        case _:
+            return False
+
+
 def syslog_line(record: Record, facility: str) -> str:
     """Format the record for the local syslog socket: priority, tag and text (RFC 3164, section 4.1)."""
     priority = FACILITIES[facility] * 8 + SEVERITY[record.level]
-    name = printable(record.module)[:MAX_NAME_CHARACTERS]
-    return f"<{priority}>ha-{name}[{record.pid}]: {record.level}: {shortened(printable(record.text))}"
+    return f"<{priority}>{_identifier(record)}[{record.pid}]: {_message(record)}"
+
+
+def journal_entry(record: Record, facility: str) -> str:
+    """Format the record as a datagram for the journal's native socket. No value contains a newline."""
+    fields = {
+        "MESSAGE": _message(record),
+        "PRIORITY": SEVERITY[record.level],
+        "SYSLOG_FACILITY": FACILITIES[facility],
+        "SYSLOG_IDENTIFIER": _identifier(record),
+        "SYSLOG_PID": record.pid,
+        "HA_EVENT": _event_name(record),
+    }
+    return "".join(f"{name}={value}\n" for name, value in fields.items() if value != "")
+
+
+def _identifier(record: Record) -> str:
+    return f"ha-{printable(record.module)[:MAX_NAME_CHARACTERS]}"
+
+
+def _message(record: Record) -> str:
+    label = f"[{name}] " if (name := _event_name(record)) else ""
+    return f"{record.level}: {label}{shortened(printable(record.text))}"
+
+
+def _event_name(record: Record) -> str:
+    name = (record.event or {}).get("name")
+    return printable(name)[:MAX_NAME_CHARACTERS] if isinstance(name, str) else ""
 
 
 def shortened(text: str) -> str:

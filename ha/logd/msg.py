@@ -11,6 +11,9 @@ from ha.machine import Level
 RECORDS_SOCKET = "logd-records"
 """The name of the datagram socket for Record messages. Clients connect to the stream socket `logd` instead."""
 
+SEVERITY: dict[Level, int] = {"debug": 7, "info": 6, "notice": 5, "warning": 4, "error": 3, "critical": 2}
+"""syslog's number for each level (RFC 5424)."""
+
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"logd.{name}"):
     """Base of logd's messages."""
@@ -32,6 +35,8 @@ class Record(Message, frozen=True, kw_only=True):
     """How many lines before this one were lost because the socket was full."""
     event: dict[str, Any] | None = None
     """From `ha.log_events.fields_of`. logd stores it unchecked, because the worker may be of a later release."""
+    is_in_journal: bool = False
+    """The sender has written this line to systemd's journal itself."""
 
 
 class SetLevel(Message, frozen=True, kw_only=True):

@@ -18,14 +18,13 @@ from msgspec import Struct
 from ha.logd.core.evidence import EXPIRY_TIMER, Evidence
 from ha.logd.model import (
     LEVELS,
-    SEVERITY,
     Collected,
     ReopenFiles,
     Settings,
     Target,
     Write,
     json_line,
-    syslog_line,
+    system_log_line,
     text_line,
 )
 from ha.logd.msg import GetEvidence, GetLevels, Levels, Record, Reopen, SetLevel
@@ -159,15 +158,15 @@ class Logd:
         targets: Iterable[Target] = ("debug",) if record.level == "debug" else ("log", "syslog")
         for target in targets:
             outlet = self._outlets.get(target)
-            if outlet is not None:
-                self._queue(outlet, self._line(record, target))
+            if outlet is not None and (line := self._line(record, target)) is not None:
+                self._queue(outlet, line)
                 if record.level in ("error", "critical"):
                     outlet.gathers_until = 0
                 self._write_when_due(outlet)
 
-    def _line(self, record: Record, target: Target) -> str:
+    def _line(self, record: Record, target: Target) -> str | None:
         if target == "syslog":
-            return syslog_line(record, self._settings.facility)
+            return system_log_line(record, self._settings)
         return json_line(record) if self._settings.format == "json" else text_line(record)
 
     def _queue(self, outlet: Outlet, line: str) -> None:
@@ -213,7 +212,7 @@ class Logd:
             lines.append(self._line(self._own_record("warning", text), outlet.target))
             self._count("logd", outlet.dropped)
             outlet.dropped = 0
-        return lines
+        return [line for line in lines if line is not None]
 
     def _on_written(self, outlet: Outlet, outcome: object) -> None:
         lines, outlet.in_flight = outlet.in_flight, 0
@@ -264,7 +263,7 @@ class Logd:
         self._route(self._own_record(level, text))
 
     def _own_record(self, level: Level, text: str) -> Record:
-        assert level in SEVERITY, level
+        assert level in LEVELS, level
         now = self._outbox.now
         at_ms = now + self._offset_ms
         return Record(at_ms=at_ms, boot_ms=now, module="logd", node=self._node, pid=self._pid, level=level, text=text)

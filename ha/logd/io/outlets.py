@@ -18,6 +18,7 @@ from ha.shell import Loop
 
 LAST_LINES_S = 1.0
 """How long a stopping logd waits for writes in flight."""
+SYSLOG_TIMEOUT_S = 1.0
 
 
 class File:
@@ -81,15 +82,22 @@ class File:
 
 
 class Syslog:
-    """The local syslog socket. Source: syslog(3), RFC 3164."""
+    """The datagram socket of syslog or of the journal. Source: syslog(3), RFC 3164."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, *, may_be_absent: bool = False) -> None:
         self.path = path
+        self._may_be_absent = may_be_absent
 
     def write(self, lines: tuple[str, ...]) -> Written:
+        """Send the lines. Raises OSError, also if the receiver does not take one in time."""
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as out:
-            out.settimeout(1.0)
-            out.connect(str(self.path))
+            out.settimeout(SYSLOG_TIMEOUT_S)
+            try:
+                out.connect(str(self.path))
+            except (FileNotFoundError, ConnectionRefusedError):
+                if self._may_be_absent:  # a machine need not run a syslog daemon, and the log file has the lines
+                    return Written()
+                raise
             for line in lines:
                 out.send(line.encode("utf-8", "backslashreplace"))
         return Written()

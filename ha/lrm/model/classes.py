@@ -99,7 +99,15 @@ def ocf_environment(
             environment[name if name.isupper() else f"OCF_RESKEY_{name}"] = value
         elif name != "op_target_rc":  # meant for the cluster, not the agent
             environment[f"OCF_RESKEY_CRM_meta_{name}"] = value
+    if environment.get("OCF_RESKEY_CRM_meta_interval", "0") != "0" and _logs_by_default(around.environment):
+        environment["HA_LOGFACILITY"] = ""  # many agents log a line at every monitor. lrmd logs a failure's cause
     return environment
+
+
+def _logs_by_default(environment: Mapping[str, str]) -> bool:
+    """Return True if agents log to syslog although no environment file has asked for that, or for debugging."""
+    is_asked = "PCMK_logfacility" in environment or environment.get("HA_debug", "0") != "0"
+    return environment.get("HA_LOGFACILITY") == "daemon" and not is_asked
 
 
 def heartbeat_arguments(parameters: Mapping[str, str]) -> tuple[str, ...]:

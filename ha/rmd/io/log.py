@@ -1,14 +1,38 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""rmd's log: every line goes to rmd.log through supervisor's logger, and to the node's journal."""
+"""rmd's log: every line goes to rmd.log through supervisor's logger, and to logd.
+
+Under systemd, that logger also writes to the journal through standard error. This works while logd is down, which is
+when rmd's lines matter most. logd does not repeat such a line there.
+"""
 
 from __future__ import annotations
 
-from supervisor.loggers import Logger
+import os
+from collections.abc import Callable
+
+from supervisor.loggers import LevelsByName, Logger
 
 from ha.ipc.journal import Journal
-from ha.log_events import LogEvent
-from ha.machine import Note
+from ha.log_events import LogEvent, fields_of
+from ha.logd.msg import SEVERITY
+from ha.machine import Level, Note
 from ha.rmd.io import clock
+
+_LEVELS: dict[int, Level] = {LevelsByName.WARN: "warning", LevelsByName.ERRO: "error", LevelsByName.CRIT: "critical"}
+
+
+def is_stderr_the_journal() -> bool:
+    """Return True if standard error leads to systemd's journal. Source: $JOURNAL_STREAM in systemd.exec(5)."""
+    try:
+        stderr = os.fstat(2)
+    except OSError:
+        return False  # it is closed
+    return os.environ.get("JOURNAL_STREAM") == f"{stderr.st_dev}:{stderr.st_ino}"
+
+
+def with_priority(line: str, level: int) -> str:
+    """Return a line for standard error. For the journal, it begins with the priority of supervisor's `level`."""
+    return f"<{SEVERITY[_LEVELS.get(level, 'info')]}>{line}" if is_stderr_the_journal() else line
 
 
 class Log:
@@ -16,24 +40,25 @@ class Log:
 
     def __init__(self, logger: Logger, journal: Journal) -> None:
         self.file_only = logger
-        """For lines that do not belong in the journal."""
+        """For lines that logd does not need."""
         self._journal = journal
 
     def info(self, text: str, event: LogEvent | None = None) -> None:
-        self.file_only.info(text)
-        self._journal.write("info", text, clock.now(), event)
+        self._log(self.file_only.info, "info", text, event)
 
     def warn(self, text: str, event: LogEvent | None = None) -> None:
-        self.file_only.warn(text)
-        self._journal.write("warning", text, clock.now(), event)
+        self._log(self.file_only.warn, "warning", text, event)
 
     def error(self, text: str, event: LogEvent | None = None) -> None:
-        self.file_only.error(text)
-        self._journal.write("error", text, clock.now(), event)
+        self._log(self.file_only.error, "error", text, event)
 
     def critical(self, text: str, event: LogEvent | None = None) -> None:
-        self.file_only.critical(text)
-        self._journal.write("critical", text, clock.now(), event)
+        self._log(self.file_only.critical, "critical", text, event)
+
+    def _log(self, to_logger: Callable[[str], None], level: Level, text: str, event: LogEvent | None) -> None:
+        is_in_journal = is_stderr_the_journal()
+        to_logger(f"[{fields_of(event)['name']}] {text}" if is_in_journal and event and level != "info" else text)
+        self._journal.write(level, text, clock.now(), event, is_in_journal=is_in_journal)
 
     def write(self, note: Note) -> None:
         """Log a core's note. supervisor has no level "notice", so that becomes "info"."""
