@@ -17,7 +17,7 @@ from ha.heartbeat.io import cut_keys, host_names, identity
 from ha.heartbeat.io.beat_times import beat_times
 from ha.heartbeat.io.config import load_as_member, load_authkeys, numeric_apiauth, read_key_file
 from ha.heartbeat.io.keyfile import KeyFile
-from ha.heartbeat.io.media import Media
+from ha.heartbeat.io.media import Media, taken_ports
 from ha.heartbeat.io.realtime import Punctual
 from ha.heartbeat.io.register import Register
 from ha.heartbeat.io.reload import Reload
@@ -25,7 +25,7 @@ from ha.heartbeat.io.udp import is_own_line
 from ha.heartbeat.model import AuthKeysError, HaCf, HaCfError
 from ha.heartbeat.model.addresses import is_host_name
 from ha.ipc.journal import Journal
-from ha.rmd.msg import PAIR_VARIABLE
+from ha.rmd.msg import FRESH_START_VARIABLE, PAIR_VARIABLE
 from ha.root import Root
 from ha.shell import Adapter, run_worker
 from ha.shell.loop import boot_time_ms
@@ -43,6 +43,8 @@ def main(root: Root) -> int:
         addresses = host_names.resolve(root, written, update_cache=True)
         ha_cf, keys = _of_this_node(written, addresses), load_authkeys(root)
         _record_cut_keys(root)
+        if os.environ.get(FRESH_START_VARIABLE) and (problem := taken_ports(ha_cf.media)):
+            raise HaCfError((problem,))
     except (HaCfError, AuthKeysError) as error:
         print(f"heartbeat: {error}", file=sys.stderr)
         Journal("heartbeat", node, root).write("critical", str(error), boot_time_ms())

@@ -21,12 +21,14 @@ from ha import system_calls, whole_file
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.apphbd.io import stop_notice
 from ha.directives import ConfigError
+from ha.environment.settings import pass_to_workers
 from ha.rmd.core.handover import Handover
+from ha.rmd.core.readiness import START_TIMEOUT_MS
 from ha.rmd.io import corosync_unit, handover, image, pidfile
 from ha.rmd.io.announcement import announce
 from ha.rmd.io.config_check import refused, verify
 from ha.rmd.io.configuration import read_settings
-from ha.rmd.io.directories import KEPT_STANZAS, DirectoryError, keep_stanzas, prepare, stanzas
+from ha.rmd.io.directories import KEPT_STANZAS, DirectoryError, check_space, keep_stanzas, prepare, stanzas
 from ha.rmd.io.layer import forget_layer, record_layer
 from ha.rmd.io.loop import RootSupervisor
 from ha.rmd.io.mode import cluster_layer, haresources_mode, node_name_at_start
@@ -44,10 +46,10 @@ EXIT_FAILED = 1
 EXIT_NOT_RUNNING = 7
 EXIT_CONFIG = 78
 EXIT_GAVE_UP = 75
-"""A worker could not be kept running, or the node had to be reset. The init system must not just restart rmd."""
+"""The node cannot run, or had to be reset. The init system must not just restart rmd."""
 
-READY_TIMEOUT_S = 30
-"""How long the start command waits for the workers. rmd keeps trying after that."""
+READY_TIMEOUT_S = START_TIMEOUT_MS // 1000 + 30
+"""How long the start command waits for rmd's report, which includes the departure after a failed start."""
 
 
 def main_cli(arguments: Sequence[str] | None = None) -> int:
@@ -64,13 +66,15 @@ def main_cli(arguments: Sequence[str] | None = None) -> int:
 
 
 def _run(arguments: Sequence[str] | None) -> int:
+    options = parser().parse_args(arguments)
+    # systemd retries after other statuses, and `systemctl status` then shows the next attempt instead of the cause.
+    exit_unusable = EXIT_GAVE_UP if _is_start_of_unit(options) else EXIT_FAILED
     try:
-        options = parser().parse_args(arguments)
         root = Root.choose(options.root)
         os.environ["HA_ROOT"] = root.prefix
         if not options.status and options.takeover is None and (lacking := system_calls.lacking()):
             print(f"rmd: {lacking}", file=sys.stderr)
-            return EXIT_FAILED
+            return exit_unusable
         if options.stop:
             return _stop(root)
         if options.reload:
@@ -86,7 +90,7 @@ def _run(arguments: Sequence[str] | None) -> int:
         return _start(root, foreground=options.foreground, takeover=options.takeover)
     except (RootError, DirectoryError, AlreadyRunning) as error:
         print(f"rmd: {error}", file=sys.stderr)
-        return EXIT_FAILED
+        return EXIT_FAILED if isinstance(error, AlreadyRunning) else exit_unusable
     except ConfigError as error:
         print(f"rmd: configuration: {error}", file=sys.stderr)
         return EXIT_CONFIG
@@ -95,6 +99,12 @@ def _run(arguments: Sequence[str] | None) -> int:
     except OSError as error:
         print(f"rmd: {error.filename or 'system'}: {error.strerror}", file=sys.stderr)
         return EXIT_FAILED
+
+
+def _is_start_of_unit(options: argparse.Namespace) -> bool:
+    """Return True if systemd has started this rmd, and it replaces no other."""
+    is_successor = options.takeover is not None or handover.HANDOVER_VARIABLE in os.environ
+    return options.foreground and not is_successor and Systemd(os.environ).present
 
 
 def parser() -> argparse.ArgumentParser:
@@ -108,7 +118,7 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("--foreground", action="store_true", help="do not detach; log lines go to standard error too")
     p.add_argument("--stop", action="store_true", help="stop the resources and the node cleanly, and wait")
     p.add_argument("--status", action="store_true", help="exit with 0 if rmd is running, else with 3")
-    p.add_argument("--reload", action="store_true", help="reload the code and the stanzas; resources keep running")
+    p.add_argument("--reload", action="store_true", help="reload code and stanzas, and wait; resources keep running")
     p.add_argument("--check", action="store_true", help="check the configuration as a start or a reload would")
     p.add_argument("--update-unit", action="store_true", help=argparse.SUPPRESS)  # for an upgrade's installation
     p.add_argument("--takeover", metavar="REASON", help=argparse.SUPPRESS)
@@ -150,6 +160,7 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
     if takeover is None and former is None:
         (root.run_dir / STOP_ASKED).unlink(missing_ok=True)
         if pidfile.holder(root.run_dir / "rmd.pid") is None:
+            check_space(root)
             refuse_shared_watchdog(root, watchdog)
         if systemd.present:
             corosync_unit.follow_layer(root, start_corosync=True)
@@ -158,6 +169,7 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
     lock = PidFile(root.run_dir / "rmd.pid", wait_ms=TAKEOVER_WAIT_MS if takeover else 0)
     if takeover is None and former is None:
         os.environ[PAIR_VARIABLE] = uuid.uuid4().hex
+    pass_to_workers(root, is_node_start=takeover is None and former is None)
     if foreground:
         try:
             if former is not None:
@@ -268,7 +280,7 @@ def _detach(root: Root, node: str, settings: Settings, systemd: Systemd, configu
 
 def _await_ready(read: int) -> int:
     if not select.select([read], [], [], READY_TIMEOUT_S)[0]:
-        print(f"rmd: the workers are not ready after {READY_TIMEOUT_S} s; rmd keeps trying", file=sys.stderr)
+        print(f"rmd: the workers are not ready after {READY_TIMEOUT_S} s: see its log", file=sys.stderr)
         return EXIT_FAILED
     report = os.read(read, 4096)
     if report == b"ready":
@@ -353,8 +365,15 @@ def _reload(root: Root) -> int:
         print("rmd: not running", file=sys.stderr)
         return EXIT_NOT_RUNNING
     corosync_unit.follow_layer(root)  # an older release has not done so at its start
-    verify(root)  # rmd repeats this check, but reports a failure only in its log
-    os.kill(pid, signal.SIGHUP)
+    verify(root)  # rmd repeats this check, but an older release reports a failure only in its log
+    # Imported here to keep it out of rmd's image.
+    from ha.rmd.io.reloading import NodeReload, ReloadFailed
+
+    try:
+        NodeReload(root, pid).run()
+    except ReloadFailed as error:
+        print(f"rmd: {error}", file=sys.stderr)
+        return EXIT_FAILED
     return 0
 
 

@@ -11,6 +11,8 @@ PAIR_VARIABLE = "HA_PAIR"
 """The environment variable that identifies one start of the node. Takeovers and reloads of rmd keep its value."""
 ON_DEMAND_VARIABLE = "HA_ON_DEMAND"
 """The variable of a stanza that is "yes" if rmd starts the worker on demand, so that the worker may exit when idle."""
+FRESH_START_VARIABLE = "HA_FRESH_START"
+"""The variable that is "yes" for heartbeat while the node starts, unlike after a crash, a takeover or a reload."""
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"rmd.{name}"):
@@ -43,8 +45,25 @@ class WorkerLine(ha.machine.Message, frozen=True, kw_only=True, tag="rmd.WorkerL
     """rmd starts the worker when it is needed, so it is healthy without running."""
 
 
+class Progress(ha.machine.Message, frozen=True, kw_only=True, tag="rmd.Progress"):
+    """How far rmd has got with its start and with reloads."""
+
+    is_ready: bool
+    """The start of the workers is complete."""
+    missing: tuple[str, ...] = ()
+    """The workers and programs that had failed to start by then."""
+    failure: str = ""
+    """The failure that makes the node leave the cluster."""
+    is_reloading: bool = False
+    refused_reloads: int = 0
+    refusal: str = ""
+    """Why the latest of these reloads was refused."""
+
+
 class Workers(Message, frozen=True, kw_only=True):
     workers: list[WorkerLine]
+    progress: Progress | None = None
+    """Releases 0.1.0 and 0.2.0 do not send it."""
 
 
 class WatchdogArmed(Message, frozen=True, kw_only=True):

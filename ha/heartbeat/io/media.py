@@ -31,14 +31,44 @@ OPENERS: dict[MediumKind, Callable[[list[Medium]], OpenMedium]] = {
 }
 
 
+def _by_name(media: Sequence[Medium]) -> dict[str, list[Medium]]:
+    """Group the lines of ha.cf that share one socket or device."""
+    lines: dict[str, list[Medium]] = {}
+    for medium in media:
+        if medium.kind in OPENERS:
+            lines.setdefault(medium.name, []).append(medium)
+    return lines
+
+
+def taken_ports(media: Sequence[Medium]) -> str:
+    """Return a message if another program holds the port of every medium, and "" otherwise.
+
+    A medium with another error does not count: its interface or address may come up later in the boot.
+    """
+    taken = []
+    for name, lines in _by_name(media).items():
+        if lines[0].kind not in MEDIA:
+            return ""
+        try:
+            OPENERS[lines[0].kind](lines).close()
+        except OSError as error:
+            if error.errno == errno.EADDRINUSE:
+                taken.append(f"{name} (UDP port {lines[0].bind_port or lines[0].port})")
+                continue
+        return ""
+    if not taken:
+        return ""
+    return (
+        f"another program uses the port of {', '.join(taken)}, so this node cannot reach its peers. "
+        "Stop that program (see ss -ulpn), or change the port in ha.cf on all nodes"
+    )
+
+
 class Media:
     requests: tuple[type, ...] = ()
 
     def __init__(self, media: Sequence[Medium]) -> None:
-        self._lines: dict[str, list[Medium]] = {}
-        for medium in media:
-            if medium.kind in OPENERS:
-                self._lines.setdefault(medium.name, []).append(medium)
+        self._lines = _by_name(media)
         self._open: dict[str, OpenMedium] = {}
         self._failed: dict[str, str] = {}
         self._errors: dict[tuple[str, int], tuple[Instant, int]] = {}

@@ -77,7 +77,7 @@ class Departure:
         self.due: Instant | None = None
         """When the current phase times out."""
         self.failure = ""
-        """The failure that makes the node leave; empty if it leaves on request."""
+        """The first failure that makes the node leave; empty if it leaves on request."""
 
     def on_stop_request(self, managers: Managers) -> None:
         """Begin to stop the node. A second request skips crmd, but none skips the stopping of the resources."""
@@ -99,9 +99,9 @@ class Departure:
 
     def on_worker_given_up(self, worker: str, escalation: Escalation, reason: str, managers: Managers) -> None:
         """Apply the HA_ESCALATION of a worker that is no longer restarted."""
-        self.failure = reason
         match escalation:
             case Escalation.LEAVE | Escalation.STOP:
+                self.failure = self.failure or reason
                 text = f"{reason}; this node is leaving the cluster (HA_ESCALATION {escalation.value})"
                 self._outbox.log("critical", text, WorkerFailed(worker, 0))
                 crmd_can_leave = escalation is Escalation.LEAVE and managers.crmd and worker not in NEEDED_TO_LEAVE
@@ -109,7 +109,6 @@ class Departure:
             case Escalation.RESET:
                 self.reset_node(reason)
             case Escalation.KEEP:
-                self.failure = ""
                 text = f"{reason}; the node continues without it (HA_ESCALATION keep)"
                 self._outbox.log("error", text, WorkerFailed(worker, 0))
 

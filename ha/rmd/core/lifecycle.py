@@ -73,6 +73,9 @@ class Lifecycle:
         self._outbox = Outbox()
         self._departure = Departure(self._outbox, leave_timeout_ms)
         self._reload = Reload(self._outbox)
+        self.refused_reloads = 0
+        self.refusal = ""
+        """Why the latest reload was refused."""
 
     @property
     def mode(self) -> Mode:
@@ -86,6 +89,10 @@ class Lifecycle:
     def phase(self) -> Phase:
         """How far the node has got in leaving the cluster."""
         return self._departure.phase
+
+    @property
+    def is_reloading(self) -> bool:
+        return self._reload.phase is not ReloadPhase.IDLE
 
     @property
     def due(self) -> Instant | None:
@@ -126,6 +133,8 @@ class Lifecycle:
                 self._refuse_reload()
             case CheckFinished(problem):
                 self._reload.on_check_finished(problem)
+                if problem:
+                    self._count_refusal(problem)
             case ProgramsStopped():
                 self._reload.on_programs_stopped()
             case TimePassed():
@@ -133,5 +142,10 @@ class Lifecycle:
                 self._departure.on_time(managers)
 
     def _refuse_reload(self) -> None:
+        self._count_refusal("this node is leaving the cluster")
         if self.phase is not Phase.GONE:
-            self._outbox.log("warning", "cannot reload: this node is leaving the cluster")
+            self._outbox.log("warning", f"cannot reload: {self.refusal}")
+
+    def _count_refusal(self, reason: str) -> None:
+        self.refused_reloads += 1
+        self.refusal = reason

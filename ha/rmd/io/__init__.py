@@ -5,6 +5,7 @@ The running node:
 
   loop            the main loop, which creates the parts below
   lifecycle       carries out the core's decisions on stop, reload and escalation
+  readiness       reports the outcome of the start
   workers         the table of all processes
   process         one worker or program: start, exit and restart
   worker_events   routes a process's events to the other parts
@@ -35,5 +36,6 @@ Configuration and startup:
 For other processes:
 
   stopping        `rmd --stop`, also across a takeover
+  reloading       `rmd --reload`, until the node is back in the cluster
   programs        adds and removes an external program
 """

@@ -23,7 +23,7 @@ from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.apphbd.io import in_force
 from ha.directives import ConfigError
 from ha.rmd.io.configuration import read_settings
-from ha.rmd.io.directories import DirectoryError, check_root_name, prepare, stanzas
+from ha.rmd.io.directories import DirectoryError, check_root_name, check_space, prepare, stanzas
 from ha.rmd.io.layer import check_layer
 from ha.rmd.io.loading import LoadError, load
 from ha.rmd.io.options import RootOptions, write_configuration
@@ -39,6 +39,7 @@ _PLACE = re.compile(r".+?:\d+: ")
 def verify(root: Root, *, is_starting: bool = False) -> None:
     """Prepare the node's directories and check it. Raises ConfigError with all `problems`, or DirectoryError."""
     prepare(root)
+    check_space(root)
     if found := problems(root, is_starting=is_starting):
         raise ConfigError("\n".join(found))
 

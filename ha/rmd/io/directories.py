@@ -4,12 +4,14 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import glob
 import grp
 import os
 import pwd
 import shutil
 import stat
+import tempfile
 from pathlib import Path
 
 from ha.ipc.credentials import CLUSTER_GROUP, CLUSTER_USER
@@ -26,6 +28,10 @@ _UNPRIVILEGED_WORKERS = ("attrd", "ccm", "cib", "crmd", "logd", "pengine", "teng
 
 _UNSAFE = frozenset(" \t\n;#%,'\"")
 """Characters that have a special meaning in supervisor's configuration."""
+
+START_SPACE_BYTES = 64 * 1024
+"""Enough for the records that the workers write before the node joins a cluster."""
+_FULL = (errno.ENOSPC, errno.EDQUOT)
 
 
 class DirectoryError(Exception):
@@ -77,6 +83,8 @@ def prepare(root: Root, *, takeover: bool = False) -> None:
             if owner and (path.stat().st_uid, path.stat().st_gid) != owner:
                 _change_owner(path, *owner, whole=path not in (root.run_dir, root.state_dir))
         except OSError as error:
+            if error.errno in _FULL:
+                raise _no_space(path, error) from error
             who = pwd.getpwuid(os.geteuid()).pw_name
             raise DirectoryError(
                 f"{path} cannot be created or used by {who}: {error.strerror}; run rmd as root, or give --root a "
@@ -89,6 +97,25 @@ def prepare(root: Root, *, takeover: bool = False) -> None:
         _prepare_logs(root, *owner)
         if not takeover:
             check_readable(root, *owner)
+
+
+def check_space(root: Root) -> None:
+    """Raise DirectoryError if the disk of the state directory is full.
+
+    A running node survives that. New workers send nothing until they have stored their incarnation.
+    """
+    try:
+        with tempfile.TemporaryFile(dir=root.state_dir) as probe:
+            probe.write(os.urandom(START_SPACE_BYTES))  # a file system may compress zeros
+    except OSError as error:
+        raise _no_space(root.state_dir, error) from error
+
+
+def _no_space(path: Path, error: OSError) -> DirectoryError:
+    return DirectoryError(
+        f"cannot write in {path}: {error.strerror}. The workers cannot start without storing their state there; "
+        "free space on that disk"
+    )
 
 
 def _change_owner(folder: Path, uid: int, gid: int, *, whole: bool) -> None:

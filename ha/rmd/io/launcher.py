@@ -17,7 +17,8 @@ from ha.rmd.io.first_forks import FirstForks
 from ha.rmd.io.pair import BeatLine, Channel
 from ha.rmd.io.systemd import VARIABLES as SYSTEMD_VARIABLES
 from ha.rmd.io.takeover import RmdMain
-from ha.rmd.model import APPHBD
+from ha.rmd.model import APPHBD, HEARTBEAT
+from ha.rmd.msg import FRESH_START_VARIABLE
 from ha.root import Root
 
 
@@ -29,6 +30,8 @@ class Launcher:
         self.rmd_pid = os.getpid()
         self.channel = channel
         self.first_forks = FirstForks()
+        self.is_fresh_start = False
+        """This rmd has started the node, and replaces no other."""
         self._node = node
         self._beat_line = BeatLine()
         self._rmd_main = rmd_main
@@ -84,4 +87,6 @@ class Launcher:
         os.environ["SUPERVISOR_GROUP_NAME"] = process.group.config.name
         os.environ["SUPERVISOR_SERVER_URL"] = config.serverurl or config.options.serverurl
         os.environ["HA_ROOT"] = self.root.prefix
+        if config.name == HEARTBEAT and self.is_fresh_start and not process.was_ready:
+            os.environ[FRESH_START_VARIABLE] = "yes"
         os.environ.update(config.environment or {})

@@ -9,17 +9,10 @@ from collections.abc import Mapping
 
 from ha import whole_file
 from ha.directives import ConfigError
-from ha.rmd.io.mode import (
-    LAYER_IN_USE,
-    asks_for_haresources,
-    cluster_layer,
-    configured_layer,
-    layer_in_use,
-    node_name_at_start,
-)
+from ha.rmd.io.mode import asks_for_haresources, cluster_layer, configured_layer, node_name_at_start
 from ha.rmd.io.pidfile import holder
 from ha.rmd.model import worker_function
-from ha.root import Root, shipped
+from ha.root import LAYER_IN_USE, Root, layer_in_use, shipped
 
 _PACKAGES = {"heartbeat": ("ha.heartbeat.", "ha.ccm."), "corosync": ("ha.corosync.",)}
 """The packages with the entry points of each cluster layer."""

@@ -20,7 +20,6 @@ from typing import Any
 from supervisor import events
 from supervisor.medusa import asyncore_25 as asyncore
 from supervisor.options import ProcessException
-from supervisor.states import ProcessStates
 from supervisor.supervisord import Supervisor
 
 from ha.apphbd.io.realtime import become_ordinary
@@ -40,6 +39,7 @@ from ha.rmd.io.options import RootOptions
 from ha.rmd.io.pair import Channel
 from ha.rmd.io.poller import Poller
 from ha.rmd.io.process import Worker
+from ha.rmd.io.readiness import Readiness
 from ha.rmd.io.recoveries import RecoveryRunner
 from ha.rmd.io.requests import Requests
 from ha.rmd.io.rmd_socket import RmdSocket
@@ -78,15 +78,15 @@ class RootSupervisor(Supervisor):
             root, settings, workers=workers, channel=channel, lease=lease, poller=poller, log=log,
             on_application_event=self._recoveries.on_client_event, reset=lifecycle.reset,
         )  # fmt: skip
-        self._requests = Requests(options, workers, self._socket, lease, lifecycle, poller)
+        self._readiness = Readiness(workers, lifecycle, systemd)
+        self._requests = Requests(options, workers, self._socket, lease, lifecycle, self._readiness, poller)
         self._head_start = HeadStart(workers, log)
         self._on_demand = OnDemand(root, workers, poller, log)
         observer = WorkerEvents(workers, self._guard, lifecycle, self._head_start, self._on_demand, log)
         self._launcher = launcher = Launcher(root, node, channel, rmd_main)
         options.attach(partial(Worker, launcher=launcher, observer=observer, log=log))
         self.stopping = False
-        self._is_ready = False
-        self._on_ready: Callable[[], None] = lambda: None
+        self._is_fresh = True
         self._abort_reason = ""
         self._resumes_stop = False
         self._former: Handover | None = None
@@ -103,11 +103,13 @@ class RootSupervisor(Supervisor):
     def continue_after_takeover(self, reason: str) -> None:
         """Prepare to replace an rmd that died or hung. If that one was stopping the node, the stop continues."""
         self._log.critical(f"a new rmd (pid {os.getpid()}) was started by apphbd; the previous one: {reason}")
+        self._is_fresh = False
         self._head_start.begin()
         self._resumes_stop = (self._root.run_dir / STOP_ASKED).exists()
 
     def continue_after_reload(self, former: Handover) -> None:
         """Prepare to replace the workers of the image that re-executed this process. They are still running."""
+        self._is_fresh = False
         self._former = former
         if former.channel is not None:
             self.channel.adopt(former.channel)
@@ -118,7 +120,8 @@ class RootSupervisor(Supervisor):
 
         `on_ready` is called once, when all workers have started.
         """
-        self._on_ready = on_ready
+        self._readiness.begin(on_ready, is_fresh=self._is_fresh)
+        self._launcher.is_fresh_start = self._is_fresh
         events.clear()
         self.options.setsignals()
         self._poller.wake_on_signals()
@@ -132,6 +135,8 @@ class RootSupervisor(Supervisor):
         except asyncore.ExitNow:
             pass
         finally:
+            if self.failure:
+                self._systemd.status(self.failure)
             if self._lifecycle.reload_is_due:
                 self.channel.beat(busy=True)
                 self._kept_channel = self.channel.detach()
@@ -158,6 +163,7 @@ class RootSupervisor(Supervisor):
             self._lifecycle.handle(StopRequested())  # only now: the peers are waiting for a heartbeat
         while True:
             self._lifecycle.review()
+            self._readiness.review()
             if self._lifecycle.core.mode is Mode.EXITING:
                 self._stop_next_group()
             self._turn()
@@ -223,7 +229,6 @@ class RootSupervisor(Supervisor):
                 group.transition()
         self.handle_signal()
         self.tick()
-        self._check_readiness()
         self._check_root()
         for warning in self.workers.manual_stops.warnings(clock.now()):
             self._log.critical(warning)
@@ -262,7 +267,7 @@ class RootSupervisor(Supervisor):
     def _idle_time_s(self) -> float:
         """Return the time until a part other than the guard needs a turn."""
         now = clock.now()
-        deadlines = (self._head_start.until, self._recoveries.due)
+        deadlines = (self._head_start.until, self._recoveries.due, self._readiness.due)
         waits = [TICK_S - time.time() % TICK_S, *(max(0, due - now) / 1000 for due in deadlines if due is not None)]
         if (departure_due := self._lifecycle.core.due) is not None:
             waits.append(max(0.001, (departure_due - now) / 1000))
@@ -272,17 +277,6 @@ class RootSupervisor(Supervisor):
         # An unfinished call of supervisorctl is polled again after its own delay.
         waits += [channel.delay for channel in asyncore.socket_map.values() if getattr(channel, "delay", False)]
         return min(waits)
-
-    def _check_readiness(self) -> None:
-        """Notify systemd and the starting command once all workers that start with the node are running."""
-        if self._is_ready or not self.options.accepts_starts:
-            return
-        waited = [worker for worker in self.workers.of_node() if worker.config.autostart and worker.is_wanted]
-        if all(worker.state == ProcessStates.RUNNING for worker in waited):
-            self._is_ready = True
-            given_up = [worker.name for worker in self.workers.of_node() if worker.state == ProcessStates.FATAL]
-            self._systemd.ready(f"without {', '.join(given_up)}" if given_up else "every worker has started")
-            self._on_ready()
 
     def _check_root(self) -> None:
         """Kill the node if its own root directory was removed. This does not apply to the machine's real root."""
@@ -305,7 +299,6 @@ class RootSupervisor(Supervisor):
             self.stop_groups = list(self.workers.groups())
             if (mgmtd := self.workers.find(MGMTD)) is not None and mgmtd.pid:
                 mgmtd.kill(signal.SIGKILL)  # it keeps no state, and may be hung
-            self._systemd.stopping()
             self._guard.announce_shutdown()
             events.notify(events.SupervisorStoppingEvent())
         while self.stop_groups:

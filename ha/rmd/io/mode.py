@@ -8,26 +8,15 @@ from typing import Literal, TypeAlias
 
 from ha.directives import FALSE_WORDS, Directive, directives
 from ha.root import Root
+from ha.root import layer_in_use as layer_in_use
 from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
 
 ClusterLayer: TypeAlias = Literal["heartbeat", "corosync"]
-
-LAYER_IN_USE = "cluster_layer"
-"""The file in the run directory that names the cluster layer while rmd runs."""
 
 
 def cluster_layer(root: Root) -> ClusterLayer:
     """Return the node's cluster layer. A running node keeps the one that it started on, even if its files change."""
     return layer_in_use(root) or configured_layer(root)
-
-
-def layer_in_use(root: Root) -> ClusterLayer | None:
-    """Return the cluster layer that the running node started on, or None if that is not recorded."""
-    try:
-        with open(f"{root.prefix}/run/heartbeat/{LAYER_IN_USE}", "rb") as file:
-            return "corosync" if file.readline().strip() == b"corosync" else "heartbeat"
-    except OSError:
-        return None
 
 
 def configured_layer(root: Root) -> ClusterLayer:

@@ -16,6 +16,7 @@ import glob
 import os
 import pwd
 import signal
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -113,6 +114,17 @@ def write_configuration(root: Root, stanzas: Path, folder: Path | None = None, l
 
 class FullDiskTolerantLog(loggers.RotatingFileHandler):
     """A rotating log file that drops lines when the disk is full, instead of crashing rmd."""
+
+    _reported_error: int | None = None
+
+    def handleError(self) -> None:
+        """Report the error of a write once, where supervisor would print a traceback for every line."""
+        error = sys.exception()
+        if not isinstance(error, (OSError, ValueError)):  # the latter if a rotation could not open the new file
+            super().handleError()
+        elif isinstance(error, OSError) and error.errno != self._reported_error:
+            self._reported_error = error.errno
+            to_stderr(f"rmd: cannot write {self.baseFilename}: {error.strerror}; its lines are lost meanwhile\n")
 
     def doRollover(self) -> None:
         try:

@@ -267,9 +267,9 @@ class Worker(Subprocess):
         too_often = f"{self.name} was restarted more than {limit}"
         match response:
             case Response.CANNOT_START:
-                self._give_up(f"{self.name} cannot start: {self._last_log_line()}")
+                self._give_up(f"{self.name} cannot start: {self.last_log_line()}")
             case Response.GIVE_UP:
-                self._give_up(too_often)
+                self._give_up(too_often if self.was_ready else f"{too_often}: {self.last_log_line()}")
             case Response.RESTART_OVER_LIMIT:
                 self.log.error(f"{too_often}; continuing to restart it (HA_ESCALATION keep)")
                 self._schedule_restart(delay_ms, now)
@@ -298,8 +298,8 @@ class Worker(Subprocess):
         self.spawnerr = text
         self._observer.on_given_up(self, text)
 
-    def _last_log_line(self) -> str:
-        """Return the last line of the worker's log, which names the configuration error that made it exit."""
+    def last_log_line(self) -> str:
+        """Return the last line of the worker's log, which names the error that made it exit."""
         try:
             with open(self.config.stdout_logfile, "rb") as log:
                 log.seek(max(0, os.fstat(log.fileno()).st_size - MAX_LOG_TAIL_BYTES))

@@ -15,6 +15,7 @@ from ha.rmd.io.lifecycle import LifecycleRunner
 from ha.rmd.io.options import RootOptions
 from ha.rmd.io.poller import Poller
 from ha.rmd.io.process import Worker
+from ha.rmd.io.readiness import Readiness
 from ha.rmd.io.rmd_socket import RmdSocket
 from ha.rmd.io.workers import WorkerTable
 from ha.rmd.msg import (
@@ -42,13 +43,14 @@ class Requests:
 
     def __init__(
         self, options: RootOptions, workers: WorkerTable, socket: RmdSocket, lease: LeaseKeeper,
-        lifecycle: LifecycleRunner, poller: Poller,
+        lifecycle: LifecycleRunner, readiness: Readiness, poller: Poller,
     ) -> None:  # fmt: skip
         self._options = options
         self._workers = workers
         self._socket = socket
         self._lease = lease
         self._lifecycle = lifecycle
+        self._readiness = readiness
         self._poller = poller
 
     def now(self) -> Instant:
@@ -79,7 +81,8 @@ class Requests:
 
     def heard(self, peer: Local | Client, message: Message) -> None:
         if isinstance(message, GetWorkers):
-            self._socket.send(peer, Workers(workers=[_line(worker) for worker in self._workers.of_node()]))
+            lines = [_line(worker) for worker in self._workers.of_node()]
+            self._socket.send(peer, Workers(workers=lines, progress=self._readiness.progress()))
             return
         if isinstance(peer, Client) and peer.uid not in {0, os.geteuid()}:
             self._socket.complain(f"{peer.program} (uid {peer.uid}) may not send {type(message).__name__} to rmd")

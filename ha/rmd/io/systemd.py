@@ -31,12 +31,16 @@ class Systemd:
             return
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK) as out:
             try:
-                out.sendto("\n".join(lines).encode(), self._address)
+                out.sendto("\n".join(lines).encode(errors="replace"), self._address)
             except OSError:
                 return  # systemd is busy or gone; its own timeouts cover a lost notification
 
     def ready(self, status: str) -> None:
         self.tell("READY=1", f"MAINPID={os.getpid()}", f"STATUS={status}")
+
+    def status(self, text: str) -> None:
+        """Set the text that `systemctl status` shows, also after a failure."""
+        self.tell(f"STATUS={' '.join(text.split())}")
 
     def stopping(self) -> None:
         self.tell("STOPPING=1")

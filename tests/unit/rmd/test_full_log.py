@@ -33,3 +33,14 @@ def test_logging_to_a_full_disk_does_not_raise(log: loggers.Logger, tmp_path: Pa
     for number in range(5):
         log.info(f"a line {number}")
     log.close()
+
+
+def test_a_full_disk_is_reported_once_and_without_a_traceback(
+    log: loggers.Logger, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    path = tmp_path / "rmd.log"
+    loggers.handle_file(log, str(path), "%(message)s\n", rotating=True, maxbytes=100 * ROOM_BYTES, backups=2)
+    for number in range(5):
+        log.info(f"a line {number}")
+    log.close()
+    assert capfd.readouterr().err == f"rmd: cannot write {path}: File too large; its lines are lost meanwhile\n"
