@@ -30,9 +30,10 @@ from ha.rmd.io.config_check import refused, verify
 from ha.rmd.io.configuration import read_settings
 from ha.rmd.io.directories import KEPT_STANZAS, DirectoryError, check_space, keep_stanzas, prepare, stanzas
 from ha.rmd.io.layer import forget_layer, record_layer
+from ha.rmd.io.leftovers import discard_leftovers
 from ha.rmd.io.loop import RootSupervisor
 from ha.rmd.io.mode import cluster_layer, haresources_mode, node_name_at_start
-from ha.rmd.io.options import CLIENT_CONFIGURATION, CONFIGURATION, RootOptions, write_configuration
+from ha.rmd.io.options import CONFIGURATION, RootOptions, write_configuration
 from ha.rmd.io.pacemaker import running_pacemaker
 from ha.rmd.io.pidfile import AlreadyRunning, PidFile
 from ha.rmd.io.stopping import STOP_ASKED, TAKEOVER_WAIT_MS, running_rmd, stop_and_wait
@@ -110,7 +111,7 @@ def _is_start_of_unit(options: argparse.Namespace) -> bool:
 def parser() -> argparse.ArgumentParser:
     p = argparse.ArgumentParser(
         prog="rmd", description="Starts and supervises every process of this cluster node.",
-        epilog=f"supervisorctl -c RUN/{CLIENT_CONFIGURATION} lists and restarts the workers. To stop the node with its "
+        epilog="ha supervisorctl lists and restarts the workers. To stop the node with its "
         "resources left running, put it into maintenance before --stop (crm_attribute -N NODE -n maintenance -v true), "
         "and end that after the next start (the same with -D instead of -v true).",
     )  # fmt: skip
@@ -303,6 +304,8 @@ def _serve(
 ) -> int:
     """Run the supervisor until the node stops, and return the exit status. A reload does not return."""
     setproctitle(f"ha-rmd {node}")
+    if takeover is None and former is None:
+        discard_leftovers(root)
     if takeover is None:
         with contextlib.suppress(OSError):  # a full /run: then the host's name must not change
             whole_file.replace(root.run_dir / NAME_IN_USE, f"{node}\n".encode(), mode=0o644, durable=False)

@@ -31,7 +31,7 @@ Configuration and startup:
   configuration, accounts, mode
                   rmd.cf, recoverymgrd.conf, and whether the node has a CRM
   corosync_unit   makes systemd stop the node before corosync
-  directories, pidfile, pacemaker, image, loading
+  directories, leftovers, pidfile, pacemaker, image, loading
 
 For other processes:
 

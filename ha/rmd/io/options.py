@@ -34,6 +34,7 @@ from ha.directives import ConfigError
 from ha.rmd.io import child, mgmtd
 from ha.rmd.io.directories import stanza_folders
 from ha.rmd.io.layer import check_entry_points
+from ha.rmd.io.log import with_priority
 from ha.rmd.io.notify import owner_of
 from ha.rmd.io.respawn import respawn_stanzas
 from ha.rmd.model import CRMD, recovery, worker_function
@@ -353,4 +354,4 @@ class _StderrHandler(loggers.Handler):
         """Leave standard error open."""
 
     def emit(self, record: Any) -> None:
-        to_stderr(self.fmt % record.asdict())
+        to_stderr(with_priority(self.fmt % record.asdict(), record.level))
