@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from ha.heartbeat.io import config
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError, Times
 from ha.heartbeat.model.ha_cf_parser import parse
-from ha.rmd.io.mode import cluster_layer, layer_in_use, node_name_at_start
-from ha.root import Root
+from ha.rmd.io.mode import cluster_layer, node_name_at_start
+from ha.root import Root, layer_in_use
 from ha.saved_text import ConfigError
 
 if TYPE_CHECKING:

@@ -305,7 +305,7 @@ def join(
     _write(root, files, dry_run, force, changes_layer=changes_layer)
     if changes_layer and not dry_run:
         click.echo(f"{name} moves from corosync to the built-in layer at its next start. Stop every node before you "
-                   "start one (docs/howto/from-pacemaker.md)")  # fmt: skip
+                   "start one (docs/howto/change-layer.md)")  # fmt: skip
     elif not dry_run:
         steps = f"`ha node add {name}` on a node of the cluster, then here: " if is_new else ""
         click.echo(f"{name} {'can become' if is_new else 'is'} a node of cluster {content.cluster}. Next: {steps}"
