@@ -19,6 +19,8 @@ from ha.machine import Level, Note
 from ha.rmd.io import clock
 
 _LEVELS: dict[int, Level] = {LevelsByName.WARN: "warning", LevelsByName.ERRO: "error", LevelsByName.CRIT: "critical"}
+_NOT_FOR_THE_JOURNAL = ("spawned: ", "exited: ", "[worker-ready] ")
+"""How these lines begin after their level. toolsd comes and goes on an idle node, and a failure has its own line."""
 
 
 def is_stderr_the_journal() -> bool:
@@ -31,8 +33,11 @@ def is_stderr_the_journal() -> bool:
 
 
 def with_priority(line: str, level: int) -> str:
-    """Return a line for standard error. For the journal, it begins with the priority of supervisor's `level`."""
-    return f"<{SEVERITY[_LEVELS.get(level, 'info')]}>{line}" if is_stderr_the_journal() else line
+    """Return a line for standard error. The journal gets it with the priority of supervisor's `level`, or gets ""."""
+    if not is_stderr_the_journal():
+        return line
+    is_routine = line.partition(" ")[2].startswith(_NOT_FOR_THE_JOURNAL)
+    return "" if is_routine else f"<{SEVERITY[_LEVELS.get(level, 'info')]}>{line}"
 
 
 class Log:
@@ -56,8 +61,10 @@ class Log:
         self._log(self.file_only.critical, "critical", text, event)
 
     def _log(self, to_logger: Callable[[str], None], level: Level, text: str, event: LogEvent | None) -> None:
-        is_in_journal = is_stderr_the_journal()
-        to_logger(f"[{fields_of(event)['name']}] {text}" if is_in_journal and event and level != "info" else text)
+        has_journal = is_stderr_the_journal()
+        line = f"[{fields_of(event)['name']}] {text}" if has_journal and event else text
+        to_logger(line)
+        is_in_journal = has_journal and not line.startswith(_NOT_FOR_THE_JOURNAL)
         self._journal.write(level, text, clock.now(), event, is_in_journal=is_in_journal)
 
     def write(self, note: Note) -> None:
