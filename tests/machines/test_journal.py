@@ -64,10 +64,7 @@ def test_the_journal_has_the_clusters_events_and_nothing_from_an_idle_node():
         assert not [entry for entry in journal(cluster[new]) if "toolsd" in entry["MESSAGE"]]
 
 
-STUBBORN_UNIT = """[Service]
-ExecStart=sleep infinity
-ExecStop=systemctl start --no-block --job-mode=replace %n
-"""
+STUBBORN_UNIT = "[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=sleep infinity\n"
 STUBBORN = """
 options: {stonith-enabled: false}
 resources:
@@ -76,7 +73,7 @@ resources:
 
 
 def test_a_failed_stop_of_a_unit_leaves_evidence_and_a_new_cluster_forgets_the_old_one():
-    """The unit's stop cancels itself. The new cluster's views are numbered from 1 again."""
+    """systemd refuses to stop the unit. The new cluster's views are numbered from 1 again."""
     with booted(image_for("heartbeat"), count=1) as cluster:
         cluster["n1"].write("/etc/systemd/system/stubborn.service", STUBBORN_UNIT)
         cluster["n1"].write("/root/cluster.yaml", STUBBORN)
@@ -91,7 +88,7 @@ def test_a_failed_stop_of_a_unit_leaves_evidence_and_a_new_cluster_forgets_the_o
             assert "stop of stubborn failed" in evidence
             assert ": sleep infinity" in evidence
             await_event(cluster["n1"], "operation-finished", WARNING, "stop", "stubborn")
-            cluster.run("n1", "sed -i /ExecStop/d /etc/systemd/system/stubborn.service && systemctl daemon-reload")
+            cluster.run("n1", "sed -i /Refuse/d /etc/systemd/system/stubborn.service && systemctl daemon-reload")
             cluster.run("n1", "ha resource cleanup stubborn")
 
         cluster.run("n1", "systemctl stop heartbeat && rm -r /etc/ha.d/ha.cf /etc/ha.d/authkeys /var/lib/heartbeat")
