@@ -3,12 +3,15 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from typing import Any
 
 from ha.crm.core import build
+from ha.environment.settings import state_at_start
 from ha.heartbeat.model import HaCfError
 from ha.node_config import load_as_member
+from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
 from ha.shell import PROFILE_BEATS, run_worker
 
@@ -31,6 +34,8 @@ def main(root: Root) -> int:
         "has_tie_breaker": ha_cf.has_tie_breaker,
         "tie_breaker_wait_ms": ha_cf.tie_breaker_wait_ms,
         "least_deadtime_ms": ha_cf.times.least_deadtime_ms,
+        "start_state": state_at_start(),
+        "start_id": os.environ.get(PAIR_VARIABLE, ""),
     }
     machine = build(**settings)
     return run_worker("crmd", machine, root=root, beat=PROFILE_BEATS[ha_cf.profile], settings=settings)

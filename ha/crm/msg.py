@@ -195,6 +195,8 @@ class JoinRequest(Message, frozen=True, kw_only=True):
     reads_batches: bool = False
     knows_remote_nodes: bool = False
     """Both as in JoinOffer."""
+    awaits_standby: bool = False
+    """The voter starts in standby, and the configuration does not have that yet."""
 
 
 class JoinRelease(Message, frozen=True, kw_only=True):
@@ -234,6 +236,8 @@ class JoinConfirm(Message, frozen=True, kw_only=True):
     """The member reports whether sbd runs there. Release 0.1.0 does not."""
     remotes: list[RemoteHistory] = []
     """The sessions with remote nodes that the member has."""
+    awaits_standby: bool = False
+    """As in JoinRequest. Only a transient attribute keeps resources off the member."""
 
 
 class Leave(msgspec.Struct, frozen=True, tag_field="t", tag="crm.Leave"):

@@ -69,6 +69,8 @@ class SessionBegun(Message, frozen=True, kw_only=True):
     session: str
     """Unique in the cluster and over time."""
     is_migration: bool = False
+    start_state: str = ""
+    """The remote host's PCMK_node_start_state, if the start of the connection resource has begun the session."""
 
 
 class GetRemoteHistories(Message, frozen=True, kw_only=True):

@@ -96,6 +96,8 @@ class Controller:
             self._finish_step()
 
     def _finish_step(self) -> None:
+        if not (self._is_exiting or self.member.fsm.has_terminated):
+            self.member.finish_step()
         if self.dc is not None and self.member.role.is_dc:
             self.dc.finish_step()
 
@@ -113,6 +115,7 @@ class Controller:
         elif isinstance(event, Started):
             self._context.on_started(event.incarnation)
             self.member.cold_start.on_started(event.persisted)
+            self.member.start_state.on_started(event.persisted)
         elif isinstance(event, Wall):
             self._context.on_wall_clock(event.offset_ms)
         else:
@@ -295,6 +298,7 @@ class Controller:
         member.cold_start.on_view(view)
         member.executor.on_new_view()
         member.shutdown.on_new_view()
+        member.standby_writes.on_new_view()
         restarted = member.confirmations.on_view(view, has_new_members=stayed != set(view.names()))
         if dc is not None:
             dc.fencing.on_new_view(view, restarted)
@@ -365,6 +369,16 @@ class Controller:
         self.member.subscription.on_changed(message)
         if self.dc is not None:
             self.dc.follower.on_changed(message)
+
+    def _on_written(self, message: Written) -> None:
+        self.member.standby_writes.on_written(message)
+        if self.dc is not None:
+            self.dc.follower.on_written(message)
+
+    def _on_attribute_updated(self, message: Updated) -> None:
+        self.member.start_state.on_updated(message)
+        if self.dc is not None:
+            self.dc.fail_counts.on_updated(message)
 
     def _on_history(self, history: History) -> None:
         self.member.on_history(history, is_transition_running=self.dc is not None and self.dc.dispatcher.is_busy)
@@ -439,8 +453,6 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
 
 _WORKER_TO_DC: dict[tuple[str, type], Callable[[Dc, Any], None]] = {
     ("cib", Leading): lambda dc, m: dc.follower.on_leading(m),
-    ("cib", Written): lambda dc, m: dc.follower.on_written(m),
-    ("attrd", Updated): lambda dc, m: dc.fail_counts.on_updated(m),
     ("pengine", Scheduled): Dc.on_scheduled,
     ("tengine", RequestAction): lambda dc, m: dc.graph.on_request(m),
     ("tengine", GuestFenced): Dc.on_pseudo_action,
@@ -453,6 +465,8 @@ _WORKER_TO_BOTH: dict[tuple[str, type], Callable[[Controller, Any], None]] = {
     ("ccm", NodesChanged): Controller._on_node_list_change,
     ("cib", Answer): Controller._on_cib_answer,
     ("cib", Changed): Controller._on_cib_change,
+    ("cib", Written): Controller._on_written,
+    ("attrd", Updated): Controller._on_attribute_updated,
     ("lrmd", History): Controller._on_history,
     ("stonithd", Fenced): Controller._on_fencing_result,
     ("stonithd", SbdStatus): Controller._on_sbd_status,
@@ -493,4 +507,5 @@ _MEMBER_TIMERS: dict[str, Callable[[Member, str], None]] = {
     "reports": lambda member, timer: member.reports.on_timer(),
     "requests": lambda member, timer: member.router.on_timer(timer),
     "shutdown": lambda member, timer: member.shutdown.on_timer(timer),
+    "standby-write": lambda member, timer: member.standby_writes.on_timer(),
 }

@@ -270,6 +270,7 @@ class Connection:
             node=self._node,
             session=f"{context.host}-{context.incarnation}-{self._link.channel}",
             is_migration=action is not None and action.name == "migrate_from",
+            start_state=registered.start_state if action is not None and action.name == "start" else "",
         )
         self.session = Session(context, Calls(context, self._link, registered.call_id), begun)
         context.outbox.log("notice", f"connected to {self._node} at {self._address}")

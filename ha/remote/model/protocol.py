@@ -185,6 +185,8 @@ class Reply(Struct, frozen=True):
     """The daemon's protocol version, in the reply to Register."""
     recurring: tuple[Cancel, ...] = ()
     """The reply to ListRecurring, as the requests that would cancel those operations."""
+    start_state: str = ""
+    """The daemon's PCMK_node_start_state, in the reply to Register. Pacemaker 2.1.5 does not send it."""
 
 
 class Executed(Struct, frozen=True, kw_only=True):
@@ -261,7 +263,9 @@ def _reply(root: etree._Element) -> Reply:
         for each in resource.iterchildren("lrmd_rsc_op")
     )
     version = printable(root.get("lrmd_protocol_version", "")[:20])
-    return Reply(_number(root, "remote_msg_id"), _number(root, "rc"), _number(root, "callid", "0"), version, recurring)
+    start_state = printable(root.get("node_start_state", "")[:20])
+    message_id, rc, call_id = _number(root, "remote_msg_id"), _number(root, "rc"), _number(root, "callid", "0")
+    return Reply(message_id, rc, call_id, version, recurring, start_state)
 
 
 def _salvage_result(text: str) -> Executed | None:

@@ -99,7 +99,7 @@ class Dc:
         self.remote_nodes = RemoteNodes(
             m.context, m.membership, m.configuration, self.status, self.history,
             RemoteRecorder(m.context, self.status, self.history, self.actions), self.nodes, self.triggers,
-            self.dispatcher, self.migrations, self.cleanups, self.fail_counts,
+            self.dispatcher, self.migrations, self.cleanups, self.fail_counts, m.standby_writes,
         )  # fmt: skip
         self.results = Results(
             m.context, m.role, m.configuration, m.timeline, self.cib, self.joins, self.history, self.actions,
@@ -133,7 +133,9 @@ class Dc:
             m.context, m.membership, m.configuration, m.losses, m.cold_start, m.lease, self.status, self.history,
             self.triggers, self.migrations, self.departures,
         )  # fmt: skip
-        guard = StartGuard(m.membership, m.configuration, m.cold_start, m.sbd, self.status, self.joins, self.recovery)
+        guard = StartGuard(
+            m.membership, m.configuration, m.cold_start, m.sbd, m.standby_writes, self.status, self.joins, self.recovery
+        )
         self.graph = GraphActions(
             m.context, m.membership, m.role, m.configuration, m.timeline, self.status, self.history, self.nodes,
             self.transition, self.dispatcher, self.migrations, guard, self.fencing, self.fail_counts, self.routes,
@@ -191,6 +193,7 @@ class Dc:
             not member.membership.is_in_doubt
             and member.context.is_linked("pengine", "tengine")
             and self.cib.all_writes_published()
+            and not member.standby_writes.delays_scheduling(member.subscription.version)
             and self.joins.is_complete()
             and not (self.dispatcher.is_busy or self.fail_counts.delays_scheduling or self.cleanups.delays_scheduling)
             and not (self.fencing.is_deciding_quorum or may_change_a_verdict)
@@ -207,13 +210,17 @@ class Dc:
         """Drop what depended on nodes that have left. They are recovered after the election, when the CIB is loaded.
 
         The source of a migration also joins again. That cancels a migrate_to that has not begun, whose target may have
-        rebooted.
+        rebooted. So does a member that is in standby only by a transient attribute, which a merged CIB may lack.
         """
         self._member.timeline.on_status(self.status.copy.nodes)
         self.transition.abort("a new view")
         self.dispatcher.on_new_view(stayed)
         sources = {self.status.copy.router_of(each.source) for each in self.migrations.in_flight()}
-        self.joins.drop(node for node in self.joins.joiners if node not in stayed or node in sources)
+        self.joins.drop(
+            node
+            for node, joiner in self.joins.joiners.items()
+            if node not in stayed or node in sources or joiner.awaits_standby
+        )
         self.recovery.on_new_view(view)
 
     def hurry_recovery(self, *, has_lost_nodes: bool) -> str:

@@ -45,6 +45,8 @@ class Joiner(Struct):
     reports_sbd: bool = False
     """The member's release reports whether sbd runs there."""
     knows_remote_nodes: bool = False
+    awaits_standby: bool = False
+    """The member starts in standby, and the configuration did not have that at its last message."""
 
 
 class Joins:
@@ -103,6 +105,7 @@ class Joins:
                 return True
             self.joiners[node] = Joiner(request.incarnation)  # the DC of another partition has taken reports
         self.joiners[node].knows_remote_nodes = request.knows_remote_nodes
+        self.joiners[node].awaits_standby = request.awaits_standby
         # A member answers both the candidate's offer and the DC's. Its history is needed only once.
         if self.joiners[node].last_ack != self._current_ack():
             self._send_ack(node)
@@ -126,6 +129,7 @@ class Joins:
             message.reported,
             message.reports_sbd,
         )
+        joiner.awaits_standby = message.awaits_standby
         return True
 
     def take_deferred(self) -> list[tuple[str, JoinConfirm]]:

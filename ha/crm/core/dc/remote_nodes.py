@@ -23,9 +23,11 @@ from ha.crm.core.dc.triggers import Triggers
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.standby_writes import StandbyWrites
 from ha.crm.model import remote_nodes as rules
 from ha.crm.model.history import counts_as_failure, is_failure, migrated_to
 from ha.crm.model.operations import simulated_failure
+from ha.crm.model.start_state import STANDBY_VALUES
 from ha.crm.model.status import NodeRecord
 from ha.crm.msg import AgentTraits
 from ha.log_events import RemoteNodeConnected, RemoteNodeLost
@@ -39,11 +41,12 @@ class RemoteNodes:
         self, context: Context, membership: Membership, configuration: KnownConfiguration, status: StatusWriter,
         history: HistoryRecorder, recorder: RemoteRecorder, nodes: NodeStates, triggers: Triggers,
         dispatcher: Dispatcher, migrations: Migrations, cleanups: Cleanups, fail_counts: FailCounts,
+        standby_writes: StandbyWrites,
     ) -> None:  # fmt: skip
         self._context, self._membership, self._configuration, self._status = context, membership, configuration, status
         self._history, self._recorder, self._nodes, self._triggers = history, recorder, nodes, triggers
         self._dispatcher, self._migrations = dispatcher, migrations
-        self._cleanups, self._fail_counts = cleanups, fail_counts
+        self._cleanups, self._fail_counts, self._standby_writes = cleanups, fail_counts, standby_writes
         self._sessions: dict[str, dict[str, str]] = {}
         """The last session that each member has reported, by remote node and then by member."""
         self._guests: dict[str, str] = {}
@@ -86,10 +89,21 @@ class RemoteNodes:
         self._cleared.discard(node)
         self._to_review.add(node)
         self._context.log("notice", f"remote node {node} is connected to {host}", RemoteNodeConnected(node, host))
-        if has_history and not begun.is_migration:
+        if standby := self._standby_at_start(begun):
+            self._standby_writes.request(node, standby, is_remote=True)
+            self._triggers.request_run(f"remote node {node} is connected, with the start state {begun.start_state}")
+        elif has_history and not begun.is_migration:
             self._triggers.request_run(f"remote node {node} has reconnected")
         else:
             self._triggers.request_run_after_transition(f"remote node {node} is connected")
+
+    def _standby_at_start(self, begun: SessionBegun) -> str:
+        """Return the value for the node's attribute `standby`, or "" to leave it."""
+        value = STANDBY_VALUES.get(begun.start_state.lower())
+        if value is None:
+            text = f"ignoring an invalid PCMK_node_start_state of {begun.node}: expected standby, online or default"
+            self._context.log("warning", text)
+        return value or ""
 
     def on_joined(self, host: str, histories: list[RemoteHistory]) -> None:
         """Take in the sessions of a joining member.

@@ -9,6 +9,7 @@
 * Without fencing, an action is recorded first, but only in memory if most disks have failed. So after a cold start, a
   node that is in its takeover grace may also be running anything.
 * A node may lack the sbd daemon that its fence device needs (`member.sbd_guard`).
+* A node that starts in standby may be online in the CIB until that is written (`member.start_state`).
 """
 
 from __future__ import annotations
@@ -20,7 +21,9 @@ from ha.crm.core.member.cold_start import ColdStart
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.sbd_guard import SbdGuard
+from ha.crm.core.member.standby_writes import StandbyWrites
 from ha.crm.model.history import is_held, is_promoted
+from ha.crm.model.start_state import ON
 from ha.crm.model.status import NodeRecord
 from ha.te.msg import RequestAction
 
@@ -28,10 +31,10 @@ from ha.te.msg import RequestAction
 class StartGuard:
     def __init__(
         self, membership: Membership, configuration: KnownConfiguration, cold_start: ColdStart, sbd: SbdGuard,
-        status: StatusWriter, joins: Joins, recovery: Recovery,
+        standby_writes: StandbyWrites, status: StatusWriter, joins: Joins, recovery: Recovery,
     ) -> None:  # fmt: skip
         self._membership, self._configuration, self._cold_start, self._sbd = membership, configuration, cold_start, sbd
-        self._status, self._joins, self._recovery = status, joins, recovery
+        self._status, self._joins, self._recovery, self._standby_writes = status, joins, recovery, standby_writes
         self.refusals: list[str] = []
         """What was refused in the last transition, as sentences for the operator."""
         self._unreported: list[str] = []
@@ -65,12 +68,20 @@ class StartGuard:
             return ""
         if name in self._maybe_elsewhere:
             return "there is no quorum, and it may be active on a lost node"
+        if self._awaits_standby(request.node):
+            return f"{request.node} starts in standby, which the CIB does not show yet"
         if self._unreported and (request.task, name) not in self._permitted:
             return f"{self._unreported[0]} has not reported its resources yet"
         configuration, joiner = self._configuration.current, self._joins.joiners.get(request.node)
         if request.task == "start" and configuration.stonith_enabled and joiner is not None and joiner.reports_sbd:
             return self._sbd.objection(request.node, configuration.sbd_devices)
         return ""
+
+    def _awaits_standby(self, node: str) -> bool:
+        joiner, wanted = self._joins.joiners.get(node), self._standby_writes.pending.get(node)
+        if joiner is not None:
+            return joiner.awaits_standby and not self._joins.is_confirmed(node)
+        return wanted is not None and wanted.value == ON
 
     def _has_not_rejoined(self, node: str) -> bool:
         """Return True if the node had joined an earlier DC and has not joined this one."""

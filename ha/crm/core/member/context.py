@@ -20,7 +20,7 @@ MAX_RETRY_MS = 2_000
 
 
 class Settings(Struct, frozen=True):
-    """What the crmd takes from ha.cf, or from corosync."""
+    """What the crmd takes from ha.cf or corosync, and from rmd."""
 
     node: str
     nodes: tuple[str, ...]
@@ -34,6 +34,10 @@ class Settings(Struct, frozen=True):
     """The longest time that the tie-breaker may take to decide."""
     least_deadtime_ms: int = 0
     """The shortest deadtime that an adaptive failure detector may use."""
+    start_state: str = ""
+    """PCMK_node_start_state, as it was when the node started."""
+    start_id: str = ""
+    """Identifies this start of the node. A reload or the restart of a worker does not change it."""
     layer: str = "heartbeat"
     cluster: str = ""
     """The cluster's name, if the cluster layer dictates it."""

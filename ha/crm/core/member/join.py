@@ -10,6 +10,7 @@ from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.remote_sessions import RemoteSessions
 from ha.crm.core.member.reports import Reports
 from ha.crm.core.member.role import Role
+from ha.crm.core.member.start_state import StartState
 from ha.crm.core.member.window import FIRST_WAIT_MS, MAX_WAIT_MS
 from ha.crm.msg import JoinAck, JoinConfirm
 from ha.lrm.msg import GetHistory, History, WithdrawBeginnings
@@ -26,11 +27,14 @@ class Join:
     """Answers the DC's JoinAck with a JoinConfirm that carries the histories of lrmd and connectd."""
 
     def __init__(
-        self, context: Context, membership: Membership, role: Role, reports: Reports, sessions: RemoteSessions
-    ) -> None:
+        self, context: Context, membership: Membership, role: Role, reports: Reports, sessions: RemoteSessions,
+        start_state: StartState,
+    ) -> None:  # fmt: skip
         self._context, self._membership, self._role, self._reports = context, membership, role, reports
-        self._sessions = sessions
+        self._sessions, self._start_state = sessions, start_state
         self.owes_history = False
+        self._is_held = False
+        """lrmd's history was not sent, because the node's start state was not in effect."""
         self._waits_until: Instant | None = None
         """The end of the wait for connectd, or None if none has begun since the last JoinAck."""
         self._asked_in: tuple[ViewId, int] | None = None
@@ -39,7 +43,7 @@ class Join:
         self._ignores_until: Instant = 0
         self._ignore_ms = FIRST_WAIT_MS
 
-    def on_ack(self, ack: JoinAck) -> None:
+    def on_ack(self, ack: JoinAck, *, is_leaving: bool) -> None:
         """Fetch the history. A repeated JoinAck is ignored while the answer, which can be large, may be on its way."""
         if (ack.view, ack.term) != self._asked_in:
             self._asked_in, self._ignore_ms = (ack.view, ack.term), FIRST_WAIT_MS
@@ -48,7 +52,15 @@ class Join:
         self.owes_history = True
         self._end_wait()
         self._sessions.discard_snapshot()
+        if not is_leaving:
+            self._start_state.on_join()
         self.request_history()
+
+    def resume(self, *, is_leaving: bool) -> None:
+        """Fetch the history again if the start state no longer holds the join back."""
+        if self._is_held and (is_leaving or not self._start_state.holds_join):
+            self._is_held = False
+            self.request_history()
 
     def request_history(self) -> None:
         """Ask lrmd for its history. It first cancels queued actions, which an earlier DC may have requested."""
@@ -91,7 +103,8 @@ class Join:
             self._end_wait()
             self._sessions.discard_snapshot()
             return False
-        if self._waits_for_connectd(has_connections=has_connections):
+        self._is_held = self._start_state.holds_join and not is_leaving
+        if self._is_held or self._waits_for_connectd(has_connections=has_connections):
             return False
         self._end_wait()
         self.owes_history = False
@@ -103,7 +116,7 @@ class Join:
         confirmation = JoinConfirm(
             view=view.id, term=self._role.term, incarnation=self._context.incarnation, results=history.results,
             running=history.running, reported=self._reports.last_serial, leaving=is_leaving, reports_sbd=True,
-            remotes=self._sessions.snapshot or [],
+            remotes=self._sessions.snapshot or [], awaits_standby=self._start_state.awaits_standby,
         )  # fmt: skip
         self._context.send_to_peer(self._role.dc_node, confirmation)
         self._sessions.on_join_confirmed()

@@ -31,6 +31,8 @@ from ha.crm.core.member.role import Role
 from ha.crm.core.member.role_changes import RoleChange
 from ha.crm.core.member.sbd_guard import SbdGuard
 from ha.crm.core.member.shutdown import Phase, Shutdown
+from ha.crm.core.member.standby_writes import StandbyWrites
+from ha.crm.core.member.start_state import StartState
 from ha.crm.core.member.timeline import Timeline
 from ha.crm.core.member.voter import Voter
 from ha.crm.core.member.watchdog_lease import WatchdogLease
@@ -56,14 +58,18 @@ class Member:
         self.metadata = MetadataCache(context)
         self.executor = Executor(context, role, self.reports, self.metadata, self.alerts)
         self.remote_sessions = RemoteSessions(context, self.reports, self.executor)
-        self.join = Join(context, membership, role, self.reports, self.remote_sessions)
+        self.standby_writes = StandbyWrites(context, membership, role)
+        self.start_state = StartState(context, self.standby_writes)
+        self.join = Join(context, membership, role, self.reports, self.remote_sessions, self.start_state)
         self.lease = WatchdogLease(context, membership, self.executor)
         self.shutdown = Shutdown(context, role, self.executor, self.lease)
         self.router = RequestRouter(context, membership, role)
         self.node_list = NodeListChanges(context, self.router)
         self._feature_sets = feature_sets = FeatureSets(context)
         ranking = Ranking(context.node, membership, feature_sets, self.shutdown)
-        voter = Voter(context, membership, role, self.reports, self.shutdown, self.alerts, feature_sets)
+        voter = Voter(
+            context, membership, role, self.reports, self.shutdown, self.alerts, feature_sets, self.start_state
+        )
         self.election = Election(context, membership, self.fsm, role, feature_sets, ranking, voter, on_role_change)
 
         self.losses = Losses()
@@ -81,6 +87,7 @@ class Member:
             self.subscription.on_cib_linked()
             self._make_cib_follow()
             self.shutdown.query_configuration()
+            self.standby_writes.on_cib_linked()
         elif worker == "lrmd":
             self.executor.resend(worker)
             self.metadata.resend()
@@ -95,6 +102,7 @@ class Member:
             self.lease.on_stonithd_linked()
         elif worker == "attrd":
             self.shutdown.resend_attribute()
+            self.start_state.resend()
             self._publish_attributes()
         elif worker == "ccm":
             self.confirmations.on_ccm_linked()
@@ -104,6 +112,12 @@ class Member:
         elif worker in ENGINES:
             self.engines.stop_leftovers(worker)
         self.alerts.flush()
+
+    def finish_step(self) -> None:
+        """Advance the start state, which depends on the view, the DC, the cib and attrd."""
+        self.standby_writes.advance()
+        self.start_state.review()
+        self.join.resume(is_leaving=self.shutdown.is_requested)
 
     def follow(self, dc: str) -> None:
         """Become a member under another node, which has won the election."""
@@ -150,7 +164,7 @@ class Member:
 
     def on_join_ack(self, sender: str, message: JoinAck) -> None:
         if self.election.accept_join_ack(sender, message.view, message.term):
-            self.join.on_ack(message)
+            self.join.on_ack(message, is_leaving=self.shutdown.is_requested)
 
     def on_action(self, sender: str, action: Order) -> None:
         """Carry out an action, unless it comes from another DC, view or term (guarantee: single DC)."""

@@ -10,6 +10,7 @@ from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.reports import Reports
 from ha.crm.core.member.role import Role
 from ha.crm.core.member.shutdown import Shutdown
+from ha.crm.core.member.start_state import StartState
 from ha.crm.msg import JoinRequest
 
 
@@ -18,9 +19,9 @@ class Voter:
 
     def __init__(
         self, context: Context, membership: Membership, role: Role, reports: Reports, shutdown: Shutdown,
-        alerts: Alerts, feature_sets: FeatureSets,
+        alerts: Alerts, feature_sets: FeatureSets, start_state: StartState,
     ) -> None:  # fmt: skip
-        self._feature_sets = feature_sets
+        self._feature_sets, self._start_state = feature_sets, start_state
         self._context, self._membership, self._role = context, membership, role
         self._reports, self._shutdown, self._alerts = reports, shutdown, alerts
 
@@ -36,4 +37,5 @@ class Voter:
             alerts=self._alerts.digest,
             reads_batches=True,
             knows_remote_nodes=True,
+            awaits_standby=self._start_state.awaits_standby,
         )
