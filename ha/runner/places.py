@@ -119,12 +119,13 @@ def agent_environment(root: Root, node: str) -> dict[str, str]:
     directory holds Heartbeat's commands and is HA_SBIN_DIR, because agents call `$HA_SBIN_DIR/crm_attribute`. On the
     PATH, these commands come before Pacemaker's.
 
-    Agents log to syslog and to standard error, so that the result of a failure includes its cause.
+    Agents log to syslog and to standard error, so that the result of a failure includes its cause. A node with its own
+    root directory leaves the machine's syslog alone.
     """
     configured = read_environment(root).variables
     commands, system = os.path.dirname(sys.executable), _system_path(configured.get("PATH", ""))
     return {
-        "HA_LOGFACILITY": value_of(configured, "PCMK_logfacility") or "daemon",
+        "HA_LOGFACILITY": value_of(configured, "PCMK_logfacility") or ("" if root.prefix else "daemon"),
         "HA_debug": "0",
         **configured,
         "PATH": f"{commands}:{system}" if root.prefix else search_path(commands, system),

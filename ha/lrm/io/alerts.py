@@ -39,10 +39,17 @@ def alert_job(request: RunAlertAgent, surroundings: dict[str, str], owner: tuple
     """
     environment = {
         **surroundings,
+        "CRM_alert_recipient": "",
         **request.environment,
         "CRM_alert_timestamp": timestamp(request.timestamp_format, request.at_ms),
         "CRM_alert_timestamp_epoch": str(request.at_ms // 1000),
         "CRM_alert_timestamp_usec": str(request.at_ms % 1000 * 1000),
+    }
+    # Pacemaker 2.1 also sets each variable under its former name.
+    environment |= {
+        name.replace("CRM_alert_", "CRM_notify_", 1): value
+        for name, value in environment.items()
+        if name.startswith("CRM_alert_")
     }
     return Job(
         id=request.job,

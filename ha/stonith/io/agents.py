@@ -22,6 +22,7 @@ from ha.runner.secrets import SecretError, substitute
 from ha.runner.spool import Spool, SpoolError
 from ha.shell import Loop
 from ha.stonith.io.plugins import ACTIONS, Plugin, PluginError, find_plugin, plugin_environment
+from ha.stonith.io.sbd import default_disks
 from ha.stonith.io.scsi_keys import ClusterNameError, key_source
 from ha.stonith.model.agent_metadata import MAX_NAMES, MetadataError, parse_metadata
 from ha.stonith.model.device import PLUGIN_TARGET
@@ -165,10 +166,11 @@ class FenceAdapter:
     ) -> tuple[tuple[str, ...], dict[str, str], bytes]:
         """Return the agent's command line, environment and standard input.
 
-        Raises OptionError, PluginError or ClusterNameError.
+        Raises OptionError, PluginError, ClusterNameError or OSError.
         """
         if plugin is None:
             more_options, variables = key_source(self._root, request.agent, request.target, options)
+            more_options |= default_disks(self._root, request.agent, options)
             return (str(path),), self._environment | variables, stdin_lines(request.action, options | more_options)
         argv = plugin.argv(request.action, options.get(PLUGIN_TARGET, request.target))
         overridden = self._configured & options.keys()  # a plug-in's parameters are variables too
