@@ -13,11 +13,12 @@ from collections.abc import Iterator
 
 from ha import node_config
 from ha.client.check import cib, last_result, node_files, remote_nodes, timing
+from ha.client.check.environment import environment_findings
 from ha.client.check.finding import Finding
 from ha.client.cluster_layer import is_corosync
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.sbd_check import sbd_findings
+from ha.client.sbd_check import sbd_findings, sbd_timeout_findings
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.disks import disk_findings
 from ha.client.tie_breaker_check import tie_breaker_errors
@@ -57,6 +58,7 @@ def examine(root: Root) -> Iterator[Finding]:
     except CibError as error:
         findings.append(Finding("error", f"the CIB cannot be used: {error}"))
     findings += _node_findings(root, ha_cf, data)
+    findings += (Finding(weight, what, remedy, "sbd") for weight, what, remedy in sbd_timeout_findings(root, data))
     findings += (Finding("warning", each.what, each.remedy, "watchdog") for each in watchdog_concerns(root))
     findings += node_files.other_managers(root)
     yield from dict.fromkeys(findings)
@@ -110,6 +112,7 @@ def _node_findings(root: Root, ha_cf: HaCf | None, data: bytes | None) -> Iterat
         yield from (Finding("error", what, remedy, "disk") for what, remedy in disk_findings(root))
     yield from (Finding(weight, what, remedy, "sbd") for weight, what, remedy in sbd_findings(root, data))
     yield from timing.timing_findings(root, ha_cf, data)
+    yield from environment_findings(root)
 
 
 def _slow_findings(root: Root, ha_cf: HaCf | None, known_errors: list[str]) -> Iterator[Finding]:
