@@ -125,6 +125,16 @@ def test_quick_checks_run_an_agent_again_only_when_it_changes(root):
     assert "'second'" in current_findings(root, data)[0].what
 
 
+def test_fence_sbd_needs_no_devices_although_its_older_releases_require_them(root):
+    agent = root.path("/usr/sbin/fence_sbd")
+    agent.parent.mkdir(parents=True, exist_ok=True)
+    data = CIB.format('<primitive id="r" class="stonith" type="fence_sbd"/>').encode()
+    for parameter, is_missed in (("other", True), ("devices", False)):
+        agent.write_text(SCRIPT.format(parameter))
+        agent.chmod(0o755)
+        assert any("requires the parameter" in each.what for each in current_findings(root, data)) == is_missed
+
+
 def test_the_result_of_slow_checks_is_kept_until_the_files_change(root):
     logd_cf = root.config_dir / "logd.cf"
     logd_cf.write_text("logformat braille\n")
