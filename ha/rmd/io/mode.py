@@ -7,8 +7,7 @@ import os
 from typing import Literal, TypeAlias
 
 from ha.directives import FALSE_WORDS, Directive, directives
-from ha.root import Root
-from ha.root import layer_in_use as layer_in_use
+from ha.root import Root, layer_in_use
 from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
 
 ClusterLayer: TypeAlias = Literal["heartbeat", "corosync"]

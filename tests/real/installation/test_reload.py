@@ -62,7 +62,8 @@ class Witness:
 
 def rmd(c: TestCluster, node: str, *arguments: str, path: str) -> tuple[int, str]:
     """Run `rmd` from the installed release, as an operator would, and not from the source tree."""
-    done = c.run(node, "env", f"PYTHONPATH={path}", sys.executable, "-P", "-m", "ha.rmd", *arguments, check=False)
+    command = ("env", f"PYTHONPATH={path}", sys.executable, "-P", "-m", "ha.rmd", *arguments)
+    done = c.run(node, *command, check=False, timeout_s=180)  # a new release is compiled first
     return done.returncode, done.stderr
 
 

@@ -12,12 +12,11 @@ from lxml import etree
 from ha.cib.language.digests import operation_digest
 from tests.real.installation.test_upgrade import PARTS, SOURCE, Installation, leader
 from tests.real.support import cluster
-from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.real
 
 RELEASE = "47458961"
-RELOAD_TIMEOUT_S = 120
+RELOAD_TIMEOUT_S = 180
 """The new files are compiled and checked first, which is slow on a busy machine."""
 MONITOR = 'interval="1s" timeout="20s"'
 ORDINARY = {
@@ -69,13 +68,9 @@ def changes(log):
 
 def upgrade(c, node):
     former = {worker: c.pid_of(node, worker) for worker in ("crmd", "lrmd", "cib")}
-    c.run(node, "rmd", "--reload")
+    c.run(node, "rmd", "--reload", timeout_s=RELOAD_TIMEOUT_S)
     for worker, pid in former.items():
-        wait_for(
-            lambda worker=worker, pid=pid: c.pid_of(node, worker) not in (0, pid),
-            f"{worker} is replaced",
-            timeout_s=RELOAD_TIMEOUT_S,
-        )
+        assert c.pid_of(node, worker) not in (0, pid), f"{worker} is replaced"
     c.settle()
 
 

@@ -83,7 +83,9 @@ class TestCluster:
     def order(self, line: str) -> str:
         return control.order(self.layout, line)
 
-    def run(self, node: str, *command: str, check: bool = True) -> subprocess.CompletedProcess[str]:
+    def run(
+        self, node: str, *command: str, check: bool = True, timeout_s: float = 60
+    ) -> subprocess.CompletedProcess[str]:
         """Run a command as if on the node."""
         return subprocess.run(
             command,
@@ -91,7 +93,7 @@ class TestCluster:
             text=True,
             capture_output=True,
             check=check,
-            timeout=60,
+            timeout=timeout_s,
         )
 
     def settle(self, *nodes: str, timeout_s: float = 60) -> None:

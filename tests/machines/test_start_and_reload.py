@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`systemctl start` and `reload` report their true result, and the unit follows the node's cluster layer."""
+
+from tests.machines.cluster import booted, image_for
+
+MISTAKE, REPAIR = "echo deadtme 5 >>/etc/ha.d/ha.cf", "sed -i /deadtme/d /etc/ha.d/ha.cf"
+
+
+def assert_fails(cluster, verb, cause):
+    status = cluster.run("n1", f"! systemctl {verb} heartbeat && {{ systemctl status --full heartbeat; true; }}")
+    assert cause in status
+    assert ("Active: failed" if verb == "start" else "Active: active") in status
+
+
+def rmd_pid(cluster):
+    return cluster.run("n1", "systemctl is-active --quiet heartbeat && cat /run/heartbeat/rmd.pid")
+
+
+def test_a_start_and_a_reload_fail_with_their_cause():
+    with booted(image_for("heartbeat"), count=1) as cluster:
+        cluster.create("heartbeat")
+        cluster.run("n1", MISTAKE)
+        assert_fails(cluster, "start", "deadtme: no such directive")
+        cluster.run("n1", REPAIR)
+        cluster["n1"].fill_disk()
+        assert_fails(cluster, "start", "No space left on device")
+        cluster["n1"].free_disk()
+
+        cluster.run("n1", "systemctl start heartbeat")
+        cluster.await_nodes(["n1"])
+        cluster.run("n1", MISTAKE)
+        assert_fails(cluster, "reload", "deadtme: no such directive")
+        cluster.run("n1", REPAIR)
+        former = cluster.run("n1", "pgrep -f '^ha-crmd'")
+        assert cluster.run("n1", "service heartbeat reload && pgrep -f '^ha-crmd'") != former
+        assert "n1" in cluster.run("n1", "crmadmin --dc_lookup")
+        assert "Traceback" not in cluster.run("n1", "journalctl -u heartbeat")
+
+
+def test_the_unit_depends_on_corosync_only_on_that_layer():
+    with booted(image_for("corosync"), count=1) as cluster:
+        cluster.create("corosync")
+        cluster.run("n1", "systemctl mask --now corosync")
+        assert_fails(cluster, "start", "corosync is not running")
+        cluster.run("n1", "systemctl unmask corosync && systemctl start heartbeat")
+
+        # Release 0.2.0 wrote no drop-in, so the reload that upgrades it must do so.
+        cluster.run("n1", "rm -r /run/systemd/system/heartbeat.service.d && systemctl daemon-reload")
+        cluster.run("n1", "systemctl reload heartbeat && ! corosync-cfgtool -H")
+        cluster.run("n1", "systemctl stop corosync && ! rmd --status")
+
+        cluster.run("n1", f"ha cluster init lab --force --node n1={cluster['n1'].address} && systemctl start heartbeat")
+        former = rmd_pid(cluster)
+        cluster.run("n1", "! systemctl is-active corosync && systemctl stop corosync")
+        assert rmd_pid(cluster) == former
