@@ -8,6 +8,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 READY := $(VENV)/.ready
 PARALLEL := $(BIN)/python -m pytest -n auto --dist worksteal
+TWO_FILES := $(BIN)/python -m pytest -n 2 --dist loadfile
 IN_PROCESS := tests/sim tests/architecture tests/unit tests/property tests/fuzz tests/scenarios tests/conformance
 SEEDS ?= 1000
 EXAMPLES ?= 100000
@@ -19,7 +20,7 @@ DEB_PYTHON ?= /usr/bin/python3
 DIST ?= dist
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo lint check test test-long test-machines minimum sim lab shells bench benchmarks conformance compiled fuzz chaos deb install uninstall clean
+.PHONY: help setup demo lint check test test-long test-peers test-machines release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos lock deb install uninstall clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 20
@@ -44,14 +45,22 @@ check: lint ## the fast loop: lint, unit tests, scenarios (about three minutes)
 
 test: setup ## unit tests, scenarios, short searches, and real processes for every subject (under ten minutes)
 	$(PARALLEL) -m 'not long' $(IN_PROCESS)
-	$(BIN)/python -m pytest -n 2 --dist loadfile -m 'not long and not lab and not slow' tests/real
+	$(TWO_FILES) -m 'not long and not lab and not slow' tests/real
 
-test-long: setup ## the long searches and the other real-process tests (about twenty minutes)
+test-long: setup ## the long searches and the other real-process tests (about fifteen minutes)
 	$(PARALLEL) -m long $(IN_PROCESS)
-	$(BIN)/python -m pytest -m 'long and not lab and not slow' tests/real
+	$(TWO_FILES) -m 'long and not lab and not slow and not release' tests/real
+
+test-peers: setup ## as root: a core of the tests with the real corosync, pacemaker-remoted, booth, pcs and crmsh
+	$(TWO_FILES) -m '(lab or slow) and not release' tests/real
 
 test-machines: setup ## as root: a cluster's life on hosts with systemd, from the package, with fencing: HA_DEBIAN=13 for Debian 13
-	$(BIN)/python -m pytest -n 2 tests/machines
+	$(BIN)/python -m tests.lab.machines.images
+	$(BIN)/python -m pytest -n 2 --dist worksteal tests/machines
+
+release-check: setup ## as root, before a release: the tests that .ci/run leaves out, and the machines on Debian 13 (hours)
+	$(BIN)/python -m pytest -ra -m release tests/real
+	HA_DEBIAN=13 $(MAKE) test-machines
 
 minimum: ## the tests of `make check` with the oldest version of each package that pyproject.toml allows
 	@PYTHON='$(PYTHON)' .ci/minimum
@@ -86,6 +95,9 @@ fuzz: setup ## malformed input for every parser, invalid requests for every core
 chaos: setup ## kill, freeze and partition nodes: lab hosts with fencing (as root), else a playground: make chaos MINUTES=30
 	@if [ "$$(id -u)" = 0 ]; then $(BIN)/python -m tests.real.programs.lab_chaos --minutes $(MINUTES); \
 	else $(BIN)/python -m tests.real.programs.chaos --minutes $(MINUTES); fi
+
+lock: ## raise the bundled libraries in init/libraries to their newest versions: make lock ONLY=cryptography
+	@PYTHON='$(PYTHON)' sh init/libraries/refresh $(ONLY)
 
 deb: ## build a Debian package in dist/, with its Python dependencies inside
 	@PYTHON='$(DEB_PYTHON)' COMPILED='$(COMPILED)' sh init/deb/build '$(DIST)'

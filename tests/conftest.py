@@ -11,7 +11,7 @@ import inspect
 import os
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from functools import partialmethod
 from pathlib import Path
 
@@ -19,7 +19,7 @@ import pytest
 from click.testing import CliRunner, Result
 from hypothesis import settings
 
-from tests.suites import is_long
+from tests.suites import MACHINE_LIMITS, is_left_to_release, is_long
 
 os.environ["TZ"] = "UTC"  # date rules mean local time
 time.tzset()
@@ -33,8 +33,15 @@ if "mix_stderr" in inspect.signature(CliRunner).parameters:
     Result.output = property(lambda result: result.stdout + result.stderr)
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption(
+        "--require-programs", action="store_true", help="fail a test that would skip for a missing program"
+    )
+
+
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: run by `make test-long` and not by `make test`; see tests/suites.py")
+    config.addinivalue_line("markers", "release: run by `make release-check` and not by .ci/run; see tests/suites.py")
 
 
 @pytest.hookimpl(tryfirst=True)  # before -m selects by marker
@@ -42,6 +49,18 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if is_long(item.nodeid):
             item.add_marker(pytest.mark.long)
+        if is_left_to_release(item.nodeid, is_lab_or_slow=any(map(item.get_closest_marker, ("lab", "slow")))):
+            item.add_marker(pytest.mark.release)
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    if item.config.getoption("require_programs") and report.skipped and not hasattr(report, "wasxfail"):
+        *_, reason = report.longrepr
+        if not any(limit in reason for limit in MACHINE_LIMITS):
+            report.outcome, report.longrepr = "failed", f"{reason}. With --require-programs, this test must run"
+    return report
 
 
 @pytest.fixture

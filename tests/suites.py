@@ -1,8 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Divides the tests between `make test`, which takes under ten minutes on two cores, and `make test-long`.
+"""Divides the tests between the suites. conftest.py adds the markers `long` and `release` according to these lists.
 
-A test is long if it has the marker `long`. conftest.py adds the marker according to the two lists here, whose entries
-are prefixes of pytest's test ids, relative to this folder.
+    make test           not long, lab or slow; under ten minutes on two cores, without root
+    make test-long      long, and neither lab nor slow
+    make test-peers     the lab and slow tests that PEERS names
+    make test-machines  tests/machines
+    make release-check  `release`: the other lab and slow tests, and those that RELEASE_ONLY names
+
+.ci/run runs the first four. The lists' entries are prefixes of pytest's test ids, relative to this folder.
 """
 
 LONG_SEARCHES = (
@@ -39,11 +44,64 @@ QUICK_REAL = (
     "real/supervision/test_rmd_workers.py",
     "real/web/test_reading.py",
 )
-"""The real-process tests of `make test`. Two of these files run at a time, so no two may use the same fixed port.
-All other tests in tests/real are long, and run one at a time."""
+"""The real-process tests of `make test`. All other tests in tests/real are long. Two files run at a time, so no two may
+use the same fixed port."""
+
+PEERS = (
+    "real/commands/test_on_corosync.py",
+    "real/compatibility/test_crmsh.py",
+    "real/compatibility/test_pcs.py",
+    "real/corosync/test_adapter.py",
+    "real/corosync/test_dlm.py",
+    "real/corosync/test_node_failures.py::test_of_two_nodes_only_the_one_that_has_fenced_the_other_continues",
+    "real/corosync/test_node_failures.py::test_the_majority_takes_over_from_a_partitioned_dc[fencing]",
+    "real/corosync/test_node_failures.py::test_the_node_that_reaches_qnetd_takes_over_from_an_isolated_one[fencing]",
+    "real/corosync/test_process_failures.py::test_a_failed_worker_changes_no_membership_and_restarts_no_resource[dc-9]",
+    "real/corosync/test_process_failures.py::test_a_node_without_corosync_is_fenced_and_its_resource_fails_over[dc-9]",
+    "real/corosync/test_process_failures.py::test_corosync_does_not_shut_down_under_a_running_resource",
+    "real/corosync/test_start.py",
+    "real/failover/test_booth.py::test_the_service_never_runs_at_both_sites",
+    "real/remote/test_handshake.py",
+    "real/remote/test_operating.py",
+    "real/remote/test_protocol.py",
+    "real/remote/test_remote_nodes.py::test_a_primitive_and_a_promotable_clone_run_on_remote_nodes",
+    "real/remote/test_remote_nodes.py::test_a_reload_restarts_nothing",
+    "real/remote/test_remote_nodes.py::test_a_remote_host_without_power_is_fenced_before_its_resources_move",
+    "real/remote/test_remote_nodes.py::test_migration_of_the_connection_restarts_nothing",
+    "real/remote/test_remote_nodes.py::test_power_loss_of_the_connection_host_restarts_nothing[dc]",
+    "real/remote/test_tools.py",
+)
+"""The lab and slow tests that .ci/run runs: with the real corosync, pacemaker-remoted, booth, pcs and crmsh."""
+
+RELEASE_ONLY = (
+    "real/membership/test_tie_breaker_servers.py::test_s3_checks_the_signature",  # Debian has no SeaweedFS
+    "real/supervision/test_apphbd_clients.py::test_heartbeats_own_test_program_works",  # needs Heartbeat 3
+)
+"""The tests without the marker lab or slow that .ci/run leaves to `make release-check`."""
+
+MACHINE_LIMITS = (
+    "CAP_NET_RAW",
+    "IPv6",
+    "no ICMPv6 socket",
+    "kernel stacks cannot be read",
+    "keeps no account",
+    "keeps no scheduler statistics",
+    "no right to real-time priority",
+    "nothing keeps root out",
+    "reboot(2) is forbidden",
+    "root may run a script as anybody",
+    "HA_CASES",
+)
+"""Parts of the reasons for a skip that no installation can remove. With --require-programs, any other skip fails."""
 
 
 def is_long(test_id: str) -> bool:
     """Return True if the lists assign the test with this pytest id to `make test-long`."""
     name = test_id.removeprefix("tests/")
     return not name.startswith(QUICK_REAL) if name.startswith("real/") else name.startswith(LONG_SEARCHES)
+
+
+def is_left_to_release(test_id: str, *, is_lab_or_slow: bool) -> bool:
+    """Return True if the lists assign the test with this pytest id to `make release-check`."""
+    name = test_id.removeprefix("tests/")
+    return not name.startswith(PEERS) if is_lab_or_slow else name.startswith(RELEASE_ONLY)

@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The lists that divide `make test` from `make test-long` name existing tests, and cover every subject."""
+"""The lists that divide the suites name existing tests and cover every subject, and the gate allows no skip."""
 
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
-from tests.suites import LONG_SEARCHES, QUICK_REAL
+from tests.suites import LONG_SEARCHES, PEERS, QUICK_REAL, RELEASE_ONLY
 
 TESTS = Path(__file__).parents[1]
 
 
-@pytest.mark.parametrize("entry", [*LONG_SEARCHES, *QUICK_REAL])
+@pytest.mark.parametrize("entry", [*LONG_SEARCHES, *QUICK_REAL, *PEERS, *RELEASE_ONLY])
 def test_an_entry_names_an_existing_test(entry):
     file, _, function = entry.partition("[")[0].partition("::")
     assert f"def {function or 'test_'}" in (TESTS / file).read_text()
@@ -19,3 +21,24 @@ def test_an_entry_names_an_existing_test(entry):
 def test_make_test_runs_real_processes_for_every_subject():
     subjects = {path.parent.name for path in TESTS.glob("real/*/test_*.py")}
     assert {entry.split("/")[1] for entry in QUICK_REAL} == subjects
+
+
+def run_pytest(*arguments):
+    command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *arguments]
+    return subprocess.run(command, cwd=TESTS.parent, capture_output=True, text=True, check=False)
+
+
+def test_the_gate_selects_each_case_that_its_list_names():
+    cases = [f"tests/{entry}" for entry in PEERS if "[" in entry]
+    files = {case.partition("::")[0] for case in cases}
+    selected = run_pytest("--collect-only", "-o", "addopts=-q", "-m", "not release", *files).stdout.splitlines()
+    assert set(cases) <= set(selected)
+
+
+@pytest.mark.parametrize(
+    ("reason", "options", "status"),
+    [("needs booth", [], 0), ("needs booth", ["--require-programs"], 1), ("no IPv6 here", ["--require-programs"], 0)],
+)
+def test_a_missing_program_fails_the_gate(tmp_path, reason, options, status):
+    (tmp_path / "test_it.py").write_text(f"import pytest\n@pytest.mark.skip({reason!r})\ndef test_it(): pass\n")
+    assert run_pytest("-p", "tests.conftest", *options, tmp_path).returncode == status

@@ -12,6 +12,7 @@ import os
 import shutil
 import subprocess
 import tarfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.documents import REPOSITORY
@@ -70,6 +71,8 @@ def why_not() -> str:
     """Return why the images cannot be built here, or "" if they can."""
     if DEBIAN not in CODE_NAMES:
         raise LabError(f"invalid HA_DEBIAN '{DEBIAN}': expected {' or '.join(CODE_NAMES)}")
+    if os.geteuid() != 0:
+        return "needs root for hosts in namespaces"
     missing = [tool for tool in ("debootstrap", "apt-get", "git") if shutil.which(tool) is None]
     if missing:
         return f"needs {', '.join(missing)}"
@@ -175,9 +178,23 @@ def with_source(image: Image) -> Image:
     return with_wheels.extended(f"source{DEBIAN}", unpack, {"source.tar": source()})
 
 
+def build_all() -> None:
+    """Fill the cache with the images of tests/machines. The slowest layers are built side by side."""
+    builds = [
+        lambda: with_product(debian()),
+        lambda: with_product(pacemaker()),
+        lambda: with_product(debian(), "0.2.0"),
+        lambda: with_source(first_release()),
+        lambda: with_product(corosync()),
+        lambda: with_product(corosync(), "0.2.0"),
+    ]
+    with ThreadPoolExecutor(3) as pool:
+        for build in [pool.submit(each) for each in builds]:
+            build.result()
+
+
 if __name__ == "__main__":
-    for each in (debian(), corosync()):
-        with_product(each)
-        with_product(each, "0.2.0")
-    with_product(pacemaker())
-    with_source(first_release())
+    if reason := why_not():
+        print(f"lab: no image is built: {reason}")
+    else:
+        build_all()

@@ -34,12 +34,12 @@ RESTART = (-signal.SIGHUP, 128 + signal.SIGHUP)
 
 def why_not() -> str:
     """Return why machines cannot run here, or "" if they can."""
-    if os.geteuid() != 0:
-        return "needs root for hosts in namespaces"
+    if reason := images.why_not():
+        return reason
     missing = [tool for tool in ("ip", "nft", "nsenter", "unshare", "setpriv", "findmnt") if shutil.which(tool) is None]
     if missing:
         return f"needs {', '.join(missing)}"
-    return images.why_not() if _cgroup2() else "needs a cgroup2 mount"
+    return "" if _cgroup2() else "needs a cgroup2 mount"
 
 
 def _cgroup2() -> Path | None:
