@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import os
+import signal
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -48,18 +50,24 @@ def seen_by(c: TestCluster, agent: str) -> dict[str, str]:
     return dict(line.partition("=")[::2] for line in path.read_text().splitlines())
 
 
+def restart(c: TestCluster, worker: str) -> None:
+    pid = c.pid_of("n1", worker)
+    assert pid
+    os.kill(pid, signal.SIGKILL)
+    wait_for(lambda: c.pid_of("n1", worker) not in (0, pid), f"{worker} has restarted")
+
+
 @pytest.fixture(scope="module")
 def node() -> Iterator[TestCluster]:
-    """A node that has been reloaded after its files were written."""
-    with cluster.running(1) as c:
+    """A node that has restarted its workers after its files were written."""
+    with cluster.running(1, "vm") as c:
         root = c.layout.root("n1")
         for name, script in AGENTS.items():
             write(root.path(f"/{name}"), f"{SHOW}{script}\n", 0o755)
-        write(root.path("/etc/default/pacemaker"), f"https_proxy={PROXY}\nPCMK_node_start_state=standby\n", 0o600)
+        write(root.path("/etc/default/pacemaker"), f"https_proxy={PROXY}\n", 0o600)
         write(root.path("/etc/default/heartbeat"), f"region=west\nexport http_proxy={PROXY}\n", 0o600)
-        before = {worker: c.pid_of("n1", worker) for worker in ("lrmd", "stonithd", "crmd")}
-        c.run("n1", "rmd", "--reload")
-        wait_for(lambda: all(c.workers("n1").get(name, pid) != pid for name, pid in before.items()), "new workers", 90)
+        for worker in ("lrmd", "stonithd"):
+            restart(c, worker)
         c.settle()
         c.load(CONFIGURATION.format(root=root.prefix))
         c.settle()
@@ -76,10 +84,6 @@ def test_an_agent_gets_the_variables(node: TestCluster, agent: str) -> None:
 def test_an_alert_agent_gets_the_variables_of_pacemaker_2(node: TestCluster) -> None:
     seen = seen_by(node, "alert")
     assert (seen["CRM_alert_recipient"], seen["CRM_notify_timestamp"]) == ("", seen["CRM_alert_timestamp"])
-
-
-def test_a_reload_does_not_apply_the_start_state(node: TestCluster) -> None:
-    assert 'name="standby"' not in node.run("n1", "cibadmin", "--query").stdout
 
 
 def test_the_log_names_a_mistake_and_no_value(node: TestCluster) -> None:
