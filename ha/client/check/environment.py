@@ -15,6 +15,7 @@ from msgspec import Struct
 
 from ha.client.check.finding import Finding
 from ha.crm.model.start_state import STANDBY_VALUES
+from ha.directives import FALSE_WORDS
 from ha.environment.files import NodeEnvironment, is_reserved, read_environment
 from ha.environment.settings import KEY_LOCATION, START_STATE, TLS_PRIORITIES
 from ha.environment.syntax import Assignment
@@ -39,7 +40,7 @@ class Ignored(Struct, frozen=True):
     """The values, in lower case, that ask for nothing."""
 
 
-_OFF = ("no", "n", "false", "off", "0")
+_OFF = tuple(FALSE_WORDS)
 _DEBUG = "for more detail in the log, set `debug 1` in ha.cf"
 _RESET = 'to reset the node when a worker cannot be kept alive, set HA_ESCALATION="reset" in its stanza'
 _TRACE = Ignored("Heartbeat has no trace messages", _DEBUG)
