@@ -2,7 +2,6 @@
 """What `journalctl -u heartbeat` shows with the default settings, and the evidence of a failed stop."""
 
 import json
-import time
 from collections import Counter
 
 from tests.lab.hosts import wait_until
@@ -12,6 +11,7 @@ WARNING, NOTICE = 4, 5
 CHATTY_AGENT = """#!/bin/sh
 . "$OCF_ROOT/lib/heartbeat/ocf-shellfuncs"
 ocf_log info "chatty: $1"
+echo "$1" >>/run/chatty
 exec "$OCF_ROOT/resource.d/heartbeat/Dummy" "$1"
 """
 
@@ -39,7 +39,9 @@ def test_the_journal_has_the_clusters_events_and_nothing_from_an_idle_node():
         cluster.run("n1", "ha resource create chatty ocf:lab:chatty --monitor 500ms")
         cluster.settle()
         before = [len(journal(machine)) for machine in cluster.machines]
-        time.sleep(3)
+        host = next(each for each in cluster.machines if "start" in each.run("cat /run/chatty").stdout)
+        host.run("rm /run/chatty")
+        wait_until(lambda: host.run("cat /run/chatty", check=False).stdout.count("monitor") > 5, TIMEOUT_S, every=0.5)
         assert [journal(machine, count) for machine, count in zip(cluster.machines, before, strict=True)] == [[], []]
 
         old = cluster.group_node()
