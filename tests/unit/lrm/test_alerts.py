@@ -182,13 +182,14 @@ def test_the_environment_is_clean_and_the_timestamp_cannot_be_overridden() -> No
         environment={"debug": "1", "CRM_alert_kind": "node", "CRM_alert_timestamp": "forged"},
     )
     job = alert_job(request, {"PATH": "/bin", "debug": "0"}, (1, 2), "title")
-    assert job.environment == {
-        "PATH": "/bin",
-        "debug": "1",
-        "CRM_alert_kind": "node",
-        "CRM_alert_timestamp": "1700000000",
-        "CRM_alert_timestamp_epoch": "1700000000",
-        "CRM_alert_timestamp_usec": "123000",
+    told = {
+        "kind": "node",
+        "recipient": "",
+        "timestamp": "1700000000",
+        "timestamp_epoch": "1700000000",
+        "timestamp_usec": "123000",
     }
+    variables = {f"CRM_{prefix}_{name}": value for name, value in told.items() for prefix in ("alert", "notify")}
+    assert job.environment == {"PATH": "/bin", "debug": "1", **variables}
     assert (job.argv, job.timeout_ms, job.owner) == (("/bin/page",), 5, (1, 2))
     assert "HOME" in os.environ  # set in the worker, but not passed to the agent
