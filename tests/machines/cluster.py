@@ -8,8 +8,10 @@ import json
 import shutil
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
+from tests.documents import steps
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
 from tests.lab.machines.layers import Image
@@ -73,6 +75,17 @@ class Cluster:
         self.run(self.nodes[0], f"cibadmin --modify --allow-create --xml-text '{services.CONFIGURATION}'")
         self.settle()
 
+    def follow(self, page: Path, section: str) -> str:
+        """Run the commands below a heading on the nodes that the page names, and return their output. alpha is n1."""
+        output = ""
+        for where, command in steps(page, section):
+            names = {"alpha": self.nodes[:1], "the others": self.nodes[1:], "every node": self.nodes}[where]
+            output += "".join(self.run_on_all(command.replace("--from alpha", f"--from {self.nodes[0]}"), names))
+            if command.startswith(("systemctl start", "systemctl enable")):
+                self.await_nodes(self.nodes)
+        self.settle()
+        return output
+
     def status(self, name: str) -> dict[str, Any]:
         return json.loads(self[name].run("ha status --output-as json").stdout)
 
@@ -85,7 +98,7 @@ class Cluster:
             is_clean = 'unclean="true"' not in status and '<current_dc present="true"' in status
             return is_clean and sorted(line.split('"')[1] for line in lines) == sorted(online)
 
-        wait_until(lambda: all(map(agrees, online)), TIMEOUT_S, every=0.25, what=f"just {online} are online")
+        wait_until(lambda: all(map(agrees, online)), TIMEOUT_S, every=0.5, what=f"just {online} are online")
 
     def settle(self, without: Iterable[str] = ()) -> None:
         """Wait until all other nodes are online and the cluster has nothing left to do."""

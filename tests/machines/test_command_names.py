@@ -52,7 +52,8 @@ def test_beside_pacemaker_switched_upgraded_and_removed():
         run(INSTALL)
         installed = run(SYSTEM_FILES).splitlines()
         assert set(before) <= set(installed)
-        assert {Path(line.split()[0]).name for line in {*installed} - {*before}} == {"ha", "rmd", "ha.8.gz", "rmd.8.gz"}
+        added = {Path(line.split()[0]).name for line in {*installed} - {*before}}
+        assert added == {"ha", "rmd", "ha-dlm-fence", "supervisorctl", "ha.8.gz", "rmd.8.gz"}
         run("! systemctl is-enabled heartbeat && ! systemctl is-active heartbeat")
 
         run(f"ha cluster init one --node n1={host.address} --directive 'deadtime 10'")

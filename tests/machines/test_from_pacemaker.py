@@ -71,14 +71,9 @@ def promoted(cluster):
 
 
 def follow(cluster, section, *, ends_with_heartbeat):
-    """Run the commands below the heading on the nodes that the page names, and return their output."""
-    output, events = "", cluster.machines.events()
-    for where, command in steps(PAGE, section):
-        names = {"alpha": [ALPHA], "the others": cluster.nodes[1:], "every node": cluster.nodes}[where]
-        output += "".join(cluster.run_on_all(command, names))
-        if command.startswith(("systemctl start", "systemctl enable")):
-            cluster.await_nodes(cluster.nodes)
-    cluster.settle()
+    """Follow a section of the page, check that no service was touched, and return the commands' output."""
+    events = cluster.machines.events()
+    output = cluster.follow(PAGE, section)
     cluster.check_services()
     assert cluster.machines.events() == events
     assert 'name="maintenance-mode"' not in cluster.run(ALPHA, "cibadmin --query --scope crm_config")
@@ -101,7 +96,7 @@ def test_a_running_cluster_swaps_its_manager_and_back_without_stopping_resources
 
         # Pacemaker has started these services, and has left its drop-ins, which order them before pacemaker.service.
         node = cluster.group_node()
-        assert cluster.run(node, "ls /run/systemd/system/shop.service.d/*pacemaker*")
+        assert "Heartbeat" not in cluster.run(node, "cat /run/systemd/system/shop.service.d/50-pacemaker.conf")
         with cluster.disturbing(node):
             cluster[node].reboot()
         cluster.check_services()

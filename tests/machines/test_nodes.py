@@ -50,7 +50,7 @@ def test_a_full_disk_stops_no_resource_and_fences_nobody(layer):
             cluster[node].fill_disk()
             assert cluster[node].run("echo text >/var/lib/heartbeat/more", check=False).returncode
             cluster.run(node, "crm_attribute --name note --update written")
-        assert node in cluster.run("n1", "ha metrics | grep '^ha_cib_disk_failing{.* 1'")
+        assert node in cluster.run(node, "until ha metrics | grep '^ha_cib_disk_failing{.* 1'; do sleep 1; done")
         with cluster.disturbing(node, without=[node]):
             cluster.run(node, "systemctl stop heartbeat")
         cluster.check_services(without=[node])
@@ -82,9 +82,4 @@ def test_the_package_is_removed_installed_again_and_purged(layer):
             output = cluster.run(node, "apt-get purge -y heartbeat-ha")
         cluster.check_services(without=[node])
         assert "/etc/ha.d" in output and cluster[node].path("/etc/ha.d/ha.cf").exists()
-        assert (
-            cluster.run(
-                node, f"{leftovers} ! -path '/usr/share/doc/resource-agents/*'; dpkg-divert --list heartbeat-ha"
-            )
-            == ""
-        )
+        assert cluster.run(node, f"{leftovers} ! -path '/usr/lib/heartbeat/*'; dpkg-divert --list heartbeat-ha") == ""

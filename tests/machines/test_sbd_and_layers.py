@@ -6,7 +6,7 @@ No machine may reach a watchdog or a shared disk, so scripts stand in for sbd an
 
 from __future__ import annotations
 
-from tests.documents import REPOSITORY, steps
+from tests.documents import REPOSITORY
 from tests.lab.hosts import wait_until
 from tests.machines.cluster import TIMEOUT_S, running
 from tests.machines.services import DEVICE
@@ -77,12 +77,7 @@ def test_a_cluster_on_corosync_moves_to_the_built_in_layer_without_stopping_reso
     with running("corosync") as cluster:
         cluster.run(ALPHA, f"{rack} --update seven && echo 'initdead 77' >>/etc/ha.d/ha.cf")
         events = cluster.machines.events()
-        for where, command in steps(REPOSITORY / "docs/howto/change-layer.md", "The steps"):
-            names = {"alpha": [ALPHA], "the others": cluster.nodes[1:], "every node": cluster.nodes}[where]
-            cluster.run_on_all(command, names)
-            if command.startswith("systemctl enable"):
-                cluster.await_nodes(cluster.nodes)
-        cluster.settle()
+        cluster.follow(REPOSITORY / "docs/howto/change-layer.md", "The steps")
         cluster.check_services()
         assert cluster.machines.events() == events
         assert cluster.run(ALPHA, f"{rack} --query --quiet") == "seven\n"

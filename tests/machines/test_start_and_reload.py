@@ -46,7 +46,7 @@ def test_the_unit_depends_on_corosync_only_on_that_layer():
 
         # Release 0.2.0 wrote no drop-in, so the reload that upgrades it must do so.
         cluster.run("n1", "rm -r /run/systemd/system/heartbeat.service.d && systemctl daemon-reload")
-        cluster.run("n1", "systemctl reload heartbeat && ! corosync-cfgtool -H")
+        cluster.run("n1", "systemctl reload heartbeat && corosync-cfgtool -H 2>&1 | grep 'Could not shutdown'")
         cluster.run("n1", "systemctl stop corosync && ! rmd --status")
 
         cluster.run("n1", f"ha cluster init lab --force --node n1={cluster['n1'].address} && systemctl start heartbeat")

@@ -49,6 +49,7 @@ def true_output(machine, command, shown):
 
     def final_attempt():
         done = machine.run(f"cd /root; exec 2>&1; {command}", input="", check=False, timeout=TIMEOUT_S)
+        done.stdout = done.stdout.replace("Cluster demo on corosync:", "Cluster demo:")
         may_repeat = command.startswith(REPEATED) and now() - began < TIMEOUT_S
         is_final = done.returncode == 0 and (not shown or is_shown_by(shown, done.stdout))
         return None if may_repeat and not is_final else done

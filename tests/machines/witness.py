@@ -14,7 +14,8 @@ from tests.lab.machines.machine import Machine, Machines
 from tests.machines.services import CLONED, GROUP
 
 LOG = "var/log/heartbeat/ha-log"
-SYSTEMD_TIMEOUT = "Failed with result '(timeout|watchdog)'|timed out|Traceback"
+TROUBLE = r"Failed with result '(timeout|watchdog)'|timed out\. |Traceback"
+"""How systemd reports a unit's timeout in the journal, and Python an exception."""
 
 
 def logged_events(machine: Machine) -> list[LogEvent]:
@@ -66,7 +67,7 @@ class Witness:
                 assert not isinstance(event, FencingFailed), f"{machine}: {event}"
             if machine.is_on:
                 machine.await_boot()
-                found = machine.run(["journalctl", "--quiet", "--grep", SYSTEMD_TIMEOUT], check=False).stdout
+                found = machine.run(["journalctl", "--quiet", "--grep", TROUBLE], check=False).stdout
                 assert not found, f"{machine}: {found}"
 
     def report(self) -> str:

@@ -28,6 +28,8 @@ SPARE_PACKAGES = "/srv/packages"
 """Holds Debian packages that are downloaded but not installed, because machines reach no mirror."""
 
 INSTALL = "apt-get install --yes"
+CLEAN = "apt-get clean && rm -r /var/lib/apt/lists/*"
+"""Without the package lists, apt-get starts seconds sooner on a machine."""
 SYSTEM = f"""
 echo 'APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/90lab
 echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/lab
@@ -35,9 +37,9 @@ apt-get update
 # Debian 13 has a package for each fence agent, and fence-agents pulls in all of them.
 {INSTALL} systemd systemd-sysv dbus libpam-systemd openssh-server python3 iproute2 procps curl inetutils-telnet \\
     init-system-helpers resource-agents fence-agents nginx-light
-apt-get clean
 mkdir -p {SPARE_PACKAGES} /var/log/journal /root/.ssh
 (cd {SPARE_PACKAGES} && apt-get download corosync supervisor)
+{CLEAN}
 systemctl mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer e2scrub_reap.service \\
     fstrim.timer getty.target
 ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
@@ -101,7 +103,7 @@ def debian() -> Image:
 
 def with_packages(image: Image, *packages: str) -> Image:
     """Return the image with these packages of Debian installed, and their services enabled as Debian does it."""
-    script = f"apt-get update && {INSTALL} {' '.join(packages)} && apt-get clean"
+    script = f"apt-get update && {INSTALL} {' '.join(packages)} && {CLEAN}"
     return image.extended(f"{packages[0]}{DEBIAN}", script)
 
 
@@ -185,6 +187,7 @@ def build_all() -> None:
         lambda: with_product(pacemaker()),
         lambda: with_product(debian(), "0.2.0"),
         lambda: with_source(first_release()),
+        lambda: with_packages(debian(), "lintian"),
         lambda: with_product(corosync()),
         lambda: with_product(corosync(), "0.2.0"),
     ]

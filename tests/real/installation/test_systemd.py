@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import tomllib
 from pathlib import Path
 
 import pytest
@@ -99,15 +98,14 @@ MARKS = (
 
 
 def collect_packages(folder: Path) -> None:
-    """Collect the dependencies in pyproject.toml for a guest without a network. Skip the test if that fails."""
+    """Collect the locked libraries for a guest without a network. Skip the test if that fails."""
     try:
         version = subprocess.check_output(
             [PYTHON, "-c", "import ensurepip, sys; print('%d.%d' % sys.version_info[:2])"], text=True
         ).strip()
     except (OSError, subprocess.CalledProcessError):
         pytest.skip(f"{PYTHON} cannot make virtual environments (Debian: python3-venv)")
-    project = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())
-    packages = [*project["build-system"]["requires"], *project["project"]["dependencies"]]
+    packages = [f"--requirement={REPOSITORY}/init/libraries/{name}.txt" for name in ("build", "runtime")]
     download = [sys.executable, "-m", "pip", "download", "--quiet", "--only-binary=:all:", "--python-version", version]
     if subprocess.run([*download, "--dest", str(folder), *packages], check=False).returncode:
         pytest.skip("the packages cannot be downloaded")
