@@ -47,7 +47,7 @@ test: setup ## unit tests, scenarios, short searches, and real processes for eve
 	$(PARALLEL) -m 'not long' $(IN_PROCESS)
 	$(TWO_FILES) -m 'not long and not lab and not slow' tests/real
 
-test-long: setup ## the long searches and the other real-process tests (about fifteen minutes)
+test-long: setup ## the long searches and the other real-process tests
 	$(PARALLEL) -m long $(IN_PROCESS)
 	$(TWO_FILES) -m 'long and not lab and not slow and not release' tests/real
 
@@ -56,7 +56,7 @@ test-peers: setup ## as root: a core of the tests with the real corosync, pacema
 
 test-machines: setup ## as root: a cluster's life on hosts with systemd, from the package, with fencing: HA_DEBIAN=13 for Debian 13
 	$(BIN)/python -m tests.lab.machines.images
-	$(BIN)/python -m pytest -n 2 --dist worksteal tests/machines
+	$(BIN)/python -m pytest -n 3 --dist worksteal tests/machines
 
 release-check: setup ## as root, before a release: the tests that .ci/run leaves out, and the machines on Debian 13 (hours)
 	$(BIN)/python -m pytest -ra -m release tests/real
