@@ -48,9 +48,15 @@ def test_from_the_make_install_of_0_1_0():
             cluster[node].reboot()
         cluster.check_services()
 
+        # One node changes to the package, by the steps that the package prints.
         node = cluster.group_node()
+        deliver_package(cluster[node])
+        assert "make uninstall PREFIX=/usr/local" in cluster.run(node, f"! {INSTALL}")
         with cluster.disturbing(node, without=[node]):
             cluster.run(node, f"systemctl stop heartbeat && make -C {images.SOURCE} uninstall")
         cluster.check_services(without=[node])
         assert cluster.run(node, "find /usr/local /etc/systemd /etc/init.d ! -type d -name '*heartbeat*'") == ""
         cluster.run(node, "! systemctl is-active heartbeat-resources && ! command -v ha && test -e /etc/ha.d/authkeys")
+        with cluster.disturbing():
+            cluster.run(node, f"{INSTALL} && systemctl enable --now heartbeat")
+        cluster.check_services()
