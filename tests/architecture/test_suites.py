@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The lists that divide the suites name existing tests and cover every subject, and the gate allows no skip."""
 
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -25,7 +26,8 @@ def test_make_test_runs_real_processes_for_every_subject():
 
 def run_pytest(*arguments):
     command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *arguments]
-    return subprocess.run(command, cwd=TESTS.parent, capture_output=True, text=True, check=False)
+    environment = os.environ | {"PYTEST_ADDOPTS": ""}  # .ci/run sets it
+    return subprocess.run(command, cwd=TESTS.parent, env=environment, capture_output=True, text=True, check=False)
 
 
 def test_the_gate_selects_each_case_that_its_list_names():

@@ -8,8 +8,7 @@ from ha import node_config
 from ha.cli.ha.convert import convert
 from ha.cli.ha.keys import keys
 from ha.client.exit_codes import Exit
-from ha.rmd.io.mode import LAYER_IN_USE
-from ha.root import NAME_IN_USE, Root
+from ha.root import LAYER_IN_USE, NAME_IN_USE, Root
 from tests.unit.cli.test_cluster_init_corosync import files, init, join, put
 
 
