@@ -49,8 +49,8 @@ use the same fixed port."""
 
 PEERS = (
     "real/commands/test_on_corosync.py",
-    "real/compatibility/test_crmsh.py",
-    "real/compatibility/test_pcs.py",
+    "real/compatibility/test_crmsh.py::test_crmsh_configures_and_operates_a_cluster[lab]",
+    "real/compatibility/test_pcs.py::test_pcs_configures_and_operates_a_cluster[lab]",
     "real/corosync/test_adapter.py",
     "real/corosync/test_dlm.py",
     "real/corosync/test_node_failures.py::test_of_two_nodes_only_the_one_that_has_fenced_the_other_continues",
