@@ -49,7 +49,9 @@ def test_the_unit_depends_on_corosync_only_on_that_layer():
         cluster.run("n1", "systemctl reload heartbeat && corosync-cfgtool -H 2>&1 | grep 'Could not shutdown'")
         cluster.run("n1", "systemctl stop corosync && ! rmd --status")
 
-        cluster.run("n1", f"ha cluster init lab --force --node n1={cluster['n1'].address} && systemctl start heartbeat")
+        cluster.run("n1", "rm -r /etc/ha.d/ha.cf /var/lib/heartbeat")
+        cluster.create("heartbeat")
+        cluster.run("n1", "systemctl start heartbeat")
         former = rmd_pid(cluster)
         cluster.run("n1", "! systemctl is-active corosync && systemctl stop corosync")
         assert rmd_pid(cluster) == former
