@@ -74,8 +74,13 @@ PEERS = (
 """The lab and slow tests that .ci/run runs: with the real corosync, pacemaker-remoted, booth, pcs and crmsh."""
 
 RELEASE_ONLY = (
-    "real/membership/test_tie_breaker_servers.py::test_s3_checks_the_signature",  # Debian has no SeaweedFS
-    "real/supervision/test_apphbd_clients.py::test_heartbeats_own_test_program_works",  # needs Heartbeat 3
+    # needs sbd, which the gate does not install on the machine
+    "real/fencing/test_stonith_debian_agents.py::test_agents_that_need_no_hardware_fence_a_node[fence_sbd]",
+    # Debian has no SeaweedFS
+    "real/membership/test_tie_breaker_partitions.py::test_each_partition_has_exactly_one_survivor[seaweedfs",
+    "real/membership/test_tie_breaker_servers.py::test_s3_checks_the_signature",
+    # needs Heartbeat 3
+    "real/supervision/test_apphbd_clients.py::test_heartbeats_own_test_program_works",
 )
 """The tests without the marker lab or slow that .ci/run leaves to `make release-check`."""
 
