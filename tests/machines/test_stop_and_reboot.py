@@ -7,6 +7,9 @@ from tests.lab.machines import images
 from tests.machines import services
 from tests.machines.cluster import running
 
+LATE_IN_THE_BOOT = "[Unit]\nAfter=multi-user.target\n"
+"""Common in units that administrators write. It must not form a cycle with the ordering before the node's unit."""
+
 
 def crmd_pids(cluster, names):
     return cluster.run_on_all("pgrep -f '^ha-crmd'", names)
@@ -47,6 +50,8 @@ def test_one_node_stops_restarts_reloads_reboots_and_crashes(layer):
 
 def test_all_nodes_reload_stop_restart_and_reboot(layer):
     with running(layer) as cluster, ThreadPoolExecutor() as pool:
+        for machine in cluster.machines:
+            machine.write("/etc/systemd/system/database.service.d/late.conf", LATE_IN_THE_BOOT)
         nodes, before = cluster.nodes, crmd_pids(cluster, cluster.nodes)
         with cluster.disturbing():
             for node in nodes:

@@ -14,8 +14,8 @@ from tests.lab.machines.machine import Machine, Machines
 from tests.machines.services import CLONED, GROUP
 
 LOG = "var/log/heartbeat/ha-log"
-TROUBLE = r"Failed with result '(timeout|watchdog)'|timed out\. |Traceback"
-"""How systemd reports a unit's timeout in the journal, and Python an exception."""
+TROUBLE = r"Failed with result '(timeout|watchdog)'|timed out\. |ordering cycle|Traceback"
+"""How systemd reports a unit's timeout or an ordering cycle in the journal, and Python an exception."""
 
 
 def logged_events(machine: Machine) -> list[LogEvent]:
@@ -60,7 +60,7 @@ class Witness:
                 assert is_in_order, f"{then} runs without {first} after {event}"
 
     def check_timeouts(self) -> None:
-        """Assert that no operation, fence or unit ran into its timeout, and that no process left a traceback."""
+        """Assert that no operation, fence or unit ran into its timeout, and that the journal has no other TROUBLE."""
         for machine in self.machines:
             for event in logged_events(machine):
                 assert not (isinstance(event, OperationFinished) and event.status == "timeout"), f"{machine}: {event}"

@@ -42,8 +42,9 @@ class Manager:
             "systemctl": f'#!/bin/sh\nexec {shutil.which("systemctl")} --user "$@"\n',
             "heartbeat": (REPOSITORY / "init/heartbeat").read_text(),
             "empty.target": "[Unit]\n",
+            "sysinit.target": "[Unit]\n",
             "heartbeat.service": "".join(line for line in unit if not line.startswith(PRIVILEGED))
-            + f"[Unit]\nDefaultDependencies=no\n[Service]\nEnvironment=PATH={search_path}\n",
+            + f"[Service]\nEnvironment=PATH={search_path}\n",
         }
         for name, text in files.items():
             (folder / name).write_text(text.replace("/usr/sbin/rmd", str(folder / "rmd")))
