@@ -21,7 +21,10 @@ from pathlib import Path
 from tests.lab.hosts import SEARCH_PATH, LabError
 
 CACHE = Path(os.environ.get("HA_LAB_CACHE", "/var/cache/ha-lab"))
-ENTER_ROOT = Path(__file__).with_name("enter-root")
+DROPPED_CAPABILITIES = (
+    "-sys_module,-sys_time,-sys_rawio,-mknod,-syslog,-audit_control,-audit_read,-mac_admin,-mac_override,-wake_alarm"
+)
+ENTER_ROOT = (str(Path(__file__).with_name("enter-root")), DROPPED_CAPABILITIES)
 UNUSED_S = 24 * 3600
 """A new layer replaces those of the same name that nobody has used for this long."""
 DOWNLOAD_SETTINGS = ("http_proxy", "https_proxy", "no_proxy", "PIP_INDEX_URL", "PIP_DEFAULT_TIMEOUT")
@@ -52,7 +55,7 @@ class Image:
             for file, content in files.items():
                 (layer / "lab" / file).write_bytes(content)
             namespaces = ["unshare", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child"]
-            run_logged([*namespaces, ENTER_ROOT, "build", self.lower_dirs, layer, layer / "lab", script], layer)
+            run_logged([*namespaces, *ENTER_ROOT, "build", self.lower_dirs, layer, layer / "lab", script], layer)
             for file in files:
                 (layer / "lab" / file).unlink()
 

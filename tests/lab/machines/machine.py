@@ -21,7 +21,7 @@ from pathlib import Path
 
 from tests.lab.hosts import Host, Lab, LabError, network_of, now, wait_until
 from tests.lab.machines import images
-from tests.lab.machines.layers import ENTER_ROOT, Image
+from tests.lab.machines.layers import DROPPED_CAPABILITIES, ENTER_ROOT, Image
 
 DISK_MB = 1024
 NET = "192.0.2"
@@ -142,7 +142,7 @@ class Machine(Host):
         namespaces = ["--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup"]
         command = [
             *self.lab.with_disks, "setpriv", "--pdeathsig", "KILL", "unshare", *namespaces, "--fork", "--kill-child",
-            str(ENTER_ROOT), "boot", self.lab.image.lower_dirs, str(self.dir), str(self.lab.shared),
+            *ENTER_ROOT, "boot", self.lab.image.lower_dirs, str(self.dir), str(self.lab.shared),
         ]  # fmt: skip
         log = self.dir / "init.log"
         with log.open("ab") as errors:
@@ -163,7 +163,7 @@ class Machine(Host):
         """Commands run as from a console: outside every unit, with the capabilities of pid 1."""
         nsenter, *words = super()._enter(argv)
         command = words.index("--") + 1
-        words[command:command] = ["setpriv", "--bounding-set", "-sys_module,-sys_time,-sys_rawio,-mknod"]
+        words[command:command] = ["setpriv", "--bounding-set", DROPPED_CAPABILITIES]
         return _in_group(self.cgroup / "init.scope", [nsenter, "--cgroup", *words])
 
 
