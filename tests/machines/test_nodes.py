@@ -16,70 +16,74 @@ def change_corosync_conf(cluster, change):
     cluster.run("n1", "corosync-cfgtool -R")
 
 
-def test_a_node_is_added_and_deleted(layer):
-    with running(layer, spare=1) as cluster:
-        with cluster.disturbing():
-            if layer == "corosync":
-                change_corosync_conf(cluster, lambda text: re.sub(r"(?<=nodelist \{\n)", FOURTH_NODE, text))
-                cluster.run("n4", "ha cluster join --from n1")
-            else:
-                cluster.run("n4", "ha cluster join --new --from n1")
-                cluster.run("n1", "ha node add n4")
-            cluster.start(layer, ["n4"])
-            cluster.nodes.append("n4")
-        cluster.check_services()
+def add_and_delete_a_node(cluster, layer):
+    with cluster.disturbing():
+        if layer == "corosync":
+            change_corosync_conf(cluster, lambda text: re.sub(r"(?<=nodelist \{\n)", FOURTH_NODE, text))
+            cluster.run("n4", "ha cluster join --from n1")
+        else:
+            cluster.run("n4", "ha cluster join --new --from n1")
+            cluster.run("n1", "ha node add n4")
+        cluster.start(layer, ["n4"])
+        cluster.nodes.append("n4")
+    cluster.check_services()
 
-        with cluster.disturbing(cluster.group_node()):
-            cluster.run("n1", "ha resource move store n4 && ha resource clear store")
-        assert cluster.group_node() == "n4"
-        with cluster.disturbing("n4"):
-            cluster.run("n4", "systemctl disable --now heartbeat")
-            cluster.nodes.remove("n4")
-            if layer == "corosync":
-                cluster.run("n4", "systemctl disable --now corosync")
-                change_corosync_conf(cluster, lambda text: text.replace(FOURTH_NODE, ""))
-            cluster.run("n1", "ha node delete n4")
-        cluster.check_services()
-        assert [node["name"] for node in cluster.status("n2")["nodes"]] == ["n1", "n2", "n3"]
-
-
-def test_a_full_disk_stops_no_resource_and_fences_nobody(layer):
-    with running(layer) as cluster:
-        node = cluster.group_node()
-        with cluster.disturbing():
-            cluster[node].fill_disk()
-            assert cluster[node].run("echo text >/var/lib/heartbeat/more", check=False).returncode
-            cluster.run(node, "crm_attribute --name note --update written")
-        assert node in cluster.run(node, "until ha metrics | grep '^ha_cib_disk_failing{.* 1'; do sleep 1; done")
-        with cluster.disturbing(node, without=[node]):
-            cluster.run(node, "systemctl stop heartbeat")
-        cluster.check_services(without=[node])
-
-        cluster[node].free_disk()
-        with cluster.disturbing():
-            cluster.run(node, "systemctl start heartbeat")
-        cluster.check_services()
-        assert cluster.run(node, "crm_attribute --name note --query --quiet") == "written\n"
+    with cluster.disturbing(cluster.group_node()):
+        cluster.run("n1", "ha resource move store n4 && ha resource clear store")
+    assert cluster.group_node() == "n4"
+    with cluster.disturbing("n4"):
+        cluster.run("n4", "systemctl disable --now heartbeat")
+        cluster.nodes.remove("n4")
+        if layer == "corosync":
+            cluster.run("n4", "systemctl disable --now corosync")
+            change_corosync_conf(cluster, lambda text: text.replace(FOURTH_NODE, ""))
+        cluster.run("n1", "ha node delete n4")
+    cluster.check_services()
+    assert [node["name"] for node in cluster.status("n2")["nodes"]] == ["n1", "n2", "n3"]
 
 
-def test_the_package_is_removed_installed_again_and_purged(layer):
+def fill_a_disk(cluster):
+    node = cluster.group_node()
+    with cluster.disturbing():
+        cluster[node].fill_disk()
+        assert cluster[node].run("echo text >/var/lib/heartbeat/more", check=False).returncode
+        cluster.run(node, "crm_attribute --name note --update written")
+    assert node in cluster.run(node, "until ha metrics | grep '^ha_cib_disk_failing{.* 1'; do sleep 1; done")
+    with cluster.disturbing(node, without=[node]):
+        cluster.run(node, "systemctl stop heartbeat")
+    cluster.check_services(without=[node])
+
+    cluster[node].free_disk()
+    with cluster.disturbing():
+        cluster.run(node, "systemctl start heartbeat")
+    cluster.check_services()
+    assert cluster.run(node, "crm_attribute --name note --query --quiet") == "written\n"
+
+
+def remove_reinstall_and_purge_the_package(cluster):
     leftovers = (
         "find /usr /etc/systemd /etc/init.d /run/systemd/system ! -type d -regex '.*/\\(ha/\\|heartbeat[.-]\\).*'"
     )
-    with running(layer) as cluster:
-        node = cluster.group_node()
-        with cluster.disturbing(node, without=[node]):
-            cluster.run(node, "apt-get remove -y heartbeat-ha")
-            assert not cluster[node].processes("ha-*") and node not in cluster.hosts_of(services.CLONED)
-        cluster.check_services(without=[node])
+    node = cluster.group_node()
+    with cluster.disturbing(node, without=[node]):
+        cluster.run(node, "apt-get remove -y heartbeat-ha")
+        assert not cluster[node].processes("ha-*") and node not in cluster.hosts_of(services.CLONED)
+    cluster.check_services(without=[node])
 
-        deliver_package(cluster[node])
-        with cluster.disturbing():
-            cluster.run(node, f"{INSTALL} && systemctl enable --now heartbeat")
-        cluster.check_services()
+    deliver_package(cluster[node])
+    with cluster.disturbing():
+        cluster.run(node, f"{INSTALL} && systemctl enable --now heartbeat")
+    cluster.check_services()
 
-        with cluster.disturbing(node, without=[node]):
-            output = cluster.run(node, "apt-get purge -y heartbeat-ha")
-        cluster.check_services(without=[node])
-        assert "/etc/ha.d" in output and cluster[node].path("/etc/ha.d/ha.cf").exists()
-        assert cluster.run(node, f"{leftovers} ! -path '/usr/lib/heartbeat/*'; dpkg-divert --list heartbeat-ha") == ""
+    with cluster.disturbing(node, without=[node]):
+        output = cluster.run(node, "apt-get purge -y heartbeat-ha")
+    cluster.check_services(without=[node])
+    assert "/etc/ha.d" in output and cluster[node].path("/etc/ha.d/ha.cf").exists()
+    assert cluster.run(node, f"{leftovers} ! -path '/usr/lib/heartbeat/*'; dpkg-divert --list heartbeat-ha") == ""
+
+
+def test_a_node_is_added_and_deleted_a_disk_fills_and_the_package_is_removed(layer):
+    with running(layer, spare=1) as cluster:
+        add_and_delete_a_node(cluster, layer)
+        fill_a_disk(cluster)
+        remove_reinstall_and_purge_the_package(cluster)
