@@ -27,6 +27,9 @@ DISK_MB = 1024
 NET = "192.0.2"
 SWITCH_NUMBER = 110
 """The last part of the switch's own address, from which tests act as clients and as the power switch."""
+SWITCH_MAC = "02:00:00:00:01:00"
+"""A bridge without an address of its own takes the lowest of its ports. A machine's boot could change that, and the
+others would not reach the power switch until their ARP entries expire."""
 BOOT_TIMEOUT_S = 120
 RESTART = (-signal.SIGHUP, 128 + signal.SIGHUP)
 """The exit status of `unshare` after a restart, which depends on its release."""
@@ -187,7 +190,7 @@ class Machines(Lab):
         self.cgroup.mkdir()
         super().__init__(count, net=NET)
         try:
-            self.switch_ip(f"address add {NET}.{SWITCH_NUMBER}/24 dev br0")
+            self.switch_ip(f"link set br0 address {SWITCH_MAC}\naddress add {NET}.{SWITCH_NUMBER}/24 dev br0")
             for machine in self:
                 machine.await_boot()
         except BaseException:
