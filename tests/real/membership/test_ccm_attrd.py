@@ -20,6 +20,8 @@ from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.real
 CONFIG = "keepalive 100ms\ndeadtime 600ms\ninitdead 10"
+LONG_DEADTIME = "keepalive 100ms\ndeadtime 4\ninitdead 10"
+"""A ccm must be back within about two deadtimes. rmd only forks it, but these tests start a new interpreter."""
 NAMES = ["n1", "n2", "n3"]
 
 
@@ -65,11 +67,12 @@ class ClusterNode:
 
 @pytest.fixture
 def nodes(short_path: Path, request: pytest.FixtureRequest) -> Iterator[list[ClusterNode]]:
-    """Provide the nodes. The fixture's parameter holds extra lines for ha.cf."""
+    """Provide the nodes. The fixture's parameter replaces CONFIG in ha.cf."""
     ports = free_ports(len(NAMES))
-    lines = [f"ucast lo 127.0.0.1:{port}" for port in ports] + getattr(request, "param", [])
+    lines = [f"ucast lo 127.0.0.1:{port}" for port in ports]
+    config = getattr(request, "param", CONFIG)
     found = [
-        ClusterNode(HeartbeatNode(short_path, name, NAMES, [f"bindaddr 127.0.0.1:{port}", *lines], CONFIG))
+        ClusterNode(HeartbeatNode(short_path, name, NAMES, [f"bindaddr 127.0.0.1:{port}", *lines], config))
         for name, port in zip(NAMES, ports, strict=True)
     ]
     try:
@@ -95,7 +98,7 @@ def agreed(nodes: list[ClusterNode], names: set[str]) -> View | None:
     return first if same and first is not None and first.quorate and set(first.names()) == names else None
 
 
-@pytest.mark.parametrize("nodes", [["node_weight n3 3"]], indirect=True, ids=["n3 weighs 3"])
+@pytest.mark.parametrize("nodes", [f"{CONFIG}\nnode_weight n3 3"], indirect=True, ids=["n3 weighs 3"])
 def test_a_node_with_most_of_the_votes_has_quorum_alone(nodes: list[ClusterNode]) -> None:
     wait_for_view(nodes, set(NAMES))
     for node in nodes[:2]:
@@ -103,6 +106,7 @@ def test_a_node_with_most_of_the_votes_has_quorum_alone(nodes: list[ClusterNode]
     assert wait_for_view(nodes[2:], {"n3"}).votes == {"n1": 1, "n2": 1, "n3": 3}
 
 
+@pytest.mark.parametrize("nodes", [LONG_DEADTIME], indirect=True, ids=["long deadtime"])
 def test_views_track_membership_and_survive_worker_restarts(
     nodes: list[ClusterNode], capsys: pytest.CaptureFixture[str]
 ) -> None:
