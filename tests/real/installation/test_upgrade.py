@@ -41,7 +41,7 @@ class Installation:
     def release(self, name: str) -> Path:
         place = self.folder / name
         for part in PARTS:
-            shutil.copytree(SOURCE / part, place / part, ignore=shutil.ignore_patterns("__pycache__"))
+            shutil.copytree(SOURCE / part, place / part)  # with the bytecode, or every node would compile it
         return place
 
     def switch_to(self, release: Path) -> None:
