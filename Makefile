@@ -8,7 +8,8 @@ VENV := .venv
 BIN := $(VENV)/bin
 READY := $(VENV)/.ready
 PARALLEL := $(BIN)/python -m pytest -n auto --dist worksteal
-TWO_FILES := $(BIN)/python -m pytest -n 2 --dist loadfile
+# Without root, the nodes' heartbeats have no real-time priority and tolerate less load.
+BY_FILE := $(BIN)/python -m pytest -n $(if $(filter 0,$(shell id -u)),3,2) --dist loadfile
 IN_PROCESS := tests/sim tests/architecture tests/unit tests/property tests/fuzz tests/scenarios tests/conformance
 SEEDS ?= 1000
 EXAMPLES ?= 100000
@@ -41,24 +42,26 @@ lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 	$(BIN)/lint-imports --no-cache
 
 check: lint ## the fast loop: lint, unit tests, scenarios (about three minutes)
-	$(PARALLEL) tests/architecture tests/unit tests/scenarios
+	$(PARALLEL) -m 'not release' tests/architecture tests/unit tests/scenarios
 
 test: setup ## unit tests, scenarios, short searches, and real processes for every subject (under ten minutes)
 	$(PARALLEL) -m 'not long' $(IN_PROCESS)
-	$(TWO_FILES) -m 'not long and not lab and not slow' tests/real
+	$(BY_FILE) -m 'not long and not lab and not slow' tests/real
 
 test-long: setup ## the long searches and the other real-process tests
-	$(PARALLEL) -m long $(IN_PROCESS)
-	$(TWO_FILES) -m 'long and not lab and not slow and not release' tests/real
+	$(PARALLEL) -m 'long and not release' $(IN_PROCESS)
+	$(BY_FILE) -m 'long and not lab and not slow and not release' tests/real
 
+# In the files' own order, the long tests of crmsh and pcs start first.
 test-peers: setup ## as root: a core of the tests with the real corosync, pacemaker-remoted, booth, pcs and crmsh
-	$(TWO_FILES) -m '(lab or slow) and not release' tests/real
+	$(BY_FILE) --no-loadscope-reorder -m '(lab or slow) and not release' tests/real
 
 test-machines: setup ## as root: a cluster's life on hosts with systemd, from the package, with fencing: HA_DEBIAN=13 for Debian 13
 	$(BIN)/python -m tests.lab.machines.images
 	$(BIN)/python -m pytest -n 3 --dist worksteal tests/machines
 
 release-check: setup ## as root, before a release: the tests that .ci/run leaves out, and the machines on Debian 13 (hours)
+	$(PARALLEL) -ra -m release $(IN_PROCESS)
 	$(BIN)/python -m pytest -ra -m release tests/real
 	HA_DEBIAN=13 $(MAKE) test-machines
 

@@ -40,7 +40,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "long: run by `make test-long` and not by `make test`; see tests/suites.py")
+    config.addinivalue_line("markers", "long: not run by `make test`; see tests/suites.py")
     config.addinivalue_line("markers", "release: run by `make release-check` and not by .ci/run; see tests/suites.py")
 
 

@@ -2,7 +2,7 @@
 """Divides the tests between the suites. conftest.py adds the markers `long` and `release` according to these lists.
 
     make test           not long, lab or slow; under ten minutes on two cores, without root
-    make test-long      long, and neither lab nor slow
+    make test-long      long, and not lab, slow or release
     make test-peers     the lab and slow tests that PEERS names
     make test-machines  tests/machines
     make release-check  `release`: the other lab and slow tests, and those that RELEASE_ONLY names
@@ -15,12 +15,20 @@ LONG_SEARCHES = (
     "conformance/test_ratchet.py",
     "conformance/test_reasons.py",
     "conformance/test_yaml_round_trip.py",
-    "property/test_pe_long_chains.py",
-    "sim/test_cluster.py::test_a_crash_between_any_two_effects_of_a_failover",
+    "property/test_ccm_views.py::test_nodes_are_added_and_deleted_under_faults",
+    "scenarios/test_on_corosync.py::test_scenario_of_the_sample",
+    "sim/test_burst.py",
+    "sim/test_cluster.py::test_a_crash_between_any_two_effects",
+    "sim/test_cluster.py::test_equal_seeds_give_equal_runs_under_any_hash_seed",
+    "sim/test_cluster_layer.py::test_a_crash_between_any_two_effects",
+    "sim/test_cluster_layer.py::test_any_link_failures_in_a_large_cluster",
+    "sim/test_multicast.py::test_all_nodes_multicast_while_links_and_workers_fail",
     "sim/test_planted.py",
+    "sim/test_remote_swarm.py::test_a_seed_passes",
     "sim/test_rings.py",
+    "sim/test_swarm.py::test_a_disaster_that_one_node_survives",
     "sim/test_swarm.py::test_seeds_that_found_bugs",
-    "sim/test_swarm.py::test_the_swarm_is_green",
+    "sim/test_swarm.py::test_the_first_seeds_of_each_kind_pass",
 )
 """The long tests outside tests/real."""
 
@@ -28,7 +36,7 @@ QUICK_REAL = (
     "real/cib/test_attrd_crash.py",
     "real/cib/test_replication.py",
     "real/commands/test_status.py",
-    "real/commands/test_verbs.py",
+    "real/commands/test_verbs.py::test_a_resource_moves_on_request",
     "real/compatibility/test_client_contract.py",
     "real/corosync/test_adapter.py::test_messages_arrive_whole_and_in_order_in_bounded_turns",
     "real/failover/test_cluster.py",
@@ -44,7 +52,7 @@ QUICK_REAL = (
     "real/supervision/test_rmd_workers.py",
     "real/web/test_reading.py",
 )
-"""The real-process tests of `make test`. All other tests in tests/real are long. Two files run at a time, so no two may
+"""The real-process tests of `make test`. All other tests in tests/real are long. Files run side by side, so no two may
 use the same fixed port."""
 
 PEERS = (
@@ -54,12 +62,10 @@ PEERS = (
     "real/corosync/test_adapter.py",
     "real/corosync/test_dlm.py",
     "real/corosync/test_node_failures.py::test_of_two_nodes_only_the_one_that_has_fenced_the_other_continues",
-    "real/corosync/test_node_failures.py::test_the_majority_takes_over_from_a_partitioned_dc[fencing]",
     "real/corosync/test_node_failures.py::test_the_node_that_reaches_qnetd_takes_over_from_an_isolated_one[fencing]",
     "real/corosync/test_process_failures.py::test_a_failed_worker_changes_no_membership_and_restarts_no_resource[dc-9]",
     "real/corosync/test_process_failures.py::test_a_node_without_corosync_is_fenced_and_its_resource_fails_over[dc-9]",
     "real/corosync/test_process_failures.py::test_corosync_does_not_shut_down_under_a_running_resource",
-    "real/corosync/test_start.py",
     "real/failover/test_booth.py::test_the_service_never_runs_at_both_sites",
     "real/remote/test_handshake.py",
     "real/remote/test_operating.py",
@@ -67,13 +73,22 @@ PEERS = (
     "real/remote/test_remote_nodes.py::test_a_primitive_and_a_promotable_clone_run_on_remote_nodes",
     "real/remote/test_remote_nodes.py::test_a_reload_restarts_nothing",
     "real/remote/test_remote_nodes.py::test_a_remote_host_without_power_is_fenced_before_its_resources_move",
-    "real/remote/test_remote_nodes.py::test_migration_of_the_connection_restarts_nothing",
     "real/remote/test_remote_nodes.py::test_power_loss_of_the_connection_host_restarts_nothing[dc]",
     "real/remote/test_tools.py",
 )
 """The lab and slow tests that .ci/run runs: with the real corosync, pacemaker-remoted, booth, pcs and crmsh."""
 
 RELEASE_ONLY = (
+    # The gate has smaller runs of the same tests.
+    "conformance/test_yaml_round_trip.py::test_export_and_apply_keep_the_decision[random]",
+    "property/test_pe_long_chains.py",
+    "real/installation/test_upgrade_from_release.py::test_no_resource_is_restarted[dc-last]",
+    "scenarios/test_on_corosync.py::test_scenario_outside_the_sample",
+    "sim/test_swarm.py::test_the_swarm_is_green",
+    # tests/machines stops and upgrades whole clusters too.
+    "real/failover/test_stop_and_start.py::test_services_start_again_after_every_node_was_stopped[3]",
+    "real/installation/test_reload.py::test_nodes_are_upgraded_in_place_one_by_one",
+    "real/installation/test_upgrade.py::test_a_rolling_upgrade_keeps_a_single_instance_of_the_service",
     # needs sbd, which the gate does not install on the machine
     "real/fencing/test_stonith_debian_agents.py::test_agents_that_need_no_hardware_fence_a_node[fence_sbd]",
     # Debian has no SeaweedFS
@@ -101,8 +116,10 @@ MACHINE_LIMITS = (
 
 
 def is_long(test_id: str) -> bool:
-    """Return True if the lists assign the test with this pytest id to `make test-long`."""
+    """Return True if the lists keep the test with this pytest id out of `make test`."""
     name = test_id.removeprefix("tests/")
+    if name.startswith(RELEASE_ONLY):
+        return True
     return not name.startswith(QUICK_REAL) if name.startswith("real/") else name.startswith(LONG_SEARCHES)
 
 

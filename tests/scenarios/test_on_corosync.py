@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import re
+import zlib
 from functools import partial
 
 import pytest
@@ -28,17 +29,27 @@ def runs_on_corosync(path):
 
 
 PORTABLE = list(filter(runs_on_corosync, FILES))
+SAMPLE = [path for path in PORTABLE if zlib.crc32(path.stem.encode()) % 4 == 0]
+"""The quarter that the gate runs. A new scenario does not change which of the others belong to it."""
 
 
 def test_few_scenarios_are_left_out():
     assert len(PORTABLE) > 0.85 * len(FILES)
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("path", PORTABLE, ids=lambda path: path.stem)
-def test_scenario(path):
+def play(path):
     text = path.read_text(encoding="utf-8")
     scenario = Scenario(partial(make_world_on, "corosync"), path.parent)
     scenario.run(text)
     if NOT_IDLE not in text:
         assert [line for line in scenario.trace if NOT_IDLE in line] == []
+
+
+@pytest.mark.parametrize("path", SAMPLE, ids=lambda path: path.stem)
+def test_scenario_of_the_sample(path):
+    play(path)
+
+
+@pytest.mark.parametrize("path", [path for path in PORTABLE if path not in SAMPLE], ids=lambda path: path.stem)
+def test_scenario_outside_the_sample(path):
+    play(path)

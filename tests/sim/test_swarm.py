@@ -85,13 +85,19 @@ def sim(*arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.parametrize(
-    ("first", "count"),
-    [(1, SEEDS // 2), *((first, SEEDS // 6) for first in LATER_KINDS)],
-)
-def test_the_swarm_is_green(first: int, count: int) -> None:
+def run_swarm(first: int, count: int) -> None:
     done = sim("swarm", "--seeds", f"{first}..{first + count - 1}", "--jobs", "2")
     assert done.returncode == 0, done.stdout[-20_000:] + done.stderr[-5_000:]
+
+
+@pytest.mark.parametrize("first", [1, *LATER_KINDS])
+def test_the_first_seeds_of_each_kind_pass(first: int) -> None:
+    run_swarm(first, 6 if first == 1 else 2)
+
+
+@pytest.mark.parametrize("first", [1, *LATER_KINDS])
+def test_the_swarm_is_green(first: int) -> None:
+    run_swarm(first, SEEDS // 2 if first == 1 else SEEDS // 6)
 
 
 @pytest.mark.parametrize("seed", FOUND)

@@ -237,7 +237,8 @@ RARER = (
 """Less common commands, each with a condition that the configuration must meet afterwards."""
 
 
-def rarer_parts_are_configured(pcs: Pcs) -> None:
+def test_less_common_commands_change_the_configuration(pcs: Pcs) -> None:
+    pcs("property set no-quorum-policy=stop")
     for name in "xy":
         pcs(f"resource create {name} {pcs.agent()} --disabled")
     assert "x" in pcs("resource relations x") and "Stopped (disabled)" in pcs("resource status x")
@@ -269,7 +270,6 @@ LIFE = (
     nodes_are_looked_after,
     configurations_are_taken_and_pushed,
     fence_devices_are_made_and_levelled,
-    rarer_parts_are_configured,
     everything_is_deleted,
 )
 """Steps that run in order on one cluster. Each depends on the results of the earlier ones."""
