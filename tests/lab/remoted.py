@@ -134,10 +134,11 @@ def wait_listening(host: Host, port: int = PORT) -> None:
 
 
 def stop(host: Host, number: int = signal.SIGTERM) -> None:
-    """Send the daemon a signal, and wait until it has exited."""
-    for process in host.processes("pacemaker-remoted"):
+    """Send the daemon a signal, and wait until it has exited. The cluster may fence the host in the meantime."""
+    processes = host.processes("pacemaker-remoted")
+    for process in processes:
         process.signal(number)
-    wait_until(lambda: not host.processes("pacemaker-remoted"), 60, every=0.05, what="pacemaker-remoted exits")
+    wait_until(lambda: not any(p.alive() for p in processes), 60, every=0.05, what="pacemaker-remoted exits")
 
 
 def start_all(lab: Lab) -> None:
