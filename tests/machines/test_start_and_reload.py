@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`systemctl start` and `reload` report their true result, and the unit follows the node's cluster layer."""
 
+from tests.lab.hosts import wait_until
 from tests.machines.cluster import booted, image_for
 
 MISTAKE, REPAIR = "echo deadtme 5 >>/etc/ha.d/ha.cf", "sed -i /deadtme/d /etc/ha.d/ha.cf"
+IDLE_EMERGENCY_SHELL = "[Unit]\nDefaultDependencies=no\n[Service]\nExecStart=/bin/sleep infinity\n"
+"""Stands in for emergency.service, which needs a console."""
 
 
 def assert_fails(cluster, verb, cause):
@@ -35,6 +38,24 @@ def test_a_start_and_a_reload_fail_with_their_cause():
         assert cluster.run("n1", "service heartbeat reload && pgrep -f '^ha-crmd'") != former
         assert "n1" in cluster.run("n1", "crmadmin --dc_lookup")
         assert "Traceback" not in cluster.run("n1", "journalctl -u heartbeat")
+
+
+def test_a_node_does_not_start_in_emergency_mode():
+    with booted(image_for("heartbeat"), count=1) as cluster:
+        machine = cluster["n1"]
+        cluster.create("heartbeat")
+        machine.write("/etc/systemd/system/emergency.service", IDLE_EMERGENCY_SHELL)
+        machine.write("/etc/fstab", "data /srv tmpfs no-such-option 0 0\n")
+        machine.run("systemctl enable heartbeat")
+        machine.power_off()
+        machine.power_on()
+        boot_has_ended = "systemctl is-active emergency.target && systemctl list-jobs | grep 'No jobs'"
+        wait_until(lambda: machine.boots == 2, 60, what="the second boot")
+        wait_until(lambda: machine.run(boot_has_ended, check=False).returncode == 0, 60, 0.25, "emergency mode")
+        assert machine.run("systemctl is-active heartbeat", check=False).stdout == "inactive\n"
+
+        machine.run("rm /etc/fstab && systemctl daemon-reload && systemctl default")
+        cluster.await_nodes(["n1"])
 
 
 def test_the_unit_depends_on_corosync_only_on_that_layer():

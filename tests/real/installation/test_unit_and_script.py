@@ -42,7 +42,6 @@ class Manager:
             "systemctl": f'#!/bin/sh\nexec {shutil.which("systemctl")} --user "$@"\n',
             "heartbeat": (REPOSITORY / "init/heartbeat").read_text(),
             "empty.target": "[Unit]\n",
-            "sysinit.target": "[Unit]\n",
             "heartbeat.service": "".join(line for line in unit if not line.startswith(PRIVILEGED))
             + f"[Service]\nEnvironment=PATH={search_path}\n",
         }
