@@ -34,9 +34,10 @@ SYSTEM = f"""
 echo 'APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/90lab
 echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/lab
 apt-get update
-# Debian 13 has a package for each fence agent, and fence-agents pulls in all of them.
 {INSTALL} systemd systemd-sysv dbus libpam-systemd openssh-server python3 iproute2 procps curl inetutils-telnet \\
     init-system-helpers resource-agents fence-agents nginx-light
+# Debian 13 has fence_sbd in a package of its own. It is only unpacked, because it depends on the real sbd.
+[ -e /usr/sbin/fence_sbd ] || (cd /tmp && apt-get download fence-agents-sbd && dpkg --extract fence-agents-sbd_*.deb /)
 mkdir -p {SPARE_PACKAGES} /var/log/journal /root/.ssh
 (cd {SPARE_PACKAGES} && apt-get download corosync supervisor)
 {CLEAN}
@@ -116,7 +117,7 @@ def corosync() -> Image:
 def pacemaker() -> Image:
     """Return Debian with corosync, Pacemaker and pcs, none of which starts at boot."""
     installed = with_packages(corosync(), "pacemaker", "pacemaker-cli-utils", "pcs")
-    return installed.extended(f"pacemaker-disabled{DEBIAN}", "systemctl disable corosync pacemaker pcsd")
+    return installed.extended(f"pacemaker-disabled{DEBIAN}", "systemctl disable corosync pacemaker pcsd pcsd-ruby")
 
 
 @functools.cache
