@@ -11,6 +11,7 @@ firmware: it boots the machine again after a restart, and leaves it off otherwis
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import shutil
 import signal
@@ -24,6 +25,7 @@ from tests.lab.machines import images
 from tests.lab.machines.layers import DROPPED_CAPABILITIES, ENTER_ROOT, Image
 
 DISK_MB = 1024
+FILL_STEP_BYTES = 1 << 20
 NET = "192.0.2"
 SWITCH_NUMBER = 110
 """The last part of the switch's own address, from which tests act as clients and as the power switch."""
@@ -113,8 +115,14 @@ class Machine(Host):
         self.await_boot(after=before)
 
     def fill_disk(self) -> None:
-        with contextlib.suppress(FileExistsError), (self.disk.parent / "filler").open("xb", buffering=0) as filler:
-            os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(self.disk).free)
+        """Take all free space. The machine writes meanwhile, so the amount may change before it is allocated."""
+        with (self.disk.parent / "filler").open("ab", buffering=0) as filler:
+            while free := shutil.disk_usage(self.disk).free:
+                try:
+                    os.posix_fallocate(filler.fileno(), filler.seek(0, os.SEEK_END), min(free, FILL_STEP_BYTES))
+                except OSError as error:
+                    if error.errno != errno.ENOSPC:
+                        raise
 
     def free_disk(self) -> None:
         (self.disk.parent / "filler").unlink()
