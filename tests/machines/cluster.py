@@ -80,6 +80,11 @@ class Cluster:
         output = ""
         for where, command in steps(page, section):
             names = {"alpha": self.nodes[:1], "the others": self.nodes[1:], "every node": self.nodes}[where]
+            if command.startswith(("systemctl stop pacemaker", "systemctl disable --now pacemaker")):
+                # Pacemaker can hang in an election on a node that stops at the same moment as the DC.
+                dc = self.run(names[0], "crmadmin --dc_lookup").split()[-1]
+                output += "".join(self.run_on_all(command, [name for name in names if name != dc]))
+                names = [dc]
             output += "".join(self.run_on_all(command.replace("--from alpha", f"--from {self.nodes[0]}"), names))
             if command.startswith(("systemctl start", "systemctl enable")):
                 self.await_nodes(self.nodes)
