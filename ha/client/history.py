@@ -19,6 +19,7 @@ from lxml.etree import _Element as Element
 
 from ha.cib.io import history as files
 from ha.cib.language.node_names import node_key
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import attributes_of
@@ -30,10 +31,13 @@ from ha.client.plan.differences import differences
 from ha.client.plan.model import Difference, Plan
 from ha.client.source.cib import chosen_file
 from ha.client.source.xml_input import read_file
+from ha.config.form.preserved import STAMPS
 from ha.root import Root
 
-_KEPT_OPTIONS = ("cluster-infrastructure", "cluster-name", "dc-version", "have-watchdog", "last-lrm-refresh",
-                 "maintenance-mode")  # fmt: skip
+_KEPT_OPTIONS = (
+    *STAMPS, *ClusterOptions.cluster_name.names, *ClusterOptions.have_watchdog.names,
+    *ClusterOptions.maintenance_mode.names,
+)  # fmt: skip
 _KEPT_NODE_ATTRIBUTES = ("standby", "maintenance")
 _HEAD_BYTES = 8192
 _CIB_TAG = re.compile(rb"<cib\s[^>]*?(?=/?>)")

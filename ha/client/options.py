@@ -6,19 +6,20 @@ An option may be named as in Pacemaker 2.1 or 3. All functions raise ClientError
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Mapping
 
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
-from ha.cib.language.ids import derive_id
-from ha.cib.language.option_sets import BOOTSTRAP_SET, cluster_options
+from ha.cib.language.option_sets import cluster_options
+from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.client import changes
 from ha.client.editing.draft import Draft
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer
-from ha.client.source.pairs import Pair, Pairs
+from ha.client.source.option_pairs import OptionPairs
 from ha.config.cluster_options import BY_ANY_NAME, CLUSTER_OPTIONS, ClusterOption
 from ha.config.spelling import nearest, with_suggestion
 from ha.config.validation.attributes import RESOURCE_META
@@ -41,17 +42,17 @@ def describe(name: str) -> ClusterOption:
 
 
 def list_options(root: Root) -> list[OptionValue]:
-    """Return every known option, then those with other names that the CIB has. Rules are not evaluated."""
-    configured = cluster_options(_configuration(changes.current_cib(root)))
-    names = [*CLUSTER_OPTIONS, *sorted(configured.keys() - BY_ANY_NAME.keys())]
+    """Return every known option, then those with other names that the CIB has."""
+    configured = _configured(root)
+    names = [*CLUSTER_OPTIONS, *sorted(configured.others())]
     return [_value(name, configured) for name in names]
 
 
 def get(root: Root, name: str) -> OptionValue:
     """Return one option."""
-    configured = cluster_options(_configuration(changes.current_cib(root)))
-    if name not in BY_ANY_NAME and name not in configured:
-        raise _unknown(name, configured)
+    configured = _configured(root)
+    if name not in BY_ANY_NAME and name not in configured.others():
+        raise _unknown(name, configured.others())
     return _value(name, configured)
 
 
@@ -59,15 +60,11 @@ def set_options(root: Root, values: Mapping[str, str], *, force: bool = False) -
     """Propose to set options. Without `force`, an unknown name or an invalid value is refused."""
     proposer = Proposer(root)
     draft = Draft(proposer.before)
-    pairs = Pairs(draft, "crm_config")
+    pairs = OptionPairs(draft)
     for name, value in values.items():
-        found = _unconditional(draft, pairs, name)
-        if not found and name not in BY_ANY_NAME and not force:
+        if name not in BY_ANY_NAME and not force and not pairs.find(name):
             raise _unknown(name, ())
-        for pair in found:
-            pairs.update(pair, value)
-        if not found:
-            pairs.create(BY_ANY_NAME[name].name if name in BY_ANY_NAME else name, value, _plain_set(draft))
+        pairs.set(name, value)
     return proposer.propose(configuration=_configuration(draft.root), check=not force)
 
 
@@ -75,41 +72,25 @@ def unset_options(root: Root, names: Iterable[str]) -> Proposal:
     """Propose to remove options, so that their defaults apply."""
     proposer = Proposer(root)
     draft = Draft(proposer.before)
-    pairs = Pairs(draft, "crm_config")
+    pairs = OptionPairs(draft)
     for name in dict.fromkeys(names):
-        found = _unconditional(draft, pairs, name)
-        if not found and name not in BY_ANY_NAME:
-            raise _unknown(name, (pair.name for pair in pairs.find()))
-        for pair in found:
-            pairs.delete(pair)
+        if name not in BY_ANY_NAME and not pairs.find(name):
+            raise _unknown(name, pairs.names())
+        pairs.unset(name)
     return proposer.propose(configuration=_configuration(draft.root))
 
 
-def _spellings(name: str) -> tuple[str, ...]:
-    """Return the option's names, the one that wins first."""
-    option = BY_ANY_NAME.get(name)
-    return (name,) if option is None else (*option.other_names, option.name)
+def _configured(root: Root) -> ClusterOptions:
+    return cluster_options(_configuration(changes.current_cib(root)), int(time.time()))
 
 
-def _value(name: str, configured: Mapping[str, str]) -> OptionValue:
-    default = BY_ANY_NAME[name].default if name in BY_ANY_NAME else ""
-    value = next((configured[each] for each in _spellings(name) if each in configured), None)
-    return OptionValue(name, default if value is None else value, default, is_set=value is not None)
-
-
-def _sets_with_rules(draft: Draft) -> set[str | None]:
-    return {each.get("id") for each in draft.root.iterfind("configuration/crm_config/cluster_property_set[rule]")}
-
-
-def _unconditional(draft: Draft, pairs: Pairs, name: str) -> list[Pair]:
-    """Return the option's nvpairs, under any of its names, from all sets without a rule."""
-    with_rules = _sets_with_rules(draft)
-    return [pair for pair in pairs.find() if pair.name in _spellings(name) and pair.set_id not in with_rules]
-
-
-def _plain_set(draft: Draft) -> str:
-    """Return the id of the set for a new option, which must have no rule."""
-    return derive_id(BOOTSTRAP_SET, "always") if BOOTSTRAP_SET in _sets_with_rules(draft) else BOOTSTRAP_SET
+def _value(name: str, configured: ClusterOptions) -> OptionValue:
+    option = BY_NAME.get(name)
+    if option is None:
+        return OptionValue(name, configured.others()[name], "", is_set=True)
+    value = configured.given(option)
+    is_set = configured.given_name(option) == name if name == option.older else value is not None
+    return OptionValue(name, option.default if value is None else value, option.default, is_set)
 
 
 def _configuration(cib: Element) -> Element:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 from typing import Literal, TypeAlias
 
@@ -50,7 +51,7 @@ def sbd_timeout_findings(root: Root, cib: bytes | None) -> Iterator[SbdFinding]:
 def _configuration(cib: bytes | None) -> Configuration:
     """Return the CIB's fencing configuration, or an empty one if it cannot have an sbd device."""
     try:
-        return parse_configuration(cib) if cib is not None and b"sbd" in cib else Configuration()
+        return parse_configuration(cib, int(time.time())) if cib is not None and b"sbd" in cib else Configuration()
     except ConfigurationError:
         return Configuration()  # the check of the CIB reports it
 

@@ -21,7 +21,7 @@ import msgspec
 from ha.attrd.core.saved_attributes import STORAGE_KEY, Saved
 from ha.attrd.msg import Entry, Stamp
 from ha.cib.language.node_names import node_key
-from ha.cib.language.values import is_true
+from ha.cib.language.option_sets import cluster_options
 from ha.client.command_names import SBIN
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -44,8 +44,8 @@ def keep(root: Root) -> int:
         cib = read(("Pacemaker's CIB", _run(root, "cibadmin", "--query", "--local")))
     except ConversionError as error:
         raise ClientError(Exit.DATA_ERROR, str(error)) from error
-    modes = cib.iterfind("configuration/crm_config/cluster_property_set/nvpair[@name='maintenance-mode']")
-    if not any(is_true(mode.get("value")) for mode in modes):
+    configuration = cib.find("configuration")
+    if configuration is None or not cluster_options(configuration, int(time.time())).maintenance_mode:
         return 0
     own = node_key(_run(root, "crm_node", "--name").decode().strip())
     entries = [Entry(node, name, value, Stamp()) for node, name, value in agent_attributes(cib) if node == own]

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from ha.cib.language import scores
 from ha.cib.language.element import children
 from ha.cib.language.node_names import node_key
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.cib.language.values import interval_ms
 from ha.pe.core.status.failcounts import base_name
@@ -21,7 +22,10 @@ from ha.pe.view import primitives
 Trap = tuple[str, str]
 """The behaviour, and the remedy."""
 
-SAFETY_OPTIONS = ("maintenance-mode", "no-quorum-policy", "stonith-enabled", "fencing-enabled", "takeover-grace")
+SAFETY_OPTIONS = (
+    *ClusterOptions.maintenance_mode.names, *ClusterOptions.no_quorum_policy.names,
+    *ClusterOptions.fencing_enabled.names, *ClusterOptions.takeover_grace_ms.names,
+)  # fmt: skip
 
 
 def traps(cluster: Cluster) -> Iterator[Trap]:
@@ -57,8 +61,8 @@ def _options_by_rule(cluster: Cluster) -> Iterator[Trap]:
         names = [name for pair in children(properties, "nvpair") if (name := pair.get("name") or "") in SAFETY_OPTIONS]
         if names and children(properties, "rule"):
             yield (
-                f"{properties.get('id')} has a rule for {', '.join(names)}. Only the scheduler evaluates it: for "
-                "fencing and the takeover grace the set holds at all times",
+                f"{properties.get('id')} has a rule for {', '.join(names)}. Each node evaluates it by its own "
+                "clock, so the nodes can disagree on what happens when one is lost",
                 "remove the rule, and run `ha option set` from a timer",
             )
 

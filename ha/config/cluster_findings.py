@@ -6,7 +6,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.cib.language.invalid_values import invalid_values
-from ha.cib.language.values import milliseconds
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import nearest, with_suggestion
 from ha.lrm.model.limits import LIMITS, LimitError, read_limits
@@ -31,12 +30,12 @@ def fences(cluster: Cluster) -> bool:
 
 
 def fences_by_watchdog(cluster: Cluster) -> bool:
-    return bool(milliseconds(cluster.options.get("stonith-watchdog-timeout")))
+    return cluster.options.fencing_watchdog_timeout_ms != 0
 
 
 def unknown_options(cluster: Cluster) -> Iterator[str]:
     """Yield a message for each unknown cluster option that looks like a typo. Other unknown names are allowed."""
-    for name in sorted(cluster.options.keys() - KNOWN_NAMES):
+    for name in sorted(cluster.options.others().keys() - KNOWN_NAMES):
         if like := nearest(name, KNOWN_NAMES, TYPO_SIMILARITY):
             yield with_suggestion(f"unknown cluster option {name!r} is ignored", like)
 

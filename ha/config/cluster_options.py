@@ -1,16 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""All cluster options in one table, whichever daemon reads them."""
+"""The cluster options as `ha option` and the Python API describe them."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from msgspec import Struct
 
-from ha.cib.language.daemon_options import BASE, CONTROLLER, SCHEDULER
-from ha.cib.language.invalid_values import cluster_option_types
-from ha.cib.language.options import OPTIONS
-
-SET_BY_TOOLS = ("last-lrm-refresh",)
-"""Written by pcs and crmsh to trigger the scheduler."""
+from ha.cib.language.options import BY_NAME, OPTIONS, REFRESH_STAMP, description
 
 
 class ClusterOption(Struct, frozen=True):
@@ -24,21 +21,14 @@ class ClusterOption(Struct, frozen=True):
     description: str
 
 
-def _table() -> dict[str, ClusterOption]:
-    rows = [
-        (each.older_name or each.name, (each.name,) if each.older_name else (), each.default, each.meaning)
-        for each in OPTIONS.values()
-    ]
-    rows += [(each.name, (), each.default, each.meaning) for each in (*CONTROLLER, *SCHEDULER, *BASE)]
-    types = cluster_option_types()
-    return {
-        name: ClusterOption(
-            name, others, default, types[name].expected if name in types else "any text", text[:1].upper() + text[1:]
-        )
-        for name, others, default, text in sorted(rows)
-    }
+def _rows() -> Iterator[ClusterOption]:
+    for option in OPTIONS:
+        newer, expected = (option.newer,) if option.newer else (), option.kind.valid.expected
+        yield ClusterOption(option.name, newer, option.default, expected, description(option))
+        if option.older:
+            yield ClusterOption(option.older, (), option.default, expected, f"Older name of {option.name}")
 
 
-CLUSTER_OPTIONS = _table()
+CLUSTER_OPTIONS = {row.name: row for row in sorted(_rows(), key=lambda row: row.name)}
 BY_ANY_NAME = {name: option for option in CLUSTER_OPTIONS.values() for name in (option.name, *option.other_names)}
-KNOWN_NAMES = frozenset({*BY_ANY_NAME, *SET_BY_TOOLS})
+KNOWN_NAMES = frozenset({*BY_NAME, REFRESH_STAMP})

@@ -16,6 +16,7 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.language import scores
+from ha.cib.language.options import DEFAULTS
 from ha.cib.language.parse import own_pull_parser
 from ha.cib.language.values import milliseconds
 
@@ -26,8 +27,6 @@ MAX_DURATION_MS = 2**41  # about 70 years; a larger one is a mistake
 PIECE_BYTES = 32 * 1024
 """How much of a graph is given to the XML parser at once."""
 META_PREFIX = "CRM_meta_"
-DEFAULT_CLUSTER_DELAY_MS = 60_000
-DEFAULT_FENCING_TIMEOUT_MS = 60_000
 
 Kind: TypeAlias = Literal["rsc_op", "crm_event", "pseudo_event"]
 KINDS = ("rsc_op", "crm_event", "pseudo_event")
@@ -88,8 +87,8 @@ class Graph(Struct, frozen=True):
 
     synapses: tuple[Synapse, ...]
     actions: Mapping[int, Action]
-    cluster_delay_ms: int = DEFAULT_CLUSTER_DELAY_MS
-    fencing_timeout_ms: int = DEFAULT_FENCING_TIMEOUT_MS
+    cluster_delay_ms: int = DEFAULTS.cluster_delay_ms
+    fencing_timeout_ms: int = DEFAULTS.fencing_timeout_ms
     batch_limit: int = 0
     migration_limit: int = 0
 
@@ -128,8 +127,8 @@ def read_graph(text: str) -> Generator[None, None, Graph]:
     return Graph(
         synapses=tuple(synapses),
         actions=actions,
-        cluster_delay_ms=_duration(root, ("cluster-delay",), DEFAULT_CLUSTER_DELAY_MS),
-        fencing_timeout_ms=_duration(root, ("fencing-timeout", "stonith-timeout"), DEFAULT_FENCING_TIMEOUT_MS),
+        cluster_delay_ms=_duration(root, ("cluster-delay",), DEFAULTS.cluster_delay_ms),
+        fencing_timeout_ms=_duration(root, ("fencing-timeout", "stonith-timeout"), DEFAULTS.fencing_timeout_ms),
         batch_limit=_limit(root, "batch-limit"),
         migration_limit=_limit(root, "migration-limit"),
     )

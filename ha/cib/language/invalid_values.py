@@ -12,9 +12,8 @@ from typing import NamedTuple
 
 from ha.cib.language import value_types as types
 from ha.cib.language.attribute_sets import pairs
-from ha.cib.language.daemon_options import BASE, CONTROLLER, SCHEDULER
 from ha.cib.language.element import Element, attribute_values
-from ha.cib.language.options import OPTIONS, OneOf
+from ha.cib.language.options import BY_NAME
 from ha.cib.language.references import References
 from ha.cib.language.value_types import ValueType
 
@@ -22,11 +21,7 @@ MAX_SHOWN_CHARACTERS = 80
 
 _SETS = ("cluster_property_set", "meta_attributes", "instance_attributes", "utilization")
 _RESOURCES = ("primitive", "template", "group", "clone", "master", "bundle")
-_BY_UNIT = {
-    "boolean": types.BOOLEAN, "duration": types.DURATION, "time": types.DURATION,
-    "count": types.SCORE, "integer": types.SCORE, "score": types.SCORE,
-}  # fmt: skip
-"""The value type for each unit in the option tables. Counts are scores, because Pacemaker accepts INFINITY for them."""
+_CLUSTER_OPTIONS = {name: option.kind.valid for name, option in BY_NAME.items()}
 _COMPARED_AS = {"integer": types.INTEGER, "number": types.NUMBER, "version": types.VERSION}
 
 
@@ -58,20 +53,6 @@ def invalid_configuration_values(configuration: Element) -> list[InvalidValue]:
     """Return the invalid values of a `<configuration>` element, in document order."""
     checker = _Checker(configuration)
     return list(dict.fromkeys(each for section in configuration.findall("*") for each in checker.check(section)))
-
-
-def cluster_option_types() -> dict[str, ValueType]:
-    """Return the type of each cluster option that is not free text, under each of its names."""
-    found: dict[str, ValueType] = {}
-    for option in OPTIONS.values():
-        kind = types.one_of(*option.allows.words) if isinstance(option.allows, OneOf) else _BY_UNIT.get(option.unit)
-        if kind is not None:
-            found.update((name, kind) for name in (option.name, option.older_name) if name)
-    for parameter in (*CONTROLLER, *SCHEDULER, *BASE):
-        kind = types.one_of(*parameter.words) if parameter.words else _BY_UNIT.get(parameter.type)
-        if kind is not None:
-            found[parameter.name] = kind
-    return {**found, **types.CLUSTER_OPTION_EXCEPTIONS}
 
 
 class _Checker:
@@ -110,7 +91,7 @@ class _Checker:
             return self._node_attribute_type
         table: Mapping[str, ValueType] = {}
         if set_tag == "cluster_property_set":
-            table = cluster_option_types()
+            table = _CLUSTER_OPTIONS
         elif set_tag == "instance_attributes":
             table = self._parameter_types(holder)
         elif holder.tag in ("op", "op_defaults"):

@@ -25,13 +25,13 @@ def one_of(*words: str) -> ValueType:
     return ValueType(f"one of {', '.join(words)}", lambda text: text.lower() in words)
 
 
-def _or_word(word: str, other: ValueType) -> ValueType:
+def or_word(word: str, other: ValueType) -> ValueType:
     return ValueType(f"{word}, or {other.expected}", lambda text: text.lower() == word or other.accepts(text))
 
 
 def _or_default(other: ValueType) -> ValueType:
     """Also accept the obsolete word "default", without recommending it."""
-    return ValueType(other.expected, _or_word("default", other).accepts)
+    return ValueType(other.expected, or_word("default", other).accepts)
 
 
 def _is_duration(text: str) -> bool:
@@ -67,13 +67,6 @@ SIGNED_DURATION = ValueType(DURATION.expected, lambda text: values.exact_millise
 def _all(value_type: ValueType, names: str) -> dict[str, ValueType]:
     return dict.fromkeys(names.split(), value_type)
 
-
-CLUSTER_OPTION_EXCEPTIONS: Mapping[str, ValueType] = {
-    "takeover-grace": _or_word("auto", DURATION),
-    "stonith-watchdog-timeout": SIGNED_DURATION,
-    **_all(COUNT, "fencing-disarmed-until fencing-mass-limit"),
-}
-"""Cluster options that the type in their metadata does not describe exactly."""
 
 RESOURCE_META: Mapping[str, ValueType] = {
     **_all(

@@ -23,14 +23,15 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Collection, Iterable, Iterator
-from typing import Literal, cast
+from typing import Literal
 
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.language.option_sets import possible_values
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.parse import describe, line_of
 from ha.cib.language.refusal import Rc, Refusal
-from ha.cib.language.values import is_true
 from ha.cib.model import acl_xpath
 from ha.cib.model.document import attributes_of
 from ha.cib.model.query import select
@@ -38,7 +39,6 @@ from ha.cib.model.sections import SECTIONS
 
 Right = Literal["", "read", "write", "deny"]
 _STRENGTH: dict[str, int] = {"": 0, "read": 1, "write": 2, "deny": 3}
-_switches = etree.XPath("configuration/crm_config//nvpair[@name='enable-acl']/@value", smart_strings=False)
 _PLACES = {*SECTIONS, "cluster_property_set", "instance_attributes", "meta_attributes", "utilization"} - {"acls"}
 _COUNTED = ("epoch", "num_updates")
 """The attributes of <cib> that every change raises, and that therefore need no permission."""
@@ -57,8 +57,9 @@ PRIVILEGED_NAMES = ("", "root", "hacluster")
 
 
 def acls_apply_to(root: etree._Element, user: User) -> bool:
-    """Return True if ACLs are enabled in this CIB and the user is not privileged."""
-    return not user.privileged and any(is_true(value) for value in cast("list[str]", _switches(root)))
+    """Return True if the user is not privileged, and ACLs are enabled in this CIB or a rule could enable them."""
+    configuration = None if user.privileged else root.find("configuration")
+    return configuration is not None and any(possible_values(configuration, ClusterOptions.enable_acl))
 
 
 def breaches(root: etree._Element, line: Callable[[etree._Element], int] = line_of) -> dict[tuple[str, str], Refusal]:

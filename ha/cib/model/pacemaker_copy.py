@@ -8,7 +8,8 @@ from collections.abc import Collection, Mapping
 from lxml import etree
 
 from ha.cib.language.node_names import node_key
-from ha.cib.language.options import OPTIONS
+from ha.cib.language.option_sets import overridden_options
+from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.language.parse import parse
 from ha.cib.language.saved_xml import to_utf8
 from ha.cib.language.values import compare_versions
@@ -16,8 +17,8 @@ from ha.cib.model.document import FEATURE_SET, Document
 from ha.cib.model.operations import schema_number
 
 _OF_THE_RUNNING_CLUSTER = ("have-quorum", "dc-uuid")
-OLDER_NAMES = {option.name: option.older_name for option in OPTIONS.values() if option.older_name}
-"""Options that newer releases of Pacemaker renamed; 2.1 knows the older names."""
+_PORTABLE_WORDS = {(ClusterOptions.no_quorum_policy, "fence"): "suicide"}
+"""Normalised values that Pacemaker 2.1 knows only by another word, which Pacemaker 3 accepts too."""
 
 
 def from_pacemaker(data: bytes) -> bytes:
@@ -38,8 +39,7 @@ def for_pacemaker(xml: bytes, node_ids: Mapping[str, int], schemas: Collection[s
         root.set("validate-with", max(schemas, key=schema_number))
     if compare_versions(root.get("crm_feature_set", "0"), FEATURE_SET) > 0:
         root.set("crm_feature_set", FEATURE_SET)  # Pacemaker rejects writes to a CIB with a higher one than its own
-    for options in root.findall("configuration/crm_config/cluster_property_set"):
-        _rewrite_options(options)
+    _rewrite_options(root)
     _renumber(root.findall("configuration/nodes/node"), node_ids)
     return etree.tostring(root, encoding="utf-8", pretty_print=True)
 
@@ -55,16 +55,26 @@ def _without_state(xml: bytes) -> etree._Element:
     return root
 
 
-def _rewrite_options(options: etree._Element) -> None:
-    """Use the names that Pacemaker 2.1 knows, and remove a name of the cluster layer that its schema rejects."""
-    pairs = options.findall("nvpair")
-    names = {pair.get("name") for pair in pairs}
-    for pair in pairs:
-        name = pair.get("name", "")
-        if name == "cluster-infrastructure" and pair.get("value") != "corosync":
-            options.remove(pair)
-        elif name in OLDER_NAMES and OLDER_NAMES[name] not in names:
-            pair.set("name", OLDER_NAMES[name])
+def _rewrite_options(root: etree._Element) -> None:
+    """Spell the options for Pacemaker, and remove a name of the cluster layer that its schema rejects."""
+    overridden = {pair for section in root.findall("configuration/crm_config") for pair in overridden_options(section)}
+    for options in root.findall("configuration/crm_config/cluster_property_set"):
+        for pair in options.findall("nvpair"):
+            is_layer = pair.get("name") in ClusterOptions.cluster_infrastructure.names
+            if pair in overridden or (is_layer and pair.get("value") != "corosync"):
+                options.remove(pair)
+            else:
+                respell_option(pair)
+
+
+def respell_option(pair: etree._Element) -> None:
+    """Give an option's nvpair the name and the word that mean the same to us, Pacemaker 2.1 and Pacemaker 3."""
+    option = BY_NAME.get(pair.get("name", ""))
+    if option is None:
+        return
+    pair.set("name", option.name)
+    if option.kind.words and (word := option.kind.read(pair.get("value", ""))) is not None:
+        pair.set("value", _PORTABLE_WORDS.get((option, word), word))
 
 
 def _renumber(nodes: list[etree._Element], node_ids: Mapping[str, int]) -> None:

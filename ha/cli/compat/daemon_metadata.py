@@ -11,26 +11,21 @@ from collections.abc import Iterator
 
 from lxml import etree
 
-from ha.cib.language.daemon_options import BASE, CONTROLLER, DEVICE, SCHEDULER, Parameter
-from ha.cib.language.options import OPTIONS
+from ha.cib.language.device_parameters import DEVICE, Parameter
+from ha.cib.language.option import Daemon
+from ha.cib.language.options import CIB, CONTROLLER, OPTIONS, SCHEDULER, description
 from ha.cib.language.value_types import FENCE_ACTIONS
 from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION
 from ha.client.exit_codes import Exit
 
 VERSION = "1.1"
-TYPES = {"boolean": "boolean", "duration": "time", "count": "integer", "score": "integer", "word": "select",
-         "text": "string"}  # fmt: skip
-"""Unit of an option -> the type that clients check values by."""
 
 
-def scheduler() -> Iterator[Parameter]:
-    """Yield the scheduler's options, including the older names that clients of Pacemaker 2.1 use."""
-    for option in OPTIONS.values():
-        words = tuple(getattr(option.allows, "words", ()))
-        meaning = option.meaning[0].upper() + option.meaning[1:]
-        for name in filter(None, (option.older_name, option.name)):
-            yield Parameter(name, TYPES[option.unit], option.default, meaning, words)
-    yield from SCHEDULER
+def options_of(daemon: Daemon) -> Iterator[Parameter]:
+    """Yield a daemon's options under each of their names."""
+    for option in OPTIONS:
+        for name in filter(None, (option.name, option.newer, option.older)) if option.daemon == daemon else ():
+            yield Parameter(name, option.kind.ocf_type, option.default, description(option), option.kind.words)
 
 
 def fence_devices() -> Iterator[Parameter]:
@@ -80,15 +75,15 @@ def _main(daemon: str, text: str, parameters: Iterator[Parameter]) -> int:
 
 
 def schedulerd() -> int:
-    return _main("pacemaker-schedulerd", "Cluster options of the scheduler", scheduler())
+    return _main("pacemaker-schedulerd", "Cluster options of the scheduler", options_of(SCHEDULER))
 
 
 def controld() -> int:
-    return _main("pacemaker-controld", "Cluster options of the controller", iter(CONTROLLER))
+    return _main("pacemaker-controld", "Cluster options of the controller", options_of(CONTROLLER))
 
 
 def based() -> int:
-    return _main("pacemaker-based", "Cluster options of the CIB manager", iter(BASE))
+    return _main("pacemaker-based", "Cluster options of the CIB manager", options_of(CIB))
 
 
 def fenced() -> int:

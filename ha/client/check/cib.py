@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.cib.language.values import milliseconds
+from ha.cib.language.options import ClusterOptions
 from ha.client.check.finding import Finding
 from ha.client.source.cib import chosen_file
 from ha.config import validation
@@ -62,9 +62,9 @@ def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Finding]:
 def _without_fencing(cluster: Cluster) -> Iterator[Finding]:
     if cluster.fencing_enabled:
         return
-    grace = cluster.options.get("takeover-grace", "auto")
+    grace = cluster.options.text(ClusterOptions.takeover_grace_ms)
     risk = f"takeover-grace {grace} covers a partitioned node, but not a frozen one or a failed stop"
-    if milliseconds(grace) == 0:
+    if cluster.options.takeover_grace_ms == 0:
         risk = "with takeover-grace 0 nothing prevents a resource from running on two nodes"
     remedy = "configure fencing: data that two nodes write at once is lost"
     yield Finding("warning", f"stonith-enabled is false: {risk}", remedy, "no-fencing")

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 
 from msgspec.structs import replace
@@ -61,7 +62,7 @@ def _with_the_cib(data: bytes, timing: Timing) -> Timing:
         return timing
     if element is None:
         return timing
-    configuration = read_configuration(element)
+    configuration = read_configuration(element, int(time.time()))
     return replace(
         timing,
         fencing=configuration.stonith_enabled,

@@ -47,7 +47,7 @@ def target(root: Root, name: str, *, must_be_lost: bool = False) -> Target:
         text = f"{name} is connected, so it is not off. To fence it, run: ha fencing fence {name}"
         raise ClientError(Exit.UNSAFE, text)
     resources = tuple(each.xml_id for each in node.running if each.is_primitive) if node is not None else ()
-    return Target(name, levels.get(name, []), resources, "reboot" if cluster.fence_action == "reboot" else "off")
+    return Target(name, levels.get(name, []), resources, cluster.fence_action)
 
 
 def history(root: Root, name: str = "") -> list[FenceEvent]:

@@ -24,7 +24,7 @@ from ha.heartbeat.msg import GetNodes, Nodes
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there, view_of
 from ha.root import Root
-from ha.stonith.msg import FenceAction, FenceEvent
+from ha.stonith.msg import FenceEvent
 
 PROGRAM = "ha-dlm-fence"
 TIMEOUT_S = 300
@@ -114,8 +114,7 @@ def _reason_to_wait(root: Root, cluster: Cluster, name: str, events: Sequence[Fe
 
 def _fence(root: Root, cluster: Cluster, name: str, fail_time_s: int) -> FenceEvent:
     """Fence the node with stonith-action: a reboot would switch on a node that the operator wants to stay off."""
-    action: FenceAction = "reboot" if cluster.fence_action == "reboot" else "off"
-    requests.fence(root, name, action, timeout_s=TIMEOUT_S, program=PROGRAM)
+    requests.fence(root, name, cluster.fence_action, timeout_s=TIMEOUT_S, program=PROGRAM)
     event = confirmation(requests.history(root, name, program=PROGRAM), fail_time_s)
     if event is None:
         raise ClientError(Exit.ERROR, f"{name} was fenced, but before fail_time {fail_time_s}: check this node's clock")

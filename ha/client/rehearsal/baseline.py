@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import integer
 from ha.client.rehearsal.convergence import ASSUMED_PROMOTION_SCORE, MAX_TRANSITIONS, Converged, Simulator
 from ha.client.rehearsal.fencing import Fencer
@@ -58,10 +59,10 @@ def settle(xml: bytes, settings: Settings, now_s: int) -> Baseline:
     cib = EditedCib(xml)
     durations = _durations(cib.status)
     element = configuration_of(cib)
-    configuration = read_configuration(element)
+    configuration = read_configuration(element, now_s)
     fencer = Fencer(element, configuration, settings.timing.watchdog_timeout_ms, now_s)
     if fencer.watchdog_wait_ms:
-        cib.set_option("have-watchdog", "true")
+        cib.set_option(ClusterOptions.have_watchdog.name, "true")
     was_running = cib.status.find("node_state/lrm") is not None
     end = Simulator(fencer, durations, now_s).converge(cib)
     placements = end.census.placements

@@ -57,7 +57,7 @@ class Stage:
         self._use_excerpts = use_excerpts
         self._idle = EditedCib(baseline.cib)
         element = configuration_of(self._idle)
-        configuration = read_configuration(element)
+        configuration = read_configuration(element, baseline.now_s)
         fencer = Fencer(element, configuration, baseline.settings.timing.watchdog_timeout_ms, baseline.now_s)
         self._membership = Membership(baseline.settings, configuration, fencer)
         self._simulator = Simulator(fencer, baseline.durations, baseline.now_s)

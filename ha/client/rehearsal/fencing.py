@@ -52,8 +52,8 @@ class Fencer:
             configuration.watchdog_wait_ms, watchdog_timeout_ms or ASSUMED_WATCHDOG_TIMEOUT_MS
         )
         self._registry = Registry(Outbox(), _ArmedWatchdogs(self.watchdog_wait_ms), SbdReports(Outbox(), ""))
-        self._registry.configuration = parse_configuration(etree.tostring(element))
-        self._action: FenceAction = "off" if configuration.fences_off else "reboot"
+        self._registry.configuration = parse_configuration(etree.tostring(element), now_s)
+        self._action: FenceAction = configuration.options.fencing_action
         self._timeout_ms = max(configuration.fencing_timeout_ms, DEFAULT_TIMEOUT_MS)
         self._now_s = now_s
 

@@ -33,7 +33,7 @@ def status_of(
         *resource_problems(cluster, resources),
     )
     return Status(
-        cluster=cluster.options.get("cluster-name", ""),
+        cluster=cluster.options.cluster_name,
         quorum=cluster.quorate,
         dc=cluster.dc.name if cluster.dc else None,
         nodes=nodes,

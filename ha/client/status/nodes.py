@@ -10,6 +10,7 @@ from ha.client.fencing import history
 from ha.client.source.sbd import sbd_node_findings
 from ha.client.status import remote_nodes
 from ha.client.status.model import NodeState, NodeStatus, Problem, error, warning
+from ha.crm.model.status import GRACE
 from ha.pe.model.cluster import Cluster, Node
 from ha.pe.view import is_in_maintenance, is_there
 from ha.stonith.msg import FenceEvent
@@ -79,7 +80,7 @@ def node_problems(cluster: Cluster, fences: Mapping[str, FenceEvent], *, skip: s
 def _pending_recoveries(cluster: Cluster) -> Iterator[Problem]:
     for state in cluster.document.root.iterfind("status/node_state"):
         name, reason = state.get("uname"), state.get("awaited")
-        if reason == "takeover-grace":
+        if reason == GRACE:
             if cluster.quorate or cluster.no_quorum_policy == "ignore":  # otherwise nothing is recovered here
                 yield error(
                     f"{name} is lost: its resources are recovered when takeover-grace has passed",

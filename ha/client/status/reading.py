@@ -53,7 +53,7 @@ def read_status(root: Root) -> Status:
     if chosen_file() is not None:
         cib = read_cib(root, "ha")
         cluster = _view(cib)
-        corosync = Corosync() if cluster.options.get("cluster-infrastructure") == "corosync" else None
+        corosync = Corosync() if cluster.options.cluster_infrastructure == "corosync" else None
         return _with_problems(status_of(cluster, None, corosync), [], _check_problems(root, cib, cluster))
     try:
         return _pair_status(root) if haresources_mode(root) else live_status(root, read_cib(root, "ha"))

@@ -18,10 +18,10 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.language.attribute_sets import ranked_sets
+from ha.cib.language.option_sets import BOOTSTRAP_SET
 from ha.cib.model.upgrade import FreeIds
 from ha.config.convert.cib_text import add_pair, add_set
 
-BOOTSTRAP = "cib-bootstrap-options"
 META_ATTRIBUTES = (
     "allow-migrate", "clone-max", "clone-node-max", "collocated", "failure-timeout", "globally-unique", "interleave",
     "is-managed", "master-max", "master-node-max", "migration-threshold", "multiple-active", "notify", "ordered",
@@ -39,7 +39,7 @@ class Layer(Struct, frozen=True):
 
 def ranked(parent: etree._Element, tag: str) -> list[etree._Element]:
     """Return the sets of `parent` in the order in which the scheduler reads them."""
-    return ranked_sets(parent, tag, lambda holder: holder, BOOTSTRAP)
+    return ranked_sets(parent, tag, lambda holder: holder, BOOTSTRAP_SET)
 
 
 def add_layers(

@@ -14,6 +14,7 @@ import re
 from lxml import etree
 
 from ha.cib.language.ids import derive_id
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import integer
 from ha.cib.model.upgrade import FreeIds
 from ha.cib.model.version import COUNTERS
@@ -73,7 +74,7 @@ def rewrite(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
 def write_out_fencing_default(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
     """Disable fencing wherever the CIB does not enable it. The options must have today's names already."""
     options = section(root, "crm_config")
-    if add_layers(options, "cluster_property_set", ids, weaker=[Layer({"stonith-enabled": "false"})]):
+    if add_layers(options, "cluster_property_set", ids, weaker=[Layer({ClusterOptions.fencing_enabled.name: "false"})]):
         remarks.changed(options, "added stonith-enabled=false: the default has changed to true",
                         "configure fencing: without it a node that hangs may still write to shared data")  # fmt: skip
 

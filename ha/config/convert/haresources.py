@@ -15,9 +15,11 @@ from msgspec import Struct, field
 
 from ha.cib.language.characters import NOT_XML
 from ha.cib.language.node_names import node_key
+from ha.cib.language.option_sets import BOOTSTRAP_SET
+from ha.cib.language.options import ClusterOptions
 from ha.cib.model.upgrade import FreeIds
 from ha.config.convert.agent_arguments import ADDRESS_AGENT, ocf_parameters
-from ha.config.convert.attribute_sets import BOOTSTRAP, Layer, add_layers
+from ha.config.convert.attribute_sets import Layer, add_layers
 from ha.config.convert.cib_text import add_set, check_valid, new_cib, section, supersede, text_of
 from ha.config.convert.legacy_ha_cf import HaCfRewrite, rewrite
 from ha.config.convert.model import Conversion, ConversionError, Remarks
@@ -113,12 +115,12 @@ class _Builder:
     def options(self, old: HaCfRewrite) -> None:
         needs_no_quorum = len(old.nodes) == 2 and not old.stonith and not old.has_tie_breaker
         options = {
-            "cluster-name": old.cluster,
-            "symmetric-cluster": "true",
-            "no-quorum-policy": "ignore" if needs_no_quorum else "stop",
-            "stonith-enabled": "true" if old.stonith else "false",
+            ClusterOptions.cluster_name.name: old.cluster,
+            ClusterOptions.symmetric_cluster.name: "true",
+            ClusterOptions.no_quorum_policy.name: "ignore" if needs_no_quorum else "stop",
+            ClusterOptions.fencing_enabled.name: "true" if old.stonith else "false",
         }
-        add_set(section(self.root, "crm_config"), "cluster_property_set", BOOTSTRAP, options, self.ids)
+        add_set(section(self.root, "crm_config"), "cluster_property_set", BOOTSTRAP_SET, options, self.ids)
         defaults = {"resource-stickiness": old.stickiness}
         add_set(section(self.root, "rsc_defaults"), "meta_attributes", "rsc_defaults-options", defaults, self.ids)
         if needs_no_quorum:

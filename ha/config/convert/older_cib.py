@@ -13,7 +13,7 @@ import re
 
 from lxml import etree
 
-from ha.cib.language.options import OPTIONS
+from ha.cib.language.options import BY_NAME, REFRESH_STAMP, ClusterOptions
 from ha.cib.language.values import boolean, compare_versions, milliseconds
 from ha.cib.model.document import SCHEMA_DEFAULT, Document
 from ha.cib.model.edit import Transaction
@@ -34,17 +34,16 @@ TO_DEFAULTS = {
     "is-managed-default": ("rsc_defaults", "is-managed"),
 }
 OBSOLETE_OPTIONS = {
-    "cluster-infrastructure": "the cluster sets it automatically",
-    "dc-version": "the cluster sets it automatically",
+    ClusterOptions.cluster_infrastructure.name: "the cluster sets it automatically",
+    ClusterOptions.dc_version.name: "the cluster sets it automatically",
     "expected-quorum-votes": "the nodes of ha.cf are counted",
-    "last-lrm-refresh": "it is only a timestamp",
+    REFRESH_STAMP: "it is only a timestamp",
     "short-resource-names": "resources are always named by their ids",
     "ignore-dtd": "the schema is always checked",
 }
-_SPELLINGS = with_underscores((
-    *OPTIONS, *(option.older_name for option in OPTIONS.values() if option.older_name), *TO_DEFAULTS, *OBSOLETE_OPTIONS,
-    "cluster-recheck-interval", "dc-deadtime", "election-timeout", "remove-after-stop", "shutdown-escalation",
-)) | dict.fromkeys(with_underscores(["transition-idle-timeout"]), "cluster-delay")  # fmt: skip
+_SPELLINGS = with_underscores((*BY_NAME, *TO_DEFAULTS, *OBSOLETE_OPTIONS)) | dict.fromkeys(
+    with_underscores(["transition-idle-timeout"]), ClusterOptions.cluster_delay_ms.name
+)
 """Today's name for each spelling of a cluster option. Other properties belong to agents, and keep their names."""
 _PLAIN_TIME = re.compile(r"[0-9]+(ms|s|m|min|h)?")
 _FEATURE_SET_OF_2_0 = "3.1.0"
@@ -183,7 +182,7 @@ class _Modernizer:
         elif name in OBSOLETE_OPTIONS:
             self.remarks.changed(pair, f"removed: {OBSOLETE_OPTIONS[name]}")
         else:
-            if name == "stonith-action" and value == "poweroff":
+            if name in ClusterOptions.fencing_action.names and value == "poweroff":
                 self.remarks.changed(pair, "poweroff is renamed to off")
                 pair.set("value", "off")
             return

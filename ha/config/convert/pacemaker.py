@@ -7,30 +7,35 @@ Pacemaker on corosync creates its own <node> entries with numeric ids, so entrie
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Any
 
 from lxml import etree
 
 from ha.cib.language.node_names import find_node_name
+from ha.cib.language.option import Option
+from ha.cib.language.option_sets import overridden_options
+from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.model.edit import PASSING_ATTRIBUTES
 from ha.cib.model.operations import schema_number
-from ha.cib.model.pacemaker_copy import OLDER_NAMES
+from ha.cib.model.pacemaker_copy import respell_option
 from ha.cib.model.version import COUNTERS
-from ha.config.convert.cib_text import check_valid, parent_of, read, remove, supersede, take, text_of
+from ha.config.convert.cib_text import check_valid, read, remove, supersede, take, text_of
 from ha.config.convert.model import Conversion, Remarks
 from ha.config.convert.node_attributes import remark_on
 
 TARGET_SCHEMA = "pacemaker-3.9"
-OUR_OPTIONS = {
-    "takeover-grace": "without fencing, Pacemaker recovers at once and risks split brain: configure fencing",
-    "fencing-mass-limit": "Pacemaker does not limit how many nodes it fences at once",
-    "enforce-ticket-expiry": "Pacemaker keeps an expired ticket, so a dead boothd can cause split brain between sites",
-    "fencing-mass-hold": "",
-    "fencing-drill-interval": "",
-    "fencing-disarmed-until": "Pacemaker cannot suspend fencing: finish the maintenance before you move",
+OUR_OPTIONS: Mapping[Option[Any], str] = {
+    ClusterOptions.takeover_grace_ms: "without fencing, Pacemaker recovers at once and risks split brain: configure "
+    "fencing",
+    ClusterOptions.fencing_mass_limit: "Pacemaker does not limit how many nodes it fences at once",
+    ClusterOptions.enforce_ticket_expiry: "Pacemaker keeps an expired ticket, so a dead boothd can cause split brain "
+    "between sites",
+    ClusterOptions.fencing_mass_hold_ms: "",
+    ClusterOptions.fencing_drill_interval_ms: "",
+    ClusterOptions.fencing_disarmed_until_s: "Pacemaker cannot suspend fencing: finish the maintenance before you move",
 }
 """Our extension options, each with advice for running Pacemaker without it. "" marks one whose loss is harmless."""
-SELF_FENCING = "stonith-watchdog-timeout"
-WRITTEN_BY_THE_DC = ("cluster-infrastructure", "dc-version", "have-watchdog")
+WRITTEN_BY_THE_DC = (ClusterOptions.cluster_infrastructure, ClusterOptions.dc_version, ClusterOptions.have_watchdog)
 """Options that are removed: Pacemaker's schema rejects our values, and its DC sets them itself."""
 ADDRESS_PARAMETERS = ("ip", "nic", "cidr_netmask")
 OUR_AGENTS = {"WebPage": "an agent of your own, or ocf:heartbeat:nginx or apache", "fence_playground": ""}
@@ -48,8 +53,12 @@ def convert(cib: tuple[str, bytes], nodeids: Mapping[str, str] | None = None) ->
     remark_on(root, remarks)
     for status in root.findall("status"):
         status[:] = []
-    for pair in list(root.iterfind("configuration/crm_config/cluster_property_set/nvpair")):
-        _option(pair, remarks)
+    for options in root.findall("configuration/crm_config"):
+        for pair, winner in overridden_options(options).items():
+            remarks.changed(pair, f"removed: {winner} is also set and takes precedence")
+            remove(pair)
+        for pair in options.findall("cluster_property_set/nvpair"):
+            _option(pair, remarks)
     for primitive in root.iter("primitive", "template"):
         _resource(primitive, remarks)
     for node in list(root.iterfind("configuration/nodes/node")):
@@ -61,20 +70,19 @@ def convert(cib: tuple[str, bytes], nodeids: Mapping[str, str] | None = None) ->
 
 def _option(pair: etree._Element, remarks: Remarks) -> None:
     name = pair.get("name", "")
-    if name in OUR_OPTIONS:
-        report = remarks.lost if OUR_OPTIONS[name] else remarks.changed
-        report(pair, f"{name}={pair.get('value')}: Pacemaker has no such option", OUR_OPTIONS[name])
-    elif name == SELF_FENCING and pair.get("value") != "0":
+    option = BY_NAME.get(name)
+    if option is None:
+        return
+    if option in OUR_OPTIONS:
+        report = remarks.lost if OUR_OPTIONS[option] else remarks.changed
+        report(pair, f"{name}={pair.get('value')}: Pacemaker has no such option", OUR_OPTIONS[option])
+    elif option is ClusterOptions.fencing_watchdog_timeout_ms and option.value_of(pair.get("value")):
         remarks.lost(pair, f"{name}={pair.get('value')}: with this option, Pacemaker exits on nodes without sbd",
                      "set up sbd on every node first, then set it again")  # fmt: skip
-    elif name in WRITTEN_BY_THE_DC:
+    elif option in WRITTEN_BY_THE_DC:
         remarks.changed(pair, "removed: Pacemaker sets it automatically")
-    elif name not in OLDER_NAMES:
-        return
-    elif any(other.get("name") == OLDER_NAMES[name] for other in parent_of(pair).iterchildren("nvpair")):
-        remarks.changed(pair, f"removed: {OLDER_NAMES[name]} is also set and takes precedence")
     else:
-        pair.set("name", OLDER_NAMES[name])
+        respell_option(pair)
         return
     remove(pair)
 

@@ -10,22 +10,20 @@ from __future__ import annotations
 from lxml import etree
 
 from ha.cib.language.node_names import node_key
-from ha.cib.language.values import boolean
+from ha.cib.language.option_sets import cluster_options
+from ha.cib.language.options import ClusterOptions
 from ha.cib.model.upgrade import FreeIds
-from ha.config.convert.attribute_sets import Layer, add_layers, option_layers
-from ha.config.convert.cib_text import section
+from ha.config.convert.attribute_sets import Layer, add_layers
+from ha.config.convert.cib_text import parent_of, section
 from ha.config.convert.model import Remarks
 
 IGNORES_QUORUM = "set no-quorum-policy=ignore, so that one of two nodes takes over without fencing, as before"
 SPLIT_BRAIN = "a network partition then runs the services on both nodes: configure fencing, and set it to stop"
-_OPTIONS = {
-    "stonith-enabled": "fencing", "fencing-enabled": "fencing", "no-quorum-policy": "policy",
-    "cluster-infrastructure": "stack",
-}  # fmt: skip
+_POLICY = ClusterOptions.no_quorum_policy.name
 
 
 def ran_on_heartbeat(root: etree._Element) -> bool:
-    return _options(root).get("stack", "").lower() == "heartbeat"
+    return (_options(root).given(ClusterOptions.cluster_infrastructure) or "").lower() == "heartbeat"
 
 
 def keep_takeover(root: etree._Element, had_quorum_alone: bool, ids: FreeIds, remarks: Remarks) -> None:
@@ -33,7 +31,7 @@ def keep_takeover(root: etree._Element, had_quorum_alone: bool, ids: FreeIds, re
     nodes = root.iterfind("configuration/nodes/node")
     members = {node_key(node.get("uname", "")) for node in nodes if node.get("type", "member") == "member"}
     options = _options(root)
-    if len(members) != 2 or boolean(options.get("fencing")) is not False or options.get("policy") == "ignore":
+    if len(members) != 2 or options.fencing_enabled or options.no_quorum_policy == "ignore":
         return
     holder = section(root, "crm_config")
     if not had_quorum_alone:
@@ -43,13 +41,12 @@ def keep_takeover(root: etree._Element, had_quorum_alone: bool, ids: FreeIds, re
             "configure fencing or a tie_breaker; no-quorum-policy=ignore acts like two_node",
         )
         return
-    for pair in holder.findall("cluster_property_set/nvpair[@name='no-quorum-policy']"):
+    for pair in holder.findall(f"cluster_property_set/nvpair[@name='{_POLICY}']"):
         pair.set("value", "ignore")
-    add_layers(holder, "cluster_property_set", ids, weaker=[Layer({"no-quorum-policy": "ignore"})])
+    add_layers(holder, "cluster_property_set", ids, weaker=[Layer({_POLICY: "ignore"})])
     remarks.changed(holder, IGNORES_QUORUM, SPLIT_BRAIN)
 
 
-def _options(root: etree._Element) -> dict[str, str]:
-    """Return the strongest value of each option that matters here, whatever the rules of the sets."""
-    layers = option_layers(section(root, "crm_config"), "cluster_property_set", _OPTIONS)
-    return {name: value for layer in reversed(layers) for name, value in layer.values.items()}
+def _options(root: etree._Element) -> ClusterOptions:
+    """Return the options that always hold."""
+    return cluster_options(parent_of(section(root, "crm_config")), None)

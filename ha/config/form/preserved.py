@@ -5,11 +5,16 @@ from __future__ import annotations
 
 from lxml import etree
 
-STAMPS = frozenset(("dc-version", "cluster-infrastructure", "last-lrm-refresh"))
+from ha.cib.language.options import REFRESH_STAMP, ClusterOptions
+
+STAMPS = frozenset((ClusterOptions.dc_version.name, ClusterOptions.cluster_infrastructure.name, REFRESH_STAMP))
 """Cluster options that record facts and configure nothing. An export leaves them out, as they would go stale."""
 RESOURCE_TAGS = ("primitive", "template", "group", "clone", "master", "bundle")
 
-_OPTIONS = STAMPS | {"cluster-name", "have-watchdog", "maintenance-mode", "fencing-disarmed-until"}
+_OPTIONS = STAMPS | {
+    *ClusterOptions.cluster_name.names, *ClusterOptions.have_watchdog.names, *ClusterOptions.maintenance_mode.names,
+    *ClusterOptions.fencing_disarmed_until_s.names,
+}  # fmt: skip
 _NODE_ATTRIBUTES = ("standby", "maintenance")
 _META_ATTRIBUTES = ("target-role", "maintenance")
 _PROMOTION_SCORE_PREFIX = "master-"

@@ -88,10 +88,8 @@ def _invalid(invalid: InvalidValue, words: Collection[str]) -> Finding:
 
 
 def _is_valid_in_pacemaker(invalid: InvalidValue) -> bool:
-    """Return True for a rule's operand, which is truncated or compared as text, and for the deprecated poweroff."""
-    if invalid.place.startswith("expression "):
-        return True
-    return invalid.name in ("fencing-action", "stonith-action") and invalid.value == "poweroff"
+    """Return True for a rule's operand, which is truncated or compared as text."""
+    return invalid.place.startswith("expression ")
 
 
 def _unknown(kind: Kind, holder: Element, pair: Pair, text: str, known: Collection[str]) -> Finding:

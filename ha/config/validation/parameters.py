@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import cache
 
-from ha.cib.language.daemon_options import DEVICE
+from ha.cib.language.device_parameters import DEVICE
 from ha.cib.language.element import Element
 from ha.cib.language.value_types import FENCE_ACTIONS, FENCE_DEVICE
 from ha.config.agents import Agent, AgentError, Catalog, Metadata

@@ -12,8 +12,10 @@ from lxml import etree
 
 from ha.cib.language.element import Element
 from ha.cib.language.node_names import is_same_node, node_key
+from ha.cib.language.option_sets import possible_values
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.scores import add
-from ha.cib.language.values import boolean, exact_milliseconds
+from ha.cib.language.values import exact_milliseconds
 from ha.config.remote_nodes import REMOTE, DefinedNode, defined_nodes
 from ha.config.validation.finding import Finding
 from ha.config.validation.tree import Pair, Tree, label
@@ -125,12 +127,7 @@ def _expected(pair: Pair) -> str:
 
 
 def _unfenced(tree: Tree, nodes: Sequence[DefinedNode]) -> Iterator[Finding]:
-    options = (
-        pair for each in tree.configuration.findall("crm_config") for pair in tree.pairs(each, "cluster_property_set")
-    )
-    if not nodes or any(
-        pair.name in ("stonith-enabled", "fencing-enabled") and boolean(pair.value) is False for pair in options
-    ):
+    if not nodes or not any(possible_values(tree.configuration, ClusterOptions.fencing_enabled)):
         return
     reached: set[str] = set()
     for primitive in tree.primitives:

@@ -15,9 +15,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.option_sets import cluster_options, possible_values
-from ha.cib.language.options import option_value
+from ha.cib.language.option_types import AUTO
+from ha.cib.language.options import DEFAULTS, ClusterOptions
 from ha.cib.language.parse import parse_own
-from ha.cib.language.values import boolean, integer, milliseconds
+from ha.cib.language.values import boolean
 from ha.cib.model.resource_tree import inline_references
 from ha.cib.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
 from ha.crm.model.priorities import priorities
@@ -30,34 +31,22 @@ from ha.stonith.model.sbd import sbd_devices
 
 OTHER_SECTIONS = ("crm_config", "nodes", "alerts", "acls")
 """The sections that do not affect which resources stop, or in which order."""
-AUTO = -1
-DEFAULT_RECHECK_MS = 15 * 60_000
-DEFAULT_SHUTDOWN_ESCALATION_MS = 20 * 60_000
 
 
 class Configuration(Struct, frozen=True):
     """The settings that the crmd reads from <configuration>."""
 
-    stonith_enabled: bool = True
-    fences_off: bool = False
-    """stonith-action is off, so a fenced node is not rebooted."""
-    fencing_timeout_ms: int = 0
-    """stonith-timeout, or 0 if it is not set."""
-    start_failure_is_fatal: bool = True
+    stonith_enabled: bool = DEFAULTS.fencing_enabled
+    """False also where stop commitments override the option."""
     takeover_grace_ms: int | None = None
     """takeover-grace, or None for auto."""
-    recheck_interval_ms: int = DEFAULT_RECHECK_MS
-    shutdown_escalation_ms: int = DEFAULT_SHUTDOWN_ESCALATION_MS
-    batch_limit: int = 0
     stop_chain_ms: int = 0
     """The sum of the timeouts along the longest chain of ordered stops."""
     probe_ms: int = 0
     """The longest timeout of a probe."""
-    watchdog_wait_ms: int = 0
-    """stonith-watchdog-timeout. A negative value means twice the watchdog's timeout, and 0 disables self-fencing."""
     sbd_devices: frozenset[str] = frozenset()
     """The fence devices that need an sbd daemon on their targets."""
-    options: Mapping[str, str] = {}
+    options: ClusterOptions = DEFAULTS
     node_ids: Mapping[str, str] = {}
     """The id of each node in the nodes section, by name."""
     remote_node_ids: Mapping[str, str] = {}
@@ -65,8 +54,6 @@ class Configuration(Struct, frozen=True):
     in_maintenance: frozenset[str] = frozenset()
     referenced_attributes: frozenset[str] = frozenset()
     """The node attributes that rules and constraints refer to."""
-    priority_fencing_delay_ms: int = 0
-    """In a split of two nodes, the one with the lower resource priority waits this long before it fences the other."""
     priorities: Mapping[str, int] = {}
     """The meta attribute `priority` of each primitive that has one."""
     left_running: frozenset[str] = frozenset()
@@ -85,9 +72,44 @@ class Configuration(Struct, frozen=True):
     """Of the values that rules could give to no-quorum-policy, the one that stops the fewest resources."""
 
     @property
+    def fences_off(self) -> bool:
+        """True if a fenced node is not rebooted."""
+        return self.options.fencing_action == "off"
+
+    @property
+    def fencing_timeout_ms(self) -> int:
+        return self.options.fencing_timeout_ms
+
+    @property
+    def watchdog_wait_ms(self) -> int:
+        """stonith-watchdog-timeout. AUTO means twice the watchdog's timeout, and 0 disables self-fencing."""
+        return self.options.fencing_watchdog_timeout_ms
+
+    @property
+    def priority_fencing_delay_ms(self) -> int:
+        """In a split of two nodes, the one with the lower resource priority waits this long before it fences."""
+        return self.options.priority_fencing_delay_ms
+
+    @property
+    def start_failure_is_fatal(self) -> bool:
+        return self.options.start_failure_is_fatal
+
+    @property
+    def recheck_interval_ms(self) -> int:
+        return self.options.cluster_recheck_interval_ms
+
+    @property
+    def shutdown_escalation_ms(self) -> int:
+        return self.options.shutdown_escalation_ms
+
+    @property
+    def batch_limit(self) -> int:
+        return max(0, self.options.batch_limit)
+
+    @property
     def quorum_loss_settings(self) -> tuple[object, ...]:
         """The settings that determine what a partitioned node stops and how long that takes, for comparison."""
-        words = (self.options.get(name) for name in ("no-quorum-policy", "maintenance-mode"))
+        words = (self.no_quorum_policy, self.maintenance_mode)
         blocks = (set(self.tied.values()), self.blocking, self.stops_that_may_fail)  # each tie is compared once
         return (*words, *blocks, self.in_maintenance, self.left_running, self.stop_chain_ms)
 
@@ -106,18 +128,20 @@ class Configuration(Struct, frozen=True):
     @property
     def keeps_removed(self) -> bool:
         """True if a resource that is deleted from the configuration keeps running."""
-        return not boolean(option_value(self.options, "stop-removed-resources"))
+        return not self.options.stop_removed_resources
 
     @property
     def no_quorum_policy(self) -> str:
-        return self.options.get("no-quorum-policy", "stop").lower()
+        return self.options.no_quorum_policy
 
     def restricted_by(self, commitments: Iterable[StopCommitment]) -> Configuration:
         """Return the configuration that a partition without quorum must follow under these stop commitments.
 
         Fencing counts as disabled, because the other partition does not fence these nodes but waits for them.
         """
-        options = {**self.options, "no-quorum-policy": strictest_policy(self.no_quorum_policy, commitments)}
+        options = self.options.replaced(
+            ClusterOptions.no_quorum_policy, strictest_policy(self.no_quorum_policy, commitments)
+        )
         return replace(self, stonith_enabled=False, options=options)
 
     @property
@@ -137,12 +161,12 @@ class Configuration(Struct, frozen=True):
     @property
     def maintenance_mode(self) -> bool:
         """True if the whole cluster is in maintenance. No node is fenced then."""
-        return bool(boolean(self.options.get("maintenance-mode")))
+        return self.options.maintenance_mode
 
     @property
     def locks_at_shutdown(self) -> bool:
         """True if shutdown-lock is set. The scheduler then also reads the history of lost nodes that are not fenced."""
-        return bool(boolean(self.options.get("shutdown-lock")))
+        return self.options.shutdown_lock
 
     def is_in_maintenance(self, node: str) -> bool:
         return self.maintenance_mode or node in self.in_maintenance
@@ -187,25 +211,17 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
     )
 
 
-def read_configuration(configuration: etree._Element) -> Configuration:
-    """Read a <configuration> element that cib has validated. An option with an invalid value gets its default."""
+def read_configuration(configuration: etree._Element, now_s: int | None = None) -> Configuration:
+    """Read a <configuration> element that cib has validated. Without `now_s`, no option set with a rule counts."""
     if configuration.xpath("crm_config//@id-ref | nodes//@id-ref"):
         configuration = copy.deepcopy(configuration)
         inline_references(configuration)
-    options = cluster_options(configuration)
-    policies = {word.lower() for word in possible_values(configuration, "no-quorum-policy")}
-    flag, structure = _Options(options), _structure_of(configuration)
+    options = cluster_options(configuration, now_s)
+    policies = possible_values(configuration, ClusterOptions.no_quorum_policy)
+    structure = _structure_of(configuration)
     return Configuration(
-        stonith_enabled=bool(boolean(option_value(options, "fencing-enabled"))),
-        fences_off=options.get("fencing-action", options.get("stonith-action")) in ("off", "poweroff"),
-        fencing_timeout_ms=flag.time_ms("fencing-timeout", flag.time_ms("stonith-timeout", 0)),
-        start_failure_is_fatal=flag.truth("start-failure-is-fatal", True),
-        takeover_grace_ms=flag.grace_ms(),
-        recheck_interval_ms=flag.time_ms("cluster-recheck-interval", DEFAULT_RECHECK_MS),
-        # 0 is no wait, but the default (Pacemaker's controld_control.c, as measured).
-        shutdown_escalation_ms=flag.time_ms("shutdown-escalation", 0) or DEFAULT_SHUTDOWN_ESCALATION_MS,
-        batch_limit=max(0, integer(options.get("batch-limit", "0")) or 0),
-        watchdog_wait_ms=flag.watchdog_wait_ms(),
+        stonith_enabled=options.fencing_enabled,
+        takeover_grace_ms=None if options.takeover_grace_ms == AUTO else options.takeover_grace_ms,
         stop_chain_ms=structure.stop_chain_ms,
         probe_ms=structure.probe_ms,
         sbd_devices=structure.sbd_devices,
@@ -225,9 +241,8 @@ def read_configuration(configuration: etree._Element) -> Configuration:
         blocking=structure.blocking.operations,
         stops_that_may_fail=structure.blocking.ignored_stops,
         bundles=tuple(bundle.get("id", "") for bundle in configuration.iterfind("resources/bundle")),
-        priority_fencing_delay_ms=flag.time_ms("priority-fencing-delay", 0),
         priorities=structure.priorities,
-        may_manage_nothing=any(map(boolean, possible_values(configuration, "maintenance-mode"))),
+        may_manage_nothing=any(possible_values(configuration, ClusterOptions.maintenance_mode)),
         mildest_policy=next((each for each in reversed(POLICIES) if each in policies), POLICIES[0]),
     )
 
@@ -238,25 +253,3 @@ def _node_ids(configuration: etree._Element, *types: str) -> dict[str, str]:
         for node in configuration.iterfind("nodes/node")
         if node.get("type", "member") in types and node.get("uname") and node.get("id")
     }
-
-
-class _Options:
-    def __init__(self, options: Mapping[str, str]) -> None:
-        self.options = options
-
-    def truth(self, name: str, default: bool) -> bool:
-        value = boolean(self.options.get(name))
-        return default if value is None else value
-
-    def grace_ms(self) -> int | None:
-        """Return takeover-grace, or None for auto. An invalid value also means auto, which is the safe choice."""
-        value = milliseconds(self.options.get("takeover-grace"))
-        return value if value is not None and value >= 0 else None
-
-    def watchdog_wait_ms(self) -> int:
-        text = self.options.get("stonith-watchdog-timeout", "")
-        return AUTO if text.strip().startswith("-") else milliseconds(text) or 0
-
-    def time_ms(self, name: str, default_ms: int) -> int:
-        value = milliseconds(self.options.get(name))
-        return default_ms if value is None or value < 0 else value

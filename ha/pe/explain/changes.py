@@ -17,6 +17,7 @@ from lxml.etree import _Element as Element
 from ha.cib.language import scores
 from ha.cib.language.history import parse_transition_key
 from ha.cib.language.node_names import is_same_node
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.scores import readable
 from ha.cib.language.values import is_true
 from ha.cib.language.xml_text import quoteattr
@@ -25,6 +26,9 @@ from ha.pe.explain.recorded_run import Judgement, lineage, subject
 from ha.pe.model.cluster import Node, Resource
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.view import primitives
+
+BLOCKING_OPTIONS = (ClusterOptions.stop_all_resources, ClusterOptions.maintenance_mode)
+"""The options that keep every resource from starting while they are true."""
 
 
 class Change(NamedTuple):
@@ -212,7 +216,8 @@ class Candidates:
                 yield Change(f"let the cluster manage {id}", f"{set_it}=true", _value_setter(path_of(meta), "true"))
         for pair in self.root.iterfind("configuration/crm_config/cluster_property_set/nvpair"):
             name = str(pair.get("name"))
-            if name in ("stop-all-resources", "maintenance-mode") and is_true(pair.get("value")):
+            option = next((each for each in BLOCKING_OPTIONS if name in each.names), None)
+            if option is not None and option.value_of(pair.get("value")):
                 command = f"ha option set {name}=false"
                 yield Change(f"switch {name} off", command, _value_setter(path_of(pair), "false"))
 

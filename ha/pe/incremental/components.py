@@ -289,7 +289,7 @@ def is_separable(cluster: Cluster) -> bool:
         cluster.have_remote_nodes
         or cluster.unfencing
         or cluster.shutdown_lock
-        or (cluster.flag("enforce-ticket-expiry") and bool(cluster.tickets))  # time alone changes their state
+        or (cluster.options.enforce_ticket_expiry and bool(cluster.tickets))  # time alone changes their state
         or cluster.placement_strategy != "default"
         or any(node.pending or node.score > 0 for node in cluster.nodes)
         or (any(node.unclean for node in cluster.nodes) and not _is_fencing_independent(cluster))

@@ -19,6 +19,7 @@ from typing import NamedTuple
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.options import ClusterOptions
 from ha.pe.core.engine import decide_on
 from ha.pe.core.reading import read
 from ha.pe.incremental.components import Components
@@ -27,7 +28,7 @@ from ha.pe.incremental.node_history import NodeHistory
 from ha.pe.incremental.synapses import ByComponent, SynapseSorter
 from ha.pe.model.cluster import Cluster
 
-MODE = "maintenance-mode"
+MODE = ClusterOptions.maintenance_mode.name
 
 BATCH_SIZE = 30
 """How many components are precomputed at once. A decision that is requested meanwhile waits for the batch to finish."""

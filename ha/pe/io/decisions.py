@@ -74,7 +74,7 @@ def _decide(request: Decide, inputs: SavedInputs, kept: CachedCib) -> Decided:
         fault = f"internal error in the scheduler: {traceback.format_exc()}"
         return Decided(error=fault, saved_as=saved_as, took_ms=(time.monotonic_ns() - began) // 1_000_000)
     with contextlib.suppress(OSError):  # failing to remove old inputs must not discard the result
-        inputs.set_limit(decision.cluster.option("pe-input-series-max"))
+        inputs.set_limit(decision.cluster.options.pe_input_series_max)
     return Decided(
         graph=decision.graph_xml.decode(),
         saved_as=saved_as,

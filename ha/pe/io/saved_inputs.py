@@ -10,7 +10,6 @@ from itertools import islice
 from pathlib import Path
 
 from ha import whole_file
-from ha.cib.language.scores import parse
 from ha.pe.model.requests import Decide
 from ha.root import Root
 
@@ -93,10 +92,8 @@ class SavedInputs:
         self._drop_oldest()
         return str(path)
 
-    def set_limit(self, wanted: str) -> None:
+    def set_limit(self, number: int) -> None:
         """Apply pe-input-series-max, and remove surplus inputs: 0 keeps none, and -1 keeps up to MAX_KEPT."""
-        number = parse(wanted)
-        assert number is not None, f"the option table should have rejected {wanted!r}"
         self._wanted = MAX_KEPT if number < 0 else min(number, MAX_KEPT)
         self._drop_oldest()
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 
 from ha.cib.language.attribute_sets import read_sets
 from ha.cib.language.element import Element
-from ha.cib.language.options import option_value
+from ha.cib.language.option_sets import read_options
+from ha.cib.language.options import DEFAULTS, ClusterOptions
 from ha.cib.language.rules import RuleInput
-from ha.cib.language.values import is_true
 from ha.pe.model.commitments import StopCommitment
 from ha.pe.model.document import Document
 from ha.pe.model.ticket import Ticket
@@ -61,7 +61,6 @@ class ClusterProperties:
         self.document = document
         self.now = now
         """The time of this run, in Unix seconds."""
-        self.options: dict[str, str] = {}
         self.tickets: dict[str, Ticket] = {}
         self.tags: dict[str, list[str]] = {}
         self.templates: dict[str, list[str]] = {}
@@ -76,15 +75,11 @@ class ClusterProperties:
         self.quorate = False
         self.commitments: dict[str, StopCommitment] = {}
         """Without quorum, the stop commitments of the reachable nodes, by node id. Empty with quorum."""
-        self.no_quorum_policy = "stop"
         self.health_colours: dict[str, int] = {}
-        self.cancel_removed_actions = self.stop_removed_resources = self.symmetric = True
-        self.concurrent_fencing = self.probe_resources = self.start_failure_fatal = True
-        self.fencing_enabled = self.startup_fencing = self.fence_remote_without_quorum = False
-        self.in_maintenance = self.stop_all = self.shutdown_lock = False
-        self.fence_action = "reboot"
-        self.placement_strategy = "default"
-        self.priority_fencing_ms = self.node_pending_ms = self.shutdown_lock_ms = 0
+        self.fencing_enabled = self.startup_fencing = self.in_maintenance = False
+        self.no_quorum_policy = DEFAULTS.no_quorum_policy
+        """The policy that applies. Like the three fields above, it depends on stop commitments as well as options."""
+        self._set_options(DEFAULTS)
 
     @property
     def is_frozen(self) -> bool:
@@ -103,11 +98,29 @@ class ClusterProperties:
 
     # Options ---------------------------------------------------------------------------------------------------
 
-    def option(self, name: str) -> str:
-        return option_value(self.options, name)
+    def read_options(self) -> None:
+        """Read the cluster options. If a date rule will change them later, request a recheck for that time."""
+        given = self.rule_input()
+        self._set_options(read_options(self.document.section("crm_config"), given))
+        if given.next_change is not None:
+            self.recheck_at(given.next_change)
 
-    def flag(self, name: str) -> bool:
-        return is_true(self.option(name))
+    def _set_options(self, options: ClusterOptions) -> None:
+        self.options = options
+        self.cancel_removed_actions = options.cancel_removed_actions
+        self.concurrent_fencing = options.concurrent_fencing
+        self.fence_action = options.fencing_action
+        self.fence_remote_without_quorum = options.fence_remote_without_quorum
+        self.node_pending_ms = options.node_pending_timeout_ms
+        self.placement_strategy = options.placement_strategy
+        self.priority_fencing_ms = options.priority_fencing_delay_ms
+        self.probe_resources = options.enable_startup_probes
+        self.shutdown_lock = options.shutdown_lock
+        self.shutdown_lock_ms = options.shutdown_lock_limit_ms if options.shutdown_lock else 0
+        self.start_failure_fatal = options.start_failure_is_fatal
+        self.stop_all = options.stop_all_resources
+        self.stop_removed_resources = options.stop_removed_resources
+        self.symmetric = options.symmetric_cluster
 
     # Rules and attributes --------------------------------------------------------------------------------------
 
@@ -120,7 +133,6 @@ class ClusterProperties:
         tag: str,
         values: dict[str, str],
         given: RuleInput | None = None,
-        first_id: str | None = None,
     ) -> None:
         """Add to `values` the name-value pairs of the `tag` children of `parent`, where their rules apply.
 
@@ -131,7 +143,7 @@ class ClusterProperties:
         if given is None:
             given = self.rule_input()
         given.next_change = None
-        read_sets(parent, tag, given, values, first_id)
+        read_sets(parent, tag, given, values)
         if given.next_change is not None:
             self.recheck_at(given.next_change)
 

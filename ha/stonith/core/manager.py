@@ -102,7 +102,7 @@ class FenceManager:
         self._watchdogs = Watchdogs(outbox, node)
         self._self_fencing = SelfFencing(outbox, self._watchdogs)
         self._sbd = SbdReports(outbox, node)
-        self._registry = registry = Registry(outbox, self._watchdogs, self._sbd)
+        self._registry = registry = Registry(outbox, self._watchdogs, self._sbd, lambda: cluster.unix_ms)
         self._sbd_monitor = SbdMonitor(outbox, node, registry)
         self._log = log = FenceLog(outbox)
         self._executor = executor = Executor(outbox, registry)
@@ -409,6 +409,8 @@ class FenceManager:
                 self._sbd_monitor.check()
             case "armed":
                 self._watch_disarming()
+            case "options":
+                self._registry.query()
             case "query":
                 self._registry.on_query_timeout()
             case _:

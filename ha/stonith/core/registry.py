@@ -7,6 +7,8 @@ at a time. Changes that arrive meanwhile cause one more.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from ha.cib.msg import Answer, Changed, Query
 from ha.machine import Execute, Local, Outbox
 from ha.stonith.core.sbd_reports import SbdReports
@@ -27,8 +29,11 @@ NO_REMOTE_WATCHDOG = "stonith-watchdog-timeout does not apply to a remote node, 
 
 
 class Registry:
-    def __init__(self, outbox: Outbox, watchdogs: Watchdogs, sbd: SbdReports) -> None:
+    def __init__(
+        self, outbox: Outbox, watchdogs: Watchdogs, sbd: SbdReports, unix_ms: Callable[[], int] = lambda: 0
+    ) -> None:
         self._outbox = outbox
+        self._unix_ms = unix_ms
         self.sbd = sbd
         self.watchdogs = watchdogs
         self.configuration = Configuration()
@@ -106,13 +111,15 @@ class Registry:
     def read(self, xml: str) -> None:
         """Replace the configuration with `xml`. If that is invalid, log an error and keep the previous devices."""
         try:
-            fresh = parse_configuration(xml)
+            fresh = parse_configuration(xml, self._unix_ms() // 1_000)
         except ConfigurationError as error:
             self._is_current = False
             self._outbox.log("error", f"keeping the previous fence devices: {error}")
             return
         former, self.configuration, self.known = self.configuration.devices, fresh, True
         self._is_current = True
+        if fresh.options_until_s is not None:
+            self._outbox.arm_in("options", fresh.options_until_s * 1_000 - self._unix_ms())
         for complaint in fresh.complaints:
             self._outbox.log("warning", complaint)
         for device_id in sorted(former.keys() | fresh.devices.keys()):

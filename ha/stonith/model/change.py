@@ -9,7 +9,7 @@ from lxml import etree
 
 from ha.cib.language.parse import parse_own
 from ha.stonith.model.configuration import Configuration
-from ha.stonith.model.options import OPTIONS
+from ha.stonith.model.options import USED_NAMES
 
 _OPTIONS_PATH = "/cib/configuration/crm_config"
 _PRIMITIVE = re.compile(r"""/cib/configuration/resources/.*?\bprimitive\[@id=(['"])(.*?)\1\](/?)""")
@@ -42,4 +42,6 @@ def _sets_only_unused_options(change: etree._Element) -> bool:
     """Return True if the change only creates or sets cluster options that stonithd does not use."""
     if any(item.get("name") != "value" for item in change.iterfind("change-list/change-attr")):
         return False  # the option may have been renamed, or the priority of its set changed
-    return all(pair.get("name") not in OPTIONS for pair in change.iter("nvpair"))
+    if "/rule" in change.get("path", "") or next(change.iter("rule"), None) is not None:
+        return False  # a rule decides on all options of its set
+    return all(pair.get("name") not in USED_NAMES for pair in change.iter("nvpair"))

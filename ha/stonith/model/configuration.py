@@ -10,15 +10,16 @@ from __future__ import annotations
 import re
 
 from lxml import etree
-from msgspec import Struct, field
+from msgspec import Struct
 
 from ha.cib.language.attribute_sets import unconditional_values
 from ha.cib.language.node_names import node_key
+from ha.cib.language.option_sets import cluster_options, next_reading_s
 from ha.cib.language.parse import parse_own
 from ha.cib.language.references import References
 from ha.cib.language.scores import INFINITY, parse_or
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
-from ha.stonith.model.options import FencingOptions, read_options
+from ha.stonith.model.options import DEFAULT_OPTIONS, FencingOptions, fencing_options, invalid_options
 
 MAX_CONFIGURATION_BYTES = 64_000_000
 MAX_REGEX_LENGTH = 1_000
@@ -53,7 +54,7 @@ class Configuration(Struct, frozen=True):
     node_attributes: dict[str, dict[str, str]] = {}
     complaints: tuple[str, ...] = ()
     """Warnings about invalid settings that were ignored."""
-    options: FencingOptions = field(default_factory=FencingOptions)
+    options: FencingOptions = DEFAULT_OPTIONS
     watchdog: Device = WATCHDOG
     """The device for watchdog fencing. It is not in `devices`, because its agent is never called."""
     fence_resources: frozenset[str] = frozenset()
@@ -64,6 +65,8 @@ class Configuration(Struct, frozen=True):
     """The nodes that a connection resource defines. Guest nodes are not included: no device fences them."""
     targets: frozenset[str] = frozenset()
     """The nodes that need a fence device: cluster nodes and remote nodes."""
+    options_until_s: int | None = None
+    """The Unix time at which a rule may change the options, or None if they depend on no rule."""
 
     def levels_of(self, target: str) -> list[tuple[str, ...]]:
         """Return the devices of each of the target's fencing levels, by index. The list is empty if it has no levels.
@@ -85,8 +88,11 @@ class Configuration(Struct, frozen=True):
         return []
 
 
-def parse_configuration(text: str | bytes) -> Configuration:
-    """Parse a <cib> or <configuration> document. Raises ConfigurationError for anything else."""
+def parse_configuration(text: str | bytes, now_s: int | None = None) -> Configuration:
+    """Parse a <cib> or <configuration> document. Raises ConfigurationError for anything else.
+
+    Without the Unix time `now_s`, no option set with a rule counts.
+    """
     data = text.encode() if isinstance(text, str) else text
     if len(data) > MAX_CONFIGURATION_BYTES:
         raise ConfigurationError(f"the configuration is larger than {MAX_CONFIGURATION_BYTES} bytes")
@@ -100,19 +106,21 @@ def parse_configuration(text: str | bytes) -> Configuration:
     nodes = _node_attributes(configuration)
     levels, complaints = _levels(configuration)
     devices = _devices(configuration, _bans(configuration))
-    options, mistakes = read_options(configuration)
+    options = cluster_options(configuration, now_s)
     watchdogs = [devices.pop(name) for name in list(devices) if devices[name].agent == FENCE_WATCHDOG]
     if len(watchdogs) > 1:
         complaints.append(f"{len(watchdogs)} devices use {FENCE_WATCHDOG}; only {watchdogs[0].id} is used")
     remote_nodes = _remote_nodes(configuration)
     listed = (node for node in configuration.iterfind("nodes/node") if node.get("type") != "remote")
     return Configuration(
-        devices, levels, nodes, (*complaints, *mistakes), options, (*watchdogs, WATCHDOG)[0],
+        devices, levels, nodes, (*complaints, *invalid_options(options)), fencing_options(options),
+        (*watchdogs, WATCHDOG)[0],
         fence_resources=frozenset(
             primitive.get("id", "")
             for primitive in configuration.iterfind("resources//primitive")
             if primitive.get("class") == "stonith" or primitive.get("template")
         ),
+        options_until_s=None if now_s is None else next_reading_s(configuration, now_s),
         refers=configuration.find(".//*[@id-ref]") is not None,
         remote_nodes=remote_nodes, targets=remote_nodes | {node_key(node.get("uname", "")) for node in listed},
     )  # fmt: skip

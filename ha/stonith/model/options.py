@@ -1,86 +1,64 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Reads the cluster options that stonithd uses.
-
-stonith-enabled           true  false also turns the fence device tests off
-stonith-action          reboot  with stonith-timeout (60s): what the DC requests, to compare with sbd's msgwait
-fencing-drill-interval    1h    how often each node tests each device that it may use; 0: never
-fencing-disarmed-until    0     the Unix time until which automatic fencing is refused (`ha fencing disarm`)
-fencing-mass-limit        0     fencing is delayed if more nodes than this are lost within a minute; 0: no limit
-fencing-mass-hold         5min  the length of that delay, in which the node may rejoin or an operator may act
-stonith-watchdog-timeout  0     when a lost node counts as reset; -1: after twice its watchdog's timeout; 0: never
-"""
+"""The cluster options that stonithd uses."""
 
 from __future__ import annotations
 
-from lxml import etree
+from collections.abc import Iterator
+from typing import Any
+
 from msgspec import Struct
 
-from ha.cib.language.option_sets import cluster_options
-from ha.cib.language.options import option_value
-from ha.cib.language.values import is_true, milliseconds
-from ha.stonith.model.device import duration_ms
+from ha.cib.language.option import Option
+from ha.cib.language.options import DEFAULTS, ClusterOptions
 
-DEFAULT_TIMEOUT_MS = 60_000
-DEFAULT_DRILL_INTERVAL_MS = 3_600_000
 MIN_DRILL_INTERVAL_MS = 10_000
-DEFAULT_MASS_HOLD_MS = 300_000
-OPTIONS = frozenset(
-    ("stonith-enabled", "fencing-enabled", "fencing-drill-interval", "fencing-disarmed-until", "fencing-mass-limit",
-     "fencing-mass-hold", "stonith-watchdog-timeout", "stonith-action", "fencing-action", "stonith-timeout",
-     "fencing-timeout")
+USED: tuple[Option[Any], ...] = (
+    ClusterOptions.fencing_enabled, ClusterOptions.fencing_drill_interval_ms, ClusterOptions.fencing_disarmed_until_s,
+    ClusterOptions.fencing_mass_limit, ClusterOptions.fencing_mass_hold_ms, ClusterOptions.fencing_watchdog_timeout_ms,
+    ClusterOptions.fencing_action, ClusterOptions.fencing_timeout_ms,
 )  # fmt: skip
-"""The names of these options. A change of any other option does not make stonithd read the configuration."""
-AUTO = -1
-MAX_UNIX_S = 1 << 40
+"""The options that `fencing_options` reads. A change of any other one does not make stonithd read the configuration."""
+USED_NAMES = frozenset(name for option in USED for name in option.names)
 
 
 class FencingOptions(Struct, frozen=True):
-    enabled: bool = True
-    drill_interval_ms: int = DEFAULT_DRILL_INTERVAL_MS
-    disarmed_until_s: int = 0
-    mass_limit: int = 0
-    mass_hold_ms: int = DEFAULT_MASS_HOLD_MS
-    watchdog_wait_ms: int = 0
+    enabled: bool
+    """False also turns the fence device tests off."""
+    drill_interval_ms: int
+    disarmed_until_s: int
+    mass_limit: int
+    mass_hold_ms: int
+    watchdog_wait_ms: int
     """stonith-watchdog-timeout, or AUTO for twice the timeout of the node's watchdog."""
-    fences_off: bool = False
-    timeout_ms: int = DEFAULT_TIMEOUT_MS
+    fences_off: bool
+    timeout_ms: int
+    """With `fences_off`: what the DC requests, to compare with sbd's msgwait."""
 
     def disarmed_at(self, unix_s: float) -> bool:
         return unix_s < self.disarmed_until_s
 
 
-def read_options(configuration: etree._Element) -> tuple[FencingOptions, list[str]]:
-    """Return the options of a <configuration>, and a warning for each invalid value that its default replaces."""
-    given = cluster_options(configuration)
-    complaints: list[str] = []
-
-    def number(name: str, highest: int) -> int:
-        text = given.get(name, "0").strip()
-        if not text.isascii() or not text.isdigit() or len(text) > 15 or int(text) > highest:
-            complaints.append(f"invalid {name} {text!r}: expected a number up to {highest}; using 0")
-            return 0
-        return int(text)
-
-    def duration(name: str, default_ms: int) -> int:
-        text = given.get(name, "")
-        value = milliseconds(text)
-        if value is not None and value >= 0:
-            return duration_ms(text)
-        if text:
-            complaints.append(f"invalid {name} {text!r}: expected a duration such as 10s; using {default_ms // 1000} s")
-        return default_ms
-
-    is_auto = given.get("stonith-watchdog-timeout", "").strip().startswith("-")
-    interval_ms = duration("fencing-drill-interval", DEFAULT_DRILL_INTERVAL_MS)
-    enabled = is_true(option_value(given, "fencing-enabled"))
-    options = FencingOptions(
-        enabled=enabled,
+def fencing_options(options: ClusterOptions) -> FencingOptions:
+    interval_ms = options.fencing_drill_interval_ms
+    return FencingOptions(
+        enabled=options.fencing_enabled,
         drill_interval_ms=max(MIN_DRILL_INTERVAL_MS, interval_ms) if interval_ms else 0,
-        disarmed_until_s=number("fencing-disarmed-until", MAX_UNIX_S),
-        mass_limit=number("fencing-mass-limit", 1_000),
-        mass_hold_ms=duration("fencing-mass-hold", DEFAULT_MASS_HOLD_MS),
-        watchdog_wait_ms=AUTO if is_auto else duration("stonith-watchdog-timeout", 0),
-        fences_off=given.get("fencing-action", given.get("stonith-action")) in ("off", "poweroff"),
-        timeout_ms=duration_ms(option_value(given, "fencing-timeout")) or DEFAULT_TIMEOUT_MS,
+        disarmed_until_s=options.fencing_disarmed_until_s,
+        mass_limit=options.fencing_mass_limit,
+        mass_hold_ms=options.fencing_mass_hold_ms,
+        watchdog_wait_ms=options.fencing_watchdog_timeout_ms,
+        fences_off=options.fencing_action == "off",
+        timeout_ms=options.fencing_timeout_ms,
     )
-    return options, complaints
+
+
+def invalid_options(options: ClusterOptions) -> Iterator[str]:
+    """Yield a warning for each option of stonithd whose value is invalid."""
+    for option in USED:
+        text = options.given(option)
+        if text is not None and not option.kind.valid.accepts(text) and option.kind.read(text) is None:
+            name = options.given_name(option)
+            yield f"invalid {name} {text!r}: expected {option.kind.valid.expected}; using {option.default}"
+
+
+DEFAULT_OPTIONS = fencing_options(DEFAULTS)

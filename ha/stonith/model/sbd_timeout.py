@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import is_true
 from ha.stonith.model.configuration import Configuration
 from ha.stonith.model.device import Device, duration_ms
@@ -31,7 +32,7 @@ def short_timeouts(configuration: Configuration, device: Device, msgwait_s: int)
     limits: dict[str, tuple[int, int]] = {}  # setting -> its value, and the agent's own delay that falls into it
     for action in _actions(configuration, device):
         own_ms = device.timeout_ms(action, 0)
-        setting = f"pcmk_{action}_timeout of {device.id}" if own_ms else "stonith-timeout"
+        setting = f"pcmk_{action}_timeout of {device.id}" if own_ms else ClusterOptions.fencing_timeout_ms.name
         limits[setting] = own_ms or configuration.options.timeout_ms, delay_ms
     if power_ms := _power_timeout_ms(device):
         limits[f"power_timeout of {device.id}"] = power_ms, 0

@@ -122,16 +122,17 @@ def test_fail_counts_of_all_operations_are_added(
         assert capsys.readouterr().out == f"{value}\n"
 
 
-def test_the_scheduler_metadata_lists_every_supported_option() -> None:
-    root = etree.fromstring(daemon_metadata.metadata("x", "text", daemon_metadata.scheduler()))
+def test_the_metadata_lists_every_option_under_each_name() -> None:
+    listed = (each for daemon in ("schedulerd", "controld", "based") for each in daemon_metadata.options_of(daemon))
+    root = etree.fromstring(daemon_metadata.metadata("x", "text", listed))
     named = {str(p.get("name")): p for p in root.iterfind("parameters/parameter")}
-    for option in OPTIONS.values():
-        for name in filter(None, (option.name, option.older_name)):
+    for option in OPTIONS:
+        for name in option.names:
             content = named[name].find("content")
             assert content is not None
             assert content.get("default") == option.default
             for word in content.iterfind("option"):
-                assert option.allows(str(word.get("value")))
+                assert option.kind.read(str(word.get("value")))
     assert named["no-quorum-policy"].findall("content/option")
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
+from ha.cib.language.options import ClusterOptions
 from ha.cli.compat import stonith_admin
 from ha.cli.render import fencing as report
 from ha.client.fencing import arming, history
@@ -111,5 +112,5 @@ def test_readiness_as_xml() -> None:
     ("value", "left_s"), [("1100", 100), ("900", 0), ("soon", 0), ("-5", 0), ("9" * 99, 0), ("", 0)]
 )
 def test_how_long_fencing_is_disarmed(value: str, left_s: int) -> None:
-    assert arming.disarmed_for_s({arming.OPTION: value}, 1_000.5) == left_s
-    assert arming.disarmed_for_s({}, 1_000) == 0
+    assert arming.disarmed_for_s(ClusterOptions({arming.OPTION: value}), 1_000.5) == left_s
+    assert arming.disarmed_for_s(ClusterOptions(), 1_000) == 0

@@ -10,7 +10,7 @@ from ha.cib.language.option_sets import cluster_options
 from ha.cib.model.stop_chain import longest_stop_chain_ms, stop_order
 from ha.crm.model.configuration import read_configuration
 from ha.pe.model.relevant_attributes import affects_scheduling
-from ha.stonith.model.options import read_options
+from ha.stonith.model.configuration import parse_configuration
 
 
 def configuration(resources: str = "", constraints: str = "", options: str = "", rest: str = "") -> etree._Element:
@@ -69,9 +69,10 @@ def test_the_bootstrap_set_wins_then_the_score_then_the_order() -> None:
                 + option_set("b", "9", two="b", three="b")
                 + option_set("cib-bootstrap-options", three="boot")
             )
-        )
+        ),
+        0,
     )
-    assert options == {"one": "a", "two": "b", "three": "boot"}
+    assert options.others() == {"one": "a", "two": "b", "three": "boot"}
 
 
 def test_options_mean_what_they_mean_to_the_scheduler() -> None:
@@ -81,7 +82,7 @@ def test_options_mean_what_they_mean_to_the_scheduler() -> None:
         option_set("a", "5", stonith_enabled="true") + option_set("b", "INFINITY", stonith_enabled="false"),
     ):
         assert not read_configuration(configuration(options=options)).stonith_enabled
-        assert not read_options(configuration(options=options))[0].enabled
+        assert not parse_configuration(etree.tostring(configuration(options=options))).options.enabled
     frozen = read_configuration(configuration(options=option_set("a", no_quorum_policy="Freeze")))
     assert frozen.freezes and not frozen.stops_without_quorum
 

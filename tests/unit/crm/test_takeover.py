@@ -4,6 +4,7 @@
 import pytest
 from msgspec.structs import replace
 
+from ha.cib.language.options import ClusterOptions
 from ha.crm.core.takeover.commitments import commitments_for
 from ha.crm.core.takeover.verdict import (
     Fence,
@@ -24,7 +25,7 @@ from ha.pe.model.commitments import StopCommitment
 LOST = Loss(since=1_000, was_clean=False)
 AUTO_MS = 2_000 + 1_500 + 20_000
 """The detection skew, a hung worker and the chain of stops."""
-FREEZE, IGNORE = {"no-quorum-policy": "freeze"}, {"no-quorum-policy": "ignore"}
+FREEZE, IGNORE = ClusterOptions({"no-quorum-policy": "freeze"}), ClusterOptions({"no-quorum-policy": "ignore"})
 BLOCKS = frozenset({("web", "monitor")})
 
 
@@ -97,7 +98,7 @@ def test_the_verdict_on_an_unreachable_node(loss, record, configurations, expect
     assert recovery_verdict(loss, record, [record], settings, now=2_000) == expected
 
 
-@pytest.mark.parametrize("options", [{}, IGNORE])
+@pytest.mark.parametrize("options", [ClusterOptions(), IGNORE])
 def test_the_automatic_grace_is_at_least_the_wait_for_the_watchdog(options):
     settings = RecoverySettings((unfenced(options=options),), skew_ms=2_000, watchdog_wait_ms=40_000)
     assert recovery_verdict(LOST, node(), [], settings, now=2_000) == waits(40_000)
@@ -119,7 +120,7 @@ def test_the_automatic_grace_is_at_least_the_wait_for_the_watchdog(options):
         (node(has_failed=True), unfenced(blocking=BLOCKS), False, StopCommitment(stops_ms=20_000)),
         (
             node(),
-            unfenced(options={"stop-removed-resources": "false"}),
+            unfenced(options=ClusterOptions({"stop-removed-resources": "false"})),
             False,
             StopCommitment("stop", False, frozenset({"web"}), 20_000),
         ),

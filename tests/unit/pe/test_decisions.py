@@ -223,7 +223,17 @@ def test_startup_fencing_fences_an_unseen_node() -> None:
     assert "stonith-n2-reboot@n2" in plan(unseen).names
 
 
-@pytest.mark.parametrize(("word", "action"), [("off", "off"), ("reboot", "reboot"), ("poweroff", "reboot")])
+@pytest.mark.parametrize(
+    ("word", "action"),
+    [
+        ("off", "off"),
+        ("reboot", "reboot"),
+        ("poweroff", "off"),
+        ("OFF", "off"),
+        ("Reboot", "reboot"),
+        ("halt", "reboot"),
+    ],
+)
 def test_an_invalid_fencing_action_falls_back_to_the_default(word: str, action: str) -> None:
     options = {**FENCING, "fencing-action": word}
     text = cib(resources=primitive("A") + FENCE_DEVICE, options=options, lost=["n2"])

@@ -164,7 +164,7 @@ def _check(resource: Resource, node: Node | None) -> etree._Element:
 
 def _is_unhealthy(cluster: Cluster, node: Node) -> bool:
     """Return True if the node's health alone keeps resources away from it."""
-    lowest_allowed = {"migrate-on-red": 0, "only-green": 1}.get(cluster.option("node-health-strategy").lower())
+    lowest_allowed = {"migrate-on-red": 0, "only-green": 1}.get(cluster.options.node_health_strategy)
     return lowest_allowed is not None and health_grade(cluster, node) < lowest_allowed
 
 

@@ -11,6 +11,7 @@ from lxml import etree
 
 from ha.cib.language.history import split_key
 from ha.cib.language.node_names import find_node_name
+from ha.cib.language.options import ClusterOptions
 from ha.pe.model.cluster import Cluster
 from ha.pe.simulate.edited_cib import EditedCib, EditError, Result
 from ha.pe.simulate.failures import count_failure
@@ -32,7 +33,7 @@ def inject(
         cib.root.set("have-quorum", options.quorum)
     if options.watchdog:
         report(Item(f"Setting watchdog: {options.watchdog}", attributes={"watchdog": options.watchdog}))
-        cib.set_option("have-watchdog", options.watchdog)
+        cib.set_option(ClusterOptions.have_watchdog.name, options.watchdog)
     for name in options.node_up:
         report(_node_item(f"Bringing node {name} online", "Online", name))
         _configure_if_unknown(cib, cluster, name)

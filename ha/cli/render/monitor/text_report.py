@@ -9,6 +9,7 @@ from copy import copy
 
 from ha.cib.language.element import Element
 from ha.cib.language.history import split_key
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import integer
 from ha.cli.render.monitor.bans import bans_of
 from ha.cli.render.monitor.connectivity import connectivity_warning, expected_values
@@ -67,7 +68,7 @@ def _summary(cluster: Cluster, sections: Sections) -> Iterator[str]:
 
 
 def _stack(cluster: Cluster, sections: Sections) -> Iterator[str]:
-    yield f"  * Stack: {cluster.options.get('cluster-infrastructure', 'unknown')}"
+    yield f"  * Stack: {cluster.options.given(ClusterOptions.cluster_infrastructure) or 'unknown'}"
 
 
 def _dc(cluster: Cluster, sections: Sections) -> Iterator[str]:
@@ -77,7 +78,7 @@ def _dc(cluster: Cluster, sections: Sections) -> Iterator[str]:
     mixed = "MIXED-VERSION " if has_mixed_versions(cluster) else ""
     yield (
         f"  * Current DC: {node_label(cluster.dc, detail=sections.style.detail)} (version "
-        f"{cluster.options.get('dc-version', 'unknown')}) - {mixed}partition "
+        f"{cluster.options.given(ClusterOptions.dc_version) or 'unknown'}) - {mixed}partition "
         f"{'with quorum' if cluster.quorate else 'WITHOUT quorum'}"
     )
 
@@ -88,7 +89,7 @@ def has_mixed_versions(cluster: Cluster) -> bool:
     A Heartbeat node reports its feature set when it joins. One that has not done so yet is ignored.
     """
     nodes = [node for node in cluster.nodes if node.online and not node.is_remote_kind]
-    if cluster.options.get("cluster-infrastructure") == "heartbeat":
+    if cluster.options.given(ClusterOptions.cluster_infrastructure) == "heartbeat":
         nodes = [node for node in nodes if FEATURE_SET_ATTRIBUTE in node.attributes]
     return len(set(map(feature_set, nodes))) > 1
 

@@ -10,7 +10,8 @@ from lxml.etree import _Element as Element
 
 from ha import __version__
 from ha.cib.language.element import Element as CibElement
-from ha.cib.language.values import integer, interval_ms
+from ha.cib.language.options import ClusterOptions
+from ha.cib.language.values import integer
 from ha.cib.language.xml_text import yes_no
 from ha.cli.render.monitor.bans import bans_of
 from ha.cli.render.monitor.connectivity import expected_values
@@ -77,7 +78,7 @@ def _summary(parent: Element, cluster: Cluster, parts: frozenset[str]) -> None:
     changed = {"time": "cib-last-written", "user": "update-user", "client": "update-client", "origin": "update-origin"}
     counts = zip(("number", "disabled", "blocked"), map(str, resource_counts(cluster)), strict=True)
     for part, tag, attributes in (
-        ("stack", "stack", {"type": cluster.options.get("cluster-infrastructure", "unknown")}),
+        ("stack", "stack", {"type": cluster.options.given(ClusterOptions.cluster_infrastructure) or "unknown"}),
         ("dc", "current_dc", _dc(cluster)),
         ("times", "last_update", {"time": moment(cluster.now)}),
         ("times", "last_change", {name: str(root.get(source) or "") for name, source in changed.items()}),
@@ -94,7 +95,7 @@ def _dc(cluster: Cluster) -> dict[str, str]:
         return {"present": "false"}
     return {
         "present": "true",
-        "version": cluster.options.get("dc-version", ""),
+        "version": cluster.options.given(ClusterOptions.dc_version) or "",
         "name": cluster.dc.name,
         "id": cluster.dc.id,
         "with_quorum": yes_no(cluster.quorate),
@@ -109,7 +110,7 @@ def _options(cluster: Cluster) -> dict[str, str]:
         "no-quorum-policy": {"fence": "suicide"}.get(cluster.no_quorum_policy, cluster.no_quorum_policy),
         "maintenance-mode": yes_no(cluster.in_maintenance),
         "stop-all-resources": yes_no(cluster.stop_all),
-        "stonith-timeout-ms": str(interval_ms(cluster.option("fencing-timeout"))),
+        "stonith-timeout-ms": str(cluster.options.fencing_timeout_ms),
         "priority-fencing-delay-ms": str(cluster.priority_fencing_ms),
     }
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from lxml import etree
 
+from ha.cib.language.option_sets import next_reading_s
 from ha.cib.msg import Changed, Leading, Written
 from ha.crm.core.dc.cib_session import ORIGIN, WHOLE_CIB, CibSession
 from ha.crm.core.dc.departures import Departures
@@ -52,6 +53,9 @@ class CibFollower:
             self._cib.claim()
         elif timer == "cib/writes":
             self._cib.retry_writes()
+        elif timer == "cib/options":
+            if self._cib.is_ready:
+                self._reload("configuration")
         else:
             for scope in sorted(set(self._cib.pending_queries.values())):
                 self._reload(scope)
@@ -68,11 +72,14 @@ class CibFollower:
         self.has_requested_run = False
 
     def load_configuration(self, element: etree._Element) -> None:
+        now_s = self._context.unix_s()
         if self._has_read_configuration:
-            self._configuration.update(read_configuration(element), self._context.now)
+            self._configuration.update(read_configuration(element, now_s), self._context.now)
         else:
-            self._configuration.load(read_configuration(element))
+            self._configuration.load(read_configuration(element, now_s))
         self._has_read_configuration = True
+        if (due_s := next_reading_s(element, now_s)) is not None:
+            self._context.arm_in("cib/options", due_s * 1_000 - self._context.unix_ms())
 
     def load_attribute_names(self, cib: etree._Element) -> None:
         self._attribute_names = {

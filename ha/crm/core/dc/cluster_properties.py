@@ -3,9 +3,14 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from lxml import etree
 
 import ha
+from ha.cib.language.option import Option
+from ha.cib.language.option_sets import BOOTSTRAP_SET
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.xml_text import quoteattr
 from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.status_writer import StatusWriter
@@ -54,16 +59,19 @@ class ClusterProperties:
         """Write the options that describe the cluster to clients, and have-watchdog for the scheduler."""
         options, uses_watchdog = self._configuration.current.options, self._lease.is_used_in_cluster
         settings = self._context.settings
-        wanted = {"dc-version": DC_VERSION, "cluster-infrastructure": settings.layer}
-        if settings.cluster and "cluster-name" not in options:
-            wanted["cluster-name"] = settings.cluster
-        if uses_watchdog or (uses_watchdog is False and "have-watchdog" in options):
-            wanted["have-watchdog"] = "true" if uses_watchdog else "false"
+        wanted: dict[Option[Any], str] = {
+            ClusterOptions.dc_version: DC_VERSION,
+            ClusterOptions.cluster_infrastructure: settings.layer,
+        }
+        if settings.cluster and options.given(ClusterOptions.cluster_name) is None:
+            wanted[ClusterOptions.cluster_name] = settings.cluster
+        if uses_watchdog or (uses_watchdog is False and options.given(ClusterOptions.have_watchdog) is not None):
+            wanted[ClusterOptions.have_watchdog] = "true" if uses_watchdog else "false"
         pairs = "".join(
-            f'<nvpair id="cib-bootstrap-options-{name}" name="{name}" value={quoteattr(value)}/>'
-            for name, value in wanted.items()
-            if options.get(name) != value
+            f'<nvpair id="{BOOTSTRAP_SET}-{option.name}" name="{option.name}" value={quoteattr(value)}/>'
+            for option, value in wanted.items()
+            if options.given(option) != value
         )
         if pairs:
-            property_set = f'<cluster_property_set id="cib-bootstrap-options">{pairs}</cluster_property_set>'
+            property_set = f'<cluster_property_set id="{BOOTSTRAP_SET}">{pairs}</cluster_property_set>'
             self._cib.write("modify", scope="crm_config", xml=f"<crm_config>{property_set}</crm_config>")

@@ -100,7 +100,7 @@ class Shutdown:
 
     def on_configuration(self, answer: Answer) -> None:
         if answer.rc == 0:
-            self._arm_escalation(read_configuration(parse_own(answer.xml)))
+            self._arm_escalation(read_configuration(parse_own(answer.xml), self._context.unix_s()))
 
     def _arm_escalation(self, configuration: Configuration) -> None:
         deadline = (self._requested_at or 0) + configuration.shutdown_escalation_ms

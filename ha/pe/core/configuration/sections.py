@@ -7,7 +7,8 @@ from bisect import insort
 
 from ha.cib.language import scores
 from ha.cib.language.element import Element, add, children
-from ha.cib.language.values import integer, interval_ms, is_true
+from ha.cib.language.options import ClusterOptions
+from ha.cib.language.values import integer, is_true
 from ha.pe.core.configuration.resources import contains_remote_connection, unpack_resource
 from ha.pe.core.placement.health import read_health_colours
 from ha.pe.model.cluster import Cluster, Node, Resource
@@ -53,43 +54,27 @@ def _manage(resource: Resource) -> None:
 
 
 def _read_options(cluster: Cluster) -> None:
-    config = cluster.document.section("crm_config")
-    cluster.read_attributes(config, "cluster_property_set", cluster.options, None, "cib-bootstrap-options")
-    cluster.probe_resources = cluster.flag("enable-startup-probes")
-    cluster.have_fencing = cluster.flag("have-watchdog")
+    cluster.read_options()
+    options = cluster.options
+    cluster.have_fencing = options.have_watchdog
     cluster.unfencing = _mentions_unfencing(cluster)
     if not cluster.quorate:
-        cluster.commitments = in_force(
-            read_commitments(cluster.document.section("status")), cluster.flag("fencing-enabled")
-        )
-    cluster.fencing_enabled = cluster.flag("fencing-enabled") and not cluster.commitments
-    cluster.fence_action = cluster.option("fencing-action")
-    cluster.concurrent_fencing = cluster.flag("concurrent-fencing")
-    cluster.priority_fencing_ms = interval_ms(cluster.option("priority-fencing-delay"))
-    cluster.stop_all = cluster.flag("stop-all-resources")
-    cluster.symmetric = cluster.flag("symmetric-cluster")
+        cluster.commitments = in_force(read_commitments(cluster.document.section("status")), options.fencing_enabled)
+    cluster.fencing_enabled = options.fencing_enabled and not cluster.commitments
     cluster.no_quorum_policy = _quorum_policy(cluster)
-    cluster.stop_removed_resources = cluster.flag("stop-removed-resources")
-    cluster.cancel_removed_actions = cluster.flag("cancel-removed-actions")
     is_bound = any(commitment.binds for commitment in cluster.commitments.values())
-    cluster.in_maintenance = cluster.flag("maintenance-mode") and not is_bound
-    cluster.start_failure_fatal = cluster.flag("start-failure-is-fatal")
-    cluster.startup_fencing = cluster.fencing_enabled and cluster.flag("startup-fencing")
+    cluster.in_maintenance = options.maintenance_mode and not is_bound
+    cluster.startup_fencing = cluster.fencing_enabled and options.startup_fencing
     read_health_colours(cluster)
-    cluster.placement_strategy = cluster.option("placement-strategy").lower()
-    cluster.shutdown_lock = cluster.flag("shutdown-lock")
-    cluster.shutdown_lock_ms = interval_ms(cluster.option("shutdown-lock-limit")) if cluster.shutdown_lock else 0
-    cluster.node_pending_ms = interval_ms(cluster.option("node-pending-timeout"))
-    cluster.fence_remote_without_quorum = cluster.flag("fence-remote-without-quorum")
 
 
 def _quorum_policy(cluster: Cluster) -> str:
-    policy = cluster.option("no-quorum-policy").lower()
+    policy = cluster.options.no_quorum_policy
     if cluster.commitments:
         policy = strictest_policy(policy, cluster.commitments.values())
     if policy in ("ignore", "freeze", "demote"):
         return policy
-    if policy in ("fence", "suicide") and cluster.fencing_enabled:
+    if policy == "fence" and cluster.fencing_enabled:
         # A partition that never had quorum does not fence its own nodes.
         panic = integer(cluster.document.root.get("no-quorum-panic"))
         return "fence" if panic or cluster.quorate else "stop"
@@ -152,7 +137,7 @@ def read_node_attributes(cluster: Cluster, element: Element | None, node: Node, 
         attributes["#is_dc"] = "true"
     elif node is not cluster.dc:
         attributes["#is_dc"] = "false"
-    cluster_name = cluster.options.get("cluster-name")
+    cluster_name = cluster.options.given(ClusterOptions.cluster_name)
     if cluster_name is not None:
         attributes["#cluster-name"] = cluster_name
     if overwrite:

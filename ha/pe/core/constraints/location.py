@@ -39,10 +39,10 @@ def new_location(id: str, resource: Resource, score: int, discovery: str | None,
 
 def apply_node_health(cluster: Cluster) -> None:
     """Add a location constraint for every resource on each node whose health score is not 0."""
-    strategy = cluster.option("node-health-strategy")
-    if strategy.lower() == "none":
+    strategy = cluster.options.node_health_strategy
+    if strategy == "none":
         return
-    base = scores.parse_or(cluster.option("node-health-base")) if strategy.lower() == "progressive" else 0
+    base = cluster.options.node_health_base if strategy == "progressive" else 0
     for node in cluster.nodes:
         health = node_health(cluster, node, base)
         if health == 0:

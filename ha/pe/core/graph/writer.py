@@ -12,7 +12,7 @@ from itertools import starmap
 
 from ha.cib.language.digests import xml_attribute
 from ha.cib.language.history import notify_key, operation_key
-from ha.cib.language.values import integer
+from ha.cib.language.options import ClusterOptions
 from ha.pe.core.actions.orders import pseudo_action
 from ha.pe.core.actions.remote import add_guest_meta, router_of, with_connection_address
 from ha.pe.core.configuration.digests import meta_name
@@ -54,18 +54,17 @@ class GraphWriter:
 
     def head(self) -> str:
         """Return the graph's start tag without the closing bracket."""
-        cluster = self.cluster
+        cluster, options = self.cluster, self.cluster.options
         attributes = {
-            "cluster-delay": cluster.option("cluster-delay"),
-            "fencing-timeout": cluster.option("fencing-timeout"),
+            "cluster-delay": options.text(ClusterOptions.cluster_delay_ms),
+            "fencing-timeout": options.text(ClusterOptions.fencing_timeout_ms),
             "failed-stop-offset": "INFINITY",
             "failed-start-offset": "INFINITY" if cluster.start_failure_fatal else "1",
-            "batch-limit": cluster.option("batch-limit"),
+            "batch-limit": options.text(ClusterOptions.batch_limit),
             "transition_id": "1",
         }
-        limit = cluster.option("migration-limit")
-        if (integer(limit) or 0) > 0:
-            attributes["migration-limit"] = limit
+        if options.migration_limit > 0:
+            attributes["migration-limit"] = options.text(ClusterOptions.migration_limit)
         if cluster.recheck_by is not None:
             attributes["recheck-by"] = str(cluster.recheck_by)
         return "<transition_graph" + _attributes(attributes)

@@ -11,15 +11,17 @@ _COLOURS = ("red", "yellow", "green")
 
 def read_health_colours(cluster: Cluster) -> None:
     """Set the scores that red, yellow and green stand for under the cluster's node-health-strategy."""
-    strategy = cluster.option("node-health-strategy").lower()
+    options = cluster.options
+    strategy = options.node_health_strategy
     colours = dict.fromkeys(_COLOURS, 0)
     if strategy == "migrate-on-red":
         colours["red"] = scores.MINUS_INFINITY
     elif strategy == "only-green":
         colours["red"] = colours["yellow"] = scores.MINUS_INFINITY
     elif strategy != "none":
-        for colour in _COLOURS:
-            colours[colour] = scores.parse_or(cluster.option(f"node-health-{colour}"))
+        colours = {
+            "red": options.node_health_red, "yellow": options.node_health_yellow, "green": options.node_health_green
+        }  # fmt: skip
     cluster.health_colours = colours
 
 
@@ -36,7 +38,7 @@ def node_health(cluster: Cluster, node: Node, base: int) -> int:
 
 def health_grade(cluster: Cluster, node: Node) -> int:
     """Return the node's health for the status display: 1 for green, 0 for yellow, and -1 for red."""
-    if cluster.option("node-health-strategy").lower() == "none":
+    if cluster.options.node_health_strategy == "none":
         return 1
     grade = 1
     colours = cluster.health_colours

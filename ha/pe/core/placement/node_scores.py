@@ -4,12 +4,13 @@
 from __future__ import annotations
 
 from ha.cib.language import scores
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.pe.model.cluster import Candidate, Place, Resource
 from ha.pe.model.enums import Discovery
 from ha.pe.model.node import candidate_of
 
-SYMMETRIC_DEFAULT = "symmetric-cluster"
+SYMMETRIC_DEFAULT = ClusterOptions.symmetric_cluster.name
 """The cause reported for the score 0 that every node gets in a symmetric cluster."""
 NODE_STATE = "node state"
 """The cause reported for a node's initial score: 0, or -INFINITY if it is offline, shutting down or a bundle node."""

@@ -59,7 +59,7 @@ def _read_ticket(cluster: Cluster, element: Element) -> None:
     if last is not None:
         ticket.last_granted = last
     ticket.expires = integer(ticket.state.get("expires")) if ticket.granted else None
-    if ticket.expires is not None and cluster.flag("enforce-ticket-expiry"):
+    if ticket.expires is not None and cluster.options.enforce_ticket_expiry:
         ticket.granted = cluster.now < ticket.expires
         cluster.recheck_at(ticket.expires)
 
@@ -111,7 +111,7 @@ def _apply_commitment(cluster: Cluster, node: Node) -> None:
     As a result, the cluster's maintenance-mode may apply to only some of its nodes.
     """
     commitment = cluster.commitments.get(node.id)
-    is_wanted = node.maintenance or (cluster.flag("maintenance-mode") and not cluster.in_maintenance)
+    is_wanted = node.maintenance or (cluster.options.maintenance_mode and not cluster.in_maintenance)
     node.maintenance = is_wanted and (commitment is None or not commitment.binds)
 
 

@@ -9,6 +9,7 @@ The tools validate the CIB before they upgrade it, as those of Pacemaker 3 alway
 
 from __future__ import annotations
 
+from ha.cib.language.options import ClusterOptions
 from ha.cib.model.document import SCHEMA_DEFAULT
 from ha.cib.model.operations import schema_number
 from ha.cib.model.release import NEWEST_SCHEMA_MAJOR
@@ -40,5 +41,5 @@ def restore(operand: Element, stored_schema: str) -> None:
 def _respell(part: Element, old: str, new: str) -> None:
     options = part.find("configuration/crm_config") if part.tag == "cib" else part
     for pair in () if options is None else options.iter("nvpair"):
-        if (pair.get("name"), pair.get("value")) == ("cluster-infrastructure", old):
+        if (pair.get("name"), pair.get("value")) == (ClusterOptions.cluster_infrastructure.name, old):
             pair.set("value", new)
