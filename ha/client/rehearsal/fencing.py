@@ -11,7 +11,6 @@ from msgspec import Struct
 
 from ha.cib.language.node_names import node_key
 from ha.client.rehearsal.model import Reason
-from ha.crm.core.dc.fencing import DEFAULT_TIMEOUT_MS
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.self_fencing import wait_of
 from ha.machine import Outbox
@@ -20,6 +19,7 @@ from ha.stonith.core.registry import Registry
 from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.configuration import parse_configuration
+from ha.stonith.model.device import attempt_timeout_ms
 from ha.stonith.msg import FenceAction
 
 ASSUMED_WATCHDOG_TIMEOUT_MS = 60_000
@@ -54,7 +54,7 @@ class Fencer:
         self._registry = Registry(Outbox(), _ArmedWatchdogs(self.watchdog_wait_ms), SbdReports(Outbox(), ""))
         self._registry.configuration = parse_configuration(etree.tostring(element), now_s)
         self._action: FenceAction = configuration.options.fencing_action
-        self._timeout_ms = max(configuration.fencing_timeout_ms, DEFAULT_TIMEOUT_MS)
+        self._timeout_ms = attempt_timeout_ms(configuration.fencing_timeout_ms)
         self._now_s = now_s
 
     def assumptions(self) -> Iterator[str]:

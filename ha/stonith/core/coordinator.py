@@ -24,6 +24,7 @@ from ha.stonith.core.rate_limit import RateLimit
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.remote_targets import RemoteTargets
 from ha.stonith.core.request import Request, Requester, answer, is_automatic, is_name, name_of, request_key
+from ha.stonith.model.device import attempt_timeout_ms
 from ha.stonith.msg import (
     BY_HAND,
     Fenced,
@@ -36,7 +37,6 @@ from ha.stonith.msg import (
 
 MAX_REQUESTS = 1_000
 """The number of pending requests. A further one is refused."""
-MIN_TIMEOUT_MS = 1_000
 MAX_CAUSE_LENGTH = 200
 """A longer cause is truncated, because it goes into every node's history."""
 METADATA_WAIT_MS = 2_000
@@ -121,7 +121,7 @@ class Coordinator:
 
     def _accept(self, message: FenceNode, requester: Requester) -> None:
         """Create the request, and start it now or after its delay."""
-        timeout_ms = max(MIN_TIMEOUT_MS, message.timeout_ms)
+        timeout_ms = attempt_timeout_ms(message.timeout_ms)
         delay_ms = max(0, message.delay_ms, self._race_delay_ms(message))
         is_lost = is_automatic(requester) and message.action != "on" and not self._is_reachable(message)
         session = message.remote.session if message.remote else ""
@@ -232,6 +232,9 @@ class Coordinator:
             wait_until = max(wait_until, self._remote_targets.look_up(request))
         if self._outbox.now < wait_until:
             self._outbox.arm_at(f"begin {key}", wait_until)
+            if request.deadline_ms <= wait_until:  # a short timeout must not end the request before its first attempt
+                request.deadline_ms = wait_until + request.timeout_ms
+                self._outbox.arm_at(f"expire {key}", request.deadline_ms)
             return
         if lacks_session:
             request.remote = RemoteTarget()

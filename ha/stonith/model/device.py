@@ -15,6 +15,7 @@ from ha.cib.language.node_names import node_key
 from ha.cib.language.values import interval_ms
 
 MAX_DURATION_MS = 24 * 3_600_000
+MIN_TIMEOUT_MS = 1_000
 MAX_TRIES = 10
 DEFAULT_TRIES = 2
 
@@ -222,6 +223,14 @@ class Device(Struct, frozen=True):
         if not metadata.known or "port" in metadata.parameters:
             return "plug" if "plug" in metadata.parameters else "port"
         return "plug" if "plug" in metadata.parameters else ""
+
+
+def attempt_timeout_ms(requested_ms: int) -> int:
+    """Return the time for each attempt of a request, with a device that has no timeout of its own.
+
+    It limits the agent alone. Fencing delays and the wait for a watchdog come on top.
+    """
+    return max(MIN_TIMEOUT_MS, requested_ms)
 
 
 def duration_ms(text: str) -> int:

@@ -92,6 +92,10 @@ def test_the_bound_follows_the_longest_chain(play):
     assert (case.fenced, case.is_problem) == (("n1",), False)
 
 
+def test_a_short_fencing_timeout_shortens_the_bound(play):
+    assert play("n1", options={"fencing-timeout": "5s"}).recovery == Recovery(27_000, 2_000, 5_000, 20_000)
+
+
 def test_measured_times_come_from_the_status(source_of):
     source = source_of(sections())
     idle = settle(source.cib, source.settings, NOW_S).cib

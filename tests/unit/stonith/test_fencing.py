@@ -517,12 +517,13 @@ def test_devices_with_dynamic_lists_are_ordered_by_whether_they_list_the_target(
     assert node.replies[-1] == Devices(request_id="1", devices=["a", "c", "b"])
 
 
-def test_fencing_waits_a_limited_time_for_metadata() -> None:
+@pytest.mark.parametrize("timeout_ms", [60_000, 1_000])
+def test_fencing_waits_a_limited_time_for_metadata(timeout_ms: int) -> None:
     world = World(POWER)
     world.answers_metadata = False
     world.configure(primitive("other", agent="fence_slow", pcmk_host_list="n3"))
     node = world.nodes["n1"]
-    node.fences("n3")
+    node.fences("n3", timeout_ms=timeout_ms)
     world.advance(1_999)
     assert world.called() == []
     world.advance(1)

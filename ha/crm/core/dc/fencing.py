@@ -30,7 +30,6 @@ from ha.log_events import FencingFailed
 from ha.stonith.msg import FenceAction, Fenced, FenceNode, RemoteTarget
 from ha.te.msg import RequestAction
 
-DEFAULT_TIMEOUT_MS = 60_000
 RETRY_MS = 1_000
 MAX_RETRY_MS = 60_000
 RACE_DELAY_DEADTIMES = 2
@@ -92,7 +91,7 @@ class Fencing:
                 return
         message = FenceNode(
             request_id=self._context.new_request_id(), target=target, action=kind,
-            timeout_ms=max(timeout_ms, DEFAULT_TIMEOUT_MS), delay_ms=delay_ms, race_delay_ms=race_delay_ms,
+            timeout_ms=timeout_ms, delay_ms=delay_ms, race_delay_ms=race_delay_ms,
             view=self._membership.view_id, cause=cause, remote=self._remote_target(target),
         )  # fmt: skip
         self.requests[message.request_id] = FencingRequest(message, action)
@@ -178,7 +177,7 @@ class Fencing:
             text = f"not fencing lost node {node}: maintenance-mode is set. To fence it, run: ha fencing fence {node}"
             self._context.log("warning", text)
             return
-        kind: FenceAction = "off" if configuration.fences_off else "reboot"
+        kind = configuration.options.fencing_action
         cause = "the peer of a two-node cluster is lost"
         self._request(node, kind, configuration.fencing_timeout_ms, None, cause, *self._delays_ms(node))
 
