@@ -11,7 +11,14 @@ from ha.cib.language.element import Element
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cib.language.values import boolean
 from ha.pe.core.actions.orders import order_tasks
-from ha.pe.core.constraints.sets import ResourceSet, constrained_resource, has_sets, pair_of_sets, read_sets
+from ha.pe.core.constraints.sets import (
+    ResourceSet,
+    constrained_resource,
+    has_sets,
+    members_of_tag,
+    pair_of_sets,
+    read_sets,
+)
 from ha.pe.model.action import IF_REQUIRED_ON_SAME_NODE
 from ha.pe.model.cluster import Cluster, Colocation, Resource
 from ha.pe.model.roles import Role, parse_role
@@ -178,6 +185,8 @@ def unpack_colocation(cluster: Cluster, constraint: Element) -> None:
     if has_sets(constraint):
         _colocate_sets(cluster, constraint, list(read_sets(cluster, constraint)), score, influence)
         return
+    if all(members_of_tag(cluster, constraint.get(side)) is not None for side in ("rsc", "with-rsc")):
+        return  # as in Pacemaker, two tags or templates can be colocated only through resource sets
     pair = pair_of_sets(cluster, constraint, ("rsc", "with-rsc"), (("rsc-role", "role"), ("with-rsc-role", "role")))
     if pair is None:
         return
