@@ -12,7 +12,8 @@ from ha.cib.model import acl
 from ha.cib.model.document import Document
 from ha.cib.model.references import dangling, duplicates
 from ha.cib.schema import load as load_schema
-from ha.config.cluster_findings import fences, unknown_options, value_errors
+from ha.config.cluster_findings import constraint_errors, fences, unknown_options, value_errors
+from ha.config.validation.constraints import unused_templates
 from ha.pe.core.engine import schedule
 from ha.pe.core.reading import read
 from ha.pe.model.cluster import Cluster
@@ -77,6 +78,7 @@ def _breaches(document: Document) -> Iterator[str]:
 
 def _errors(cluster: Cluster) -> Iterator[str]:
     yield from value_errors(cluster)
+    yield from constraint_errors(cluster)
     if cluster.fencing_enabled and cluster.resources and not fences(cluster):
         yield (
             "fencing is enabled and there is no fence device: configure one, or set stonith-enabled to false"
@@ -91,6 +93,8 @@ def _warnings(cluster: Cluster) -> Iterator[str]:
     if not cluster.fencing_enabled and cluster.resources:
         yield "fencing is disabled: a lost node's resources are started elsewhere without proof that it is dead"
     yield from unknown_options(cluster)
+    for configuration in cluster.document.root.findall("configuration"):
+        yield from map(str, unused_templates(configuration))
     yield from cluster.curtailed
     for failure in cluster.failed:
         yield f"{failure.key} failed on {failure.node.name}, with exit code {failure.element.get('rc-code')}"

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from ha.cib.language.invalid_values import invalid_values
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import nearest, with_suggestion
+from ha.config.validation.constraints import colocated_tags
 from ha.lrm.model.limits import LIMITS, LimitError, read_limits
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.roles import Role, parse_role
@@ -22,6 +23,12 @@ def value_errors(cluster: Cluster) -> Iterator[str]:
     for resource in _all(cluster.resources):
         yield from _target_role_errors(resource)
         yield from _limit_errors(resource)
+
+
+def constraint_errors(cluster: Cluster) -> Iterator[str]:
+    """Yield a message for each constraint that passes the schema but is invalid, and so is ignored."""
+    for configuration in cluster.document.root.findall("configuration"):
+        yield from map(str, colocated_tags(configuration))
 
 
 def fences(cluster: Cluster) -> bool:

@@ -15,7 +15,7 @@ from ha.client.source.cib import chosen_file
 from ha.config import validation
 from ha.config.agents import installed_catalog
 from ha.config.cib_traps import traps
-from ha.config.cluster_findings import fences, fences_by_watchdog, unknown_options, value_errors
+from ha.config.cluster_findings import constraint_errors, fences, fences_by_watchdog, value_errors
 from ha.config.fence_traps import fence_traps
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster
@@ -40,6 +40,7 @@ def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Fin
             "set no-quorum-policy to stop, or stonith-watchdog-timeout to 0",
         )  # fmt: skip
     yield from (Finding("error", error, code="value") for error in value_errors(cluster))
+    yield from (Finding("error", error, code="constraint") for error in constraint_errors(cluster))
     for configuration in cluster.document.root.findall("configuration") if chosen_file() is None else ():
         found = validation.validate_agents(configuration, installed_catalog(root, quick=quick))
         active = _active(cluster) if found else set()
@@ -49,14 +50,19 @@ def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Fin
 def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Finding]:
     """Yield warnings about settings that are valid but probably unintended, and about mistakes that `errors` omits."""
     yield from _without_fencing(cluster)
-    yield from (Finding("warning", warning, code="option") for warning in unknown_options(cluster))
     active = _active(cluster)
     for configuration in cluster.document.root.findall("configuration"):
         for each in validation.validate(configuration, installed_catalog(root), offline=chosen_file() is not None):
-            is_reported = each.kind == "option" or (each.kind == "value" and each.key not in NOT_IN_VALUE_ERRORS)
-            if not is_reported and not _is_error(each, active):
+            if not _is_reported(each) and not _is_error(each, active):
                 yield _finding(each, is_error=False)
     yield from (Finding("warning", what, remedy) for what, remedy in (*traps(cluster), *fence_traps(data)))
+
+
+def _is_reported(finding: validation.Finding) -> bool:
+    """Return True if `errors` has found this mistake by its own means."""
+    if finding.kind == "constraint":
+        return finding.severity == "error"
+    return finding.kind == "value" and finding.key not in NOT_IN_VALUE_ERRORS
 
 
 def _without_fencing(cluster: Cluster) -> Iterator[Finding]:

@@ -13,6 +13,8 @@ from msgspec.structs import replace
 from ha.cib.language.element import Element
 from ha.config.agents import Catalog
 from ha.config.validation.attributes import meta_findings, option_findings, value_findings
+from ha.config.validation.constraints import colocated_tags, unused_templates
+from ha.config.validation.effects import effect_findings
 from ha.config.validation.finding import Finding, Kind
 from ha.config.validation.names import known_members, node_findings, resource_findings
 from ha.config.validation.parameters import agent_findings
@@ -65,9 +67,14 @@ def _findings(
     tree = Tree(configuration)
     members = known_members(tree, nodes, before)
     yield from option_findings(tree)
-    yield from agent_findings(tree, catalog, members)
+    about_agents = list(agent_findings(tree, catalog, members))
+    yield from about_agents
     yield from meta_findings(tree, catalog)
     yield from value_findings(tree)
     yield from resource_findings(tree)
+    yield from colocated_tags(configuration)
+    yield from unused_templates(configuration)
     yield from node_findings(tree, members)
     yield from remote_node_findings(tree, members)
+    unknown = {(each.element, each.key) for each in about_agents if each.kind == "parameter"}
+    yield from (each for each in effect_findings(tree) if (each.element, each.key) not in unknown)

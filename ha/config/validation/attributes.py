@@ -8,6 +8,7 @@ very like a known one, and a warning otherwise.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from fnmatch import fnmatchcase
 
 from msgspec.structs import replace
 
@@ -19,6 +20,7 @@ from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import VERY_SIMILAR, nearest
 from ha.config.validation.finding import Finding, Kind
 from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
+from ha.config.without_effect import OPTIONS_OF_AGENTS
 from ha.lrm.model.limits import LIMITS, LimitError, read_limits
 
 META = "meta_attributes"
@@ -32,7 +34,7 @@ RESOURCE_META = frozenset({
     "provides", "remote-addr", "remote-node", "restart-type",
 })  # fmt: skip
 OPERATION_META = frozenset({*types.OPERATION, *LIMITS, "description", "on-fail", "requires", "role", "OCF_CHECK_LEVEL"})
-ALERT_META = frozenset({*types.ALERT_META, "timestamp-format"})
+ALERT_META = frozenset({*types.ALERT_META, "description", "timestamp-format"})
 _KNOWN_META = {
     **dict.fromkeys((*RESOURCE_TAGS, "rsc_defaults"), RESOURCE_META),
     **dict.fromkeys(("op", "op_defaults"), OPERATION_META),
@@ -44,7 +46,9 @@ def option_findings(tree: Tree) -> Iterator[Finding]:
     """Yield the unknown cluster options."""
     for section in tree.configuration.findall("crm_config"):
         for pair in tree.pairs(section, "cluster_property_set"):
-            if pair.name not in KNOWN_NAMES and not tree.is_used_elsewhere(pair):
+            if pair.name in KNOWN_NAMES or tree.is_used_elsewhere(pair):
+                continue
+            if not any(fnmatchcase(pair.name, pattern) for pattern in OPTIONS_OF_AGENTS):
                 yield _unknown("option", section, pair, f"unknown cluster option {pair.name!r}", KNOWN_NAMES)
 
 
@@ -55,7 +59,7 @@ def meta_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
         for pair in tree.pairs(holder, META):
             if pair.name in known or tree.is_used_elsewhere(pair) or _agent_reads(pair.name, holder, tree, catalog):
                 continue
-            yield _unknown("meta", holder, pair, f"{_place(holder)}: unknown meta attribute {pair.name!r}", known)
+            yield _unknown("meta", holder, pair, f"{place_of(holder)}: unknown meta attribute {pair.name!r}", known)
 
 
 def value_findings(tree: Tree) -> Iterator[Finding]:
@@ -73,12 +77,12 @@ def _meta_value_findings(holder: Element, pair: Pair) -> Iterator[Finding]:
     words = META_WORDS.get(pair.name, ())
     if words and pair.value.lower() not in map(str.lower, words):
         expected = f"one of {', '.join(words)}"
-        yield _invalid(InvalidValue(_place(holder), pair.name, pair.value, expected, label(holder)), words)
+        yield _invalid(InvalidValue(place_of(holder), pair.name, pair.value, expected, label(holder)), words)
     if pair.name in LIMITS:
         try:
             read_limits({pair.name: pair.value})
         except LimitError as error:
-            yield Finding("error", "value", label(holder), pair.name, f"{_place(holder)}: {error}", value=pair.value)
+            yield Finding("error", "value", label(holder), pair.name, f"{place_of(holder)}: {error}", value=pair.value)
 
 
 def _invalid(invalid: InvalidValue, words: Collection[str]) -> Finding:
@@ -112,7 +116,8 @@ def _agent_reads(name: str, holder: Element, tree: Tree, catalog: Catalog) -> bo
     return False
 
 
-def _place(holder: Element) -> str:
+def place_of(holder: Element) -> str:
+    """Return the holder of an attribute set as a message names it."""
     if holder.tag in RESOURCE_TAGS:
         return f"resource {label(holder)}"
     names = {"op": "operation", "rsc_defaults": "resource defaults", "op_defaults": "operation defaults"}

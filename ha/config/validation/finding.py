@@ -10,7 +10,19 @@ from msgspec import Struct
 from ha.config.spelling import with_suggestion
 
 Severity = Literal["error", "warning"]
-Kind = Literal["agent", "metadata", "parameter", "missing-parameter", "meta", "option", "node", "resource", "value"]
+Kind = Literal[
+    "agent",
+    "metadata",
+    "parameter",
+    "missing-parameter",
+    "meta",
+    "option",
+    "node",
+    "resource",
+    "value",
+    "constraint",
+    "no-effect",
+]
 
 
 class Finding(Struct, frozen=True):

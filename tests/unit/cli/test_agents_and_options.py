@@ -13,6 +13,8 @@ from ha.cli.ha.agent import agent
 from ha.cli.ha.config import config
 from ha.cli.ha.option import option
 from ha.client.check import current_findings, examine
+from ha.client.fencing import arming
+from ha.client.source.cib import open_cib
 from ha.config.agent_files import AgentFiles
 from ha.config.agents import Agent, installed_catalog
 from tests.unit.cli.test_for_people import node
@@ -93,6 +95,41 @@ def test_an_option_is_set_under_the_name_that_the_cib_has(cib_file):
     assert listed == {"batch-limit": "5", "migration-limit": "-1", "stonith-enabled": "true"}
     assert run(option, "unset", "batch-limit").exit_code == 0
     assert run(option, "get", "batch-limit").stdout == "0\n"
+
+
+def with_options(cib_file, more):
+    cib_file.write_text(CIB.format("").replace("</cluster_property_set>", f"{more}</cluster_property_set>"))
+
+
+def test_all_names_of_an_option_are_set_and_unset_together(cib_file):
+    with_options(cib_file, '<nvpair id="s" name="stonith-enabled" value="false"/>')
+    assert run(option, "set", "stonith-enabled=true", "fencing-watchdog-timeout=20").exit_code == 0
+    assert 'value="false"' not in cib_file.read_text()
+    assert 'name="stonith-watchdog-timeout" value="20"' in cib_file.read_text()
+    assert run(option, "unset", "fencing-enabled", "fencing-watchdog-timeout").exit_code == 0
+    assert "nvpair" not in cib_file.read_text()
+
+
+@pytest.mark.parametrize(
+    "before",
+    [
+        '<nvpair id="own-id" name="fencing-disarmed-until" value="5"/>',
+        '<rule id="r"><date_expression id="d" operation="lt" end="1960-01-01"/></rule>',
+    ],
+)
+def test_disarming_takes_effect_whatever_the_set_holds(root, cib_file, before):
+    cib_file.write_text(CIB.format("").replace("<nvpair", f"{before}<nvpair"))
+    arming.write(open_cib(root, "test"), 4_000_000_000)
+    assert run(option, "get", "fencing-disarmed-until").stdout == "4000000000\n"
+
+
+def test_config_check_names_what_has_no_effect_and_still_succeeds(root, cib_file):
+    named = {"dc-deadtime": "5s", "stonith-enabled": "true", "my-own": "1", "stonith-timout": "5"}
+    quiet = {"last-lrm-refresh": "1", "db_REPL_INFO": "n1", "dc-version": "2", "fencing-action": "poweroff"}
+    with_options(cib_file, "".join(f'<nvpair id="{k}" name="{k}" value="{v}"/>' for k, v in (named | quiet).items()))
+    found = [each.what for each in examine(root) if each.code in ("option", "no-effect", "value")]
+    assert [sum(name in what for what in found) for name in named] == [1] * len(named) and len(found) == len(named)
+    assert run(config, "check").exit_code == 0
 
 
 @pytest.mark.parametrize(

@@ -75,8 +75,20 @@ def location(node, resource="r"):
     return f'<rsc_location id="l" rsc="{resource}" node="{node}" score="1"/>'
 
 
-def found(element, *arguments, **options):
-    findings = validate(element, Catalog(FakeAgents()), *arguments, **options)
+def options(values):
+    return configuration(more=f"<crm_config>{pairs('cluster_property_set', 'c', values)}</crm_config>")
+
+
+def operation_defaults(values):
+    return configuration(more=f"<op_defaults>{pairs('meta_attributes', 'd', values)}</op_defaults>")
+
+
+def no_effect(element, key):
+    return ("warning", "no-effect", element, key, "")
+
+
+def found(element, *arguments, **more):
+    findings = validate(element, Catalog(FakeAgents()), *arguments, **more)
     return [(each.severity, each.kind, each.element, each.key, each.suggestion) for each in findings]
 
 
@@ -84,6 +96,8 @@ OP = '<operations><op id="o" name="monitor" interval="ten"/></operations>'
 UNAME = """<rsc_location id="l" rsc="r">
 <rule><expression attribute="#uname" operation="eq" value="alpah"/></rule></rsc_location>"""
 PDU = "stonith:fence_pdu"
+DELAY_BY_RULE = """<instance_attributes id="s"><rule id="x"/>
+<nvpair id="p" name="pcmk_delay_base" value="1"/></instance_attributes>"""
 MISTAKES = {
     "agent": (configuration(primitive("ocf:heartbeat:wep")), ("error", "agent", "r", "type", "ocf:heartbeat:web")),
     "class": (configuration(primitive("lsb:nginx")), ("error", "agent", "r", "type", "systemd:nginx")),
@@ -127,6 +141,31 @@ MISTAKES = {
         configuration(primitive(name="site"), location("alpha", "sitte")),
         ("error", "resource", "l", "rsc", "site"),
     ),
+    "no effect: option": (options({"fencing-reaction": "panic"}), no_effect("crm_config", "fencing-reaction")),
+    "no effect: overridden": (
+        options({"stonith-timeout": 5, "fencing-timeout": 9}),
+        no_effect("crm_config", "stonith-timeout"),
+    ),
+    "no effect: meta": (configuration(primitive(meta={"restart-type": "restart"})), no_effect("r", "restart-type")),
+    "no effect: no clone": (configuration(primitive(meta={"clone-max": 2})), no_effect("r", "clone-max")),
+    "no effect: no guest": (configuration(primitive(meta={"remote-port": 2})), no_effect("r", "remote-port")),
+    "no effect: operation": (
+        configuration(primitive(more=OP.replace('"ten"', '"10" requires="nothing"'))),
+        no_effect("o", "requires"),
+    ),
+    "no effect: default": (operation_defaults({"record-pending": "false"}), no_effect("op_defaults", "record-pending")),
+    "no effect: device": (
+        configuration(primitive(PDU, {"ip": 1, "pcmk_list_retries": 3})),
+        no_effect("r", "pcmk_list_retries"),
+    ),
+    "no effect: device rule": (
+        configuration(primitive(PDU, {"ip": 1}, more=DELAY_BY_RULE)),
+        no_effect("r", "pcmk_delay_base"),
+    ),
+    "no effect: watchdog": (
+        configuration(primitive("stonith:fence_watchdog", {"pcmk_hosts": "alpha"})),
+        no_effect("r", "pcmk_hosts"),
+    ),
     "metadata": (configuration(primitive("ocf:heartbeat:broken")), ("warning", "metadata", "r", "type", "")),
 }
 
@@ -163,6 +202,10 @@ VALID = {
         f'<bundle id="b"><network control-port="3122"/>{primitive("ocf:heartbeat:inside")}</bundle>',
         location("b-0", "b"),
     ),
+    "written by clients": operation_defaults({"record-pending": "true", "timeout": 600}),
+    "written by agents": options({"hana_ha1_site_srHook_A": "SOK", "last-lrm-refresh": 1}),
+    "description": configuration(primitive(meta={"description": "web"})),
+    "in a clone": configuration(f'<clone id="c">{primitive(meta={"globally-unique": "false"})}</clone>'),
     "no nodes yet": configuration(primitive(), location("beta"), nodes=()),
 }
 

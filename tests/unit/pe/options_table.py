@@ -6,7 +6,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from ha.cib.language.option import Option
-from ha.cib.language.options import OPTIONS
+from ha.cib.language.options import OPTIONS, REFRESH_STAMP
+from ha.config import without_effect as lists
 
 DOCUMENT = Path(__file__).resolve().parents[3] / "docs" / "reference" / "options.md"
 HEAD = """# Cluster options
@@ -51,6 +52,41 @@ These options of Pacemaker are accepted, and `ha config check` warns of each one
 | Option | Default | Type | Meaning in Pacemaker |
 |---|---|---|---|
 """
+ATTRIBUTES = """
+## Attributes without effect
+
+`ha config check` also warns of these, of unknown names, and of an option that its other name overrides. The warnings
+change no exit code.
+
+| Where | Name | Remark |
+|---|---|---|
+"""
+PLACES = {
+    "Meta attribute of a resource": lists.RESOURCE_META,
+    "Operation, or operation default": lists.OPERATION,
+    "Meta attribute of an operation, or operation default": lists.OPERATION_META,
+    "Meta attribute of an alert": lists.ALERT_META,
+    "Parameter of a fence device": lists.FENCE_DEVICE,
+}
+
+
+def listed(names) -> str:
+    return ", ".join(f"`{name}`" for name in sorted(names))
+
+
+def attributes() -> str:
+    table = "".join(
+        f"| {place} | {listed(name for name in reasons if reasons[name] == reason)} | {reason.capitalize()} |\n"
+        for place, reasons in PLACES.items()
+        for reason in dict.fromkeys(reasons.values())
+    )
+    return (
+        f"{table}| Parameter of a fence device | any, in a set with a rule | Fencing reads only the other sets |\n"
+        f"| Resource outside a clone or bundle | {listed(lists.ONLY_FOR_CLONES)} | Only clones read them |\n"
+        f"| Resource without `remote-node` | {listed(lists.ONLY_FOR_GUESTS)} | Only guest nodes read them |\n\n"
+        f"There is no warning for {listed(lists.QUIET_IF_TRUE)} if it is true, for `{REFRESH_STAMP}`, or for the "
+        f"options that agents write:\n{listed(lists.OPTIONS_OF_AGENTS)}.\n"
+    )
 
 
 def row(option: Option) -> str:
@@ -64,7 +100,7 @@ def rows(*, has_effect: bool) -> str:
 
 
 def document() -> str:
-    return HEAD + rows(has_effect=True) + NO_EFFECT + rows(has_effect=False)
+    return HEAD + rows(has_effect=True) + NO_EFFECT + rows(has_effect=False) + ATTRIBUTES + attributes()
 
 
 if __name__ == "__main__":

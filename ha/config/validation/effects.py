@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Finds the settings that are valid and have no effect. `ha.config.without_effect` has the lists."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from ha.cib.language.element import Element, attribute_values, children, within
+from ha.cib.language.option_sets import SET_TAG, overridden_options
+from ha.cib.language.options import BY_NAME
+from ha.cib.language.values import is_true
+from ha.config import without_effect as lists
+from ha.config.validation.attributes import META, place_of
+from ha.config.validation.finding import Finding
+from ha.config.validation.parameters import EVERY_FENCE_DEVICE, PARAMETERS
+from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
+
+_OPERATION_META = {**lists.OPERATION, **lists.OPERATION_META}
+_META_BY_HOLDER = {
+    **dict.fromkeys((*RESOURCE_TAGS, "rsc_defaults"), lists.RESOURCE_META),
+    **dict.fromkeys(("op", "op_defaults"), _OPERATION_META),
+    **dict.fromkeys(("alert", "recipient"), lists.ALERT_META),
+}
+
+
+def effect_findings(tree: Tree) -> Iterator[Finding]:
+    """Yield a warning for each option, attribute and fence device parameter that is set and has no effect."""
+    yield from _options(tree)
+    for holder in within(tree.configuration, *_META_BY_HOLDER):
+        for pair in tree.pairs(holder, META):
+            if not tree.is_used_elsewhere(pair):
+                yield from _listed(holder, pair, _META_BY_HOLDER[holder.tag])
+        if holder.tag == "op":
+            for name, value in attribute_values(holder).items():
+                yield from _listed(holder, Pair(name, value, ""), lists.OPERATION)
+    for resource in tree.resources:
+        yield from _misplaced(tree, resource)
+        if (agent := tree.agent_of(resource)) is not None and agent.agent_class == "stonith":
+            yield from _device_parameters(tree, resource)
+
+
+def _options(tree: Tree) -> Iterator[Finding]:
+    for section in tree.configuration.findall("crm_config"):
+        overridden = {pair.get("id"): winner for pair, winner in overridden_options(section).items()}
+        for pair in tree.pairs(section, SET_TAG):
+            text = f"cluster option {pair.name} has no effect"
+            if pair.name not in BY_NAME:
+                continue
+            if not BY_NAME[pair.name].has_effect:
+                text += ": it is accepted only for compatibility with Pacemaker"
+            elif pair.id in overridden:
+                text += f": it is overridden by its other name, {overridden[pair.id]}. Remove one of them"
+            else:
+                continue
+            yield Finding("warning", "no-effect", label(section), pair.name, text, source_id=pair.id)
+
+
+def _misplaced(tree: Tree, resource: Element) -> Iterator[Finding]:
+    """Yield the meta attributes that only another kind of resource reads."""
+    pairs = [pair for pair in tree.pairs(resource, META) if not tree.is_used_elsewhere(pair)]
+    if not pairs or resource.tag not in ("primitive", "group"):
+        return
+    is_cloned = next(resource.iterancestors("clone", "master", "bundle"), None) is not None
+    is_guest = any(pair.name == "remote-node" for pair in tree.inherited_pairs(resource, META))
+    for pair in pairs:
+        if pair.name in lists.ONLY_FOR_CLONES and not is_cloned:
+            yield _finding(resource, pair, "the resource is not a clone")
+        elif pair.name in lists.ONLY_FOR_GUESTS and not is_guest:
+            yield _finding(resource, pair, "the resource has no remote-node")
+
+
+def _device_parameters(tree: Tree, device: Element) -> Iterator[Finding]:
+    sets_with_rules = (each for each in children(device, PARAMETERS) if each.find("rule") is not None)
+    under_rules = {pair.get("id") for each in sets_with_rules for pair in each.iter("nvpair")}
+    for pair in tree.pairs(device, PARAMETERS):
+        if pair.name in lists.FENCE_DEVICE:
+            yield _finding(device, pair, lists.FENCE_DEVICE[pair.name])
+        elif pair.name.startswith("pcmk_") and pair.name not in EVERY_FENCE_DEVICE:
+            yield _finding(device, pair, "the cluster knows no such parameter of fence devices")
+        elif pair.id in under_rules:
+            yield _finding(device, pair, "fencing uses only the parameters in sets without a rule")
+
+
+def _listed(holder: Element, pair: Pair, reasons: Mapping[str, str]) -> Iterator[Finding]:
+    if pair.name in reasons and not (pair.name in lists.QUIET_IF_TRUE and is_true(pair.value)):
+        yield _finding(holder, pair, reasons[pair.name])
+
+
+def _finding(holder: Element, pair: Pair, reason: str) -> Finding:
+    text = f"{place_of(holder)}: {pair.name} has no effect: {reason}"
+    return Finding("warning", "no-effect", label(holder), pair.name, text, source_id=pair.id)

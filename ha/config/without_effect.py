@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The attributes that Pacemaker knows and that nothing here acts on, and the names that need no warning.
+
+`ha config check` names each one that is set, and docs/reference/options.md lists them. Remove a row when its attribute
+gets an effect. For cluster options, the mark is `has_effect=False` in `ha.cib.language.options`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+RESOURCE_META: Mapping[str, str] = {
+    "restart-type": "order constraints alone decide what restarts with a resource",
+}
+OPERATION: Mapping[str, str] = {
+    "allow-migrate": "set it as a meta attribute of the resource",
+    "record-pending": "the cluster itself decides which operations it records as pending",
+    "requires": "set it as a meta attribute of the resource",
+}
+"""Operation attributes, whether they are XML attributes of <op>, its meta attributes, or operation defaults."""
+OPERATION_META: Mapping[str, str] = dict.fromkeys(
+    ("enabled", "interval", "role"), "it counts only as an attribute of the operation itself"
+)
+"""Operation attributes that have no effect among meta attributes and operation defaults."""
+ALERT_META: Mapping[str, str] = {}
+FENCE_DEVICE: Mapping[str, str] = {
+    **dict.fromkeys(
+        ("pcmk_list_retries", "pcmk_monitor_retries", "pcmk_status_retries"), "only reboot, off and on are retried"
+    ),
+    "priority": "use fencing levels to order devices",
+    "provides": "set it as a meta attribute of the device",
+    "stonith-timeout": "set pcmk_reboot_timeout or pcmk_off_timeout, or the cluster option",
+}
+"""Parameters of fence devices."""
+
+ONLY_FOR_CLONES = frozenset((
+    "clone-max", "clone-min", "clone-node-max", "globally-unique", "interleave", "master-max", "master-node-max",
+    "promotable", "promoted-max", "promoted-node-max",
+))  # fmt: skip
+"""Meta attributes that have no effect on a resource outside a clone or bundle."""
+ONLY_FOR_GUESTS = frozenset(("remote-addr", "remote-allow-migrate", "remote-connect-timeout", "remote-port"))
+"""Meta attributes that have no effect without `remote-node`."""
+
+QUIET_IF_TRUE = frozenset(("record-pending",))
+"""Attributes for which true is Pacemaker's default. crmsh writes it into every new cluster."""
+OPTIONS_OF_AGENTS = ("*_REPL_INFO", "*_globalPullState", "hana_*")
+"""Patterns of the names under which agents keep their state among the cluster options."""
