@@ -251,6 +251,14 @@ class Collect(Message, frozen=True, kw_only=True):
     """Counts the Collect messages to this member in this ballot, from 1. Release 0.1.0 does not count them."""
 
 
+class TicketReport(msgspec.Struct, frozen=True):
+    """The tickets in a member's CIB, as a <tickets> element. `ha.cib.model.ticket_merge` describes their use."""
+
+    xml: str
+    are_held: bool
+    """The member has joined a CIB primary since its boot."""
+
+
 class Have(Message, frozen=True, kw_only=True):
     """To the CIB primary: a member has promised `ballot`, and has this CIB version on disk."""
 
@@ -261,6 +269,8 @@ class Have(Message, frozen=True, kw_only=True):
     digest: str
     serial: int | None = None
     """That of the last Collect that the member has received; 0 if none since its start, and None from release 0.1.0."""
+    tickets: TicketReport | None = None
+    """None from release 0.2.0 and older."""
 
 
 class CannotStore(Message, frozen=True, kw_only=True):

@@ -5,6 +5,7 @@ Problem. Callers retry a write until it is answered, also with a later CIB prima
 
 Rule. A retry is recognised by its request id and gets the outcome of the original. A new write must belong to the
 current view and pass validation and the ACLs. Changing the configuration also needs quorum and enough working disks.
+So does a program's change of the status, unless it only withdraws tickets (`ha.cib.model.ticket_writes`).
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from ha.cib.model.acl import PRIVILEGED_NAMES, Permissions, User, acls_apply_to
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import stamp
 from ha.cib.model.schema import Schema
+from ha.cib.model.ticket_writes import TicketWrite
 from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import OPENING, Forward, Written
 
@@ -31,6 +33,8 @@ class AppliedWrite(Struct, frozen=True):
 
     transaction: Transaction
     changes_configuration: bool
+    durable: bool
+    """The disks must sync it even if it changes only the status."""
 
 
 class Admission:
@@ -103,14 +107,16 @@ class Admission:
                 Rc.QUORUM,
                 f"the write belongs to membership view {write.view.instance}, but the current view is {view.instance}",
             )
-        transaction = apply_write(document, write, self._schema, _user_of(forward), is_live=True)
+        unix_ms, is_read_only = self._context.now + self._context.wall_offset_ms, self._is_read_only()
+        tickets = None if forward.module else TicketWrite(document.root, write, unix_ms, is_read_only=is_read_only)
+        transaction = apply_write(document, write, self._schema, _user_of(forward), is_live=True, tickets=tickets)
         if write.dry_run:
             self._answer_dry_run(requester, forward, transaction)
             return None
         before, after = transaction.before, document.version
         raised = (before.admin_epoch, before.epoch) != (after.admin_epoch, after.epoch)
         changes_configuration = not transaction.is_empty and (transaction.touches_configuration or raised)
-        if not self._may_write(forward, changes_configuration):
+        if is_read_only and (changes_configuration or not _is_needed_to_stop(forward, tickets, transaction)):
             transaction.rollback()
             raise Refusal(Rc.QUORUM, self._why_read_only())
         if transaction.is_empty:
@@ -118,18 +124,12 @@ class Admission:
             self._answer_unchanged(requester)
             return None
         if changes_configuration:
-            stamp(transaction, write, forward.program, self._context.now + self._context.wall_offset_ms)
-        return AppliedWrite(transaction, changes_configuration)
+            stamp(transaction, write, forward.program, unix_ms)
+        durable = write.durable or (tickets is not None and tickets.sets_a_switch)
+        return AppliedWrite(transaction, changes_configuration, durable)
 
-    def _may_write(self, forward: Forward, changes_configuration: bool) -> bool:
-        """Return True if the partition may accept this write.
-
-        With quorum and enough working disks it may accept any. Otherwise it accepts only status updates from the
-        cluster's own daemons, which need them to stop resources.
-        """
-        if self._context.quorate(self._followers.ballot.view) and self._disks.are_enough_to_commit():
-            return True
-        return not changes_configuration and (forward.module or forward.write.view is not None)
+    def _is_read_only(self) -> bool:
+        return not (self._context.quorate(self._followers.ballot.view) and self._disks.are_enough_to_commit())
 
     def _why_read_only(self) -> str:
         if self._disks.are_enough_to_commit():
@@ -156,6 +156,13 @@ class Admission:
         transaction.rollback()
         written = Written(request_id=requester.request_id, outcome="committed", version=document.version, xml=xml)
         self._replies.answer(requester.node, written)
+
+
+def _is_needed_to_stop(forward: Forward, tickets: TicketWrite | None, transaction: Transaction) -> bool:
+    """Return True for a status update that even a read-only partition accepts: a daemon's, or a ticket's withdrawal."""
+    if forward.module or forward.write.view is not None:
+        return True
+    return tickets is not None and tickets.only_withdraws(transaction)
 
 
 def _user_of(forward: Forward) -> User:

@@ -17,6 +17,7 @@ from ha.cib.core.context import Caller, Context
 from ha.cib.core.readers import Readers
 from ha.cib.language.refusal import Rc
 from ha.cib.model.acl import User
+from ha.cib.model.ticket_writes import may_concern_tickets
 from ha.cib.msg import Forward, Write, Written
 from ha.machine import Client, Instant, Local
 
@@ -90,7 +91,10 @@ class Callers:
         return Written(request_id=write.request_id, outcome="refused", rc=rc, reason=reason)
 
     def _route(self, waiting: _PendingWrite) -> None:
-        """Send a write to the CIB primary. Without a primary, keep it if one is expected, and fail it otherwise."""
+        """Send a write to the CIB primary. Without a primary, keep it if one is expected, and fail it otherwise.
+
+        A write of a ticket always waits for the next primary, because it may be a revocation, which is not repeated.
+        """
         context = self._context
         term = (context.view, context.writer)
         if context.writer and context.writer != context.node:
@@ -98,7 +102,7 @@ class Callers:
             context.send_to_cib(context.writer, waiting.forward)
         elif context.writer and self._offer_to_local_primary(waiting):
             waiting.sent_at = context.now
-        elif not self._is_primary_expected():
+        elif not (self._is_primary_expected() or may_concern_tickets(waiting.forward.write)):
             self._finish(waiting, self._failure(waiting))
 
     def _offer_to_local_primary(self, waiting: _PendingWrite) -> bool:

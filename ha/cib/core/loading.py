@@ -23,6 +23,9 @@ from ha.cib.msg import Entry, Version
 
 BATCH_SIZE = 50
 """The number of changes that are replayed between two yields."""
+GENERATION_FROM_DISK = 1
+"""A boot empties shared memory. The first generation after it is the CIB from disk, and each later one is a commit.
+That holds for every release, so it also tells an upgrade from a boot."""
 
 
 class Rebuilt(Struct, frozen=True):
@@ -61,6 +64,7 @@ def rebuild(replica: Replica, loaded: LoadedCib) -> Generator[None, None, Rebuil
     elif loaded.published:
         replica.published = replica.head
     is_stored = _choose_head(replica, loaded)
+    replica.has_joined_since_boot = loaded.generation > GENERATION_FROM_DISK
     return Rebuilt(is_stored and not fault, fault, discarded, tuple(entry for entry in unfit if entry.configuration))
 
 

@@ -18,6 +18,7 @@ from ha.cib.core.context import Context
 from ha.cib.core.journal import Journal
 from ha.cib.core.readers import Readers
 from ha.cib.core.replica import Mismatch, Pending, Replica
+from ha.cib.core.tickets import report_of
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.store import Promise
 from ha.cib.msg import (
@@ -148,7 +149,10 @@ class Member:
 
     def _have(self, ballot: Ballot) -> Have:
         head, state = self._replica.head, self._replica.state
-        return Have(ballot=ballot, state=state, version=head.version, digest=head.digest, serial=self._serial)
+        return Have(
+            ballot=ballot, state=state, version=head.version, digest=head.digest, serial=self._serial,
+            tickets=report_of(self._replica),
+        )  # fmt: skip
 
     def on_fetch(self, node: str, message: Fetch) -> None:
         """Send the whole CIB to the primary of the promised ballot."""

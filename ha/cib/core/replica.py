@@ -56,6 +56,8 @@ class Replica:
         """The highest ballot that this node has promised."""
         self.requests: OrderedDict[str, Version] = OrderedDict()
         """The version that each recent write produced, by request id, so that a retry is not applied again."""
+        self.has_joined_since_boot = False
+        """An entry was committed here since the node booted. Until then, the status is only what the disk had."""
 
     @property
     def term(self) -> int:
@@ -155,7 +157,9 @@ class Replica:
         taken: list[Pending] = []
         while self.pending and self.pending[0].seq <= seq:
             taken.append(self.pending.popleft())
-        return [pending for pending in taken if pending.seq > 0]
+        committed = [pending for pending in taken if pending.seq > 0]
+        self.has_joined_since_boot |= bool(committed)
+        return committed
 
     def renumber(self, seq: int) -> None:
         """Merge all pending versions into one: the head, as entry `seq` of the current ballot."""

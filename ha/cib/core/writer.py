@@ -12,9 +12,9 @@ Rule. Each term of a CIB primary has a ballot, as in Paxos. A member that has pr
 
 1. COLLECTING: every member stores its promise of the ballot, and reports its CIB version.
 2. FETCHING: the primary adopts the newest CIB (`ballots.rank`).
-3. LEADING: it sends that CIB to the members that differ, and adds an opening entry. When this entry is committed, it
-   reports Leading to the crmd. Each write is then applied (`admission`), journalled and replicated (`followers`) at
-   once, and acknowledged when it is committed (`commits`).
+3. LEADING: it sends that CIB to the members that differ, and adds an opening entry, which also settles the `tickets`.
+   When this entry is committed, it reports Leading to the crmd. Each write is then applied (`admission`), journalled
+   and replicated (`followers`) at once, and acknowledged when it is committed (`commits`).
 """
 
 from __future__ import annotations
@@ -36,12 +36,14 @@ from ha.cib.core.readers import Readers
 from ha.cib.core.replica import Mismatch, Replica
 from ha.cib.core.replies import Replies, Requester
 from ha.cib.core.storage import Disks
+from ha.cib.core.tickets import opening_tickets, report_of
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.edit import Transaction
 from ha.cib.model.node_entries import fold_node_names
 from ha.cib.model.operations import set_version
 from ha.cib.model.schema import Schema
 from ha.cib.model.store import Promise
+from ha.cib.model.tickets import states_in, store_states
 from ha.cib.msg import (
     OPENING,
     Accepted,
@@ -51,6 +53,7 @@ from ha.cib.msg import (
     Forward,
     Have,
     Outvoted,
+    TicketReport,
     Whole,
     Write,
     Written,
@@ -102,6 +105,8 @@ class Writer:
         self._promise_record = 0
         """The journal record number of this node's promise of its own ballot."""
         self._is_resend_armed = False
+        self._ticket_reports: dict[str, TicketReport | None] = {}
+        """Each member's tickets, from before this node adopted another CIB."""
 
     @property
     def _ballot(self) -> Ballot:
@@ -177,6 +182,8 @@ class Writer:
             return  # promises that a restart can erase do not shut out an older primary
         ranks = {node: rank(have.state, have.version) for node, have in reports.items()}
         ranks[self._context.node] = rank(self._replica.state, self._replica.head.version)
+        self._ticket_reports = {node: have.tickets for node, have in reports.items()}
+        self._ticket_reports[self._context.node] = report_of(self._replica)
         source = max(sorted(self._disks.sync_sources()), key=lambda node: (ranks[node], node == self._context.node))
         if source == self._context.node:
             self._become_leading()
@@ -209,19 +216,31 @@ class Writer:
         self._become_leading()
 
     def _become_leading(self) -> None:
-        """Send the adopted CIB to the members that have a different one, and add the ballot's opening entry."""
+        """Send the adopted CIB to the members that have a different one, and add the ballot's opening entry.
+
+        If that entry changes tickets, the CIB is sent with it. A member that got only the adopted CIB would lose its
+        revocation, or come to hold a forgotten grant, if the ballot ended just then.
+        """
         self.phase = Phase.LEADING
         self._commits.await_record(self._journal.queued, 0)
+        adopted, has_quorum = states_in(self._replica.document.root), self._context.quorate(self._ballot.view)
+        tickets = opening_tickets(self._context, adopted, self._ticket_reports, has_quorum=has_quorum)
+        sent_later = []
         for node, peer in self._followers.members.items():
             assert peer.have is not None, "all members have reported their versions"
             if peer.have.digest == self._replica.head.digest:
                 peer.start_at_base()
-            else:
+            elif tickets == adopted:
                 self._send_whole(node)
+            else:
+                sent_later.append(node)
         transaction = Transaction(self._replica.document)
         set_version(transaction, opening_version(self._context, self._replica, self._ballot.view, self._members))
         fold_node_names(transaction)
+        store_states(transaction, tickets)
         self._append_entry(transaction, None, configuration=True)
+        for node in sent_later:
+            self._send_whole(node)
         self._on_ready()
         self._flush()
 
@@ -234,12 +253,14 @@ class Writer:
         requester = Requester(node, forward.write.request_id)
         applied = self._admission.admit(requester, forward)
         if applied is not None:
-            seq = self._append_entry(applied.transaction, forward.write, applied.changes_configuration)
+            seq = self._append_entry(applied.transaction, forward.write, applied.changes_configuration, applied.durable)
             self._replies.answer_at_commit(seq, requester)
             self._flush()
         return True
 
-    def _append_entry(self, transaction: Transaction, write: Write | None, configuration: bool) -> int:
+    def _append_entry(
+        self, transaction: Transaction, write: Write | None, configuration: bool, durable: bool = False
+    ) -> int:
         """Add a transaction to the log and the journal, and return its number. The opening entry has no `write`."""
         before, after = self._replica.head, transaction.document.snapshot()
         assert after.version > before.version, f"{before.version} => {after.version}: a change raises the version"
@@ -258,7 +279,7 @@ class Writer:
             sections=tuple(transaction.sections),
             request_id=write.request_id if write else "",
             origin=write.origin if write else "",
-            durable=write is not None and write.durable,
+            durable=durable,
             committed=self._replica.published.version,
         )
         self._replica.add_pending(entry)

@@ -19,6 +19,7 @@ from ha.cib.model.node_entries import fold_node_names
 from ha.cib.model.operations import perform
 from ha.cib.model.references import dangling, duplicates
 from ha.cib.model.schema import Schema
+from ha.cib.model.ticket_writes import TicketWrite
 from ha.cib.model.web_tokens import entries_of, protect_tokens
 from ha.cib.msg import Write
 
@@ -33,14 +34,15 @@ WHOLE_CIB_OPERATIONS = ("bump", "erase", "sync", "upgrade")
 
 
 def apply_write(
-    document: Document, write: Write, schema: Schema, user: User = WORKER, *, is_live: bool = False
-) -> Transaction:
+    document: Document, write: Write, schema: Schema, user: User = WORKER, *, is_live: bool = False,
+    tickets: TicketWrite | None = None,
+) -> Transaction:  # fmt: skip
     """Apply `write` to the document and return the transaction. Raises Refusal if it is invalid, and changes nothing
     then.
 
     `write.force` permits references to missing elements. It does not permit a schema violation, a duplicate id, or a
     change that the ACLs deny to `user`. `is_live` marks the CIB of a running cluster, whose node names are kept in
-    lower case and whose tokens are protected.
+    lower case and whose tokens are protected. The stamps that `tickets` adds are checked as a part of the write.
     """
     before = document.snapshot()
     permissions = Permissions(document.root, user) if acls_apply_to(document.root, user) else None
@@ -54,6 +56,8 @@ def apply_write(
     else:
         may_see = permissions.found_by(write.xpath).__contains__ if write.xpath else permissions.may_see
         transaction = perform(document, write, may_see)
+    if tickets is not None:
+        tickets.add_stamps(transaction)
     refusal = _unpermitted(permissions, transaction) if permissions is not None else None
     if tokens is not None:
         refusal = refusal or protect_tokens(transaction, write, user, tokens)

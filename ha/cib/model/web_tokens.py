@@ -13,6 +13,7 @@ from ha.cib.language.web_tokens import XPATH, token_entries
 from ha.cib.model.acl import User
 from ha.cib.model.document import attributes_of
 from ha.cib.model.edit import Transaction
+from ha.cib.model.tickets import append_state
 from ha.cib.msg import Write
 
 Entries = dict[str, dict[str, str]]
@@ -46,11 +47,4 @@ def _restore(transaction: Transaction, before: Entries) -> None:
         else:
             transaction.remove(element)
     for attributes in missing.values():
-        status = _child(transaction, transaction.document.root, "status")
-        transaction.append(_child(transaction, status, "tickets"), etree.Element("ticket_state", attributes))
-
-
-def _child(transaction: Transaction, parent: etree._Element, tag: str) -> etree._Element:
-    if parent.find(tag) is None:
-        transaction.append(parent, etree.Element(tag))
-    return next(parent.iterchildren(tag))
+        append_state(transaction, attributes)

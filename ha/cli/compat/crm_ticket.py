@@ -17,9 +17,10 @@ from lxml import etree
 
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
+from ha.cib.language.tickets import STAMPS, is_ticket, visible_state
 from ha.cib.language.values import is_true
-from ha.cib.language.web_tokens import is_token
 from ha.cib.language.xml_text import quoteattr
+from ha.cib.model.tickets import states_in
 from ha.cib.msg import Operation
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
 from ha.cli.render.result import add_version
@@ -186,10 +187,7 @@ def _is_selected(ticket: str | None, options: argparse.Namespace) -> bool:
 
 def states(root: etree._Element) -> dict[str, dict[str, str]]:
     """Return the attributes of each ticket, by ticket id. A ticket that only a constraint names has no attributes."""
-    found: dict[str, dict[str, str]] = {}
-    for state in root.iterfind("status/tickets/ticket_state"):
-        if not is_token(state.get("id")):
-            found[str(state.get("id"))] = {str(k): str(v) for k, v in state.attrib.items() if k != "id"}
+    found = {name: visible_state(state) for name, state in states_in(root).items() if is_ticket(name)}
     for constraint in root.iterfind("configuration/constraints/rsc_ticket"):
         found.setdefault(str(constraint.get("ticket")), {})
     return found
@@ -225,6 +223,7 @@ def query_xml(root: etree._Element, options: argparse.Namespace) -> int:
     found = root.find(path)
     if found is None:
         raise TicketError(Exit.NO_SUCH_OBJECT, "the CIB has no state for this ticket")
+    etree.strip_attributes(found, *STAMPS.values())  # booth would load them as the site's attributes
     print("State XML:\n")  # booth skips exactly two lines before the XML
     print(etree.tostring(found, encoding="unicode", with_tail=False, pretty_print=True), end="")
     return Exit.OK
@@ -245,8 +244,11 @@ def get_attribute(root: etree._Element, options: argparse.Namespace) -> int:
 
 
 def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, now: int) -> int:
-    """Apply all requested changes of a ticket in one CIB write. Granting and revoking need --force."""
-    state = states(root).get(options.ticket, {})
+    """Apply all requested changes of a ticket in one CIB write. Granting and revoking need --force.
+
+    Only a deletion writes the whole state. Repeating `granted` from this node's copy could undo a revocation.
+    """
+    state, named = states(root).get(options.ticket, {}), {name for name, _ in options.changes}
     was_granted = is_true(state.get("granted"))
     for name, value in options.changes:
         if name == "granted" and not options.force:
@@ -260,7 +262,11 @@ def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, no
             state[name] = value
     if is_true(state.get("granted")) and not was_granted:
         state["last-granted"] = str(now)
-    _replace(cib, root, options.ticket, state)
+        named.add("last-granted")
+    if _has_state(root, options.ticket) and any(value is None for _, value in options.changes):
+        _write(cib, "replace", xml=_element(options.ticket, state))
+    elif changed := {name: value for name, value in state.items() if name in named}:
+        _write(cib, "modify", xml=f"<status><tickets>{_element(options.ticket, changed)}</tickets></status>")
     return Exit.OK
 
 
@@ -273,21 +279,20 @@ def cleanup(cib: CibSource, root: etree._Element, options: argparse.Namespace) -
             Exit.NO_PRIVILEGE, "the ticket is granted, so its state was not deleted",
             f"Cleaning up '{options.ticket}' can trigger its loss-policy while it is granted: revoke it, or --force",
         )  # fmt: skip
-    if root.find(f"status/tickets/ticket_state[@id={_literal(options.ticket)}]") is None:
+    if not _has_state(root, options.ticket):
         return Exit.OK
     _write(cib, "delete", xml=f"<ticket_state id={quoteattr(options.ticket)}/>")
     print(f"Deleted the state of ticket {options.ticket}")
     return Exit.OK
 
 
-def _replace(cib: CibSource, root: etree._Element, ticket: str, state: dict[str, str]) -> None:
-    """Replace a ticket's whole state in the CIB, which deletes the attributes that are not in `state`."""
+def _has_state(root: etree._Element, ticket: str) -> bool:
+    return root.find(f"status/tickets/ticket_state[@id={_literal(ticket)}]") is not None
+
+
+def _element(ticket: str, state: dict[str, str]) -> str:
     attributes = "".join(f" {name}={quoteattr(value)}" for name, value in state.items())
-    element = f"<ticket_state id={quoteattr(ticket)}{attributes}/>"
-    if root.find(f"status/tickets/ticket_state[@id={_literal(ticket)}]") is not None:
-        _write(cib, "replace", xml=element)
-    elif state:
-        _write(cib, "modify", xml=f"<status><tickets>{element}</tickets></status>")
+    return f"<ticket_state id={quoteattr(ticket)}{attributes}/>"
 
 
 def _write(cib: CibSource, operation: Operation, *, xml: str) -> None:

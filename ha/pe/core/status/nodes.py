@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from ha.cib.language.element import Element, attribute_values, children
 from ha.cib.language.scores import MINUS_INFINITY
+from ha.cib.language.tickets import is_ticket, visible_state
 from ha.cib.language.values import boolean, integer, is_true, ms_to_s
-from ha.cib.language.web_tokens import is_token
 from ha.pe.core.actions.fencing import fence_node
 from ha.pe.core.actions.operations import set_next_role, stop_action
 from ha.pe.core.configuration.sections import read_node_attributes
@@ -49,10 +49,10 @@ def read_status(cluster: Cluster) -> None:
 
 def _read_ticket(cluster: Cluster, element: Element) -> None:
     id = element.get("id")
-    if not id or is_token(id):
+    if not id or not is_ticket(id):
         return
     ticket = cluster.tickets.setdefault(id, Ticket(id))
-    ticket.state.update({name: value for name, value in attribute_values(element).items() if name != "id"})
+    ticket.state.update(visible_state(attribute_values(element)))
     ticket.granted = is_true(ticket.state.get("granted"))
     ticket.standby = is_true(ticket.state.get("standby"))
     last = integer(ticket.state.get("last-granted"))
