@@ -189,6 +189,23 @@ OPENING = 1
 """
 
 
+class Position(msgspec.Struct, frozen=True):
+    """How far a copy of the CIB has come."""
+
+    state: Ballot | None
+    """The ballot of its newest entry that was written with quorum."""
+    version: Version
+    configuration: str
+    """The digest of its configuration section."""
+
+
+class Fork(msgspec.Struct, frozen=True):
+    """The latest view whose quorum was forced, and the CIB that it began with (`ha.cib.core.forks`)."""
+
+    view: ViewId
+    base: Position
+
+
 class Entry(msgspec.Struct, frozen=True, kw_only=True):
     """One change in the replicated log, which every member applies, stores and acknowledges."""
 
@@ -213,6 +230,8 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True):
     """The newest version that was committed when the primary made this entry."""
     durable: bool = False
     """A status update that every working disk must sync before the commit."""
+    fork: Fork | None = None
+    """Only in the first entry after quorum was forced."""
 
 
 class Known(msgspec.Struct, frozen=True):
@@ -308,6 +327,14 @@ class Whole(Message, frozen=True, kw_only=True):
     digest: str
     xml: str
     requests: tuple[Known, ...] = ()
+    fork: Fork | None = None
+
+
+class Discarded(Message, frozen=True, kw_only=True):
+    """To the sender of a Whole with a `fork`: the CIB that it has replaced, which had a newer configuration."""
+
+    version: Version
+    xml: str
 
 
 class Propose(Message, frozen=True, kw_only=True):

@@ -12,6 +12,7 @@ users       the user behind a request
 callers     local writes, and their forwarding to the CIB primary
 member      the follower's side of replication
 tickets     the report on this node's tickets, and the primary's merge of all reports
+forks       reporting a newer configuration that forced quorum discards
 On the CIB primary:
 writer      the phases of a ballot; start reading here
 ballots     the numbers that order primaries and their CIBs

@@ -46,8 +46,7 @@ def opening_version(context: Context, replica: Replica, view: ViewId, members: C
     """
     current = replica.document.version
     if context.quorate(view):
-        is_forced = replica.state is not None and replica.state.view.era < view.era
-        return Version(current.admin_epoch + is_forced, current.epoch + 1, 0)
+        return Version(current.admin_epoch + replica.predates_era_of(view), current.epoch + 1, 0)
     names = sorted(str(node.get("uname")) for node in replica.document.root.iterfind("configuration/nodes/*"))
     first = min(members)
     if first in names:

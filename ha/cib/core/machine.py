@@ -10,6 +10,7 @@ from typing import Any
 from ha.ccm.msg import MembershipEvent
 from ha.cib.core.callers import Callers
 from ha.cib.core.context import Caller, Context
+from ha.cib.core.forks import save_newer
 from ha.cib.core.journal import Journal
 from ha.cib.core.loading import rebuild
 from ha.cib.core.member import Member
@@ -27,6 +28,7 @@ from ha.cib.msg import (
     CannotStore,
     Collect,
     Commit,
+    Discarded,
     Entry,
     Fetch,
     Follow,
@@ -97,6 +99,7 @@ class Cib:
             Propose: self._on_propose,
             Commit: self._member.on_commit,
             Whole: self._on_whole,
+            Discarded: lambda node, message: save_newer(self._context, node, message),
             Have: self._writer.on_have,
             CannotStore: self._writer.on_cannot_store,
             Accepted: self._writer.on_accepted,

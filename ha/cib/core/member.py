@@ -15,6 +15,7 @@ from collections import deque
 from msgspec import Struct
 
 from ha.cib.core.context import Context
+from ha.cib.core.forks import is_newer, save_newer
 from ha.cib.core.journal import Journal
 from ha.cib.core.readers import Readers
 from ha.cib.core.replica import Mismatch, Pending, Replica
@@ -28,6 +29,7 @@ from ha.cib.msg import (
     CannotStore,
     Collect,
     Commit,
+    Discarded,
     Fetch,
     Have,
     Outvoted,
@@ -168,7 +170,7 @@ class Member:
         if ballot != self._replica.promised:
             self._promise(ballot)
         try:
-            install(self._context, self._replica, message)
+            install(self._context, self._replica, node, message)
         except (Mismatch, Refusal) as error:
             self._context.log("critical", f"rejecting the CIB from {node}: {error}")
             return
@@ -269,17 +271,25 @@ def whole_of(replica: Replica, ballot: Ballot, seq: int) -> Whole:
         digest=replica.head.digest,
         xml=replica.head.to_bytes().decode(),
         requests=replica.known_requests(),
+        fork=replica.fork,
     )
 
 
-def install(context: Context, replica: Replica, message: Whole) -> None:
+def install(context: Context, replica: Replica, sender: str, message: Whole) -> None:
     """Replace the replica with a received CIB, and save the old one if its configuration differs. Raises Mismatch or
     Refusal.
     """
-    old, configuration = replica.head, replica.configuration_digest()
+    old, position = replica.head, replica.position()
     replica.install(message.xml, message.digest, message.state, message.seq, message.requests)
+    replica.fork = message.fork
     context.log_if_too_new(replica.head)
-    if configuration != replica.configuration_digest() and old.version.epoch + old.version.admin_epoch > 0:
+    if position.configuration == replica.position().configuration:
+        return
+    if is_newer(position, message.fork):
+        discarded = Discarded(version=old.version, xml=old.to_bytes().decode())
+        save_newer(context, context.node, discarded)
+        context.send_to_cib(sender, discarded)
+    elif old.version.epoch + old.version.admin_epoch > 0:
         context.save_discarded(old)
         level: Level = "warning" if old.version >= replica.head.version else "notice"
         origin = message.ballot.writer

@@ -8,17 +8,19 @@ any two CIBs of equal version that have been read are identical byte for byte.
 from __future__ import annotations
 
 from collections import OrderedDict, deque
+from hashlib import blake2b
 
 from lxml import etree
 from msgspec import Struct
 
+from ha.ccm.msg import ViewId
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.edit import Transaction
 from ha.cib.model.store import MAX_REQUESTS, Base
-from ha.cib.msg import Ballot, Entry, Known, Version
+from ha.cib.msg import Ballot, Entry, Fork, Known, Position, Version
 
 
 class Pending(Struct, frozen=True):
@@ -56,6 +58,7 @@ class Replica:
         """The highest ballot that this node has promised."""
         self.requests: OrderedDict[str, Version] = OrderedDict()
         """The version that each recent write produced, by request id, so that a retry is not applied again."""
+        self.fork: Fork | None = None
         self.has_joined_since_boot = False
         """An entry was committed here since the node booted. Until then, the status is only what the disk had."""
 
@@ -134,6 +137,7 @@ class Replica:
         """Record the request id of an applied entry, and its ballot if it was written with quorum."""
         if entry.quorate:
             self.state = entry.ballot
+        self.fork = entry.fork or self.fork
         if entry.request_id:
             self.remember(entry.request_id, entry.version)
 
@@ -197,9 +201,15 @@ class Replica:
             state=self.state,
             promised=self.promised,
             requests=self.known_requests(),
+            fork=self.fork,
         )
 
-    def configuration_digest(self) -> bytes:
-        """Return the serialised configuration section, to detect whether a merge changes it."""
+    def position(self) -> Position:
+        """Return the position of the head, which shows whether a merge changes the configuration."""
         configuration = self.document.root.find("configuration")
-        return etree.tostring(configuration) if configuration is not None else b""
+        text = etree.tostring(configuration) if configuration is not None else b""
+        return Position(self.state, self.head.version, blake2b(text, digest_size=16).hexdigest())
+
+    def predates_era_of(self, view: ViewId) -> bool:
+        """Return True if quorum has been forced between the head's last change with quorum and `view`."""
+        return self.state is not None and self.state.view.era < view.era

@@ -30,6 +30,7 @@ from ha.cib.core.ballots import opening_version, rank, round_after
 from ha.cib.core.commits import Commits
 from ha.cib.core.context import Context
 from ha.cib.core.followers import RESEND_MS, Followers
+from ha.cib.core.forks import fork_for
 from ha.cib.core.journal import Journal
 from ha.cib.core.member import install
 from ha.cib.core.readers import Readers
@@ -50,6 +51,7 @@ from ha.cib.msg import (
     Ballot,
     CannotStore,
     Entry,
+    Fork,
     Forward,
     Have,
     Outvoted,
@@ -207,7 +209,7 @@ class Writer:
             self._become_collecting(message.ballot.view, self._members)
             return
         try:
-            install(self._context, self._replica, message)
+            install(self._context, self._replica, node, message)
         except (Mismatch, Refusal) as error:
             self._context.log("critical", f"rejecting the CIB from {node}: {error}; restarting the CIB sync")
             self._become_collecting(message.ballot.view, self._members)
@@ -225,6 +227,7 @@ class Writer:
         self._commits.await_record(self._journal.queued, 0)
         adopted, has_quorum = states_in(self._replica.document.root), self._context.quorate(self._ballot.view)
         tickets = opening_tickets(self._context, adopted, self._ticket_reports, has_quorum=has_quorum)
+        fork = fork_for(self._context, self._replica, self._ballot.view)
         sent_later = []
         for node, peer in self._followers.members.items():
             assert peer.have is not None, "all members have reported their versions"
@@ -238,7 +241,7 @@ class Writer:
         set_version(transaction, opening_version(self._context, self._replica, self._ballot.view, self._members))
         fold_node_names(transaction)
         store_states(transaction, tickets)
-        self._append_entry(transaction, None, configuration=True)
+        self._append_entry(transaction, None, configuration=True, fork=fork)
         for node in sent_later:
             self._send_whole(node)
         self._on_ready()
@@ -259,8 +262,9 @@ class Writer:
         return True
 
     def _append_entry(
-        self, transaction: Transaction, write: Write | None, configuration: bool, durable: bool = False
-    ) -> int:
+        self, transaction: Transaction, write: Write | None, configuration: bool, durable: bool = False,
+        fork: Fork | None = None,
+    ) -> int:  # fmt: skip
         """Add a transaction to the log and the journal, and return its number. The opening entry has no `write`."""
         before, after = self._replica.head, transaction.document.snapshot()
         assert after.version > before.version, f"{before.version} => {after.version}: a change raises the version"
@@ -281,6 +285,7 @@ class Writer:
             origin=write.origin if write else "",
             durable=durable,
             committed=self._replica.published.version,
+            fork=fork,
         )
         self._replica.add_pending(entry)
         self._followers.add(entry)

@@ -5,6 +5,7 @@
     cib-N.raw, cib-N.raw.sig      earlier checkpoints; cib.last holds the next N
     journal                       records of length, CRC-32 and data; a torn last one was never acknowledged
     dropped-*.xml                 CIBs that were discarded when partitions merged
+    newer-*.xml                   those of them that had changes which forced quorum has discarded
 
 The names of the checkpoints are Pacemaker's, which operators' tools know.
 """
@@ -189,13 +190,13 @@ class CibFiles:
         sync_folder(self.folder)  # or after a power cut cib.last could name the oldest backup as the newest
         write_file(self.folder / "cib.last", f"{(number + 1) % MAX_BACKUPS}\n".encode())
 
-    def keep_dropped(self, version: Version, xml: bytes) -> str:
+    def keep_dropped(self, version: Version, xml: bytes, kind: str = "dropped") -> str:
         """Save a discarded CIB in a file and return its path. Only the newest MAX_DROPPED such files are kept."""
         self.folder.mkdir(mode=0o750, parents=True, exist_ok=True)
-        path = self.folder / f"dropped-{version}-{_hash(xml)[:8]}.xml"
+        path = self.folder / f"{kind}-{version}-{_hash(xml)[:8]}.xml"
         write_file(path, xml + b"\n")
         sync_folder(self.folder)
-        drop_oldest(path, "dropped-*.xml", MAX_DROPPED)
+        drop_oldest(path, f"{kind}-*.xml", MAX_DROPPED)
         return str(path)
 
     def close(self) -> None:

@@ -70,8 +70,8 @@ class StoreAdapter:
                 finish(self._try_publish(request))
             case FindUser():
                 self._loop.in_thread(operation, find_user, request)  # a directory service may be slow
-            case KeepDropped(version, xml):
-                self._disk.run(partial(self._files.keep_dropped, version, xml), finish)
+            case KeepDropped(version, xml, kind):
+                self._disk.run(partial(self._files.keep_dropped, version, xml, kind), finish)
             case _:
                 raise AssertionError(f"{type(request).__name__} is not the store's")
 

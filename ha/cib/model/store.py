@@ -9,12 +9,14 @@ from __future__ import annotations
 
 import msgspec
 
-from ha.cib.msg import Ballot, Entry, Known, Version
+from ha.cib.msg import Ballot, Entry, Fork, Known, Version
 
 MAX_REQUESTS = 1024
 """How many recent writes are remembered in order to recognise retries, which come within seconds."""
 MAX_JOURNAL_BYTES = 4 * 1024 * 1024
 """A checkpoint is written when the journal exceeds both this size and twice the size of the CIB."""
+NEWER = "newer"
+"""The kind of a discarded CIB that has acknowledged changes (`ha.cib.core.forks`)."""
 
 
 class Base(msgspec.Struct, frozen=True, kw_only=True, tag="base"):
@@ -26,6 +28,7 @@ class Base(msgspec.Struct, frozen=True, kw_only=True, tag="base"):
     state: Ballot | None = None
     promised: Ballot | None = None
     requests: tuple[Known, ...] = ()
+    fork: Fork | None = None
 
 
 class Promise(msgspec.Struct, frozen=True, kw_only=True, tag="promise"):
@@ -140,3 +143,5 @@ class KeepDropped(msgspec.Struct, frozen=True):
 
     version: Version
     xml: bytes
+    kind: str = "dropped"
+    """The first word of the file's name."""
