@@ -26,6 +26,15 @@ ERA = 1_000_000
 
 Anything that the lost nodes agreed on among themselves then has lower numbers.
 """
+ERA_OFFSET_PER_NODE = ERA // 1_000
+"""The offset per node within a new era. It keeps the numbers of two separately forced partitions apart until they
+merge.
+"""
+
+
+def next_era(known: int, position: int) -> int:
+    """Return the first number of the era after `known`, for the node at `position` in the sorted node list."""
+    return (known // ERA + 1) * ERA + ERA_OFFSET_PER_NODE * position
 
 
 class ViewId(msgspec.Struct, frozen=True, order=True):
@@ -164,7 +173,7 @@ class GoOnWithout(Message, frozen=True, kw_only=True):
     discarded.
 
     The client repeats it until the reply, GoingOn, is `done`. A member forwards it to the coordinator, which does not
-    reply.
+    reply. On corosync, the crmd sends it too, after an ArbiterChoice and the fencing of the peer.
     """
 
     nodes: Annotated[tuple[str, ...], msgspec.Meta(min_length=1, max_length=NODES_LIMIT)]
@@ -179,6 +188,21 @@ class GoingOn(Message, frozen=True, kw_only=True):
 
     refused: str = ""
     done: bool = False
+
+
+class FencesAbsentPeer(Message, frozen=True, kw_only=True):
+    """The crmd's request for quorum in `view`, which has one of two nodes. It fences the other before it starts
+    anything (the option fence-absent-peer).
+    """
+
+    view: ViewId
+
+
+class ArbiterChoice(Message, frozen=True, kw_only=True):
+    """Only on corosync, after FencesAbsentPeer: the quorum device has begun or ceased to vote for this node alone."""
+
+    view: ViewId
+    is_chosen: bool
 
 
 class ConfirmedDown(Message, frozen=True, kw_only=True):

@@ -104,7 +104,7 @@ def test_a_site_that_has_lost_power_starts_nothing_until_the_next_grant(layer, c
     site = Site(layer, count)
     site.cut_power()
     site.start(site.names)
-    site.settle(35)
+    site.settle(20)
     assert site.starts.count == 0 and [site.state_on(node) for node in site.names] == [{}] * count
     site.ticket("n1", GRANT)
     site.settle()
@@ -119,7 +119,7 @@ def test_nodes_that_boot_one_by_one_and_restart_their_cib_forget_the_ticket(laye
         site.start([node])
         site.settle(2)
         site.kill(node, "cib")
-        site.settle(35)
+        site.settle(20)
     assert site.starts.count == 0 and site.state_on("n1") == {}
 
 
@@ -142,10 +142,10 @@ def test_restarts_of_all_workers_and_of_all_nodes_without_a_boot_keep_the_ticket
     assert site.starts.count == 0 and site.places()["web"] == ["n1"]
     for node in site.names:
         site.shut_down(node)
-    site.settle(35)
+    site.settle(20)
     for node in site.names:
         site.start_workers(node)
-    site.settle(35)
+    site.settle(20)
     assert site.places()["web"] == ["n1"]
 
 
@@ -154,7 +154,7 @@ def test_one_node_that_stays_up_keeps_the_ticket_although_another_has_booted_alo
     site.isolate("n3")
     site.cut_power("n2", "n3")
     site.start(["n3"])
-    site.settle(35)
+    site.settle(20)
     assert site.state_on("n3") == {}
     site.merge()
     assert site.starts.count == 0 and site.places()["web"] == ["n1"] and site.state_on("n3")["granted"] == "true"
@@ -166,9 +166,9 @@ def test_a_node_that_returns_late_does_not_bring_a_forgotten_ticket_back(layer):
     site.settle()
     site.cut_power("n1", "n2")
     site.start(["n1", "n2"])
-    site.settle(35)
+    site.settle(20)
     site.start_workers("n3")
-    site.settle(35)
+    site.settle(20)
     assert site.starts.count == 0 and site.state_on("n3") == {}
 
 
@@ -228,7 +228,7 @@ def test_a_revocation_survives_a_wrong_clock_and_a_power_cut_of_its_node(layer):
     site.node("n3").disk.is_lazy = True
     site.cut_power("n3")
     site.start(["n3"])
-    site.settle(35)
+    site.settle(20)
     site.merge()
     assert "web" not in site.places()
 

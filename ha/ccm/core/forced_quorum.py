@@ -26,19 +26,9 @@ from ha.ccm.core.context import Context
 from ha.ccm.core.node_changes import NodeChanges
 from ha.ccm.core.quorum import TwoNode
 from ha.ccm.core.view_status import ViewStatus
-from ha.ccm.msg import ERA, Ended, GoingOn, GoOnWithout, NodeList
+from ha.ccm.msg import Ended, GoingOn, GoOnWithout, NodeList, next_era
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.machine import Remote
-
-ERA_OFFSET_PER_NODE = ERA // 1_000
-"""The offset per node within a new era. It keeps the numbers of two separately forced partitions apart until they
-merge.
-"""
-
-
-def next_era(known: int, position: int) -> int:
-    """Return the first number of the era after `known`, for the node at `position` in the sorted node list."""
-    return (known // ERA + 1) * ERA + ERA_OFFSET_PER_NODE * position
 
 
 class ForcedQuorum:

@@ -27,6 +27,7 @@ from ha.ccm.msg import (
     Ended,
     Enrol,
     Enrolled,
+    FencesAbsentPeer,
     Flush,
     GetMembership,
     GoOnWithout,
@@ -254,6 +255,12 @@ class Ccm:
         elif self._peer(sender) is not None and self.lifecycle.is_participating():
             self.forced_quorum.go_on_without(message)
 
+    def on_fences_absent_peer(self, sender: object, message: FencesAbsentPeer) -> None:
+        if sender == CRMD and self.tie_breaker is not None:
+            self.tie_breaker.fences_peer_in = message.view
+        else:
+            self.context.log("warning", f"ignoring a request for quorum from {sender}: not permitted")
+
     def on_synchronized(self, sender: object, message: Synchronized) -> None:
         if isinstance(sender, Local):
             self.context.synchronized = message.view
@@ -419,6 +426,7 @@ MESSAGES: dict[type[Message], Callable[..., None]] = {
     ConfirmedDown: Ccm.on_confirmed_down,
     Synchronized: Ccm.on_synchronized,
     GetMembership: Ccm.on_get_membership,
+    FencesAbsentPeer: Ccm.on_fences_absent_peer,
     GoOnWithout: Ccm.on_go_on_without,
     Reach: Ccm.on_reach,
     Propose: Ccm.on_propose,

@@ -15,6 +15,10 @@ view's CIB. There are two kinds of arbiter:
 * A ping node may answer both halves. So only the half with the most senior member of the base can win, and only if it
   reaches that host.
 
+A node that has booted has no base. With the option fence-absent-peer, one of two nodes asks a register with the last
+view whose CIB it has had. It loses if its peer has been granted quorum since, because that peer keeps quorum through a
+reboot, and fencing it would not help. If it wins, a new era begins, as its own disk may have failed in that view.
+
 Why at most one half has quorum
 
 * Register. For halves of the same base, the swap decides. For bases V < V', either V' was itself granted, and the grant
@@ -38,7 +42,7 @@ from msgspec import Struct
 from ha.ccm.core.context import Context
 from ha.ccm.model import register
 from ha.ccm.model.register import Contents, Failed, Grant, Outdated, ReadRegister, WriteRegister, Written
-from ha.ccm.msg import Change, Propose, Report, View, ViewId, lives
+from ha.ccm.msg import ERA, Change, Propose, Report, View, ViewId, lives, next_era
 from ha.machine import Execute, Level
 
 DEADLINE = "tie-breaker-deadline"
@@ -95,6 +99,8 @@ class TieBreaker:
         self.ping = ping
         self.ping_up = False
         self.question: QuorumRequest | None = None
+        self.fences_peer_in: ViewId | None = None
+        """The view of the crmd's last FencesAbsentPeer."""
         self._operations = 0
         self._operation_in_flight = ""
 
@@ -148,10 +154,10 @@ class TieBreaker:
         if not self._needs_tie_breaker(group):
             self.forget()
             return False
-        base = self.context.state.base
+        base, base_id = self.context.state.base, self._base_id()
         present = self.context.incarnations_of(group)
-        has_cib = base is not None and any(self._report(node).synchronized == base.id for node in group)
-        question, asked = self.question, (None if base is None else base.id, present, has_cib)
+        has_cib = base_id is not None and any(self._report(node).synchronized == base_id for node in group)
+        question, asked = self.question, (base_id, present, has_cib)
         if question is not None and (question.base, question.lives, question.has_cib) == asked:
             if question.is_unbroken and not self._is_unbroken(group):
                 self.question = None
@@ -161,7 +167,7 @@ class TieBreaker:
         self.question = question = QuorumRequest(*asked)
         if self._is_unbroken(group):
             question.status, question.is_unbroken = "won", True
-        elif base is None or not self._may_ask(base, group):
+        elif base_id is None or (base is not None and not self._may_ask(base, group)):
             self._lose("the nodes of this partition do not all come from one view with quorum")
         elif not has_cib:
             self._lose("this partition lacks the CIB of its last view with quorum")
@@ -170,6 +176,14 @@ class TieBreaker:
             if self.kind == "register":
                 self._read()
         return True
+
+    def _base_id(self) -> ViewId | None:
+        """Return the id of the view with quorum that this node's half comes from, or None if it may not ask."""
+        context = self.context
+        if context.state.base is not None:
+            return context.state.base.id
+        is_requested = self.fences_peer_in is not None and context.holds(self.fences_peer_in)
+        return context.state.synchronized if is_requested and self.kind == "register" else None
 
     def forget(self) -> None:
         self.question = None
@@ -211,8 +225,8 @@ class TieBreaker:
         question = self.question
         if question is None or question.status in ("won", "lost"):
             return
-        base, group = self.context.state.base, self.context.links.group()
-        if base is None or base.id != question.base or question.lives != self.context.incarnations_of(group):
+        base, group = self._base_id(), self.context.links.group()
+        if base is None or base != question.base or question.lives != self.context.incarnations_of(group):
             self.question = None  # the group has changed: the next review asks again
             return
         match outcome:
@@ -240,7 +254,7 @@ class TieBreaker:
         self.context.arm(RETRY, question.retry_ms)
         question.failure, question.retry_ms = cause, min(2 * question.retry_ms, MAX_RETRY_MS)
 
-    def _claim(self, question: QuorumRequest, base: View, version: str, data: bytes) -> None:
+    def _claim(self, question: QuorumRequest, base: ViewId, version: str, data: bytes) -> None:
         """Given the register's contents, write this half's claim, or lose if a later grant is stored there."""
         try:
             granted = register.decode(data) if version else None
@@ -250,11 +264,15 @@ class TieBreaker:
         if granted is not None and not self._is_ours(granted):
             self._lose(f"its record belongs to a cluster with other nodes: {', '.join(granted.nodes)}")
             return
-        ours = granted is not None and (granted.life, granted.base) == (self.context.state.life, base.id.instance)
-        if granted is not None and granted.instance > base.id.instance and not ours:
+        ours = granted is not None and (granted.life, granted.base) == (self.context.state.life, base.instance)
+        if granted is not None and granted.instance > base.instance and not ours:
             self._lose(f"granted to {', '.join(sorted(granted.members))} (view {granted.instance}), after our view "
-                       f"{base.id.instance}")  # fmt: skip
+                       f"{base.instance}")  # fmt: skip
             return
+        state = self.context.state
+        if state.base is None and state.promised // ERA == base.era:
+            position = self.context.nodes.index(self.context.node)
+            self.context.save(promised=next_era(state.promised, position), promise=None)
         reports = self.context.links.reports()
         highest = max(reports[node].promised for node in question.lives)
         # A repeated claim keeps its instance. Otherwise it would get ahead of the views, and block all later halves.
@@ -262,7 +280,7 @@ class TieBreaker:
             nodes=self.context.nodes,
             node_list=self.context.node_list.version,
             instance=max(highest + 1, self.context.state.promised + 1, granted.instance if granted else 0),
-            base=base.id.instance,
+            base=base.instance,
             life=self.context.state.life,
             members=question.lives,
         )

@@ -122,6 +122,9 @@ class ClusterOptions(OptionValues):
     concurrent_fencing = Option("concurrent-fencing", SCHEDULER, BOOLEAN, "true", "Fence several nodes at once")
     startup_fencing = Option("startup-fencing", SCHEDULER, BOOLEAN, "true",
         "Fence nodes that were not seen since the cluster started")
+    fence_absent_peer = Option("fence-absent-peer", CONTROLLER, BOOLEAN, "false",
+        "One of two nodes with a quorum device or tie-breaker fences its absent peer and goes on, although that may "
+        "have a newer configuration; it has no effect in other clusters")
     priority_fencing_delay_ms = Option("priority-fencing-delay", SCHEDULER, DURATION, "0",
         "Delay before fencing the node with the highest resource priority")
     fence_remote_without_quorum = Option("fence-remote-without-quorum", SCHEDULER, BOOLEAN, "false",

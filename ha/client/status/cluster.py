@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.client.fencing.arming import disarmed_for_s
+from ha.client.status.absent_peer import waiting_with_device, waiting_with_tie_breaker
 from ha.client.status.corosync import Corosync, missing_quorum
 from ha.client.status.model import Problem, error, warning
 from ha.config.cluster_findings import fences
@@ -15,7 +16,9 @@ from ha.pe.view import is_there
 ADD_FENCE_DEVICE = "ha fencing add NAME AGENT KEY=VALUE..."
 
 
-def cluster_problems(cluster: Cluster, corosync: Corosync | None = None) -> Iterator[Problem]:
+def cluster_problems(
+    cluster: Cluster, corosync: Corosync | None = None, *, has_tie_breaker: bool = False
+) -> Iterator[Problem]:
     """Yield the problems that concern every resource."""
     if cluster.dc is None:
         yield error(
@@ -23,7 +26,7 @@ def cluster_problems(cluster: Cluster, corosync: Corosync | None = None) -> Iter
             "an election takes a few seconds; if it takes longer, see: ha membership",
         )
     if not cluster.quorate:
-        yield _no_quorum(cluster, corosync)
+        yield _no_quorum(cluster, corosync, has_tie_breaker)
     yield from _fencing_problems(cluster, "a tie_breaker" if corosync is None else "a quorum device")
     if cluster.in_maintenance:
         yield warning(
@@ -49,7 +52,7 @@ def _missing_members(cluster: Cluster) -> list[str]:
     return [node.name for node in cluster.nodes if not node.is_remote_kind and not is_there(node)]
 
 
-def _no_quorum(cluster: Cluster, corosync: Corosync | None) -> Problem:
+def _no_quorum(cluster: Cluster, corosync: Corosync | None, has_tie_breaker: bool) -> Problem:
     peer = awaited_peer(cluster)
     corosync_objects = corosync is not None and corosync.ring is not None and not corosync.ring.quorate
     if peer and cluster.in_maintenance and cluster.fencing_enabled and not corosync_objects:
@@ -57,8 +60,12 @@ def _no_quorum(cluster: Cluster, corosync: Corosync | None) -> Problem:
             f"there is no quorum: {peer} is not fenced in maintenance mode, which cannot be ended without quorum",
             f"start {peer} or repair the network; or fence it: ha fencing fence {peer}",
         )
+    if peer and corosync is not None and corosync.is_chosen_by_device:
+        return waiting_with_device(cluster, peer)
     if corosync is not None:
         return _by_policy(cluster, *missing_quorum(corosync))
+    if peer and has_tie_breaker:
+        return waiting_with_tie_breaker(cluster, peer)
     if peer:
         return error(
             f"there is no quorum: this node waits for {peer}, or for proof that it is powered off",

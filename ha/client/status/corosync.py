@@ -23,6 +23,12 @@ class Corosync(Struct, frozen=True):
     ring: RingStatus | None = None
     view: View | None = None
 
+    @property
+    def is_chosen_by_device(self) -> bool:
+        """True if the quorum device gives corosync quorum on this node alone."""
+        ring = self.ring
+        return ring is not None and ring.quorate and ring.has_device_vote and len(ring.nodes) == 1
+
 
 def membership_problems(corosync: Corosync) -> Iterator[Problem]:
     """Yield an error if this node is in no view."""

@@ -17,8 +17,9 @@ from ha.stonith.msg import FenceEvent
 
 
 def status_of(
-    cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None, corosync: Corosync | None = None
-) -> Status:
+    cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None, corosync: Corosync | None = None,
+    *, has_tie_breaker: bool = False,
+) -> Status:  # fmt: skip
     """Return the status of a cluster that `ha.pe.view.view_of` has read.
 
     `fences` has the last confirmed fencing of each offline node. `corosync` is None on the built-in cluster layer.
@@ -27,7 +28,7 @@ def status_of(
     nodes, resources = node_statuses(cluster), resource_statuses(cluster)
     problems = (
         *(membership_problems(corosync) if corosync else ()),
-        *cluster_problems(cluster, corosync),
+        *cluster_problems(cluster, corosync, has_tie_breaker=has_tie_breaker),
         *ticket_problems(cluster),
         *node_problems(cluster, fences or {}, skip=awaited_peer(cluster)),
         *resource_problems(cluster, resources),

@@ -22,6 +22,7 @@ from ha.client.source.disks import disk_findings
 from ha.client.source.tie_breaker import tie_breaker_findings
 from ha.client.source.unknown_nodes import unknown_node_findings
 from ha.client.status import local
+from ha.client.status.absent_peer import newer_configurations
 from ha.client.status.corosync import Corosync, link_problems, membership_problems
 from ha.client.status.from_cib import status_of
 from ha.client.status.haresources import status_of_pair
@@ -89,11 +90,14 @@ def live_status(root: Root, cib: bytes) -> Status:
     is_dc = cluster.dc is not None and cluster.dc is cluster.node(root.node_name())
     down = _down_workers(root, is_dc=is_dc)
     corosync = _corosync(root, down)
-    status = status_of(cluster, {} if "stonithd" in down else _last_fences(root, cluster), corosync)
+    fences = {} if "stonithd" in down else _last_fences(root, cluster)
+    has_tie_breaker = not cluster.quorate and any(line.name == "tie_breaker" for line in ha_cf_directives(root))
+    status = status_of(cluster, fences, corosync, has_tie_breaker=has_tie_breaker)
     if corosync is not None and corosync.ring is not None and corosync.view is None:
         status = replace(status, quorum=False)  # the CIB is the last one that this node received as a member
     first = list(local.worker_problems(root, down))
     last = [] if corosync else [error(*found) for found in tie_breaker_findings(root)]
+    last += newer_configurations(root.cib_dir)
     if "cib" not in down:
         last += (error(*found) for found in disk_findings(root))
     if "heartbeat" not in down:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ha.attrd.msg import Updated
-from ha.ccm.msg import LayerSettings, MembershipEvent, NodesChanged, View
+from ha.ccm.msg import ArbiterChoice, LayerSettings, MembershipEvent, NodesChanged, View
 from ha.cib.msg import Answer, Changed, Leading, Written
 from ha.crm import msg
 from ha.crm.core.dc.dc import TIMERS as DC_TIMERS
@@ -452,6 +452,7 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
 }
 
 _WORKER_TO_DC: dict[tuple[str, type], Callable[[Dc, Any], None]] = {
+    ("ccm", ArbiterChoice): lambda dc, m: dc.absent_peer.on_choice(m),
     ("cib", Leading): lambda dc, m: dc.follower.on_leading(m),
     ("pengine", Scheduled): Dc.on_scheduled,
     ("tengine", RequestAction): lambda dc, m: dc.graph.on_request(m),

@@ -15,6 +15,7 @@
     endings     incarnations that have left or were fenced
     multicast   view-synchronous messages between workers
     operators   the requests of an operator's commands
+    absent_peer quorum for one of two nodes that has the quorum device's vote and has fenced the other
 
 corosync delivers messages and changes of the group in one order, so all members run the same round on the same input:
 

@@ -7,6 +7,7 @@ from ha.ccm.msg import (
     NO_SUBSCRIBERS,
     ChangeNodes,
     ConfirmedDown,
+    FencesAbsentPeer,
     GetMembership,
     GetRing,
     GoingOn,
@@ -17,6 +18,7 @@ from ha.ccm.msg import (
     Synchronized,
 )
 from ha.corosync.core.membership import operators, wire
+from ha.corosync.core.membership.absent_peer import AbsentPeer
 from ha.corosync.core.membership.agreement import Agreement
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.doubt import Echoes
@@ -68,6 +70,7 @@ class Membership:
         self._initdead_ms = initdead_ms
         self._session = Session(context, wire.GROUP, follows_quorum=True)
         self._endings = Endings(context, self.views)
+        self._absent_peer = AbsentPeer(context, self.views)
         self._multicaster = Multicaster(context)
         self._throttle = Throttle(context)
         self._connection: Connection | None = None
@@ -145,6 +148,7 @@ class Membership:
             connection.agreement.review()
             if connection.agreement.is_settled and (view := self.views.announced) is not None:
                 self._multicaster.advance(view.id, connection.echoes.send)
+        self._absent_peer.review(connection.ring, connection.agreement)
         connection.echoes.review()
         if connection.wants_votes and not self._is_reading_votes:
             connection.wants_votes, self._is_reading_votes = False, True
@@ -257,6 +261,10 @@ class Membership:
             case ConfirmedDown():
                 for node in message.nodes:
                     self._on_confirmed_down(node)
+            case FencesAbsentPeer():
+                self._absent_peer.on_request(message.view)
+            case GoOnWithout() if sender == CRMD and self._connection is not None:
+                self._absent_peer.on_peer_fenced(message, self._connection.ring, self._connection.agreement)
             case ChangeNodes():
                 context.send(sender, operators.change_nodes(message, self._votes))
             case GetMembership():

@@ -7,8 +7,7 @@ from collections.abc import Iterable, Mapping, Set
 
 from msgspec.structs import replace
 
-from ha.ccm.core.forced_quorum import next_era
-from ha.ccm.msg import ChangeNodes, GoingOn, GoOnWithout, LayerSettings, NodesChanged, RingStatus
+from ha.ccm.msg import ChangeNodes, GoingOn, GoOnWithout, LayerSettings, NodesChanged, RingStatus, next_era
 from ha.corosync.core.membership import quorum
 from ha.corosync.core.membership.agreement import Agreement
 from ha.corosync.core.membership.context import Context
@@ -56,8 +55,10 @@ def ring_status(ring: Ring, votes: Votes | None, withheld: str) -> RingStatus:
     )
 
 
-def go_on_without(request: GoOnWithout, context: Context, ring: Ring, views: Views, agreement: Agreement) -> GoingOn:
-    """Stop counting the votes of nodes that an operator declares to be off. They stay in corosync's node list.
+def go_on_without(
+    request: GoOnWithout, context: Context, ring: Ring, views: Views, agreement: Agreement, by: str = "an operator"
+) -> GoingOn:
+    """Stop counting the votes of nodes that `by` declares to be off. They stay in corosync's node list.
 
     A new era of view numbers begins, so the CIB of the remaining nodes prevails when the others return.
     """
@@ -76,7 +77,7 @@ def go_on_without(request: GoOnWithout, context: Context, ring: Ring, views: Vie
     if refused := _why_still_no_quorum(named, agreement.standings(), ring.settings.two_node):
         return GoingOn(refused=refused)
     if not request.dry_run:
-        text = f"an operator has forced quorum: continuing with {_list(view.names())}, without {_list(named)}"
+        text = f"{by} has forced quorum: continuing with {_list(view.names())}, without {_list(named)}"
         context.log("warning", text)
         context.save(promised=next_era(context.state.promised, sorted(view.votes).index(context.node)))
         views.forced = tuple(sorted(named))

@@ -8,6 +8,7 @@ from lxml import etree
 from ha.ccm.msg import View
 from ha.cib.msg import Answer
 from ha.crm.core.dc.aborts import Aborts
+from ha.crm.core.dc.absent_peer import AbsentPeer
 from ha.crm.core.dc.alert_distribution import AlertDistribution
 from ha.crm.core.dc.cib_follower import CibFollower
 from ha.crm.core.dc.cib_session import CibSession
@@ -133,6 +134,10 @@ class Dc:
             m.context, m.membership, m.configuration, m.losses, m.cold_start, m.lease, self.status, self.history,
             self.triggers, self.migrations, self.departures,
         )  # fmt: skip
+        self.absent_peer = AbsentPeer(
+            m.context, m.membership, m.configuration, m.cold_start, m.losses, m.confirmations, self.status, self.nodes,
+            self.fencing,
+        )  # fmt: skip
         guard = StartGuard(
             m.membership, m.configuration, m.cold_start, m.sbd, m.standby_writes, self.status, self.joins, self.recovery
         )
@@ -178,6 +183,7 @@ class Dc:
         """Write what the step has changed, and only then send the actions and start the run that depend on it."""
         if self.cib.is_ready:
             self.remote_nodes.review()
+            self.absent_peer.review()
         self.status.finish_step(may_wait=self.transition.phase is TransitionPhase.RUNNING)
         self.dispatcher.send_recorded()
         self.courier.send_due()
@@ -288,6 +294,7 @@ class Dc:
         self.commitments.review()
         self.properties.write()
         self._review_fencing()
+        self.absent_peer.on_cib_loaded()
         self.recovery.review()
         for node in sorted(name for name, record in self.status.copy.nodes.items() if record.is_lost):
             self.departures.cancel_shutdown_of_lost(node)  # the previous DC may have died before it did that
@@ -423,6 +430,8 @@ class Dc:
             self.fencing.resend()
         elif worker == "attrd":
             self.fail_counts.resend()
+        elif worker == "ccm":
+            self.absent_peer.on_ccm_linked()
 
     def on_unlinked(self, worker: str) -> None:
         if worker == "pengine":

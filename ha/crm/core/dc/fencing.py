@@ -185,19 +185,19 @@ class Fencing:
         """Return True if `node` is the lost peer of a two-node cluster, and its fencing has not been requested yet.
 
         With a tie-breaker, the node without quorum must not fence the one that has it. A node that has not met its peer
-        since it booted must not either, because the peer may be running the resources.
+        since it booted must not either, because the peer may be running the resources. `absent_peer` lifts both rules.
         """
         nodes, loss = self._membership.nodes, self._losses.by_node[node]
+        is_survivor = not (self._context.settings.has_tie_breaker or loss.was_clean or loss.is_inferred)
         is_requested = node in self.failed_attempts or any(
             each.message.target == node for each in self.requests.values()
         )
         return (
             len(nodes) == 2
             and {self._context.node, node} <= set(nodes)
-            and not self._context.settings.has_tie_breaker
             and not self._membership.required_view().quorate
             and self._configuration.current.stonith_enabled
-            and not (loss.was_clean or loss.is_inferred)
+            and (is_survivor or self._membership.is_chosen_by_arbiter)
             and not (is_requested or node in self._confirmations.fenced)
         )
 

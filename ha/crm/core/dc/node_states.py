@@ -67,6 +67,11 @@ class NodeStates:
         """Mark a node as lost. `expected` stays, which makes the scheduler fence the node if fencing is enabled."""
         return node in self._status.copy.nodes and self._set(node, LOST)
 
+    def set_unclean(self, node: str) -> None:
+        """Mark a node as lost although the CIB shows it as down, so that the scheduler fences it."""
+        self._status.record_of(node)
+        self._set(node, {**LOST, "expected": "member"})
+
     def set_left(self, node: str) -> bool:
         """Mark a node as cleanly shut down, and delete its transient attributes."""
         has_changed = node in self._status.copy.nodes and self._set(node, LEFT)

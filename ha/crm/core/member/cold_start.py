@@ -24,6 +24,8 @@ class ColdStart:
     def __init__(self, context: Context, membership: Membership, losses: Losses) -> None:
         self._context, self._membership, self._losses = context, membership, losses
         self._seen: set[str] = set()
+        self.distrusted: str | None = None
+        """The node whose entry in the stored CIB does not count (`dc.absent_peer`). None until a DC has loaded that."""
         self._ended_in = ""
         """The node incarnation in which the wait has ended."""
         self._ended_before_start_in = ""

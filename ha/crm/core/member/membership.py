@@ -19,6 +19,8 @@ class Membership:
         self.view: View | None = None
         self.was_dc_before = False
         """This node was the DC when the current view arrived."""
+        self.chosen_in: ViewId | None = None
+        """The view without quorum in which the arbiter votes for this node (`dc.absent_peer`)."""
         self._misses_member = False
         """ccm has lost contact with a member, so a new view is likely to follow."""
         self._is_peer_up: dict[str, bool] = {}
@@ -41,6 +43,10 @@ class Membership:
     @property
     def view_id(self) -> ViewId | None:
         return self.view.id if self.view is not None else None
+
+    @property
+    def is_chosen_by_arbiter(self) -> bool:
+        return self.view is not None and self.view.id == self.chosen_in
 
     @property
     def is_in_doubt(self) -> bool:

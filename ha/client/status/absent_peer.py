@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""One of two nodes with an arbiter that waits for its peer, and a newer configuration that a returning node had."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from ha.cib.language.options import ClusterOptions
+from ha.cib.model.store import NEWER
+from ha.client.status.model import Problem, error, warning
+from ha.pe.model.cluster import Cluster
+
+OPTION = ClusterOptions.fence_absent_peer.name
+
+
+def waiting_with_device(cluster: Cluster, peer: str) -> Problem:
+    """Return the problem of a node without quorum that has the quorum device's vote."""
+    text = f"there is no quorum: the quorum device votes for this node, but it waits for {peer}"
+    return _waiting(cluster, peer, f"{text}, which may have a newer configuration", f"until {peer} is fenced")
+
+
+def waiting_with_tie_breaker(cluster: Cluster, peer: str) -> Problem:
+    """Return the problem of a node without quorum on the built-in layer."""
+    text = f"there is no quorum: this node waits for {peer}, which may have a newer configuration"
+    condition = f"for the tie-breaker, which must not be a ping node and must not have chosen {peer}"
+    return _waiting(cluster, peer, text, condition)
+
+
+def _waiting(cluster: Cluster, peer: str, text: str, condition: str) -> Problem:
+    remedy = f"start {peer} or repair the network; if it is off and stays off: ha membership go-on-without {peer}"
+    if not cluster.options.fence_absent_peer:
+        return error(text, f"{remedy}; to fence it and go on next time, run with quorum: ha option set {OPTION}=true")
+    if not cluster.fencing_enabled:
+        return error(f"{text}; {OPTION} has no effect while fencing is disabled", remedy)
+    return error(f"{text}; with {OPTION} it waits only {condition}", remedy)
+
+
+def newer_configurations(cib_dir: Path) -> Iterator[Problem]:
+    """Yield a warning for each newer CIB that this node has saved, until the operator removes its file."""
+    for path in sorted(cib_dir.glob(f"{NEWER}-*.xml")):
+        yield warning(
+            f"the cluster went on without a node that had a newer configuration, which is saved in {path}",
+            "compare it with `cibadmin --query`, and repeat the changes that you need; then remove the file",
+        )
