@@ -27,7 +27,10 @@ COROSYNC_HA_CF = "cluster_layer corosync\n"
 
 
 def load(root: Root) -> HaCf:
-    """Read and validate the node's configuration. Raises HaCfError with file and line."""
+    """Read and validate the node's configuration. Raises HaCfError with file and line.
+
+    If corosync.conf is unusable, the settings of the running corosync stand in for it.
+    """
     if cluster_layer(root) == "heartbeat":
         return config.load(root)
     ha_cf = config.read(root) if os.path.lexists(root.ha_cf) else parse(COROSYNC_HA_CF, str(root.ha_cf))
@@ -36,14 +39,30 @@ def load(root: Root) -> HaCf:
     try:
         return on_corosync(ha_cf, conf.load(root))
     except ConfigError as error:
-        raise HaCfError(tuple(str(error).split("\n"))) from error
+        return _on_running_corosync(root, ha_cf, HaCfError(tuple(str(error).split("\n"))))
 
 
 def load_as_member(root: Root) -> HaCf:
     """Like `load`, and check that the configuration names this node or lets it join."""
     ha_cf = load(root)
-    check_membership(root, ha_cf)
+    try:
+        check_membership(root, ha_cf)
+    except HaCfError as error:
+        if ha_cf.cluster_layer == "heartbeat":
+            raise
+        ha_cf = _on_running_corosync(root, ha_cf, error)
+        check_membership(root, ha_cf)
     return ha_cf
+
+
+def _on_running_corosync(root: Root, ha_cf: HaCf, error: HaCfError) -> HaCf:
+    """Return `ha_cf` with the running corosync's settings. Without those, raise `error`, the fault of corosync.conf."""
+    from ha.corosync.io import active
+
+    if (settings := active.settings(root)) is None:
+        raise error
+    warning = f"using the settings of the running corosync instead of its file: {error.problems[0]}"
+    return replace(on_corosync(ha_cf, settings), warnings=(*ha_cf.warnings, warning))
 
 
 def check_membership(root: Root, ha_cf: HaCf) -> None:

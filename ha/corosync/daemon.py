@@ -10,8 +10,8 @@ from ha.apphbd.io.realtime import become_ordinary
 from ha.corosync.core.membership import build as build_membership
 from ha.corosync.core.transport import build as build_transport
 from ha.corosync.io import (
+    active,  # noqa: F401 (node_config imports it late, and a worker must find it in rmd's image)
     admission,
-    conf,  # noqa: F401 (node_config imports it late, and a worker must find it in rmd's image)
     libraries,
 )
 from ha.corosync.io.adapter import Corosync

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Checks a node's files and the CIB, and whether their deadlines fit together.
 
-`examine` runs every check. Two checks are too slow for `ha status`: the test of the tie-breaker, which uses the
-network, and loading every worker. `examine` stores their result, and `current_findings` reports that instead.
+`examine` runs every check. Some checks are too slow for `ha status`: those of the tie-breaker and of corosync's links,
+which use the network, and loading every worker. `examine` stores their result, and `current_findings` reports that
+instead.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import time
 from collections.abc import Iterator
 
 from ha import node_config
-from ha.client.check import cib, last_result, node_files, remote_nodes, timing
+from ha.client.check import cib, corosync_conf, last_result, node_files, remote_nodes, timing
 from ha.client.check.environment import environment_findings
 from ha.client.check.finding import Finding
 from ha.client.cluster_layer import is_corosync
@@ -122,4 +123,6 @@ def _slow_findings(root: Root, ha_cf: HaCf | None, known_errors: list[str]) -> I
     if ha_cf is not None and ha_cf.tie_breaker is not None:
         for what, remedy in tie_breaker_errors(root, ha_cf.tie_breaker):
             yield Finding("error", what, remedy, "tie-breaker")
+    if ha_cf is not None and is_corosync(root) and not any(str(root.corosync_conf) in each for each in known_errors):
+        yield from corosync_conf.link_findings(root)
     yield from (Finding("error", problem, code="worker") for problem in problems(root, known_errors))

@@ -9,38 +9,74 @@ from collections.abc import Iterator, Mapping
 from ha.client.check.finding import Finding
 from ha.client.cluster_layer import node_ids
 from ha.client.errors import ClientError
-from ha.corosync.io import conf
+from ha.corosync.io import conf, refusals
+from ha.corosync.io.conf import Conf
+from ha.corosync.model import votequorum
+from ha.corosync.model.conf import COMMENT_RULE, CorosyncConfError, has_trailing_comment
+from ha.corosync.model.keys import crypto_of, node_prefixes
+from ha.corosync.model.settings import Settings
+from ha.heartbeat.model.directives import is_node_name
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.node_config import check_membership
 from ha.root import Root
-from ha.saved_text import ConfigError
 
 _LINK_ADDRESS = re.compile(r"nodelist\.node\.[0-9]+\.ring([0-9]+)_addr")
+_REFUSED = "correct this before corosync is started or reloaded: it refuses the file"
 
 
 def corosync_findings(root: Root, ha_cf: HaCf) -> Iterator[Finding]:
     """Yield the findings about a node on corosync. `ha_cf` comes from `ha.node_config`."""
     yield from (Finding("warning", warning) for warning in ha_cf.warnings)
     try:
+        file = conf.read(root)
+        yield from (Finding("error", problem, _REFUSED) for problem in refusals.in_files(root, file))
+        if file.mistakes:
+            return
+        keys, settings = file.values, file.settings()
         check_membership(root, ha_cf)
-        keys = conf.keys(root)
-    except (HaCfError, ConfigError) as error:
-        yield Finding("error", str(error))
+    except (HaCfError, CorosyncConfError) as error:
+        yield from (Finding("error", problem) for problem in error.problems)
         return
     if keys.get("quorum.provider") != "corosync_votequorum":
         remedy = "set `provider: corosync_votequorum` in quorum on every node, and restart corosync"
         yield Finding("error", f"{root.corosync_conf}: corosync does not count votes", remedy)
     for what, remedy in (*_network(keys), *_two_nodes(keys, ha_cf), *_not_reloaded(root, ha_cf)):
         yield Finding("warning", f"{root.corosync_conf}: {what}", remedy)
+    for key, what in votequorum.conflicts(keys, settings):
+        yield Finding("warning", f"{file.place_of(key)}: {what}", "see votequorum(5)")
+    yield from _comments_in_values(file)
+    yield from _unnamed_nodes(file, settings)
+
+
+def link_findings(root: Root) -> Iterator[Finding]:
+    """Yield corosync's objections to the nodes and links of a file without other errors. This resolves host names."""
+    try:
+        yield from (Finding("error", problem, _REFUSED) for problem in refusals.in_links(root, conf.read(root)))
+    except CorosyncConfError as error:
+        yield from (Finding("error", problem) for problem in error.problems)
+
+
+def _comments_in_values(file: Conf) -> Iterator[Finding]:
+    for key, value in file.values.items():
+        if has_trailing_comment(value):
+            what = f"corosync reads the value of {key.rpartition('.')[2]} together with the text after its #"
+            yield Finding("warning", f"{file.place_of(key)}: {what}", COMMENT_RULE)
+
+
+def _unnamed_nodes(file: Conf, settings: Settings) -> Iterator[Finding]:
+    remedy = "add `name: NAME` (uname -n) to each node; `corosync-cfgtool -R` applies that without a restart"
+    for key in (f"{prefix}name" for prefix in node_prefixes(file.values)):
+        if key in file.values and not is_node_name(file.values[key].lower()):
+            what = f"invalid node name {file.values[key]!r}: it is ignored"
+            yield Finding("warning", f"{file.place_of(key)}: {what}", "write what `uname -n` prints on that node")
+    if unnamed := [node.name for node in settings.nodes if node.naming != "listed"]:
+        what = f"nodes without a name ({', '.join(unnamed)}) use their host names, which are unknown until they join"
+        yield Finding("warning", f"{file.place_of('nodelist.')}: {what}", remedy)
 
 
 def _network(keys: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     secure = "set `crypto_cipher: aes256` and `crypto_hash: sha256` in totem, with a key from corosync-keygen"
-    is_secured_by_default = keys.get("totem.secauth") == "on"
-    is_authenticated, is_encrypted = (
-        keys[key] != "none" if key in keys else is_secured_by_default
-        for key in ("totem.crypto_hash", "totem.crypto_cipher")
-    )
+    is_encrypted, is_authenticated = (each != "none" for each in crypto_of(keys))
     if not is_authenticated:
         yield "corosync does not authenticate: anyone on the network can control the cluster", secure
     elif not is_encrypted:
@@ -51,7 +87,8 @@ def _network(keys: Mapping[str, str]) -> Iterator[tuple[str, str]]:
 
 
 def _two_nodes(keys: Mapping[str, str], ha_cf: HaCf) -> Iterator[tuple[str, str]]:
-    if len(ha_cf.nodes) != 2 or ha_cf.has_tie_breaker or ha_cf.weights or keys.get("quorum.auto_tie_breaker") == "1":
+    has_tie_breaker = ha_cf.has_tie_breaker or keys.get("quorum.auto_tie_breaker", "0") != "0"
+    if len(ha_cf.nodes) != 2 or has_tie_breaker or ha_cf.weights:
         return
     if keys.get("quorum.two_node", "0") == "0":
         yield (

@@ -14,7 +14,7 @@ from msgspec import Struct, field
 
 from ha.cib.language.node_names import node_key
 from ha.config.convert.model import Conversion, ConversionError, Remarks
-from ha.corosync.model.conf import CorosyncConfError, Section, Setting, parse
+from ha.corosync.model.conf import CorosyncConfError, Section, Setting, parse_leniently
 from ha.corosync.model.keys import DEFAULT_COEFFICIENT_MS, DEFAULT_TOKEN_MS, is_address, token_in_effect_ms
 from ha.directives import Directive
 from ha.escaping import printable
@@ -69,7 +69,7 @@ def convert(corosync_conf: tuple[str, str], surroundings: Surroundings | None = 
     """Convert corosync.conf, given as (file name, text), to ha.cf. Raises ConversionError if it is invalid."""
     filename, text = corosync_conf
     try:
-        converter = _Converter(parse(text, filename), filename, surroundings or Surroundings())
+        converter = _Converter(parse_leniently(text, filename), filename, surroundings or Surroundings())
     except CorosyncConfError as error:
         raise ConversionError(error.problems) from error
     made = converter.ha_cf()

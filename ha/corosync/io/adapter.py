@@ -19,7 +19,9 @@ from ha.corosync.model.api import (
     Callback,
     Connect,
     Disconnected,
+    GroupChanged,
     Listen,
+    Process,
     ReadLinks,
     ReadVotes,
     SendPieces,
@@ -53,7 +55,8 @@ class Corosync:
         attachment = self._attachment
         if isinstance(request, Connect):
             assert attachment is None or not attachment.is_open, "already connected to corosync"
-            self._thread.run(partial(Connection, self._loop.node, request), partial(self._on_connected, operation))
+            connect = partial(Connection, self._loop.root, self._loop.node, request)
+            self._thread.run(connect, partial(self._on_connected, operation))
         elif attachment is None or not attachment.is_open:
             finish(_outcome_without_corosync(request))
         else:
@@ -87,7 +90,11 @@ def _outcome_without_corosync(request: object) -> object:
 
 
 class Attachment:
-    """Serves the requests on one connection. It reads callbacks only for a Listen, so corosync keeps the backlog."""
+    """Serves the requests on one connection. It reads callbacks only for a Listen, so corosync keeps the backlog.
+
+    When a process joins from a node that the node list does not name, the callbacks are held back until the settings
+    have been read again. So the core knows the node's name before it learns of the process.
+    """
 
     def __init__(self, loop: Loop, thread: Threads, connection: Connection) -> None:
         self.is_open = True
@@ -96,6 +103,10 @@ class Attachment:
         self._connection = connection
         self._settings = connection.first_settings
         self._is_reading_settings = False
+        self._members: tuple[Process, ...] = ()
+        self._needs_names = False
+        """The callbacks are held back for a reading of the settings that has not begun yet."""
+        self._is_reading_names = False
         self._listener: Callable[[object], None] | None = None
         self._callbacks: list[Callback] = []
 
@@ -127,37 +138,56 @@ class Attachment:
     def _on_closed(self, outcome: object) -> None:
         assert outcome is None, outcome
 
+    @property
+    def _is_holding_back(self) -> bool:
+        return self.is_open and (self._needs_names or self._is_reading_names)
+
     def _on_readable(self) -> None:
-        if self._listener is None:
+        if self._listener is None or self._is_holding_back:
             self._loop.unwatch(self._connection.fileno())
             return
-        self._callbacks += self._connection.receive()
+        received = self._connection.receive()
+        self._callbacks += received
         if self._callbacks and isinstance(self._callbacks[-1], Disconnected):
             self.close()
         else:
+            self._follow_members(received)
             self._read_changed_settings()
         self._deliver()
 
+    def _follow_members(self, callbacks: list[Callback]) -> None:
+        for change in (each for each in callbacks if isinstance(each, GroupChanged)):
+            unnamed = {node.node_id for node in self._settings.nodes if node.naming != "listed"}
+            joined = {*change.members} - {*self._members, self._connection.process}
+            self._needs_names |= any(process.node_id in unnamed for process in joined)
+            self._members = change.members
+
     def _deliver(self) -> None:
-        if self._listener is not None and self._callbacks:
+        if self._listener is not None and self._callbacks and not self._is_holding_back:
             finish, self._listener = self._listener, None
             finish(tuple(self._callbacks))
             self._callbacks.clear()
 
     def _read_changed_settings(self) -> None:
         inbox = self._connection.inbox
-        if inbox.has_changed_keys and not self._is_reading_settings:
+        if (inbox.has_changed_keys or self._needs_names) and not self._is_reading_settings:
             inbox.has_changed_keys, self._is_reading_settings = False, True
+            self._is_reading_names, self._needs_names = self._needs_names, False
             self._thread.run(self._connection.read_settings, self._on_settings)
 
     def _on_settings(self, outcome: object) -> None:
-        self._is_reading_settings = False
-        if not self.is_open or isinstance(outcome, NotRunning):
-            return  # Disconnected reports it
-        if not isinstance(outcome, Settings):
-            self._loop.note("error", f"keeping the previous settings after corosync's reload: {outcome}")
-        elif outcome != self._settings:
+        was_holding_back = self._is_holding_back
+        self._is_reading_settings = self._is_reading_names = False
+        if not self.is_open:
+            return
+        if isinstance(outcome, Settings) and outcome != self._settings:
             self._settings = outcome
-            self._callbacks.append(SettingsChanged(outcome))
-            self._deliver()
+            others = [each for each in self._callbacks if not isinstance(each, SettingsChanged)]
+            changed = SettingsChanged(outcome)
+            self._callbacks = [changed, *others] if was_holding_back else [*self._callbacks, changed]
+        elif not isinstance(outcome, Settings | NotRunning):  # Disconnected reports the latter
+            self._loop.note("error", f"keeping the previous settings after corosync's reload: {outcome}")
         self._read_changed_settings()
+        if self._listener is not None:
+            self._loop.watch(self._connection.fileno(), self._on_readable)
+        self._deliver()

@@ -15,14 +15,14 @@ import sys
 import time
 from contextlib import closing
 from ctypes import byref
-from queue import Empty, SimpleQueue
-from threading import Thread
 
 from ha import whole_file
+from ha.corosync.io import saved_settings
 from ha.corosync.io.cmap import Cmap, local_node_id
-from ha.corosync.io.connection import require_own_name
-from ha.corosync.io.libraries import CFG, CorosyncError, Handle, NotRunning
+from ha.corosync.io.libraries import CFG, CorosyncError, Handle, NotRunning, call_within
+from ha.corosync.io.naming import Naming
 from ha.corosync.io.structures import CfgCallbacks
+from ha.corosync.model.settings import Settings
 from ha.root import Root
 
 WORKERS_USER = "hacluster"
@@ -38,26 +38,13 @@ ANSWER_TIMEOUT_S = 35
 def check(root: Root, node: str, *, admit: bool) -> None:
     """Raise CorosyncError unless corosync runs and names this host `node`. With `admit`, root admits the workers."""
     uid = _uid_to_admit() if admit else None
-    outcomes: SimpleQueue[Exception | None] = SimpleQueue()
-
-    def ask() -> None:
-        try:
-            _check_and_admit(node, uid)
-        except Exception as error:
-            outcomes.put(error)
-        else:
-            outcomes.put(None)
-
-    Thread(target=ask, daemon=True).start()
     try:
-        error = outcomes.get(timeout=ANSWER_TIMEOUT_S)
-    except Empty:
-        raise CorosyncError(
-            f"corosync has not answered within {ANSWER_TIMEOUT_S} s, so this node cannot join the cluster. "
-            "Restart it: systemctl restart corosync"
-        ) from None
-    if error is not None:
-        raise error
+        settings = call_within(ANSWER_TIMEOUT_S, lambda: _check_and_admit(root, node, uid))
+    except TimeoutError as error:
+        remedy = "Restart it: systemctl restart corosync"
+        raise CorosyncError(f"{error}, so this node cannot join the cluster. {remedy}") from error
+    if admit:
+        saved_settings.store(root, settings)
     if uid is not None:
         _admit_after_restarts(root, uid)
 
@@ -81,11 +68,16 @@ def _wait_for_cmap() -> Cmap:
             time.sleep(START_RETRY_S)
 
 
-def _check_and_admit(node: str, uid: int | None) -> None:
-    with closing(_wait_for_cmap()) as cmap, closing(Handle(CFG, "initialize", byref(CfgCallbacks()))) as cfg:
-        require_own_name(node, local_node_id(cfg), cmap.settings())
+def _check_and_admit(root: Root, node: str, uid: int | None) -> Settings:
+    with (
+        closing(_wait_for_cmap()) as cmap,
+        closing(Handle(CFG, "initialize", byref(CfgCallbacks()))) as cfg,
+        closing(Naming(root, node, local_node_id(cfg))) as naming,
+    ):
+        settings = naming.admitted(cmap.settings())
         if uid is not None:
             cmap.admit(uid)
+        return settings
 
 
 def _admit_after_restarts(root: Root, uid: int) -> None:

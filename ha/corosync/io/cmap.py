@@ -10,9 +10,11 @@ import sys
 from ctypes import byref, c_int, c_size_t, c_uint32, c_uint64, create_string_buffer
 from typing import Any
 
+from ha.corosync.io.host import ThisHost
 from ha.corosync.io.libraries import CMAP, NO_MORE, NOT_FOUND, CorosyncError, Handle
 from ha.corosync.model.keys import InvalidKey, settings_of
 from ha.corosync.model.settings import Settings
+from ha.corosync.model.values import is_number_key
 
 PREFIXES = (b"nodelist.", b"quorum.", b"totem.", b"runtime.config.totem.")
 """The keys that Settings are made of."""
@@ -41,18 +43,23 @@ class Cmap:
         """Let this user connect to corosync, until corosync ends."""
         self.handle.request("set_uint8", f"uidgid.uid.{uid}".encode(), 1)
 
-    def settings(self) -> Settings:
-        """Return the settings. They are read until two readings agree, because a reload can fall between two keys."""
+    def keys(self) -> dict[str, str]:
+        """Return the keys. They are read until two readings agree, because a reload can fall between two keys."""
         previous, keys = None, self._read_keys()
         while keys != previous:
             previous, keys = keys, self._read_keys()
+        return keys
+
+    def settings(self) -> Settings:
+        """Return the settings, in which a node without a name has a placeholder."""
+        keys = self.keys()
         if keys.get("quorum.provider") != "corosync_votequorum":
             raise CorosyncError(
                 "corosync runs without votequorum, so it cannot decide on quorum. Put `provider: corosync_votequorum` "
                 "into the quorum section of corosync.conf on all nodes, and restart corosync"
             )
         try:
-            return settings_of(keys)
+            return settings_of(keys, ThisHost())
         except InvalidKey as error:
             raise CorosyncError(f"the configuration of the running corosync is unusable: {error}") from error
 
@@ -69,11 +76,11 @@ class Cmap:
         return keys
 
     def _get(self, key: bytes) -> str | None:
-        """Return an integer or a string as text. Return None for other types, and for a key that has been deleted."""
+        """Return an integer or a string as text. Return None for a deleted key, or a type that corosync ignores."""
         value, length, kind = create_string_buffer(MAX_VALUE_BYTES), c_size_t(MAX_VALUE_BYTES), c_int()
         if not self.handle.request("get", key, value, byref(length), byref(kind), unless=NOT_FOUND):
             return None
-        if kind.value == STRING_TYPE:
+        if kind.value == STRING_TYPE and not is_number_key(key.decode(errors="replace")):
             return value.value.decode(errors="replace")
         if kind.value in SIGNED_TYPES + UNSIGNED_TYPES:
             return str(int.from_bytes(value.raw[: length.value], sys.byteorder, signed=kind.value in SIGNED_TYPES))

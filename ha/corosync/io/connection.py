@@ -17,10 +17,11 @@ from contextlib import ExitStack
 from ctypes import byref, c_uint32
 from typing import Any
 
-from ha.corosync.io import libraries
+from ha.corosync.io import libraries, saved_settings
 from ha.corosync.io.cmap import Cmap, local_node_id
 from ha.corosync.io.inbox import Inbox
 from ha.corosync.io.libraries import CFG, CPG, OK, QUORUM, TRY_AGAIN, VOTEQUORUM, CorosyncError, Handle, Service
+from ha.corosync.io.naming import Naming
 from ha.corosync.io.structures import (
     MODEL_V1,
     CfgCallbacks,
@@ -33,6 +34,7 @@ from ha.corosync.io.structures import (
 )
 from ha.corosync.model.api import MAX_PIECE_BYTES, Callback, Connect, Disconnected, Link, Process, Votes
 from ha.corosync.model.settings import Settings
+from ha.root import Root
 
 MAX_CALLBACKS_PER_TURN = 64
 MAX_BYTES_PER_TURN = 4 * MAX_PIECE_BYTES
@@ -44,21 +46,11 @@ TRACK_CURRENT_AND_CHANGES = 3
 DEVICE_CASTS_VOTE = 256
 
 
-def require_own_name(node: str, node_id: int, settings: Settings) -> None:
-    """Raise CorosyncError unless `node` is the name that corosync's node list gives to this host, `node_id`."""
-    listed = settings.names().get(node_id)
-    if listed != node:
-        raise CorosyncError(
-            f"this node is named {node}, but corosync's node list names it {listed} (nodeid {node_id}), so it cannot "
-            f"join the cluster. Set `name: {node}` for that node in corosync.conf on all nodes and restart corosync, "
-            f"or write {listed} into /etc/ha.d/nodeinfo"
-        )
-
-
 class Connection:
-    def __init__(self, node: str, request: Connect) -> None:
+    def __init__(self, root: Root, node: str, request: Connect) -> None:
         """Connect and join the group. Raises CorosyncError, and then leaves no handle open."""
         libraries.require()
+        self._root = root
         self.inbox = inbox = Inbox()
         self._dispatched: dict[int, Handle] = {}
         self._votequorum: Handle | None = None
@@ -72,9 +64,11 @@ class Connection:
             self._open_handles.callback(self._cmap.close)
             self._follow(self._cmap.handle)
             self._cmap.track(inbox.on_key)
-            self.first_settings = self._cmap.settings()
             self.process = Process(local_node_id(self._cpg), os.getpid())
-            require_own_name(node, self.process.node_id, self.first_settings)
+            self._naming = Naming(root, node, self.process.node_id)
+            self._open_handles.callback(self._naming.close)
+            self.first_settings = self._naming.admitted(self._cmap.settings())
+            saved_settings.store(root, self.first_settings)
             self._cfg = self._open(CFG, "initialize", byref(CfgCallbacks(inbox.on_shutdown)))
             if request.follows_quorum:
                 self._follow_quorum()
@@ -119,7 +113,9 @@ class Connection:
     # In the thread ---------------------------------------------------------------------------------------------------
 
     def read_settings(self) -> Settings:
-        return self._cmap.settings()
+        settings = self._naming.complete(self._cmap.settings())
+        saved_settings.store(self._root, settings)
+        return settings
 
     def read_votes(self) -> Votes:
         if self._votequorum is None:

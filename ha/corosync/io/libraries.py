@@ -6,12 +6,15 @@ Source: corosync 3.1.7, include/corosync/corotypes.h.
 
 from __future__ import annotations
 
+import copy
 import ctypes
 import functools
 import os
 import time
+from collections.abc import Callable
 from ctypes import byref, c_int, c_uint64
-from typing import Any
+from threading import Thread
+from typing import Any, TypeVar
 
 from msgspec import Struct
 
@@ -29,6 +32,8 @@ RETRY_S = 0.01
 
 ENDED = "the daemon has exited or closed the connection"
 NOT_RUNNING = "corosync is not running, so this node cannot be in the cluster. Start it: systemctl start corosync"
+
+T = TypeVar("T")
 
 
 class CorosyncError(OSError):
@@ -90,6 +95,27 @@ def error_for(function: str, result: int) -> CorosyncError:
     return CorosyncError(f"corosync has answered {function} with error {result}: see corosync's log")
 
 
+def call_within(timeout_s: float, function: Callable[[], T]) -> T:
+    """Return or raise what the function does. Raises TimeoutError if corosync blocks it, and leaves it in a thread."""
+    results: list[T] = []
+    errors: list[Exception] = []
+
+    def call() -> None:
+        try:
+            results.append(function())
+        except Exception as error:
+            errors.append(error)
+
+    thread = Thread(target=call, daemon=True)
+    thread.start()
+    thread.join(timeout_s)
+    if thread.is_alive():
+        raise TimeoutError(f"corosync has not answered within {timeout_s} s")
+    if errors:
+        raise errors[0]
+    return results[0]
+
+
 class Handle:
     """A connection to one service. Arguments wider than a C int must be passed as ctypes values.
 
@@ -104,6 +130,12 @@ class Handle:
         while (result := function(byref(self._value), *args)) == TRY_AGAIN:
             time.sleep(RETRY_S)
         self._check(initialize, result)
+
+    def related(self, value: c_uint64) -> Handle:
+        """Return a handle that this one's library has handed out, such as that of an iteration."""
+        related = copy.copy(self)
+        related._value = value
+        return related
 
     def call(self, name: str, *args: Any) -> int:
         """Call the library's function once, and return its result."""

@@ -35,6 +35,10 @@ class GroupName(Structure):
     _fields_ = (("length", c_uint32), ("value", c_char * 128))
 
 
+class GroupMember(Structure):
+    _fields_ = (("group", GroupName), ("node_id", c_uint32), ("pid", c_uint32))
+
+
 class IoVector(Structure):
     _fields_ = (("base", c_char_p), ("length", c_size_t))
 

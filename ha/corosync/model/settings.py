@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from msgspec import Struct
 
 
@@ -13,6 +15,8 @@ class Node(Struct, frozen=True):
     """In lower case."""
     node_id: int
     votes: int = 1
+    naming: Literal["listed", "learned", "placeholder"] = "listed"
+    """Whether the node list has the name, or the node has announced it, or it is not known yet."""
 
 
 class Device(Struct, frozen=True):

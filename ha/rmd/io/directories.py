@@ -131,9 +131,8 @@ def _change_owner(folder: Path, uid: int, gid: int, *, whole: bool) -> None:
 
 
 def check_readable(root: Root, uid: int, gid: int) -> None:
-    """Raise DirectoryError if workers with this uid and gid cannot read ha.cf or corosync.conf."""
-    files = (root.ha_cf, root.corosync_conf) if cluster_layer(root) == "corosync" else (root.ha_cf,)
-    for path, wanted in (each for file in files for each in ((file.parent, stat.S_IXOTH), (file, stat.S_IROTH))):
+    """Raise DirectoryError if workers with this uid and gid cannot read ha.cf. They can do without corosync.conf."""
+    for path, wanted in ((root.ha_cf.parent, stat.S_IXOTH), (root.ha_cf, stat.S_IROTH)):
         try:
             found = path.stat()
         except OSError:

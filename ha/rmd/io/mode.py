@@ -38,7 +38,7 @@ def node_name_at_start(root: Root) -> str:
     """Return the name with which the node starts. Raises RootError, and ConfigError if corosync.conf lacks the node."""
     if configured_layer(root) == "heartbeat":
         return root.node_name(anew=True)
-    from ha.corosync.io.conf import own_name
+    from ha.corosync.io.active import own_name
 
     return own_name(root)
 

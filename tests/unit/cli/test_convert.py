@@ -160,7 +160,7 @@ def test_lines_of_ha_cf(text: str, line: str) -> None:
         ("totem {\n", "c:1: section totem is not closed"),
         ("}\n", "c:1: unmatched }"),
         ("nonsense\n", "c:1: invalid line 'nonsense'"),
-        ("a {\n" * 20, "c:9: sections are nested deeper than 8"),
+        pytest.param("a {\n" * 5000 + "}\n" * 5000, "c:128: the section name and its sections are longer", id="deep"),
         ("totem {\n token: soon\n}\n" + NODES, "c:2: invalid token 'soon': expected milliseconds"),
         (NODES.replace("name: a\n", ""), "c:2: a node without a name"),
         (NODES.replace("192.0.2.1", "host.example"), "c:4: cannot resolve host.example"),

@@ -33,6 +33,8 @@ from ha.stonith.io.scsi_keys import key_source
 
 THREE = ("n1", "n2", "n3")
 ENCRYPTED = "crypto_cipher: aes256\ncrypto_hash: sha256"
+UNNAMED = "nodes without a name (10.0.0.3) use their host names, which are unknown until they join"
+COMMENT = "corosync reads the value of secauth together with the text after its #"
 KEY = "c2VjcmV0IGtleSBvZiBjb3Jvc3luYw=="
 
 
@@ -55,6 +57,7 @@ def root(request, short_path, monkeypatch):
     (made.config_dir / "nodeinfo").write_text("n1\n")
     made.corosync_conf.parent.mkdir(parents=True)
     made.corosync_conf.write_text(corosync_conf())
+    made.corosync_authkey.write_bytes(bytes(256))
     if request.param == "with ha.cf":
         made.ha_cf.write_text("cluster_layer corosync\n")
     return made
@@ -198,6 +201,11 @@ def test_cl_status_reports_a_stopped_node(root, capsys):
         ({"nodes": THREE[:2]}, ["neither of two nodes has quorum alone"]),
         ({"nodes": THREE[:2], "quorum": "two_node: 1"}, ["neither of two nodes has a majority"]),
         ({"nodes": THREE[:2], "quorum": "device {\nmodel: net\nvotes: 1\n}"}, []),
+        ({"quorum": "two_node: 1\ndevice {\nmodel: net\n}"}, ["two_node cannot be combined with a quorum device"]),
+        ({"quorum": "auto_tie_breaker: 1"}, ["with 3 votes, auto_tie_breaker needs wait_for_all"]),
+        ({"quorum": "auto_tie_breaker: 1\nwait_for_all: 1"}, []),
+        ({"nodes": ("n1", "n2", "n 3")}, ["invalid node name 'n 3'", UNNAMED]),
+        ({"totem": "secauth: on # yes"}, ["corosync does not authenticate", COMMENT]),
     ],
 )
 def test_the_check_reads_corosync_conf_instead_of_ha_cf_and_authkeys(root, parts, expected):
@@ -221,6 +229,20 @@ def test_a_mistake_in_corosync_conf_is_one_error(root, text, mistake):
     assert done.exit_code == Exit.CONFIGURATION and len(errors) == 1 and mistake in errors[0], errors
 
 
+@pytest.mark.parametrize(
+    ("text", "mistake"),
+    [
+        (corosync_conf(totem="token: 5000 # slow"), ":4: invalid token '5000 # slow'"),
+        (corosync_conf().replace("10.1.0.2", "fd00::2"), ":18: link 1 mixes IPv4 and IPv6"),
+    ],
+)
+def test_the_check_and_then_the_status_report_what_corosync_refuses(root, text, mistake):
+    root.corosync_conf.write_text(text)
+    root.run_dir.mkdir(parents=True)
+    assert f"error: {root.corosync_conf}{mistake}" in ha(root, "config", "check").output
+    assert sum(mistake in each.what for each in current_findings(root, None)) == 1
+
+
 def test_a_missing_quorum_provider_is_an_error(root):
     root.corosync_conf.write_text(corosync_conf().replace("provider", "#"))
     assert [each.what.split(": ")[1] for each in current_findings(root, None)] == ["corosync does not count votes"]
@@ -235,14 +257,14 @@ def test_an_edit_of_corosync_conf_outdates_the_last_check(root):
 
 def test_a_report_has_corosync_conf_and_never_its_key(root):
     root.corosync_conf.write_text(corosync_conf(totem=f"{ENCRYPTED}\n\tkey: {KEY}\r\n# key: the-old-key\nkeyfile: /k"))
-    root.corosync_authkey.write_text("the key file")
+    root.corosync_authkey.write_text("the cluster key")
     root.log_dir.mkdir(parents=True)
     (root.log_dir / "ha-log").write_text(f"an agent printed {KEY}\n")
     found = collect(root, 0)
     assert b"cluster_name: shop" in found.files["configuration/corosync.conf"]
     assert b"keyfile: /k" in found.files["configuration/corosync.conf"]
     everything = b"".join(found.files.values())
-    assert not [secret for secret in (KEY, "the-old-key", "the key file") if secret.encode() in everything]
+    assert not [secret for secret in (KEY, "the-old-key", "the cluster key") if secret.encode() in everything]
     assert not [remark for remark in found.remarks if "authkeys" in remark or "ha.cf" in remark]
 
 

@@ -6,7 +6,8 @@ import os
 import pytest
 
 from ha import node_config
-from ha.corosync.io import conf
+from ha.corosync.io import conf, saved_settings
+from ha.corosync.io.host import ThisHost
 from ha.corosync.model.conf import CorosyncConfError
 from ha.corosync.model.keys import settings_of
 from ha.corosync.model.settings import Device, Node, Settings
@@ -130,8 +131,8 @@ def test_names_and_ids_have_corosyncs_defaults_and_its_running_timeouts_win():
     keys = {"nodelist.node.10.ring0_addr": "B.example", "nodelist.node.10.nodeid": 5, "nodelist.node.2.name": "a",
             "nodelist.node.2.ring0_addr": "192.0.2.1",
             "totem.token": "1000", "runtime.config.totem.token": 2000}  # fmt: skip
-    assert settings_of(keys) == Settings("", (Node("a", 0xC0000201), Node("b.example", 5)), 2000, 2400)
-    assert settings_of(keys | {"totem.clear_node_high_bit": "yes"}).nodes[0].node_id == 0x40000201
+    assert settings_of(keys, ThisHost()) == Settings("", (Node("a", 0xC0000201), Node("b.example", 5)), 2000, 2400)
+    assert settings_of(keys | {"totem.clear_node_high_bit": "yes"}, ThisHost()).nodes[0].node_id == 0x40000201
 
 
 @pytest.mark.parametrize("saved", [
@@ -146,9 +147,6 @@ def test_a_file_as_editors_save_it_gives_the_same_settings(node, saved):
     (text_of(totem=["token: 3s"]), ":3: invalid token '3s'"),
     (text_of(entry("a", 1), entry("A", 2)), ":11: node a is listed twice"),
     (text_of(entry("a", 1), entry("b", 1)), ":12: a and b have the same nodeid 1"),
-    (text_of(section("node", "ring0_addr: 192.0.2.1")), ":6: a node without a name"),
-    (text_of(section("node", "name: a")), ":6: node a has no id"),
-    (text_of(entry("a b", 1)), ":6: invalid node name 'a b'"),
     (text_of(*(entry(f"n{number}", number) for number in range(1, 130))), ":646: more than 128 nodes"),
     ("totem {\n}\n", ": the nodelist is missing"),
     ("totem {\n", ":1: section totem is not closed"),
@@ -161,13 +159,31 @@ def test_a_mistake_in_corosync_conf_is_reported_once_with_its_line(node, text, p
     assert problems(root) == [str(error.value)] and str(error.value).startswith(f"{root.corosync_conf}{problem}")
 
 
-@pytest.mark.parametrize(("host", "names", "found"), [
-    ("a.example", ("a", "a.example"), "a.example"), ("a.example", ("a", "ab"), "a"),
-    ("a", ("ab.example", "a.example"), "a.example"), ("a", ("a.one", "a.two"), None), ("a.one", ("a.two", "b"), None),
-])  # fmt: skip
-def test_the_host_name_matches_with_or_without_its_domain(host, names, found):
-    listed = conf.Conf(text_of(*(entry(name, 1 + names.index(name), name) for name in names)), "")
-    assert listed.find_node(host, is_exact=False) == found
+def test_auto_tie_breaker_overrides_two_node(node):
+    two = entry("a", 1), entry("b", 2)
+    assert conf.load(node(text_of(*two, quorum=["two_node: 01"]))).two_node
+    assert not conf.load(node(text_of(*two, quorum=["two_node: 1", "auto_tie_breaker: 1"]))).two_node
+
+
+def test_a_node_without_a_name_knows_its_own_and_those_that_it_has_learned(node):
+    root = node(text_of(*(section("node", f"ring0_addr: 127.0.0.{n}", f"nodeid: {n}") for n in (3, 1, 2))))
+    assert node_config.load_as_member(root).node_ids == {"127.0.0.3": 3, "a": 1, "127.0.0.2": 2}
+    saved_settings.store(root, Settings("web", (Node("b", 2, naming="learned"),), 1, 1))
+    assert node_config.load_as_member(root).node_ids == {"127.0.0.3": 3, "a": 1, "b": 2}
+    (root.state_dir / "corosync-settings.json").write_text("{")
+    assert node_config.load_as_member(root).nodes == ("127.0.0.3", "a", "127.0.0.2")
+
+
+@pytest.mark.parametrize("edited", ["totem {\n", text_of(entry("other", 1))])
+def test_the_workers_of_a_running_node_do_without_a_usable_corosync_conf(node, edited):
+    root = node(ha_cf=COROSYNC)
+    saved_settings.store(root, conf.load(root))
+    with pytest.raises(HaCfError):
+        node_config.load_as_member(node(edited))
+    record_layer(root)
+    loaded = node_config.load_as_member(root)
+    assert (loaded.nodes, loaded.deadtime_ms) == (("a", "b", "c"), 8030)
+    assert [each for each in loaded.warnings if each.startswith("using the settings of the running corosync")]
 
 
 def test_a_local_address_finds_the_node_unless_nodeinfo_names_it(node):
