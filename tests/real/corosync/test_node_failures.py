@@ -156,11 +156,11 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def running(nodes, has_device=False):
+def running(nodes, has_device=False, stack_class=OursOnCorosync):
     with Lab(nodes + has_device) as network:
         lab = copy.copy(network)
         lab.hosts = dict(list(network.hosts.items())[:nodes])
-        stack = (WithDevice if has_device else OursOnCorosync)(lab, fencing="yes", totem=TOTEM)
+        stack = (WithDevice if has_device else stack_class)(lab, fencing="yes", totem=TOTEM)
         if has_device:
             arbiter = network[f"n{nodes + 1}"]
             arbiter.run(f"mkdir -p /run/corosync-qnetd && corosync-qnetd -s off -l {arbiter.address}")
