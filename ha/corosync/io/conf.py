@@ -34,12 +34,14 @@ class Conf:
         self._source, self.host = source, host or ThisHost()
         self.mistakes: tuple[str, ...] = ()
         """What corosync refuses in the syntax and in single values, as "FILE:LINE: TEXT"."""
+        self.text, database = data.decode(errors="replace"), None
         try:
-            self.text = data.decode(errors="replace")
             database = self._checked(syntax.parse(data, source, self.host))
         except CorosyncConfError as error:
-            fault = syntax.encoding_fault(data)
-            self.mistakes = (f"{source}:1: {fault}",) if fault else error.problems
+            self.mistakes = error.problems
+        if (database is None or not database.keys) and (fault := syntax.encoding_fault(data)):
+            self.mistakes = (f"{source}:1: {fault}",)
+        if database is None or self.mistakes:
             self.text = _saved_text(data, source)
             database = Database(syntax.parse_leniently(self.text, source), self.host)
         self._keys = database.keys

@@ -65,6 +65,7 @@ def mistakes(tmp_path, content, release=OLD):
     ("\ufeff" + text_of(), "c:1: the file begins with a byte-order mark"),
     (text_of().encode("utf-16"), "c:1: the file is in UTF-16"),
     (text_of().replace("\n", "\r"), "c:1: the lines end with CR alone"),
+    ("# All is one comment.\r" + text_of().replace("\n", "\r"), "c:1: the lines end with CR alone"),
     (text_of("token: 100"), "c:3: a token of 100 ms makes token_retransmit 23 ms: expected at least 30 ms"),
     (text_of("join: 900\nconsensus: 800"), "c:4: consensus is 800 ms: expected at least 900 ms, the value of join"),
     (text_of("secauth: on"), "c:2: the key file '/etc/corosync/authkey' is missing"),
