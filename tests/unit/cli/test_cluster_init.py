@@ -266,6 +266,6 @@ def test_the_first_configuration_may_be_yaml(folder: Path, monkeypatch: pytest.M
     root = Root.choose(folder / "a")
     data = (root.cib_dir / "cib.xml").read_bytes()
     first = view_of(data, 0)
-    assert (first.options["cluster-name"], first.resources[0].stickiness) == ("trial", 100)
+    assert (first.options.cluster_name, first.resources[0].stickiness) == ("trial", 100)
     assert data.count(b'name="resource-stickiness"') == 1 and b"192.0.2.7" not in data
     assert stored_value(root, "r", "ip") == "192.0.2.7"
