@@ -49,6 +49,7 @@ mount --make-rprivate /
 mount -t overlay lab -o "lowerdir=/,upperdir=$dir/disk,workdir=$dir/work" "$root"
 mount --rbind /dev "$root/dev"
 mount -t proc proc "$root/proc"
+[ ! -e "$root/proc/sysrq-trigger" ] || mount --bind /dev/null "$root/proc/sysrq-trigger" # it would reset the machine
 mount -t sysfs sysfs "$root/sys"
 for d in run tmp dev/shm; do mount -t tmpfs tmpfs "$root/$d"; done
 chmod 755 "$root/run"
@@ -174,6 +175,11 @@ class Host:
     def is_on(self) -> bool:
         return self._unshare is not None
 
+    @property
+    def has_halted(self) -> bool:
+        """True if the host's init has ended by itself, as after reboot(2), and `power_off` has not been called."""
+        return self._unshare is not None and self._unshare.poll() is not None
+
     def power_on(self):
         if self.is_on:
             return
@@ -220,8 +226,9 @@ class Host:
         if not self.is_on:
             return now()
         t0 = now()
-        self.lab.switch_ip(f"link set {self.port} down")
-        os.kill(self.init, signal.SIGKILL)
+        self.lab.switch_ip(f"link set {self.port} down", check=False)  # the port of a halted host may be gone
+        if not self.has_halted:
+            os.kill(self.init, signal.SIGKILL)
         self._unshare.wait()
         self._unshare.stdin.close()
         self._unshare, self.init = None, 0

@@ -1,0 +1,9 @@
+about: The executor of a node that runs a resource is killed.
+covers: [ComponentFail]
+nodes: 3
+config:
+  resources:
+    app: {monitor: 1s}
+steps: |
+  crash executor on n2
+  sleep 5

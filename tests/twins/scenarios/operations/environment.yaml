@@ -1,0 +1,12 @@
+about: What a resource agent finds in its environment.
+layers: [corosync]
+nodes: 1
+variables: [user, directory, "OCF_*", "HA_cluster_type", "HA_quorum_type", "HA_mcp", "PCMK_cluster_type", "PCMK_service", HOME]
+config:
+  resources:
+    app:
+      params: {fixed: "two words", with-dash: "$x", live: ""}
+      meta: {target-role: Started, own-meta: 1}
+      operations: [{name: monitor, interval: 1s, timeout: 7s, on-fail: restart}, {name: start, timeout: 9s}]
+steps: |
+  kill app on n1

@@ -1,0 +1,7 @@
+about: An init script is monitored with its action status.
+covers: [Cluster Resources]
+config:
+  resources:
+    twin: {agent: "lsb:twin", monitor: 1s}
+steps: |
+  kill twin on n2

@@ -1,0 +1,9 @@
+about: With the deprecated remove-after-stop, a stopped resource is forgotten and probed again.
+covers: [remove-after-stop]
+nodes: 1
+config:
+  options: {remove-after-stop: true}
+  resources:
+    app: {}
+steps: |
+  n1$ crm_resource -r app --meta -p target-role -v Stopped
