@@ -1,43 +1,81 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Has nodes delete a resource's history after an operator's cleanup, outside any transition.
+"""Deletes a resource's history after an operator's cleanup, outside any transition: in the status and on the node.
 
-Scheduling waits until the node has acknowledged the request, so that later actions run after it. The deletion itself
-can take minutes, because it waits for a running operation of the resource.
+Problem. The node also cancels the resource's recurring operations. A result that was on its way meanwhile would put one
+of them back into the status, and the scheduler would never request it again.
+
+Rule. Scheduling waits until the node has acknowledged the request, so the operations of later transitions run after the
+deletion. The result of any earlier operation is *superseded*: it shows only that the resource must be probed.
+
+The deletion itself can take minutes, because it waits for a running operation of the resource.
 """
 
 from __future__ import annotations
 
 from collections.abc import Container
+from typing import NamedTuple
 
+from ha.cib.language.history import parse_transition_key
 from ha.crm.core.dc.courier import Courier
 from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.migrations import Migrations
 from ha.crm.core.member.context import Context
-from ha.lrm.msg import ForgetResource
+from ha.crm.core.member.dc_memory import Counter
+from ha.lrm.msg import ForgetResource, OperationResult
 
 MAX_PENDING = 100_000
 """More than all resources on all nodes of the largest cluster, so reaching it is a broken invariant."""
 
 
+class _Deletion(NamedTuple):
+    member: str
+    last_transition: int
+    """The number of the last transition that began before the deletion."""
+
+
 class Cleanups:
-    def __init__(self, context: Context, courier: Courier, history: HistoryRecorder, migrations: Migrations) -> None:
-        self._context, self._courier, self._history, self._migrations = context, courier, history, migrations
+    def __init__(
+        self, context: Context, transitions: Counter, courier: Courier, history: HistoryRecorder, migrations: Migrations
+    ) -> None:
+        self._context, self._transitions, self._courier = context, transitions, courier
+        self._history, self._migrations = history, migrations
         self._pending: dict[str, tuple[str, ForgetResource]] = {}
         """The member and the request of each unfinished cleanup, by key."""
         self._unacknowledged: set[str] = set()
+        self._deletions: dict[tuple[str, str], _Deletion] = {}
+        """By node and resource: the deletions that no result of a later transition has followed yet."""
 
     @property
     def delays_scheduling(self) -> bool:
         return bool(self._unacknowledged)
 
     def request(self, node: str, resource_id: str, remote_node: str = "") -> None:
-        """Have the member `node` delete a history: its own, or that of a remote node to which it is connected."""
+        """Delete a history of the member `node`, or of a remote node to which it is connected."""
         assert len(self._pending) < MAX_PENDING, "too many pending cleanups"
         key = f"clean-up-{self._context.new_request_id()}"
         request = ForgetResource(resource_id=resource_id, user_data=key, node=remote_node)
         self._pending[key] = (node, request)
-        self._unacknowledged.add(key)
-        self._courier.add(node, key, request)
+        self._delete(node, request)
+
+    def _delete(self, member: str, request: ForgetResource) -> None:
+        """Send a request and delete the history in the status. A node may carry out a repeated request again."""
+        node = request.node or member
+        self._history.clear_resource(node, request.resource_id)
+        self._deletions[node, request.resource_id] = _Deletion(member, self._transitions.latest)
+        self._unacknowledged.add(request.user_data)
+        self._courier.add(member, request.user_data, request)
+
+    def check_result(self, member: str, result: OperationResult) -> bool:
+        """Return True if a reported result is superseded. Pass each of a member's reports, in their order."""
+        place = (result.node or member, result.resource.id)
+        deletion = self._deletions.get(place)
+        if deletion is None or deletion.member != member:
+            return False
+        key = parse_transition_key(result.user_data)
+        if key is None or key.te_uuid != self._context.te_uuid or key.transition_id <= deletion.last_transition:
+            return True
+        del self._deletions[place]
+        return False
 
     def on_acknowledged(self, key: str) -> None:
         if key in self._pending:
@@ -49,22 +87,23 @@ class Cleanups:
         self._pending.pop(key, None)
 
     def on_rejoined(self, node: str, remote_nodes: Container[str]) -> None:
-        """Clear the resources again, because the history that the node has just sent may still contain them.
+        """Repeat the unfinished cleanups, because the history that the node has just sent may be older than they are.
 
         `remote_nodes` are those to which it is still connected.
         """
+        self._drop_deletions(node)
         for request in self._on_node(node):
             if request.node and request.node not in remote_nodes:
                 self.on_done(request.user_data)
-            elif not self._migrations.involves(request.node or node, request.resource_id):
-                self._history.clear_resource(request.node or node, request.resource_id)
-                self._unacknowledged.add(request.user_data)
         self.resend_to(node)
 
     def resend_to(self, node: str) -> None:
-        """Send the unfinished cleanups again, because a node does not report the end of those of an earlier view."""
+        """Repeat the unfinished cleanups, because a node does not report the end of those of an earlier view."""
         for request in self._on_node(node):
-            self._courier.add(node, request.user_data, request)
+            if self._migrations.involves(request.node or node, request.resource_id):
+                self.on_done(request.user_data)
+            else:
+                self._delete(node, request)
 
     def on_node_lost(self, node: str) -> None:
         for request in self._on_node(node):
@@ -74,6 +113,9 @@ class Cleanups:
         """End the cleanups of a remote node that went to its previous connection host."""
         for key in [key for key, (where, request) in self._pending.items() if request.node == node and where != host]:
             self.on_done(key)
+
+    def _drop_deletions(self, member: str) -> None:
+        self._deletions = {place: each for place, each in self._deletions.items() if each.member != member}
 
     def _on_node(self, node: str) -> list[ForgetResource]:
         return [request for where, request in self._pending.values() if node in (where, request.node)]

@@ -90,7 +90,7 @@ class Dc:
         self.courier = courier = Courier(m.context, m.membership, m.role, self.joins)
         self.alerts = AlertDistribution(m.context, m.membership, m.role, m.alerts, self.cib, self.joins)
         self.migrations = Migrations(m.membership, self.status, self.joins, self.triggers)
-        self.cleanups = Cleanups(m.context, courier, self.history, self.migrations)
+        self.cleanups = Cleanups(m.context, m.transitions, courier, self.history, self.migrations)
         self.restarts = Restarts()
         self.routes = Routes(m.membership, m.configuration, self.status, self.joins, self.actions)
         self.dispatcher = Dispatcher(
@@ -104,7 +104,7 @@ class Dc:
         )  # fmt: skip
         self.results = Results(
             m.context, m.role, m.configuration, m.timeline, self.cib, self.joins, self.history, self.actions,
-            self.dispatcher, self.fail_counts, self.restarts, self.triggers, self.remote_nodes,
+            self.dispatcher, self.fail_counts, self.restarts, self.triggers, self.remote_nodes, self.cleanups,
         )  # fmt: skip
         self.fencing = Fencing(
             m.context, m.membership, m.configuration, m.losses, m.confirmations, m.timeline, self.status,

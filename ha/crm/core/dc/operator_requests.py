@@ -89,10 +89,10 @@ class ResourceRequests:
         carries_node = is_container or status.nodes[node].resources[resource_id].resource.is_connection
         if member and carries_node and runs_without_failure(status, node, resource_id):
             self._history.verify_again(node, resource_id)
-            return
-        self._history.clear_resource(node, resource_id)
-        if member:
+        elif member:
             self._cleanups.request(member, resource_id, "" if member == node else node)
+        else:
+            self._history.clear_resource(node, resource_id)
 
     def fail(self, request: FailResource) -> Done:
         """Process a made-up failure of the resource's monitor with the longest interval."""

@@ -181,7 +181,6 @@ class RemoteNodes:
         if record.attributes.get("node_in_maintenance") != "1" or record.connection_host != host:
             return False
         self._context.log("notice", f"{host} has lost the connection to remote node {node}, which is in maintenance")
-        self._history.clear_resource(host, node)
         self._cleanups.request(host, node)
         self._triggers.request_run(f"the connection to remote node {node} has ended")
         return True

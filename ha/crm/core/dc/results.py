@@ -3,7 +3,10 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ha.crm.core.dc.cib_session import CibSession
+from ha.crm.core.dc.cleanups import Cleanups
 from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fail_counts import FailCounts
 from ha.crm.core.dc.history import HistoryRecorder
@@ -29,12 +32,12 @@ class Results:
     def __init__(
         self, context: Context, role: Role, configuration: KnownConfiguration, timeline: Timeline, cib: CibSession,
         joins: Joins, history: HistoryRecorder, actions: PendingActions, dispatcher: Dispatcher,
-        fail_counts: FailCounts, restarts: Restarts, triggers: Triggers, remote_nodes: RemoteNodes,
+        fail_counts: FailCounts, restarts: Restarts, triggers: Triggers, remote_nodes: RemoteNodes, cleanups: Cleanups,
     ) -> None:  # fmt: skip
         self._context, self._role, self._configuration, self._timeline = context, role, configuration, timeline
         self._cib, self._joins, self._history, self._actions = cib, joins, history, actions
         self._dispatcher, self._fail_counts, self._restarts = dispatcher, fail_counts, restarts
-        self._triggers, self._remote_nodes = triggers, remote_nodes
+        self._triggers, self._remote_nodes, self._cleanups = triggers, remote_nodes, cleanups
         self._early: dict[str, dict[tuple[str, int], Report]] = {}
         """The reports that wait for the CIB or their node's history, by node and then by incarnation and serial."""
 
@@ -52,6 +55,8 @@ class Results:
             return
         elif isinstance(report.result, SessionBegun):
             self._remote_nodes.on_session(node, report.result)
+        elif self._cleanups.check_result(node, report.result):
+            self.process(node, replace(report.result, deleted=True))
         else:
             self.process(node, report.result, report.traits)
 
