@@ -10,6 +10,7 @@ from ha.pe.core.actions.fencing_order import fence_guest, order_resources_after
 from ha.pe.core.actions.in_flight import wait_for_in_flight
 from ha.pe.core.actions.orders import new_ordering, order_actions, order_after_each
 from ha.pe.core.actions.probes import schedule_probes
+from ha.pe.core.actions.refreshed import wait_for_refreshed
 from ha.pe.core.actions.remote import order_remote_actions
 from ha.pe.core.actions.shutdown import shutdown_action
 from ha.pe.core.configuration.changes import handle_changes, run_deferred_checks
@@ -38,6 +39,7 @@ def decide(cluster: Cluster) -> None:
     apply_orderings(cluster)
     for resource in cluster.resources:
         wait_for_in_flight(resource)
+    wait_for_refreshed(cluster)
 
 
 # Stage 4: scores that depend on one node alone ---------------------------------------------------------------------

@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The dependents of a refreshed resource are not stopped before its probe has ended."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.unit.pe.small_cib import absent, cib, operation, plan, primitive, running
+
+GROUP = f'<group id="site">{primitive("ip")}{primitive("fs")}</group>'
+AFTER = '<rsc_order id="after" first="site" then="web"/>'
+PROBE, STOP = "fs_monitor_0@n1", "web_stop_0@n2"
+ERASED = ""
+IN_FLIGHT = operation("fs", "monitor", "n1", rc=193, more='crm-debug-origin="under-way"').replace(
+    'op-status="0"', 'op-status="-1"'
+)
+
+
+def graph(fs=ERASED, web="", constraints=AFTER, **more):
+    history = [running("ip", "n1"), absent("ip", ["n2"]), {"n1": {"fs": fs}}, absent("fs", ["n2"])]
+    history += [running("web", "n2"), absent("web", ["n1"]), {"n2": {"web": web}}]
+    text = cib(resources=GROUP + primitive("web"), constraints=constraints, history=history, **more)
+    return plan(text.replace(b"<node_state ", b'<node_state crm-debug-origin="join" '))
+
+
+@pytest.mark.parametrize("fs", [ERASED, IN_FLIGHT], ids=["erased", "in flight"])
+def test_the_stop_of_a_dependent_waits_for_the_probe(fs):
+    assert graph(fs).is_after(STOP, PROBE)
+
+
+def test_a_failed_dependent_is_stopped_at_once():
+    failure = operation("web", "monitor", "n2", interval_ms=10_000, rc=1, call=3, name="web_last_failure_0")
+    assert not graph(web=failure).is_after(STOP, PROBE)
+
+
+def test_an_unrelated_resource_is_stopped_at_once():
+    ban = '<rsc_location id="ban" rsc="web" node="n2" score="-INFINITY"/>'
+    assert not graph(constraints=ban).is_after(STOP, PROBE)
+
+
+def test_nothing_waits_without_quorum():
+    assert not graph(quorum=False).is_after(STOP, PROBE)
