@@ -74,16 +74,21 @@ class RemoteRecorder:
         return is_new
 
     def merge(self, history: RemoteHistory) -> list[OperationResult]:
-        """Add what a joining member knows about the current session. Return the results that were new."""
+        """Add what a joining member knows about the current session. Return the results that were new.
+
+        Recurring operations that the session lacks are deleted: the previous DC may have ended them without a record.
+        """
         node, status = history.begun.node, self._status.copy
         results = sorted(history.results, key=lambda each: each.call_id)
         last = {each.resource.id: each for each in results if not each.interval_ms and entries(each, node)}
         current = (each for each in results if each.interval_ms or each is last.get(each.resource.id))
         new = [each for each in current if self.record_result(each)]
         running = {operation.user_data for operation in history.running}
+        known = running | {each.user_data for each in results}
         for name, record in status.nodes[node].resources.items():
             if record.pending_keys - running:
                 status.set_unverified(node, name, True)
+            self._history.drop_recurring(node, name, keep=known)
         for operation in (each for each in history.running if each.operation != "notify"):
             self._history.record_detached(node, operation)
         return new

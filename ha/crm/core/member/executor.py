@@ -43,6 +43,8 @@ class Executor:
         self._pending: dict[str, LrmRequest] = {}
         self._keys: dict[_Operation, list[str]] = {}
         """The keys of the pending requests for each operation, oldest first."""
+        self._cleanups: dict[str, tuple[str, str]] = {}
+        """The remote node or "", and the resource id, of each pending ForgetResource, by key."""
         self._last_results: dict[str, dict[str, dict[_Operation, tuple[int, int, int]]]] = {}
         """By remote node or "", and then by resource id."""
         self.connections: set[str] = set()
@@ -74,6 +76,8 @@ class Executor:
             self._metadata.load(agent_of(request))
             if key not in self._pending:
                 self._keys.setdefault(_operation_of(request), []).append(key)
+        elif isinstance(request, ForgetResource):
+            self._cleanups[key] = (request.node, request.resource_id)
         self._pending[key] = request
         self._context.send_to_worker(_worker_of(request), request)
         if request.node and request.node not in self.connections:
@@ -103,7 +107,7 @@ class Executor:
 
         Operations that lrmd has begun continue, and their results are reported.
         """
-        self._pending, self._keys = {}, {}
+        self._pending, self._keys, self._cleanups = {}, {}, {}
 
     def read_connections(self, history: History) -> None:
         """Take the connections from lrmd's history. One that was cleaned up while connected is only in `doubtful`."""
@@ -131,6 +135,12 @@ class Executor:
         self._last_results.pop(node, None)
 
     def on_result(self, result: OperationResult) -> None:
+        """Report a result. One that precedes the end of a cleanup is reported as deleted, because it is about to be.
+
+        The DC that has requested the cleanup knows that too, but its successor does not.
+        """
+        if (result.node, result.resource.id) in self._cleanups.values():
+            result = replace(result, deleted=True)
         was_pending = self._finish(result)
         if not self._is_known(result):
             self._alerts.on_operation_result(result)
@@ -168,6 +178,7 @@ class Executor:
 
     def on_request_done(self, key: str) -> None:
         """Report to the DC that an operation was cancelled or a resource's history deleted."""
+        self._cleanups.pop(key, None)
         if self._pending.pop(key, None) is not None and self._role.dc_node:
             self._context.send_in_batch(self._role.dc_node, OrderDone(transition_key=key))
 
