@@ -82,7 +82,7 @@ class Cleanup(Message, frozen=True, kw_only=True):
 
 
 class FailResource(Message, frozen=True, kw_only=True):
-    """`crm_resource --fail` asks to simulate a failed monitor of the resource on `node`. Answered by Done."""
+    """`crm_resource --fail` asks to treat the resource as failed on `node`. Answered by Done."""
 
     request_id: str
     resource_id: str

@@ -51,7 +51,9 @@ STATUS_CODES: Mapping[str, int] = {
     "no secrets": Execution.NO_SECRETS.value,
 }
 ALWAYS_SECRET = ("passwd", "password")
-COUNTED = ("start", "stop", "promote", "demote", "migrate_to", "migrate_from")
+REPORTED_FAILURE = "asyncmon"
+"""Pacemaker's operation name for a failure that `crm_resource --fail` reports."""
+COUNTED = ("start", "stop", "promote", "demote", "migrate_to", "migrate_from", REPORTED_FAILURE)
 RELOADS = ("reload", "reload-agent")
 INTERVAL_OF_ONCE = 0
 MAX_EXIT_REASON = 1_000
@@ -98,6 +100,19 @@ def is_failure(result: OperationResult) -> bool:
 def counts_as_failure(result: OperationResult) -> bool:
     """Return True if the result raises the fail count. The unexpected result of a probe does not."""
     return is_failure(result) and (result.interval_ms > 0 or result.operation in COUNTED)
+
+
+def shows_failure(entry: Mapping[str, str]) -> bool:
+    """Return True if status tools list the entry as a failed action, as they also do with a degraded result.
+
+    A probe that finds its resource in another state than expected is stored like a failure, but does not count as one.
+    """
+    operation, rc = _outcome(entry)
+    if entry.get("op-status") != "0":
+        return entry.get("op-status") != "-1"
+    if (operation, entry.get("interval", "0")) == ("monitor", "0") and rc in (OK, NOT_RUNNING, RUNNING_PROMOTED):
+        return False
+    return entry.get("id", "").endswith(LAST_FAILURE) or rc in WITHOUT_DEGRADATION
 
 
 def leaves_active(operations: Iterable[Mapping[str, str]]) -> bool:
@@ -167,13 +182,14 @@ def entries(result: OperationResult, node: str, metadata: AgentTraits | None = N
     """Return the attributes of the `lrm_rsc_op` elements that record a result. Some operations are not recorded.
 
     A success replaces `R_last_0`, or `R_OP_INTERVAL` if it recurs. A failure is stored as `R_last_failure_0`, and also
-    as `R_last_0` if it does not recur.
+    as `R_last_0` if it does not recur. A reported failure leaves that entry, which shows the resource's role.
     """
     name = result.resource.id
     if result.operation in ("notify", "meta-data", "validate-all") or result.status == "cancelled":
         return []
     if is_failure(result):
-        ids = [name + LAST_FAILURE] + ([name + LAST] if result.interval_ms == INTERVAL_OF_ONCE else [])
+        is_last = result.interval_ms == INTERVAL_OF_ONCE and result.operation != REPORTED_FAILURE
+        ids = [name + LAST_FAILURE] + [name + LAST] * is_last
     elif result.interval_ms > 0:
         ids = [operation_key(name, result.operation, result.interval_ms)]
     else:

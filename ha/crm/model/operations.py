@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ha.ccm.msg import ViewId
-from ha.cib.language.history import GENERIC_ERROR, operation_key
-from ha.crm.model.history import call_id
+from ha.cib.language.history import GENERIC_ERROR, OK, TransitionKey, operation_key
+from ha.crm.model.history import REPORTED_FAILURE, call_id
 from ha.crm.model.status import ResourceRecord
 from ha.lrm.msg import CancelOperation, OperationResult, Resource, RunOperation
 from ha.te.msg import RequestAction
@@ -66,6 +66,15 @@ def simulated_failure(record: ResourceRecord, reason: str, now_s: int, te_uuid: 
         resource=record.resource, operation="monitor", interval_ms=interval_ms,
         call_id=max(map(call_id, history), default=0) + 1, rc=GENERIC_ERROR, status="done", exit_reason=reason,
         last_rc_change_s=now_s, user_data=monitor.get("transition-key", f"0:0:0:{te_uuid}"),
+    )  # fmt: skip
+
+
+def reported_failure(record: ResourceRecord, now_s: int, te_uuid: str) -> OperationResult:
+    """Return the failure that `crm_resource --fail` reports, which is later than the resource's whole history."""
+    return OperationResult(
+        resource=record.resource, operation=REPORTED_FAILURE, interval_ms=0, rc=GENERIC_ERROR, status="done",
+        call_id=max(map(call_id, record.operations.values()), default=0) + 1, exit_reason="simulated failure",
+        last_rc_change_s=now_s, user_data=str(TransitionKey(0, 0, OK, te_uuid)),
     )  # fmt: skip
 
 

@@ -16,7 +16,7 @@ from msgspec import Struct
 from ha.cib.language.history import LAST_FAILURE, SESSION, UNVERIFIED
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean
-from ha.crm.model.history import call_id, changed_s, leaves_active
+from ha.crm.model.history import call_id, changed_s, leaves_active, shows_failure
 from ha.lrm.msg import Resource
 from ha.pe.model.commitments import StopCommitment, read_commitment
 
@@ -155,7 +155,7 @@ class NodeRecord(Struct):
         for name in sorted(self.failed & resources.keys()):
             operations = resources[name].operations
             entry = operations.get(f"{name}{LAST_FAILURE}")
-            if not entry or (entry.get("interval", "0") == "0" and entry.get("rc-code") in ("0", "8")):
+            if not entry or not shows_failure(entry):
                 continue
             if not any(_recovers(other, entry) for other in operations.values()):
                 yield name.partition(":")[0], entry.get("operation", "")

@@ -139,7 +139,7 @@ def failed(state: etree._Element, resource: str) -> bool:
     result = False
     for op in history(state, resource):
         expected = op.get("transition-key", "::0").split(":")[2]
-        if op.get("interval") != "0" or op.get("operation") in ("start", "stop"):
+        if op.get("interval") != "0" or op.get("operation") in ("start", "stop", "asyncmon"):
             result = op.get("rc-code") != expected
     return result
 

@@ -26,7 +26,7 @@ def test_a_manually_failed_resource_is_recovered() -> None:
     assert done(world).rc == 0
     world.settle()
     assert [what for node, what in world.ran if node == "n1"][:2] == ["A_stop_0", "A_start_0"]
-    assert any(name == "fail-count-A#monitor_10000" for name, _ in world.attributes)
+    assert any(name == "fail-count-A#asyncmon_0" for name, _ in world.attributes)
 
 
 @pytest.mark.parametrize(

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import pytest
 from lxml import etree
@@ -11,6 +12,7 @@ from lxml import etree
 from ha.cli.compat import crm_resource
 from ha.client.editing import failures
 from tests.unit.cli.contract import CIB
+from tests.unit.pe.small_cib import cib, primitive, running
 
 AGENT = """#!/bin/sh
 [ "$1" = validate-all ] || exit 3
@@ -108,3 +110,43 @@ def test_a_group_or_clone_is_cleaned_up_member_by_member(
     asked.clear()
     assert crm_resource.main([order, "--resource", "two", "--force"]) == 0
     assert asked == ["two"]
+
+
+def requests_of(arguments: str, text: bytes, file: Path, monkeypatch: pytest.MonkeyPatch) -> list[Any]:
+    asked: list[Any] = []
+    monkeypatch.setattr(failures, "send", lambda root, request: asked.append(request))
+    file.write_bytes(text)
+    assert crm_resource.main(arguments.split()) == 0
+    return asked
+
+
+@pytest.mark.parametrize(
+    ("unique", "arguments", "name"),
+    [
+        ("false", "--cleanup -r db:1", "db"),
+        ("false", "--refresh -r db:1 --force", "db"),
+        ("false", "--fail -r db:1 -N n1", "db"),
+        ("true", "--cleanup -r db:1", "db"),
+        ("true", "--cleanup -r db:1 --force", "db:1"),
+        ("true", "--fail -r db:1 -N n1", "db:1"),
+    ],
+)
+def test_an_instance_is_named_as_its_node_knows_it(
+    unique: str, arguments: str, name: str, file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    meta = f'<meta_attributes id="m"><nvpair id="u" name="globally-unique" value="{unique}"/></meta_attributes>'
+    text = cib(resources=f'<clone id="dbs">{meta}{primitive("db")}</clone>')
+    assert [each.resource_id for each in requests_of(arguments, text, file, monkeypatch)] == [name]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "refreshed"), [("--cleanup", ["db"]), ("--cleanup -r db", ["db"]), ("--cleanup -r web", [])]
+)
+def test_a_cleanup_probes_a_resource_that_is_blocked_because_it_ran_twice(
+    arguments: str, refreshed: list[str], file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """`ha status` gives that remedy."""
+    resources = primitive("db", meta={"multiple-active": "block"}) + primitive("web")
+    text = cib(resources=resources, history=[running(name, node) for name in ("db", "web") for node in ("n1", "n2")])
+    asked = requests_of(arguments, text, file, monkeypatch)
+    assert [each.resource_id for each in asked if not each.only_failed] == refreshed

@@ -309,11 +309,11 @@ def test_a_refreshed_resource_counts_as_active_when_its_node_cannot_be_probed():
 
 def test_a_simulated_failure_has_the_digest_of_the_real_monitor():
     cluster = Cluster()
-    cluster.on_r1("start")
-    cluster.on_r1("monitor", interval_ms=10_000, meta={"timeout": "20000"}, parameters={"state": "/a"})
-    cluster.dc.resource_requests.fail(msg.FailResource(request_id="f", resource_id="web", node="R1"))
-    operations = cluster.r1.resources["web"].operations
-    assert operations["web_last_failure_0"]["op-digest"] == operations["web_monitor_10000"]["op-digest"]
+    fields = {"interval_ms": 10_000, "meta": {"timeout": "20000"}, "parameters": {"server": "a"}}
+    cluster.report("n2", cluster.result(R1, "monitor", **fields))
+    cluster.dc.remote_nodes.on_fenced("r1")
+    operations = cluster.dc.status.copy.find("n2", "r1").operations
+    assert operations["r1_last_failure_0"]["op-digest"] == operations["r1_monitor_10000"]["op-digest"]
 
 
 def test_a_refresh_leaves_a_running_connection_active():

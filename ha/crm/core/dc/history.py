@@ -11,6 +11,7 @@ from ha.cib.language.history import LAST_FAILURE, OK, TransitionKey, parse_trans
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.member.context import Context
 from ha.crm.model.history import (
+    REPORTED_FAILURE,
     call_id,
     changed_s,
     ending_entry,
@@ -100,8 +101,11 @@ class HistoryRecorder:
                 has_dropped = self._copy.drop_operation(node, name, entry_id)
         return has_dropped
 
-    def drop_recurring(self, node: str, resource_id: str, before: int = 0) -> bool:
-        """Delete a resource's recurring operations, or only those with a call id below `before`. Failures stay."""
+    def drop_recurring(self, node: str, resource_id: str, before: int = 0, keep: Container[str] = ()) -> bool:
+        """Delete a resource's recurring operations, or only those with a call id below `before`.
+
+        Failures stay, and so do the operations whose transition keys are in `keep`.
+        """
         record = self._copy.find(node, resource_id)
         ended = [
             entry_id
@@ -109,6 +113,7 @@ class HistoryRecorder:
             if entry.get("interval", "0") != "0"
             and not entry_id.endswith(LAST_FAILURE)
             and (not before or call_id(entry) < before)
+            and entry.get("transition-key", "") not in keep
         ]
         if before:
             self._cancelled_monitors.update((node, resource_id, entry_id) for entry_id in ended)
@@ -249,6 +254,7 @@ class HistoryRecorder:
                 self.clear_resource(node, name)
         for name in sorted(wanted):
             operations = stored[name].operations if name in stored else {}
+            _keep_reported_failure(operations, wanted[name], name + LAST_FAILURE)
             for entry_id in [entry_id for entry_id in operations if entry_id not in wanted[name]]:
                 self._copy.drop_operation(node, name, entry_id)
             self._copy.put(node, resources[name], _with_stored_digests(operations, wanted[name]))
@@ -309,6 +315,13 @@ def _was_cleared(record: ResourceRecord | None, failure: OperationResult) -> boo
         and (entry.get("interval"), entry.get("op-status")) == ("0", "0")
         for entry in record.operations.values()
     )
+
+
+def _keep_reported_failure(stored: dict[str, dict[str, str]], wanted: dict[str, dict[str, str]], entry_id: str) -> None:
+    """Add a failure of `crm_resource --fail`, which lrmd does not know, unless lrmd has a later one."""
+    failure = stored.get(entry_id, {})
+    if failure.get("operation") == REPORTED_FAILURE and call_id(failure) > call_id(wanted.get(entry_id, {})):
+        wanted[entry_id] = failure
 
 
 def _with_stored_digests(stored: dict[str, dict[str, str]], wanted: dict[str, dict[str, str]]) -> list[dict[str, str]]:

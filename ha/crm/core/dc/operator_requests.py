@@ -5,7 +5,6 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.cib.language.history import LAST_FAILURE
 from ha.cib.language.node_names import find_node_name
 from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.cleanups import Cleanups
@@ -22,8 +21,9 @@ from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.node_list import NodeListChanges
-from ha.crm.core.member.request_router import RC_NO_OBJECT, RC_REFUSED, Call
-from ha.crm.model.operations import simulated_failure
+from ha.crm.core.member.request_router import RC_NO_DC, RC_NO_OBJECT, RC_REFUSED, Call
+from ha.crm.model.history import shows_failure
+from ha.crm.model.operations import reported_failure
 from ha.crm.model.remote_nodes import may_be_active, may_run_resources, possible_hosts, runs_without_failure
 from ha.crm.model.status import NodeRecord, ResourceRecord, xpath_literal
 from ha.crm.msg import AddNode, Cleanup, Done, FailResource, RemoveNode
@@ -61,12 +61,20 @@ class ResourceRequests:
                 cleared += 1
                 self._restarts.clear(name, node)
                 self._clear(node, name, member, is_container=name in containers)
-        self._fail_counts.clear(request.resource_id, request.node, request.operation, request.interval_ms)
+        operation = request.operation if request.only_failed else ""
+        for name in self._counted_names(request):
+            self._fail_counts.clear(name, request.node, operation, request.interval_ms)
         self._triggers.request_run(f"cleanup of {request.resource_id or 'all resources'}")
         if migrating:
             reason = f"skipped {', '.join(sorted(migrating))}: a migration is in progress; try again when it has ended"
             return Done(request_id=request.request_id, rc=RC_REFUSED, reason=reason)
         return Done(request_id=request.request_id, reason=f"cleared {cleared} operation histories")
+
+    def _counted_names(self, request: Cleanup) -> list[str]:
+        """Return the request's resource id, and those of its instances, which have fail counts of their own."""
+        nodes = self._status.copy.nodes.values() if request.resource_id else ()
+        instances = {name for node in nodes for name in node.resources if _is_named(request, name)}
+        return sorted({request.resource_id, *instances})
 
     def _member_for(self, node: NodeRecord) -> str:
         """Return the joined member that can have the node's resources probed, or "" if there is none."""
@@ -95,29 +103,34 @@ class ResourceRequests:
             self._history.clear_resource(node, resource_id)
 
     def fail(self, request: FailResource) -> Done:
-        """Process a made-up failure of the resource's monitor with the longest interval."""
+        """Record and count a failure that no agent has returned, so that the scheduler recovers the resource."""
         status = self._status.copy
         node = find_node_name(request.node, status.nodes) or request.node
         if (record := status.find(node, request.resource_id)) is None:
             reason = f"{request.resource_id} has no history on {request.node}"
             return Done(request_id=request.request_id, rc=RC_NO_OBJECT, reason=reason)
-        failure = simulated_failure(record, "simulated failure", self._context.unix_s(), self._context.te_uuid)
+        if not self._member_for(status.nodes[node]):
+            return Done(request_id=request.request_id, rc=RC_NO_DC, reason=f"{request.node} is not online")
+        failure = reported_failure(record, self._context.unix_s(), self._context.te_uuid)
         if status.nodes[node].is_remote:
             failure = replace(failure, call_id=self._history.next_call_id(node))
         self._results.process(node, failure)
         return Done(request_id=request.request_id)
 
 
+def _is_named(request: Cleanup, name: str) -> bool:
+    """Return True if a cleanup is for this resource. Instances of a unique clone are named `NAME:0` and so on."""
+    return request.resource_id in ("", name, name.partition(":")[0])
+
+
 def _selects(request: Cleanup, record: ResourceRecord) -> bool:
-    """Return True if a cleanup applies to this history. Instances of a unique clone are named `NAME:0` and so on."""
-    name = record.resource.id
-    if request.resource_id not in ("", name, name.partition(":")[0]):
+    """Return True if a cleanup applies to this history. An interval counts only together with an operation."""
+    if not _is_named(request, record.resource.id):
         return False
+    wanted = (request.operation, str(request.interval_ms))
     return not request.only_failed or any(
-        (entry_id.endswith(LAST_FAILURE) or entry.get("op-status") not in ("0", "-1"))
-        and request.operation in ("", entry.get("operation"))
-        and (not request.interval_ms or entry.get("interval") == str(request.interval_ms))
-        for entry_id, entry in record.operations.items()
+        shows_failure(entry) and (not request.operation or (entry.get("operation"), entry.get("interval")) == wanted)
+        for entry in record.operations.values()
     )
 
 
