@@ -70,6 +70,8 @@ class Configuration(Struct, frozen=True):
     """maintenance-mode is true, or a rule could make it true."""
     mildest_policy: str = POLICIES[0]
     """Of the values that rules could give to no-quorum-policy, the one that stops the fewest resources."""
+    relaxes_requires: bool = False
+    """A resource may have requires=nothing or requires=quorum, and so start while it is active on an unclean node."""
 
     @property
     def fences_off(self) -> bool:
@@ -183,6 +185,7 @@ class _Structure(NamedTuple):
     blocking: Blocking
     priorities: Mapping[str, int]
     sbd_devices: frozenset[str]
+    relaxes_requires: bool
 
 
 def _structure_of(configuration: etree._Element) -> _Structure:
@@ -208,7 +211,13 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
         blocking,
         priorities(configuration),
         frozenset(device.id for device in sbd_devices(parse_configuration(text))) if b"sbd" in text else frozenset(),
+        b"requires" in text and _relaxes_requires(configuration),
     )
+
+
+def _relaxes_requires(configuration: etree._Element) -> bool:
+    values = (pair.get("value", "") for pair in configuration.iterfind(".//nvpair[@name='requires']"))
+    return any(value.lower() not in ("fencing", "unfencing") for value in values)
 
 
 def read_configuration(configuration: etree._Element, now_s: int | None = None) -> Configuration:
@@ -244,6 +253,7 @@ def read_configuration(configuration: etree._Element, now_s: int | None = None) 
         priorities=structure.priorities,
         may_manage_nothing=any(possible_values(configuration, ClusterOptions.maintenance_mode)),
         mildest_policy=next((each for each in reversed(POLICIES) if each in policies), POLICIES[0]),
+        relaxes_requires=structure.relaxes_requires,
     )
 
 

@@ -22,6 +22,7 @@ Resources
     triggers            whether a scheduler run is due; `scheduler` requests it and starts the transition
     transition          the state of the transition in tengine; `aborts` ends one without waiting for slow actions
     graph_actions       decides what to do with each action of the graph; `start_guard` refuses unsafe starts
+    safety_rules        asserts single instance and the right to fence, before an action is sent
     dispatcher          matches actions with their results; `pending_actions` is its table
     courier             delivers actions to the nodes; `routes` checks the way to a remote node
     results             processes the members' reports

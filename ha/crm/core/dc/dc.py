@@ -33,6 +33,7 @@ from ha.crm.core.dc.remote_nodes import RemoteNodes
 from ha.crm.core.dc.restarts import Restarts
 from ha.crm.core.dc.results import Results
 from ha.crm.core.dc.routes import Routes
+from ha.crm.core.dc.safety_rules import SafetyRules
 from ha.crm.core.dc.scheduler import Scheduler
 from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.dc.status_writer import StatusWriter
@@ -144,6 +145,7 @@ class Dc:
         self.graph = GraphActions(
             m.context, m.membership, m.role, m.configuration, m.timeline, self.status, self.history, self.nodes,
             self.transition, self.dispatcher, self.migrations, guard, self.fencing, self.fail_counts, self.routes,
+            SafetyRules(m.membership, m.configuration, self.cib, self.status, self.transition),
         )  # fmt: skip
         self.scheduler = Scheduler(
             m.context, m.fsm, m.configuration, m.cold_start, m.timeline, m.scheduler_runs, self.status, self.triggers,

@@ -13,6 +13,7 @@ from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.migrations import Migrations, target_probe
 from ha.crm.core.dc.node_states import NodeStates
 from ha.crm.core.dc.routes import Routes
+from ha.crm.core.dc.safety_rules import SafetyRules
 from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.transition import Transition
@@ -45,19 +46,22 @@ class GraphActions:
         self, context: Context, membership: Membership, role: Role, configuration: KnownConfiguration,
         timeline: Timeline, status: StatusWriter, history: HistoryRecorder, nodes: NodeStates, transition: Transition,
         dispatcher: Dispatcher, migrations: Migrations, guard: StartGuard, fencing: Fencing, fail_counts: FailCounts,
-        routes: Routes,
+        routes: Routes, safety: SafetyRules,
     ) -> None:  # fmt: skip
         self._context, self._membership, self._role, self._configuration = context, membership, role, configuration
         self._timeline, self._status, self._history, self._nodes = timeline, status, history, nodes
         self._transition, self._dispatcher, self._migrations = transition, dispatcher, migrations
         self._guard, self._fencing, self._fail_counts, self._routes = guard, fencing, fail_counts, routes
+        self._safety = safety
 
     def start(self, graph: str) -> None:
         """Start a transition."""
         assert self._role.is_dc, "only the DC starts transitions"
+        assert not self._membership.is_in_doubt, "no transition starts while quorum is in doubt"
         self._dispatcher.on_transition_start()
         self._migrations.on_transition_start()
         self._guard.on_transition_start()
+        self._safety.on_transition_start()
         configuration = self._configuration.current
         if must_stop_in_time(self._membership.view, configuration):
             self._transition.start(graph, batch_limit=NO_LIMIT, node_limit=NO_LIMIT)
@@ -83,6 +87,7 @@ class GraphActions:
         elif request.task == "delete":
             self._delete_history(request)
         else:
+            self._safety.assert_may_run(request)
             self._dispatcher.run_operation(request)
 
     def _on_cluster_action(self, request: RequestAction) -> None:
@@ -90,6 +95,7 @@ class GraphActions:
         if not self._role.is_dc:
             self._refuse(request, "an election is in progress")
         elif request.task == "stonith":
+            self._safety.assert_may_fence(request)
             self._fencing.on_request(request)
         elif request.task in ("do_shutdown", "shutdown"):
             self._allow_shutdown(request)
