@@ -95,6 +95,7 @@ class Dispatcher:
         if objection := self._routes.objection(request):
             self._transition.finish_action(request, False, objection)
             return
+        assert request.transition_key not in self._actions.by_key, f"{request.transition_key} is dispatched twice"
         if not self._actions.by_key:
             self._context.arm_in(RECORD_TIMER, RECORD_MS)
         action = self._actions.by_key[request.transition_key] = PendingAction(request, content, next_action)
@@ -140,6 +141,7 @@ class Dispatcher:
             elif action.blocking_writes is None and not self._status.copy.has_changes:
                 action.blocking_writes = frozenset(writes)
             if action.blocking_writes is not None and action.blocking_writes.isdisjoint(writes):
+                assert action.is_recorded, f"{key} would be sent without a pending entry in the CIB"
                 action.phase = ActionPhase.SENDING
                 del self._actions.recording[key]
                 self._send(action)

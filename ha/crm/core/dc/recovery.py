@@ -92,6 +92,7 @@ class Recovery:
 
     def _decide(self, record: NodeRecord, loss: Loss) -> None:
         node, members, configuration = record.name, self._membership.members, self._configuration.current
+        assert node not in members, f"{node} is a member, and needs no recovery"
         records = self._status.copy.cluster_nodes.values()
         unreachable = [each for each in records if each.in_cluster and each.name not in members]
         verdict = recovery_verdict(loss, record, unreachable, self._settings_for(loss), self._context.now)
@@ -124,6 +125,7 @@ class Recovery:
 
     def _recover(self, node: str, verdict: RecoverNow) -> None:
         configuration = self._configuration.current
+        assert not configuration.stonith_enabled, f"{node} must be fenced before its resources are recovered"
         self._migrations.on_source_down(node)
         reason = f"takeover-grace of {verdict.grace_ms} ms has expired"
         if not verdict.grace_ms and configuration.takeover_grace_ms is None:

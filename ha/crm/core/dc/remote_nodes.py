@@ -152,6 +152,7 @@ class RemoteNodes:
 
     def record_result(self, host: str, result: OperationResult, metadata: AgentTraits | None) -> bool:
         """Record a result that the current connection host has reported. Return True if it was new."""
+        assert self.is_current_host(host, result.node), f"{host} does not have the session of {result.node}"
         node, record = result.node, self._status.copy.find(result.node, result.resource.id)
         if result.status == "not connected" and not self._is_monitored(host, node):
             self._fail_connection(host, node, result.exit_reason)

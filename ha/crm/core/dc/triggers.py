@@ -115,7 +115,9 @@ class Triggers:
 
     def accept_result(self) -> bool:
         """End the run. Return True if its result may be used."""
+        assert self.run is not Run.NONE, "no scheduler run is pending"
         is_usable = self.must_use_result or self.demand is Demand.NONE
+        assert not (is_usable and self.run is Run.INVALID), "a failure or a lost node has overtaken the result"
         self.run = Run.NONE
         if is_usable:
             self._outdated_since = None

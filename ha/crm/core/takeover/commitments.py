@@ -31,6 +31,7 @@ def commitments_for(
     Pass `with_new_failures` only if the status is committed. An uncommitted failure may exist on one side of a
     partition only, together with the commitment that follows from it.
     """
+    assert all(node.in_cluster for node in members), "a node outside the cluster cannot learn of a new commitment"
     unmanaged = configuration.left_running | _removed_but_active(members, configuration)
     return {
         node.name: StopCommitment(

@@ -101,6 +101,8 @@ def recovery_verdict(
     loss: Loss, node: NodeRecord, unreachable: Sequence[NodeRecord], settings: RecoverySettings, now: Instant
 ) -> Verdict:
     """Decide what happens to a node that is not in the view. `unreachable` are all such nodes that are not down."""
+    assert not node.is_remote, f"remote node {node.name} stops nothing by itself, so no takeover grace covers it"
+    assert loss.since <= now, f"the loss of {node.name} is in the future"
     if loss.was_clean or node.attributes.get("expected") == "down":
         return NoChange() if node.needs_confirmation else HasLeft()
     if settings.current.stonith_enabled:
