@@ -18,8 +18,8 @@ from functools import partial
 from pathlib import Path
 
 from ha.recording import RecordingError, read
-from ha.sim.remote.swarm import swarm_for
 from ha.sim.replay import replay
+from ha.sim.rounds import swarm_for
 from ha.sim.scenario import Scenario, ScenarioError, printed
 from ha.sim.stack import CLUSTER_LAYERS, build_recorded, make_world, make_world_on, swarm_configuration
 from ha.sim.swarm import Result

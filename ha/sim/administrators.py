@@ -153,7 +153,7 @@ def fence_host(context: FaultContext, pick_target: Callable[[], str]) -> None:
         Program("administrator", process, lambda _: None).send(request)
 
 
-def _restart(context: FaultContext, node: Node) -> None:
+def restart_on(context: FaultContext, node: Node) -> None:
     """Stop the cluster software on the node, and start it again later if it has stopped. The machine stays on."""
     if "crmd" not in node.processes or node.paused:
         return
@@ -169,13 +169,13 @@ def _restart(context: FaultContext, node: Node) -> None:
 
 
 def restart_node(context: FaultContext) -> None:
-    _restart(context, context.node())
+    restart_on(context, context.node())
 
 
 def restart_cluster(context: FaultContext) -> None:
     """Restart the cluster software on all nodes, stopping and starting them in random orders."""
     for node in context.cluster.world.nodes.values():
-        context.later(0, 2_000, partial(_restart, context, node))
+        context.later(0, 2_000, partial(restart_on, context, node))
 
 
 def fail_during_probe(context: FaultContext) -> None:

@@ -14,6 +14,7 @@ Source of the exit codes: OCF resource agent API 1.1.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import Literal, Protocol
 
@@ -101,6 +102,9 @@ class AgentHooks(Protocol):
     def agent_begins(self, node: str, call: AgentCall) -> None: ...
     def agent_ended(self, node: str, call: AgentCall, outcome: AgentOutcome) -> None: ...
 
+    def agent_failed(self, resource_id: str) -> None:
+        """Report that the resource has crashed, or that a call of its agent has failed because of a fault."""
+
     def resource_changed(self, resource_id: str) -> None:
         """Report that the resource has crashed, or has arrived at the target of its migration."""
 
@@ -123,6 +127,8 @@ class Agents:
         self.running: dict[int, tuple[AgentCall, Ticket]] = {}
         self.incoming: dict[str, AgentCall] = {}
         """Live migrations towards this node, by resource."""
+        self.monitor_calls: Counter[tuple[str, int]] = Counter()
+        """How often each monitor has begun, by resource and interval."""
         self._serial = 0
 
     def state(self, resource_id: str) -> State:
@@ -139,6 +145,7 @@ class Agents:
         """Make the service crash. The next monitor will detect that."""
         self.states[resource_id] = "stopped"
         self._log(resource_id, "dies by itself")
+        self._hooks.agent_failed(resource_id)
         self._hooks.resource_changed(resource_id)
 
     def run(self, call: AgentCall, finish: Finish) -> int:
@@ -219,6 +226,7 @@ class Agents:
 
     def _begin(self, call: AgentCall) -> None:
         if call.operation == "monitor":
+            self.monitor_calls[call.resource_id, call.interval_ms] += 1
             return
         self._log(call.resource_id, call.operation)
         self._hooks.agent_begins(self._node, call)
@@ -240,6 +248,8 @@ class Agents:
             outcome = AgentOutcome(self._effect(call), False, exec_ms)
         if call.operation == "stop" and self.state(call.resource_id) == "stopping":
             self.states[call.resource_id] = "started"  # the stop has failed
+        if timed_out or kind == "fails":
+            self._hooks.agent_failed(call.resource_id)
         self._log_end(call, outcome)
         return outcome
 

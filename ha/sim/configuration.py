@@ -11,6 +11,7 @@
     order o ip web
     order p c web first-action=promote then-action=start
     rsc_defaults resource-stickiness=100
+    op_defaults timeout=30s
     node n2 standby=on
     node r1:remote standby=on
 
@@ -24,7 +25,7 @@ from collections.abc import Callable, Mapping
 from lxml import etree
 
 SCORES = {"inf": "INFINITY", "-inf": "-INFINITY", "mandatory": "INFINITY"}
-SECTIONS = ("crm_config", "nodes", "resources", "constraints", "rsc_defaults")
+SECTIONS = ("crm_config", "nodes", "resources", "constraints", "rsc_defaults", "op_defaults")
 
 
 class ConfigurationError(ValueError):
@@ -196,6 +197,10 @@ def _defaults(configuration: etree._Element, words: list[str]) -> None:
     _nvpairs(_section(configuration, "rsc_defaults"), "meta_attributes", "rsc-options", words)
 
 
+def _operation_defaults(configuration: etree._Element, words: list[str]) -> None:
+    _nvpairs(_section(configuration, "op_defaults"), "meta_attributes", "op-options", words)
+
+
 def _node(configuration: etree._Element, words: list[str]) -> None:
     (name, _, kind), attributes = words[0].partition(":"), words[1:]
     node = etree.SubElement(_section(configuration, "nodes"), "node", id=name, uname=name)
@@ -214,4 +219,5 @@ _BUILDERS: dict[str, Callable[[etree._Element, list[str]], None]] = {
     "colocation": _colocation,
     "order": _order,
     "rsc_defaults": _defaults,
+    "op_defaults": _operation_defaults,
 }

@@ -41,6 +41,8 @@ class FaultContext(Struct):
     """The time by which all scheduled faults and repairs will have happened."""
     unmanaged: set[str] = set()
     """Resources that have been made unmanaged at some time in this run."""
+    max_delay_ms: int | None = None
+    """If set, `later` chooses no longer delay, so that faults are repaired sooner."""
 
     def node(self) -> Node:
         """Pick a random node, preferring those that run resources."""
@@ -75,6 +77,8 @@ class FaultContext(Struct):
 
     def later(self, low_ms: int, high_ms: int, act: Callable[[], None]) -> None:
         """Schedule an action after a random delay in this range."""
+        if self.max_delay_ms is not None and high_ms > self.max_delay_ms:
+            low_ms, high_ms = low_ms * self.max_delay_ms // high_ms, self.max_delay_ms
         self.at(self.chance.randrange(low_ms, high_ms), act)
 
     def at(self, delay_ms: int, act: Callable[[], None]) -> None:

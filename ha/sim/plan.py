@@ -96,6 +96,12 @@ BLOCKING_SEEDS = 13_000_000
 REMOTE_SEEDS = 14_000_000
 """From this seed on, there are remote nodes, and sometimes a guest node (`ha.sim.remote.swarm`)."""
 
+ROUND_SEEDS = 15_000_000
+"""From this seed on, operators work during faults and slow agents, in rounds that are judged (`ha.sim.rounds`)."""
+ROUNDS = 3
+STICKY = "rsc_defaults resource-stickiness=1000"
+"""Without stickiness the scheduler may rebalance at any time, so that every restart would have a cause."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
@@ -184,6 +190,12 @@ class Plan(Struct, frozen=True):
 
     migrates_guest: bool = False
 
+    rounds: int = 0
+
+    def monitor(self, interval_s: int) -> str:
+        """Return the words that configure a monitor. Intervals are short in rounds, which wait for all monitors."""
+        return f"op monitor interval={1 + interval_s % 2 if self.rounds else interval_s}s"
+
     @property
     def injectors(self) -> tuple[FaultInjector, ...]:
         if self.remotes:
@@ -261,6 +273,8 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= ROUND_SEEDS:
+        return _with_rounds(chance)
     if seed >= REMOTE_SEEDS:
         return _with_remote_nodes(chance)
     if seed >= BLOCKING_SEEDS:
@@ -307,6 +321,27 @@ def _drawn(seed: int) -> Plan:
         older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
         tie_breaker=chance.choice(TIE_BREAKER_CHOICES) if nodes % 2 == 0 and seed % 7 in TIE_BREAKER_SEEDS else "",
         detector="adaptive" if seed % 11 in ADAPTIVE_SEEDS else "fixed",
+    )
+
+
+def _with_rounds(chance: Random) -> Plan:
+    nodes, promotions, remotes = chance.choice((2, 3, 3, 3)), chance.random() < 0.6, chance.choice((0, 0, 0, 1, 1))
+    extras = chance.choice(((), *[targeted_faults.ON_THE_PROMOTED] * 2, targeted_faults.WITH_REPLICAS)) * promotions
+    return Plan(
+        nodes=nodes,
+        fencing=chance.random() < 0.75,
+        profile="rounds",
+        faults=0,
+        rounds=ROUNDS,
+        drift_ppm=(0,) * nodes,
+        older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
+        migrations=True,
+        promotions=promotions,
+        chained=chance.random() < 0.6,
+        variations=(STICKY, *extras),
+        remotes=remotes,
+        has_guest=bool(remotes) and chance.random() < 0.3,
+        migrates_guest=chance.random() < 0.5,
     )
 
 

@@ -45,6 +45,8 @@ class PowerSwitch:
         self._env = env
         self._nodes = nodes
         self.faults: list[SwitchFault] = []
+        self.checks = 0
+        """How often an agent has asked whether the switch responds."""
 
     def fence(
         self, executor: Host, target: str, action: str, timeout_ms: int, finish: Callable[[SwitchOutcome], None]
@@ -81,6 +83,7 @@ class PowerSwitch:
 
     def monitor(self, executor: Host, timeout_ms: int, finish: Callable[[SwitchOutcome], None]) -> None:
         """Check whether the switch responds. If it hangs, `finish` gets a timeout after `timeout_ms`."""
+        self.checks += 1
         fault = self._fault("")
         boot = executor.boot
         hangs = fault is not None and fault.kind == "hangs"

@@ -261,26 +261,26 @@ def swarm_configuration(plan: Plan) -> list[str]:
     tests the wait for the watchdog.
     """
     stop = " op stop timeout=2s" if plan.watchdog_ms else ""
-    fencing = ["primitive fence stonith:fence_switch op monitor interval=60s"] if plan.fencing else []
+    fencing = [f"primitive fence stonith:fence_switch {plan.monitor(60)}"] if plan.fencing else []
     return [
         f"property stonith-enabled={'true' if plan.fencing or (plan.watchdog_ms and plan.watchdogs_fence) else 'false'}"
         + (" stonith-watchdog-timeout=-1" if plan.watchdog_ms else ""),
         *fencing,
-        f"primitive web ocf:heartbeat:Dummy op monitor interval=10s{stop}",
-        f"primitive ip ocf:heartbeat:Dummy op monitor interval=5s{stop}",
-        f"primitive fs ocf:heartbeat:Dummy op monitor interval=20s{stop}",
-        f"primitive db ocf:heartbeat:Dummy meta migration-threshold=3 op monitor interval=15s{stop}",
+        f"primitive web ocf:heartbeat:Dummy {plan.monitor(10)}{stop}",
+        f"primitive ip ocf:heartbeat:Dummy {plan.monitor(5)}{stop}",
+        f"primitive fs ocf:heartbeat:Dummy {plan.monitor(20)}{stop}",
+        f"primitive db ocf:heartbeat:Dummy meta migration-threshold=3 {plan.monitor(15)}{stop}",
         "group site ip fs" if plan.chained else "group site ip",
         "colocation apart -inf: db web",
         *(["order after site web"] * plan.chained),
-        *([f"primitive {LIVE} ocf:heartbeat:Dummy meta allow-migrate=true op monitor interval=10s"] * plan.migrations),
+        *([f"primitive {LIVE} ocf:heartbeat:Dummy meta allow-migrate=true {plan.monitor(10)}"] * plan.migrations),
         *(_replicated(plan, stop) if plan.promotions else ()),
     ]
 
 
 def _replicated(plan: Plan, stop: str) -> list[str]:
     """Return a promotable clone that prefers the lowest-numbered node for promotion, so that the role fails back."""
-    monitors = "op monitor interval=10s role=Promoted op monitor interval=11s role=Unpromoted"
+    monitors = f"{plan.monitor(10)} role=Promoted {plan.monitor(11)} role=Unpromoted"
     numbers = range(1, plan.nodes + plan.newcomers + 1)
     return [
         f"primitive {REPLICA} ocf:pacemaker:Stateful {monitors} op notify timeout=2s op demote timeout=2s{stop}",

@@ -2,8 +2,8 @@
 """The swarm: runs random clusters under random faults. A seed and a commit determine a run completely.
 
 In the safety phase, faults are injected, and the guarantees are checked at every step. Then all faults are healed, and
-the cluster must converge: all nodes in one quorate view, one DC, every resource running exactly once, no pending work,
-and every acknowledged write present.
+the cluster must converge: all nodes in one quorate view, one DC, every resource running exactly once and monitored, no
+pending work, and every acknowledged write present.
 
 Prior art: TigerBeetle's VOPR, FoundationDB's simulation.
 """
@@ -36,6 +36,7 @@ from ha.sim.faults import (
     restore_link_quality,
 )
 from ha.sim.guarantees import AgreedViews, NoRestarts, OneQuorum
+from ha.sim.monitoring import Monitor, agent_monitors, await_monitors
 from ha.sim.plan import REPLICA, Plan, plan
 from ha.sim.programs import Program
 from ha.sim.rings.service import corosync_of
@@ -100,10 +101,7 @@ class Swarm:
     def run(self) -> Result:
         try:
             self._begin()
-            self._inject_faults()
-            if self.plan.long_partition:
-                self._wait_out_partition()
-            self._heal()
+            self._exercise()
             self._check_replicas()
             self._check_writes()
             self._check_attributes()
@@ -137,6 +135,15 @@ class Swarm:
             written = self.cluster.configure(self.counted()[0], to_xml(lines))
             assert written.outcome == "committed", f"the configuration is not accepted: {written.reason}"
         self._settle()
+
+    def _exercise(self) -> None:
+        self._inject_faults()
+        if self.plan.long_partition:
+            self._wait_out_partition()
+        self._heal()
+        if self._await_agents():
+            self._settle()
+        self._check_monitors()
 
     def _inject_faults(self) -> None:
         chance = self.context.chance
@@ -207,9 +214,13 @@ class Swarm:
         return bool(self.plan.watchdog_ms) and self.plan.watchdogs_fence and len(starts) > 1
 
     def _node_state(self, at: str, of: str) -> etree._Element | None:
-        return etree.fromstring(self.cluster.query(at).xml.encode()).find(f"status/node_state[@uname='{of}']")
+        return self._cib(at).find(f"status/node_state[@uname='{of}']")
 
-    def _heal(self) -> None:
+    def _cib(self, at: str = "") -> etree._Element:
+        return etree.fromstring(self.cluster.query(at or self.counted()[0]).xml.encode())
+
+    def _repair(self) -> None:
+        """End all injected faults, and switch all machines on."""
         world = self.world
         world.log("operator", "operator", "heal everything")
         world.network.heal_all()
@@ -226,6 +237,10 @@ class Swarm:
                     self.cluster.thaw(node.name, process.name)
         world.run_until_us(max(world.agenda.now_us, self.context.undone_us))
         self._switch_on()
+
+    def _heal(self) -> None:
+        world = self.world
+        self._repair()
         if self._may_watchdog_be_unknown():
             world.run_for(SETTLE_LIMIT_MS // 4)
             self._switch_on()
@@ -371,9 +386,10 @@ class Swarm:
         return entry is not None and len(entry) == 0
 
     def _unmonitored(self) -> list[str]:
-        """Return a complaint for each active resource whose recurring monitor is not scheduled.
+        """Return a complaint for each active resource for which lrmd has no monitor timer, so that the run waits.
 
-        A monitor that is running at this moment is reported too, and passes the next check.
+        A monitor that is running at this moment is reported too, and passes the next time. This wait is part of the
+        timing of the recorded seeds. `_check_monitors` judges the monitors.
         """
         return [
             f"{resource} is not monitored on {node.name}"
@@ -383,6 +399,20 @@ class Swarm:
             if node.agents.may_be_active(resource)
             and not any(timer.startswith("recur ") and timer.endswith(f" {resource}") for timer in lrmd.armed())
         ]
+
+    def _await_agents(self) -> bool:
+        """Wait for the running calls, because a hanging one outlasts the repair. Return True if there were any."""
+        all_agents = [computer.agents for computer in self.world.computers.values()]
+        calls = [(agents, serial) for agents in all_agents for serial in agents.running]
+        self.world.run_while(lambda: any(serial in agents.running for agents, serial in calls), SETTLE_LIMIT_MS)
+        return bool(calls)
+
+    def _check_monitors(self) -> None:
+        if self.configuration:
+            await_monitors(self.world, self._monitors(self._cib()))
+
+    def _monitors(self, cib: etree._Element) -> list[Monitor]:
+        return agent_monitors(cib, self.world.nodes.values())
 
     def counted(self) -> tuple[str, ...]:
         """Return the nodes that must be in the cluster: those of the newest node list, except a dead one."""

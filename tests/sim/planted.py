@@ -17,15 +17,16 @@ from ha.ccm.model.register import Written as Granted
 from ha.ccm.model.register import decode as decode_grant
 from ha.ccm.model.register import encode as encode_grant
 from ha.ccm.msg import Accept, Casts, MembershipEvent
-from ha.cib.language.history import UNDER_WAY
+from ha.cib.language.history import JOIN, UNDER_WAY
 from ha.cib.model.stop_chain import StopOrder
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import Answer, Lead, Write, Written
 from ha.heartbeat.msg import Deliver, NodeState, NodeStatus, NothingRuns, PortClosed
 from ha.lrm.model.execution import RunAgent
 from ha.lrm.model.records import RESOURCE_PREFIX, ResourceRecord, decode
-from ha.lrm.msg import ARRIVES_FROM, History, OperationResult, Resource
+from ha.lrm.msg import ARRIVES_FROM, ForgetResource, History, OperationResult, Resource
 from ha.machine import (
+    Arm,
     Client,
     Effect,
     Event,
@@ -452,6 +453,35 @@ class PloddingLrmd(Planted):
         return None if is_order else event
 
 
+class DrowsyLrmd(Planted):
+    """Runs each monitor only once after a cleanup of its resource. The status still shows the monitor."""
+
+    worker = "lrmd"
+
+    def __init__(self, inner: Machine, node: str) -> None:
+        super().__init__(inner, node)
+        self.cleaned: set[str] = set()
+
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+        if isinstance(event, Received) and isinstance(event.message, ForgetResource):
+            self.cleaned.add(event.message.resource_id)
+        return [effect for effect in effects if not self._repeats_cleaned(effect)]
+
+    def _repeats_cleaned(self, effect: Effect) -> bool:
+        return (
+            isinstance(effect, Arm) and effect.timer.startswith("recur ") and effect.timer.split()[-1] in self.cleaned
+        )
+
+
+class HidesRefreshes(Planted):
+    """Writes a status in which a refreshed resource looks stopped, so that its dependents are restarted."""
+
+    worker = "crmd"
+
+    def filter_effects(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+        return _miswritten(effects, f'crm-debug-origin="{JOIN}"', 'crm-debug-origin="crmd"')
+
+
 PLANTS: tuple[Plant, ...] = (
     Plant("view ids used twice", ForgetfulCcm, "single DC", cluster_layer_only=True, likely=25),
     Plant("quorum that only one node believes in", EverQuorateCcm, "single DC", cluster_layer_only=True, likely=4),
@@ -485,4 +515,6 @@ PLANTS: tuple[Plant, ...] = (
     Plant("stops left out for a change that nobody else knows", HeedlessCrmd, "single instance", likely=12000006),
     Plant("an lrmd that stops everything when it restarts", TidyLrmd, "worker recovery", likely=8),
     Plant("an unreported failure", DeafLrmd, "liveness", likely=9),
+    Plant("a monitor that ends after a cleanup", DrowsyLrmd, "monitoring", likely=15000000),
+    Plant("a refresh that restarts dependents", HidesRefreshes, "needless restart", likely=15000005),
 )

@@ -5,8 +5,10 @@ from __future__ import annotations
 
 import pytest
 
+from ha.sim.plan import ROUND_SEEDS
+from ha.sim.rounds import swarm_for
 from ha.sim.stack import make_world, swarm_configuration
-from ha.sim.swarm import Result, Swarm
+from ha.sim.swarm import Result
 from ha.sim.workers import Wrap
 from ha.sim.world import World
 from tests.sim.planted import PLANTS, Plant
@@ -16,14 +18,15 @@ def run(seed: int, *, cluster_layer_only: bool, wrap: Wrap | None) -> Result:
     def make(names: list[str], options: dict[str, str], seed: int) -> World:
         return make_world(names, {**options, "layers": "ground"} if cluster_layer_only else options, seed, wrap)
 
-    return Swarm(seed, make, lambda plan: [] if cluster_layer_only else swarm_configuration(plan)).run()
+    return swarm_for(seed)(seed, make, lambda plan: [] if cluster_layer_only else swarm_configuration(plan)).run()
 
 
 @pytest.mark.parametrize("plant", PLANTS, ids=lambda plant: plant.name)
 def test_the_swarm_finds_the_planted_bug(plant: Plant) -> None:
     """Some seed violates the expected guarantee with the bug, and passes without it."""
     found: list[str] = []
-    for seed in (plant.likely, *range(1, plant.seeds + 1)):
+    first = ROUND_SEEDS if plant.likely >= ROUND_SEEDS else 1
+    for seed in (plant.likely, *range(first, first + plant.seeds)):
         result = run(seed, cluster_layer_only=plant.cluster_layer_only, wrap=plant.wrap)
         found.append(result.guarantee)
         if result.guarantee == plant.guarantee and run(seed, cluster_layer_only=plant.cluster_layer_only, wrap=None).ok:

@@ -58,6 +58,7 @@ class Daemon:
         self.is_shutting_down = False
         self.clients: list[Client] = []
         self.executor = Executor(env.agenda, host.agents, self._on_result)
+        self.pokes = 0
         self._env = env
         self._host = host
         self._call_id = 0
@@ -162,7 +163,9 @@ class Daemon:
             client.is_registered = True
         elif operation == "ipc_fwd":
             self._on_forwarded(client, request)
-        elif operation not in ("lrmd_rsc_poke", "lrmd_get_recurring"):
+        elif operation == "lrmd_rsc_poke":
+            self.pokes += 1
+        elif operation != "lrmd_get_recurring":
             assert arguments is not None, f"{operation} has no arguments"
             return self._serve_resource(client, str(operation), int(request.get("lrmd_callopt", "0")), arguments)
         return 0

@@ -34,6 +34,10 @@ class RemoteHost(Computer):
         peers = [client.socket.peer for client in self.daemon.clients] if self.daemon else []
         return sorted(peer.computer.name for peer in peers if peer.is_open)
 
+    def pokes(self) -> int:
+        """Return how often the monitor of a connection has reached the running pacemaker-remoted."""
+        return self.daemon.pokes if self.daemon else 0
+
     def signal(self, what: str) -> None:
         """Start, stop, kill, freeze or thaw pacemaker-remoted. If it does not run, only start has an effect."""
         self._env.log(self.name, "operator", f"{what} remoted")

@@ -9,10 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from lxml import etree
+
 from ha.sim.administrators import USUAL, meta_xml
 from ha.sim.configuration import to_xml
 from ha.sim.guarantees import NoRestarts
-from ha.sim.plan import REPLICA, Plan, plan
+from ha.sim.monitoring import Monitor, agent_monitors, monitor_intervals
+from ha.sim.plan import REPLICA, Plan
 from ha.sim.remote.faults import hit_connection_worker
 from ha.sim.remote.hosts import Guest, add_guest, add_remote_host, remote_hosts
 from ha.sim.swarm import MakeWorld, Swarm
@@ -26,7 +29,7 @@ def configuration_of(plan: Plan) -> list[str]:
     reconnect = " params reconnect_interval=20s" * plan.reconnects
     names = _names(plan)
     lines = [
-        *(f"primitive {name} ocf:pacemaker:remote{reconnect} op monitor interval=10s timeout=10s" for name in names),
+        *(f"primitive {name} ocf:pacemaker:remote{reconnect} {plan.monitor(10)} timeout=10s" for name in names),
         *(f"node {name}:remote" for name in names + [GUEST] * plan.has_guest),
         f"location web-home web 100: {names[0]}",
         f"location site-home site 200: {names[0]}",
@@ -36,7 +39,7 @@ def configuration_of(plan: Plan) -> list[str]:
         lines.append("rsc_defaults resource-stickiness=50")
     if plan.has_guest:
         meta = f"remote-node={GUEST}" + " allow-migrate=true remote-allow-migrate=true" * plan.migrates_guest
-        lines.append(f"primitive {GUEST_RESOURCE} ocf:heartbeat:Dummy meta {meta} op monitor interval=10s")
+        lines.append(f"primitive {GUEST_RESOURCE} ocf:heartbeat:Dummy meta {meta} {plan.monitor(10)}")
     return lines
 
 
@@ -66,7 +69,7 @@ class RemoteSwarm(Swarm):
         super()._begin()
         if self.plan.promotions:
             host = self._hosts[0]
-            host.set_attribute(f"master-{REPLICA}", "1000")
+            host.set_attribute(f"master-{REPLICA}", "10000" if self.plan.rounds else "1000")  # more than stickiness
             self.world.run_for(1_000)
             self._settle()
             assert host.agents.may_be_promoted(REPLICA), f"the promotion score of {host.name} has no effect"
@@ -120,16 +123,17 @@ class RemoteSwarm(Swarm):
                 wrong.append(f"{host.name} has connections from {host.connection_hosts()}")
             elif state is None or state.get("in_ccm") != "true":
                 wrong.append(f"{host.name} is connected, but offline in the status")
-            else:
-                monitored = {resource_id for resource_id, _, _ in host.daemon.executor.recurring}
-                active = filter(host.agents.may_be_active, self.resources)
-                wrong += [f"{name} is not monitored on {host.name}" for name in active if name not in monitored]
         return wrong
+
+    def _monitors(self, cib: etree._Element) -> list[Monitor]:
+        """Add the resources on the connected remote hosts, and the connections, whose monitors reach the daemon."""
+        connected = [host for host in self._hosts if host.connection_hosts()]
+        connections = [
+            Monitor(f"the connection to {host.name}", interval_ms, host.pokes)
+            for host in connected
+            for interval_ms in monitor_intervals(cib, host.name)
+        ]
+        return super()._monitors(cib) + agent_monitors(cib, connected) + connections
 
     def executors(self) -> tuple[str, ...]:
         return (*self.counted(), *(host.name for host in self._hosts if host.connection_hosts()))
-
-
-def swarm_for(seed: int) -> type[Swarm]:
-    """Return the class that runs this seed."""
-    return RemoteSwarm if plan(seed).remotes else Swarm
