@@ -3,8 +3,9 @@
 
     python -m tests.real.programs.chaos [--minutes 5] [--seed 1] [--nodes 3] [--profile default]
 
-After each fault is repaired, the cluster must converge with one instance of the service. The service's processes are
-counted all the time. Each fault is printed, and a failure prints the seed.
+Operators work during each fault (`chaos_operators`). After the repair, the cluster must converge with one monitored
+instance of each service, and none may have restarted without a cause. The services' processes are counted all the time.
+The seed and each round are printed.
 """
 
 from __future__ import annotations
@@ -12,23 +13,55 @@ from __future__ import annotations
 import argparse
 import os
 import random
+import shutil
 import signal
+import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from ha.ipc.links import WORKERS
+from tests.real.programs.chaos_operators import AGENT, AGENT_PATH, Operators
 from tests.real.support import cluster
 from tests.real.support.waiting import wait_for
 
-SERVICES = ("first", "second", "third")
+SERVICES = ("first", "second", "third", "fourth", "fifth")
 SETTLE_TIMEOUT_S = 60
+
+
+class PlaygroundSite:
+    """A playground as the operators' site."""
+
+    def __init__(self, c: cluster.TestCluster) -> None:
+        self._c = c
+        self.nodes: Sequence[str] = c.layout.nodes
+        self.folder, self.folder_on_nodes = c.folder, str(c.folder)
+        self.parameters = f"agent={cluster.AGENT} log={c.agent_log} state={c.folder}"
+        for node in self.nodes:
+            path = c.layout.root(node).path(AGENT_PATH)
+            path.parent.mkdir(parents=True)
+            shutil.copy(AGENT, path)
+
+    def spawn(self, node: str, command: list[str]) -> None:
+        self._c.run(node, "sh", "-c", '"$@" >/dev/null 2>&1 &', "sh", *command)
+
+    def run(self, line: str) -> subprocess.CompletedProcess[str]:
+        return self._c.run(self.nodes[0], "sh", "-c", line, check=False, timeout_s=180)
+
+    def running(self, resource: str) -> list[str]:
+        return self._c.where(resource)
+
+    def actions(self) -> list[tuple[str, str, str]]:
+        return [
+            (each.node, each.resource, each.action) for each in self._c.events() if each.action in ("start", "stop")
+        ]
 
 
 class Chaos:
     def __init__(self, c: cluster.TestCluster, seed: int) -> None:
         self.c = c
         self.chance = random.Random(seed)
+        self.operators = Operators(PlaygroundSite(c), SERVICES, self.chance)
         self.troubles: list[tuple[int, Callable[[], str]]] = [
             (6, self.kill_worker),
             (6, self.freeze_worker),
@@ -42,8 +75,11 @@ class Chaos:
     def node(self) -> str:
         return self.chance.choice(self.c.layout.nodes)
 
-    def two_nodes(self) -> list[str]:
-        return self.chance.sample(self.c.layout.nodes, 2)
+    def victims(self, count: int) -> list[str]:
+        """Return random nodes, and record that they may be lost."""
+        nodes = self.chance.sample(self.c.layout.nodes, count)
+        self.operators.add_lost_nodes(set(nodes))
+        return nodes
 
     def signal_worker(self, number: signal.Signals) -> str:
         node, worker = self.node(), self.chance.choice(WORKERS)
@@ -59,41 +95,48 @@ class Chaos:
         return self.signal_worker(signal.SIGSTOP)
 
     def power_off(self) -> str:
-        node = self.node()
+        (node,) = self.victims(1)
         self.c.order(f"off {node}")
         return f"power off {node}"
 
     def freeze_node(self) -> str:
-        node = self.node()
+        (node,) = self.victims(1)
         self.c.order(f"freeze {node}")
         return f"freeze {node}"
 
     def cut(self) -> str:
-        a, b = self.two_nodes()
+        a, b = self.victims(2)
         self.c.order(f"cut {a} {b}")
         return f"cut {a} {b}"
 
     def cut_one_way(self) -> str:
-        a, b = self.two_nodes()
+        a, b = self.victims(2)
         self.c.order(f"cut-one-way {a} {b}")
         return f"cut {a} -> {b}"
 
     def move(self) -> str:
         node, service = self.node(), self.chance.choice(SERVICES)
         asked = self.node()
+        self.operators.causes.add_relocation(service)
         self.c.run(asked, "crm_resource", "--move", "-r", service, "--node", node, check=False)
         return f"move {service} to {node}"
 
-    def one_round(self) -> tuple[str, float]:
-        """Run one round. Return its description, and how long the cluster took to converge after the repair."""
+    def one_round(self) -> float:
+        """Run one round. Return how long the cluster took to converge after the repair."""
         weights = [weight for weight, _ in self.troubles]
-        trouble = self.chance.choices([call for _, call in self.troubles], weights)[0]
-        done = trouble()
+        steps = self.chance.choices([call for _, call in self.troubles], weights)
+        steps += [self.operators.work] * self.chance.randint(1, 5)
+        self.chance.shuffle(steps)
+        for step in steps:
+            print(step(), end=", ", flush=True)
+            self.look(self.chance.uniform(0, self.chance.choice([0.1, 2])))
         self.look(self.chance.uniform(0.2, 4))
         self.mend()
         began = time.monotonic()
-        wait_for(self.is_well, f"the cluster is well after: {done}", SETTLE_TIMEOUT_S)
-        return done, time.monotonic() - began
+        wait_for(self.is_well, "the cluster is well", SETTLE_TIMEOUT_S)
+        took_s = time.monotonic() - began
+        self.operators.judge_round()
+        return took_s
 
     def mend(self) -> None:
         self.c.order("heal")
@@ -115,6 +158,8 @@ class Chaos:
         self.judge()
         for node in self.c.layout.nodes:
             self.c.order(f"on {node}")  # fencing may have switched one off meanwhile
+        if not self.operators.finish():
+            return False
         self.c.settle(timeout_s=SETTLE_TIMEOUT_S)
         return all(len(self.c.where(service)) == 1 for service in SERVICES)
 
@@ -128,17 +173,15 @@ def main() -> int:
     options = parser.parse_args()
     print(f"seed {options.seed}", flush=True)
     with cluster.running(options.nodes, options.profile) as c:
-        for service in SERVICES:
-            c.add_recorder(service)
-        c.settle()
         chaos = Chaos(c, options.seed)
         end = time.monotonic() + options.minutes * 60
         rounds = 0
         while time.monotonic() < end:
-            done, took_s = chaos.one_round()
+            took_s = chaos.one_round()
             rounds += 1
-            print(f"{done:<40} well again {took_s:.1f} s after everything was mended", flush=True)
-    print(f"{rounds} rounds, never two copies")
+            print(f"\n    well again {took_s:.1f} s after everything was mended", flush=True)
+        print(f"{rounds} rounds: never two copies, a lost monitor or a restart without a cause")
+        print(chaos.operators.summary())
     return 0
 
 

@@ -2,12 +2,13 @@
 """Injects random kills, freezes, partitions, packet loss, power cuts and disk faults into lab hosts with fencing.
 
     python -m tests.real.programs.lab_chaos [--minutes 30] [--seed 1] [--hosts 5] [--resources 20] [--profile default]
-        [--layer corosync]
+        [--layer builtin|corosync|both]
 
-Needs root. Each round injects one to three faults, repairs them and powers fenced hosts on. Then every host must be a
-member and every resource must run once. The resources' processes and the agents' log are checked for overlapping
-instances. Options that were written and acknowledged during the faults must be on every host afterwards. Each round is
-printed, and a failure prints the seed.
+Needs root. Each round injects one to three faults while operators work (`chaos_operators`), repairs them and powers
+fenced hosts on. Then every host must be a member, and every resource must run once and be monitored. No resource may
+have restarted without a cause. The resources' processes and the agents' log are checked for overlapping instances.
+Options that were written and acknowledged during the faults must be on every host afterwards. The seed and each round
+are printed. With `--layer both`, each cluster layer gets half of the minutes.
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from ha.ipc.links import WORKERS
 from tests.bench import lab_stack
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.lab.hosts import Lab
+from tests.real.programs.chaos_operators import AGENT, AGENT_PATH, Operators
 from tests.real.support.waiting import wait_for
 
 CONVERGE_TIMEOUT_S = 120
@@ -41,7 +43,10 @@ TINY_FILE_BYTES = 1024
 ACKNOWLEDGED = "acknowledged"
 TOTEM = {"token": 1000, "token_coefficient": 0}
 """corosync's timeouts. With its defaults, most faults would be repaired before it noticed them."""
-
+LAYERS = {"builtin": ["builtin"], "heartbeat": ["builtin"], "corosync": ["corosync"], "both": ["builtin", "corosync"]}
+SUPERVISORS = ("rmd", "apphbd")
+GENTLE_SHARE = 0.4
+"""The fraction of rounds in which only workers fail. A lost node would excuse restarts and renew lost monitors."""
 
 BELIEFS = {
     "crm_mon": ["crm_mon", "-1Arf"],
@@ -158,11 +163,49 @@ class Judge:
         return starts
 
 
+class LabSite:
+    """The lab as the operators' site."""
+
+    folder_on_nodes = "/lab"
+    parameters = "agent=/usr/lib/ocf/resource.d/lab/probe"
+
+    def __init__(self, rack: Rack) -> None:
+        self._rack, self._lab = rack, rack.lab
+        self.nodes: Sequence[str] = sorted(rack.lab.hosts)
+        self.folder: Path = rack.lab.shared
+        for host in rack.lab:
+            host.write(AGENT_PATH, AGENT.read_text(), 0o755)
+
+    def spawn(self, node: str, command: list[str]) -> None:
+        with self._rack.lock:
+            if self._lab[node].is_on and node not in self._rack.frozen:
+                self._lab[node].spawn(command)
+
+    def run(self, line: str) -> subprocess.CompletedProcess[str]:
+        try:
+            done: subprocess.CompletedProcess[str] = self._lab.on()[0].run(line, check=False, timeout=180)
+        except (OSError, RuntimeError) as error:  # the host has just been fenced
+            return subprocess.CompletedProcess(line, 1, "", str(error))
+        return done
+
+    def running(self, resource: str) -> list[str]:
+        hosts: list[str] = self._lab.running(resource)
+        return hosts
+
+    def actions(self) -> list[tuple[str, str, str]]:
+        return [(each.host, each.resource, each.action) for each in self._lab.events() if each.action != "failed"]
+
+
 class Chaos:
     def __init__(self, rack: Rack, judge: Judge, seed: int, only: Sequence[str] = ()) -> None:
         self.rack = rack
         self.judge = judge
         self.chance = random.Random(seed)
+        self.operators = Operators(LabSite(rack), judge.resources, self.chance)
+        self.lost: set[str] = set()
+        """The hosts that the faults of this round may remove from the cluster."""
+        self.hit_supervisors: dict[str, str] = {}
+        """By host: the one of rmd and apphbd that may fail in this round."""
         self.written = 0
         (rack.lab.shared / ACKNOWLEDGED).touch()
         self.troubles: list[tuple[int, Callable[[], str]]] = [
@@ -188,6 +231,12 @@ class Chaos:
     def host(self) -> Any:
         return self.chance.choice(self.rack.lab.on())
 
+    def victim(self) -> Any:
+        """Return a random host, and record that it may be lost."""
+        host = self.host()
+        self.lost.add(host.name)
+        return host
+
     @contextlib.contextmanager
     def processes(self, host: Any, worker: str) -> Iterator[list[Any]]:
         """List the host's processes while fencing is held off. The result is empty if the host was just fenced."""
@@ -196,6 +245,8 @@ class Chaos:
 
     def signal_worker(self, number: signal.Signals) -> str:
         host, worker = self.host(), self.chance.choice(WORKERS)
+        if worker in SUPERVISORS:  # if both fail, only a watchdog helps, and lab hosts have none
+            worker = self.hit_supervisors.setdefault(host.name, worker)
         with self.processes(host, worker) as found:
             for process in found:
                 process.signal(number)
@@ -211,7 +262,7 @@ class Chaos:
         return self.signal_worker(signal.SIGSEGV)
 
     def signal_corosync(self, number: signal.Signals) -> str:
-        host = self.host()
+        host = self.victim()
         with self.rack.lock:
             for process in host.processes("corosync") if host.is_on else []:
                 process.signal(number)
@@ -224,38 +275,41 @@ class Chaos:
         return self.signal_corosync(signal.SIGSTOP)
 
     def power_off(self) -> str:
-        host = self.host()
+        host = self.victim()
         host.power_off()
         return f"power off {host}"
 
     def freeze_host(self) -> str:
-        host = self.host()
+        host = self.victim()
         self.rack.freeze(host)
         return f"freeze {host}"
 
     def isolate(self) -> str:
-        host = self.host()
+        host = self.victim()
         self.rack.lab.partition([host.name])
         return f"isolate {host}"
 
     def split(self) -> str:
         names = sorted(self.rack.lab.hosts)
         side = self.chance.sample(names, 2)
+        self.lost.update(side)
         self.rack.lab.partition(side)
         return f"split off {' '.join(side)}"
 
     def cut_one_way(self) -> str:
         a, b = self.chance.sample(sorted(self.rack.lab.hosts), 2)
+        self.lost.update(self.rack.lab.hosts if self.rack.is_on_corosync else (a, b))  # it may break any token ring
         self.rack.lab.cut([a], [b])
         return f"cut {a} -> {b}"
 
     def lose(self) -> str:
         percent = self.chance.choice([2, 5, 10, 20])
+        self.lost.update(self.rack.lab.hosts)
         self.rack.lab.lose(percent)
         return f"lose {percent} %"
 
     def pull_cable(self) -> str:
-        host = self.host()
+        host = self.victim()
         with self.rack.lock:
             if host.is_on:
                 self.rack.lab.link(host.name, False)
@@ -288,30 +342,55 @@ class Chaos:
         with contextlib.suppress(OSError, subprocess.CalledProcessError):  # the host has just lost power
             self.chance.choice(hosts).spawn(["sh", "-c", order])
 
-    def one_round(self) -> tuple[str, float, float]:
-        """Run one round. Return its description, and the seconds from the repair until all resources ran and all hosts
-        joined.
-        """
-        weights = [weight for weight, _ in self.troubles]
+    def inject(self) -> list[str]:
+        """Inject the faults of one round between operators' commands, and return the descriptions of both."""
+        troubles = self.troubles
+        if self.chance.random() < GENTLE_SHARE:
+            troubles = [each for each in troubles if each[1].__name__.endswith("_worker")] or troubles
+        weights, calls = zip(*troubles, strict=True)
+        faults = self.chance.choices(calls, weights, k=self.chance.choice([1, 1, 2, 3]))
+        steps = faults + [self.operators.work] * self.chance.randint(1, 5)
+        self.chance.shuffle(steps)
         done = []
-        for _ in range(self.chance.choice([1, 1, 2, 3])):
-            trouble = self.chance.choices([call for _, call in self.troubles], weights)[0]
-            done.append(trouble() if self.rack.lab.on() else "nobody is left")
-            self.write()
-            self.look(self.chance.uniform(0.1, 2))
+        for step in steps:
+            done.append(step() if self.rack.lab.on() else "nobody is left")
+            if step in faults:
+                self.write()
+            self.look(self.chance.uniform(0, self.chance.choice([0.1, 2])))
+        return done
+
+    def one_round(self) -> tuple[str, float, float]:
+        """Run one round. Return the hosts that lost power, and the seconds from the repair until all resources ran and
+        all hosts joined.
+        """
+        self.lost, self.hit_supervisors, deaths = set(), {}, len(self.rack.deaths)
+        print(", ".join(self.inject()), flush=True)
         self.look(self.chance.uniform(0.1, 4))
         self.rack.mend()
         began = time.monotonic()
-        started = self.rack.switch_on()
-        wait_for(self.all_run, f"every resource runs after: {', '.join(done)}", CONVERGE_TIMEOUT_S)
+        self.rack.switch_on()
+        self.finish_commands()
+        wait_for(self.all_run, "every resource runs", CONVERGE_TIMEOUT_S)
         running_s = time.monotonic() - began
-        wait_for(self.all_in, f"every host is a member after: {', '.join(done)}", CONVERGE_TIMEOUT_S)
+        wait_for(self.all_in, "every host is a member", CONVERGE_TIMEOUT_S)
+        self.finish_commands()  # a host may have brought back a change that was not acknowledged
         self.rack.stack.wait_idle()
         back_s = time.monotonic() - began
         self.judge.judge_history()
         self.judge.judge_writes()
-        fenced = [name for name in started if f"power off {name}" not in done]
-        return ", ".join(done) + (f" ({', '.join(fenced)} fenced)" if fenced else ""), running_s, back_s
+        dead = {name for _, name in self.rack.deaths[deaths:]}
+        assert self.lost or not dead, f"no fault justifies the fencing of {sorted(dead)}"
+        self.operators.add_lost_nodes(self.lost | dead)
+        self.operators.judge_round()
+        return " ".join(sorted(dead)) or "none", running_s, back_s
+
+    def finish_commands(self) -> None:
+        def has_finished() -> bool:
+            self.rack.switch_on()
+            self.judge.places()
+            return self.operators.finish()
+
+        wait_for(has_finished, "the operators' commands end", CONVERGE_TIMEOUT_S)
 
     def look(self, seconds: float) -> None:
         end = time.monotonic() + seconds
@@ -332,7 +411,7 @@ class Chaos:
 
 
 @contextlib.contextmanager
-def rack(hosts: int, resources: list[str], profile: str, layer: str = "heartbeat") -> Iterator[Rack]:
+def rack(hosts: int, profile: str, layer: str) -> Iterator[Rack]:
     with Lab(hosts) as lab:
         if layer == "corosync":
             found = Rack(lab, OursOnCorosync(lab, profile, fencing="yes", totem=TOTEM))
@@ -341,14 +420,13 @@ def rack(hosts: int, resources: list[str], profile: str, layer: str = "heartbeat
         found.stack.start_all()
         found.stack.wait_ready()
         found.stack.configure()
-        for name in resources:
-            found.stack.put_resource(name)
         found.stack.wait_idle()
         yield found
 
 
 def keep_evidence(lab: Any, folder: Path) -> None:
-    """Save each host's logs and its view of the cluster."""
+    """Save the agents' log, and each host's logs and its view of the cluster."""
+    shutil.copy(lab.events_file, folder)
     for host in lab.on():
         kept = folder / host.name
         shutil.copytree(host.path("/var/log/heartbeat"), kept, dirs_exist_ok=True)
@@ -363,6 +441,30 @@ def spread(seconds: list[float]) -> str:
     return f"median {statistics.median(seconds):.1f} s, worst {max(seconds):.1f} s, {late} of {len(seconds)} over 5 s"
 
 
+def run(options: argparse.Namespace, layer: str, minutes: float) -> None:
+    print(f"seed {options.seed} on the {layer} layer", flush=True)
+    resources = [f"r{number}" for number in range(options.resources)]
+    running, back = [], []
+    with rack(options.hosts, options.profile, layer) as built:
+        chaos = Chaos(built, Judge(built, resources), options.seed, options.trouble or ())
+        end = time.monotonic() + minutes * 60
+        while time.monotonic() < end:
+            try:
+                dead, running_s, back_s = chaos.one_round()
+            except (AssertionError, RuntimeError):  # the lab raises RuntimeError
+                keep_evidence(built.lab, Path(tempfile.mkdtemp(prefix="lab-chaos-")))
+                raise
+            running.append(running_s)
+            back.append(back_s)
+            print(f"    all run after {running_s:.1f} s, all hosts are in after {back_s:.1f} s; off: {dead}")
+        starts, writes = chaos.judge.judge_history(), chaos.judge.judge_writes()
+        print(f"{len(running)} rounds, {starts} starts: never two copies, a lost monitor or a restart without a cause")
+        print(chaos.operators.summary())
+    print(f"{writes} of {chaos.written} writes acknowledged, none of them lost")
+    print(f"after the mending every resource runs: {spread(running)}")
+    print(f"every host is in and idle:             {spread(back)}", flush=True)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, default=30)
@@ -371,30 +473,12 @@ def main() -> int:
     parser.add_argument("--resources", type=int, default=20)
     parser.add_argument("--trouble", action="append", help="only this one, as the method is named; may be repeated")
     parser.add_argument("--profile", default="default", choices=["default", "fast"])
-    parser.add_argument("--layer", default="heartbeat", choices=["heartbeat", "corosync"], help="the cluster layer")
+    parser.add_argument("--layer", default="builtin", choices=LAYERS, help="the cluster layer")
     options = parser.parse_args()
     if not lab_stack.prepare():
         return 0
-    print(f"seed {options.seed}", flush=True)
-    resources = [f"r{number}" for number in range(options.resources)]
-    running, back = [], []
-    with rack(options.hosts, resources, options.profile, options.layer) as built:
-        chaos = Chaos(built, Judge(built, resources), options.seed, options.trouble or ())
-        end = time.monotonic() + options.minutes * 60
-        while time.monotonic() < end:
-            try:
-                done, running_s, back_s = chaos.one_round()
-            except (AssertionError, RuntimeError):  # the lab raises RuntimeError
-                keep_evidence(built.lab, Path(tempfile.mkdtemp(prefix="lab-chaos-")))
-                raise
-            running.append(running_s)
-            back.append(back_s)
-            print(f"{done}: all run after {running_s:.1f} s, all hosts are in after {back_s:.1f} s", flush=True)
-        starts, writes = chaos.judge.judge_history(), chaos.judge.judge_writes()
-    print(f"{len(running)} rounds, {starts} starts, never two copies")
-    print(f"{writes} of {chaos.written} writes acknowledged, none of them lost")
-    print(f"after the mending every resource runs: {spread(running)}")
-    print(f"every host is in and idle:             {spread(back)}")
+    for layer in LAYERS[options.layer]:
+        run(options, layer, options.minutes / len(LAYERS[options.layer]))
     return 0
 
 
