@@ -13,6 +13,7 @@ from __future__ import annotations
 from lxml import etree
 
 from ha.ccm.msg import MembershipEvent
+from ha.cib.language.options import ClusterOptions
 from ha.cib.msg import Write
 from ha.machine import Effect, Send
 from ha.sim import operators, targeted_faults
@@ -40,7 +41,8 @@ ROUGH_SHARE = 0.35
 MAX_REPAIR_MS = 4_000
 
 LEFTOVERS = "|".join(f"/cib/configuration//{path}/@id" for path in (
-    "nvpair[@name='maintenance-mode' or @name='maintenance' or @name='standby'][@value='true' or @value='on']",
+    f"nvpair[@name='{ClusterOptions.maintenance_mode.name}'][@value='true']",
+    "nvpair[@name='maintenance' or @name='standby'][@value='true' or @value='on']",
     "nvpair[@name='is-managed'][@value='false']",
     "rsc_location[starts-with(@id, 'ban-')]",
 ))  # fmt: skip
