@@ -14,6 +14,11 @@ MAX_OUTPUT_BYTES = 65_536
 VIEW_RECORD = "view"
 """The record in lrmd's spool that holds the newest membership view in which a request was accepted. rmd removes it
 when the node starts."""
+NODE_STARTED_RECORD = "node-started"
+"""An empty record that rmd writes into lrmd's spool when the node starts. lrmd then forgets which resources ran before,
+because an operator may have started or stopped them meanwhile, and deletes the record."""
+STARTED_DEVICES_RECORD = "registered"
+"""The record in stonithd's spool that lists the started fence devices. rmd removes it when the node starts."""
 
 
 class Job(msgspec.Struct, frozen=True, kw_only=True):

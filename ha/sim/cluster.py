@@ -15,6 +15,8 @@ from ha.ccm.msg import GetMembership, GoingOn, GoOnWithout, MembershipEvent
 from ha.cib.msg import Answer, Query, Write, Written
 from ha.crm.msg import AddNode, Cleanup, Done, GetState, RemoveNode, State
 from ha.machine import Message
+from ha.runner.model import NODE_STARTED_RECORD, STARTED_DEVICES_RECORD
+from ha.sim.adapters import lrm, stonith
 from ha.sim.agents import Misbehaviour
 from ha.sim.computer import Computer
 from ha.sim.configuration import node_ids
@@ -88,6 +90,8 @@ class Cluster:
         if not node.powered or node.processes:
             raise OperatorError(f"{name} is off, or its workers run")
         self.world.log(name, "operator", "start workers")
+        lrm.spool(node.host).records[NODE_STARTED_RECORD] = b""
+        stonith.spool(node.host).records.pop(STARTED_DEVICES_RECORD, None)
         node.supervisor.start()
 
     def power_off(self, name: str) -> None:

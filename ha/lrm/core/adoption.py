@@ -9,12 +9,15 @@ Each job that is found in the spool is handled by what the resource's record say
 
 Recurring operations resume at a random time within one interval, so that a node's monitors do not all start at once.
 Requests that were only queued are lost, and the crmd repeats them.
+
+After a start of the whole node, the results are out of date. They are deleted, so that the DC probes the resources.
 """
 
 from __future__ import annotations
 
 import random
 
+from ha.lrm.core.emergency_stop import EmergencyStop
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.recurring import recurring_timer
 from ha.lrm.core.resources import Resources
@@ -23,18 +26,20 @@ from ha.lrm.core.watches import Watches
 from ha.lrm.model.queue import Recurring, ResourceQueue
 from ha.lrm.model.records import RecordError, Ticket, decode
 from ha.machine import Outbox
-from ha.runner.model import Adopted, AdoptedJob
+from ha.runner.model import NODE_STARTED_RECORD, Adopted, AdoptedJob
 
 
 class Adoption:
     def __init__(
-        self, outbox: Outbox, resources: Resources, slots: Slots, jobs: Jobs, watches: Watches, chance: random.Random
-    ) -> None:
+        self, outbox: Outbox, resources: Resources, slots: Slots, jobs: Jobs, watches: Watches,
+        emergency_stop: EmergencyStop, chance: random.Random,
+    ) -> None:  # fmt: skip
         self._outbox = outbox
         self._resources = resources
         self._slots = slots
         self._jobs = jobs
         self._watches = watches
+        self._emergency_stop = emergency_stop
         self._chance = chance
 
     def adopt(self, adopted: Adopted) -> None:
@@ -43,9 +48,11 @@ class Adoption:
             self._outbox.log("error", complaint)
         self._restore_records(adopted.records)
         self._enqueue_jobs(adopted.jobs)
+        if NODE_STARTED_RECORD in adopted.records:
+            self._forget_results()
         self._resume_recurring()
         self._jobs.start_ready()
-        if adopted.records or adopted.jobs:
+        if self._resources.queues or adopted.jobs:
             text = (
                 f"took over {len(self._resources.queues)} resources and {len(adopted.jobs)} jobs from the previous lrmd"
             )
@@ -85,6 +92,13 @@ class Adoption:
         task.queued_ms = min(ticket.queued_ms, self._outbox.now)
         task.attempt, task.victims, task.evidence = ticket.attempt, ticket.victims, ticket.evidence
         task.discard = request.interval_ms > 0 and recurring is None
+
+    def _forget_results(self) -> None:
+        """Delete the history of each resource that has no job. One that may be active keeps a request to stop it."""
+        for name in [name for name, queue in sorted(self._resources.queues.items()) if not queue.tasks()]:
+            self._emergency_stop.before_cleanup(name)
+            self._resources.remove(name)
+        self._resources.discard_node_start()
 
     def _resume_recurring(self) -> None:
         for _, queue in sorted(self._resources.queues.items()):

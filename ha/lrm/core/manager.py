@@ -164,7 +164,9 @@ class ResourceManager:
         self._jobs.on_started(event.incarnation)
         self._alerts.on_started(event.incarnation)
         chance = random.Random(event.seed)
-        self._adoption = Adoption(self._outbox, self._resources, self._slots, self._jobs, self._watches, chance)
+        self._adoption = Adoption(
+            self._outbox, self._resources, self._slots, self._jobs, self._watches, self._emergency_stop, chance
+        )
         self._outbox.emit(Execute("adopt", AdoptAgents()))
 
     def _hold(self, event: Received) -> None:

@@ -15,7 +15,7 @@ from ha.lrm.msg import (
     RunOperation,
 )
 from ha.machine import Execute, Outbox
-from ha.runner.model import VIEW_RECORD
+from ha.runner.model import NODE_STARTED_RECORD, VIEW_RECORD
 
 
 class Resources:
@@ -78,6 +78,9 @@ class Resources:
         """
         self.newest_view = view
         self._write(VIEW_RECORD, VIEW_RECORD, encode(view))
+
+    def discard_node_start(self) -> None:
+        self._write(NODE_STARTED_RECORD, NODE_STARTED_RECORD, None)
 
     def save_fallback_stop(self, stop: RunOperation) -> None:
         name = DOUBT_PREFIX + stop.resource.id

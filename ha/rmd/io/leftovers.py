@@ -16,7 +16,7 @@ from pathlib import Path
 from ha import whole_file
 from ha.apphbd.io.stderr import to_stderr
 from ha.root import Root
-from ha.runner.model import VIEW_RECORD
+from ha.runner.model import NODE_STARTED_RECORD, STARTED_DEVICES_RECORD, VIEW_RECORD
 from ha.runner.spool import Spool
 
 SPOOLS = ("lrm", "stonith", "haresources")
@@ -26,7 +26,7 @@ VERDICTS = ("last-check.json",)
 
 def discard_leftovers(root: Root) -> None:
     """Remove the volatile state that does not belong to the node's durable state. An error does not stop the node."""
-    for discard in (_discard_view, _discard_records, _discard_cib):
+    for discard in (_discard_view, _discard_results, _discard_records, _discard_cib):
         try:
             discard(root)
         except OSError as error:
@@ -43,6 +43,14 @@ def _discard_view(root: Root) -> None:
     """Remove lrmd's newest view. It guards against an old DC's requests, and none of them outlives this node's crmd."""
     if (root.run_dir / "lrm").is_dir():
         Spool(root.run_dir / "lrm").keep(VIEW_RECORD, None)
+
+
+def _discard_results(root: Root) -> None:
+    """Have the workers forget the state of the resources, so that the DC probes them as after a reboot."""
+    if (root.run_dir / "lrm").is_dir():
+        Spool(root.run_dir / "lrm").keep(NODE_STARTED_RECORD, b"")
+    if (root.run_dir / "stonith").is_dir():
+        Spool(root.run_dir / "stonith").keep(STARTED_DEVICES_RECORD, None)
 
 
 def _discard_records(root: Root) -> None:

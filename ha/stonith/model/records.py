@@ -10,6 +10,7 @@ from typing import Literal, TypeVar
 
 import msgspec
 
+from ha.runner.model import STARTED_DEVICES_RECORD
 from ha.stonith.msg import DeviceDrill, DeviceRan, FenceEvent, SbdReport, SelfFencer
 
 VIEW = "view"
@@ -24,7 +25,7 @@ SBD = "sbd"
 """The name of the record that holds the nodes' sbd reports."""
 OUTCOMES = "outcomes"
 """The name of the record that holds this node's recent fencing results, for repeated requests."""
-REGISTERED = "registered"
+REGISTERED = STARTED_DEVICES_RECORD
 """The name of the record that holds the devices that lrmd has started on this node."""
 SBD_SEEN = "sbd-seen"
 """The name of the record that holds the disks that the running sbd daemon has watched."""

@@ -10,6 +10,8 @@ import pytest
 from ha.ccm.msg import ViewId
 from ha.lrm.model.execution import AgentResult
 from ha.lrm.msg import CancelOperation, GetHistory, History, OperationResult, RunOperation
+from ha.rmd.msg import StopResources
+from ha.runner.model import NODE_STARTED_RECORD
 from tests.unit.lrm.world import Behaviour, Killed, World, order
 
 VIEW = ViewId(3, "ccm1")
@@ -149,3 +151,21 @@ def test_malformed_spool_records_are_logged_and_skipped() -> None:
     assert isinstance(history, History)
     assert [result.resource.id for result in history.results] == ["db"]
     assert len([note for note in world.notes if note.level == "error"]) == 3
+
+
+def test_after_a_start_of_the_node_nothing_is_known_but_what_was_left_running_can_still_be_stopped() -> None:
+    world = World()
+    world.crmd_says(order("web", "start"), order("web", "monitor", "m", interval_ms=1_000), order("db", "stop"))
+    world.advance(500)
+    world.records[NODE_STARTED_RECORD] = b""
+    world.restart()
+    world.advance(5_000)
+    assert world.ran().count("web monitor") == 1
+    world.crmd_says(order("db", "start"))
+    world.advance(500)
+    world.restart()
+    world.crmd_says(GetHistory())
+    assert [result.resource.id for result in world.sent[-1].results] == ["db"]
+    world.rmd_says(StopResources())
+    world.advance(5_000)
+    assert "web stop" in world.ran()

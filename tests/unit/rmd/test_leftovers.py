@@ -33,10 +33,10 @@ def root(short_path):
 @pytest.mark.parametrize(
     ("removed", "records", "has_cib"),
     [
-        ([], ["resource:web"], True),
-        (["ccm"], ["resource:web"], True),
-        (["heartbeat"], ["resource:web"], True),
-        (["crm"], ["resource:web"], False),
+        ([], ["node-started", "resource:web"], True),
+        (["ccm"], ["node-started", "resource:web"], True),
+        (["heartbeat"], ["node-started", "resource:web"], True),
+        (["crm"], ["node-started", "resource:web"], False),
         (["ccm", "heartbeat", "crm"], [], False),
     ],
 )
@@ -46,7 +46,7 @@ def test_volatile_state_stays_only_with_its_durable_state(root, removed, records
     discard_leftovers(root)
     spool = Spool(root.run_dir / "lrm")
     spool.boot()
-    assert (list(spool.records()[0]), bool(shared_memory_files(root))) == (records, has_cib)
+    assert (sorted(spool.records()[0]), bool(shared_memory_files(root))) == (records, has_cib)
 
 
 def test_a_state_directory_that_cannot_be_read_does_not_count_as_new(root, capfd):
