@@ -80,6 +80,16 @@ def is_in_maintenance(node: Node) -> bool:
     return is_true(node.attributes.get("maintenance")) if node.is_unreachable else node.maintenance
 
 
+def is_joining(node: Node) -> bool:
+    """Return True if the node is joining. The scheduler also takes one for that which left resources running."""
+    return node.pending and not node.is_unreachable
+
+
+def is_in_standby(node: Node) -> bool:
+    """Return True if the node is in standby, or is joining, which Pacemaker displays as standby too."""
+    return is_true(node.attributes.get("standby")) if node.pending and node.is_unreachable else node.standby
+
+
 def instances(resource: Resource) -> Iterator[Resource]:
     """Yield the primitives that the resource consists of. If it is part of a clone, yield those of all instances."""
     asked = {each.xml.get("id") for each in primitives([resource])}

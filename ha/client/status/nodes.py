@@ -12,7 +12,7 @@ from ha.client.status import remote_nodes
 from ha.client.status.model import NodeState, NodeStatus, Problem, error, warning
 from ha.crm.model.status import GRACE
 from ha.pe.model.cluster import Cluster, Node
-from ha.pe.view import is_in_maintenance, is_there
+from ha.pe.view import is_in_maintenance, is_in_standby, is_joining, is_there
 from ha.stonith.msg import FenceEvent
 
 START = "ha cluster start"
@@ -27,7 +27,7 @@ def node_statuses(cluster: Cluster) -> tuple[NodeStatus, ...]:
 def _status(node: Node, left: set[str]) -> NodeStatus:
     state = _state(node)
     flags = {
-        "standby": node.standby,
+        "standby": is_in_standby(node),
         "maintenance": is_in_maintenance(node),
         "shutdown": node.shutdown and is_there(node),
         "pending-recovery": node.is_unreachable,
@@ -49,7 +49,7 @@ def _state(node: Node) -> NodeState:
         return "pending"
     if node.unclean:
         return "unclean"
-    if node.pending:
+    if is_joining(node):
         return "pending"
     if not is_there(node) or remote_nodes.is_reconnecting(node):
         return "offline"
@@ -105,7 +105,7 @@ def _problems(node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[
             f"{name} is unclean: it may still run resources and has to be fenced{cause}",
             f"wait for the fencing; if it fails, make sure that the node is off, then: ha fencing confirm {name}",
         )
-    elif node.pending:
+    elif is_joining(node):
         yield warning(f"{name} is joining the cluster", "wait; if it takes long, run on that node: ha status")
     elif not node.online or remote_nodes.is_reconnecting(node):
         yield _offline(node, fence, left)

@@ -32,6 +32,8 @@ from ha.pe.view import (
     agent_name,
     disabled,
     is_in_maintenance,
+    is_in_standby,
+    is_joining,
     is_shown,
     is_there,
     iso_moment,
@@ -137,10 +139,10 @@ def _node(parent: Element, cluster: Cluster, node: Node) -> Element:
         "name": node.name,
         "id": node.id,
         "online": yes_no(is_there(node)),
-        "standby": yes_no(node.standby),
+        "standby": yes_no(is_in_standby(node)),
         "standby_onfail": yes_no(node.fail_standby),
         "maintenance": yes_no(is_in_maintenance(node)),
-        "pending": yes_no(node.pending),
+        "pending": yes_no(is_joining(node)),
         "unclean": yes_no(node.unclean),
         "health": _health_word(cluster, node),
         **({"feature_set": feature_set(node)} if has_features else {}),
@@ -159,7 +161,7 @@ def append_node_attributes(parent: Element, cluster: Cluster, style: Style = EVE
     listed = etree.Element("node_attributes")
     for node in filter(style.shows_node, cluster.nodes):
         shown = {k: v for k, v in sorted(node.attributes.items()) if is_shown(k)}
-        if node.online and shown:
+        if is_there(node) and shown:
             element = etree.SubElement(listed, "node", {"name": node.name})
             expected = expected_values(node)
             for name, value in shown.items():
