@@ -24,9 +24,6 @@ OPERATION_META: Mapping[str, str] = dict.fromkeys(
 """Operation attributes that have no effect among meta attributes and operation defaults."""
 ALERT_META: Mapping[str, str] = {}
 FENCE_DEVICE: Mapping[str, str] = {
-    **dict.fromkeys(
-        ("pcmk_list_retries", "pcmk_monitor_retries", "pcmk_status_retries"), "only reboot, off and on are retried"
-    ),
     "priority": "use fencing levels to order devices",
     "provides": "set it as a meta attribute of the device",
     "stonith-timeout": "set pcmk_reboot_timeout or pcmk_off_timeout, or the cluster option",

@@ -125,3 +125,5 @@ class ResetNode(Message, frozen=True, kw_only=True):
 
     reason: str
     how: Literal["watchdog", "sysrq", "reboot"] = "watchdog"
+    panics: bool = False
+    """The cluster's configuration demands the reset, so the machine reboots also if rmd.cf names no method."""

@@ -42,6 +42,8 @@ class FenceNode(Message, frozen=True, kw_only=True):
     delay_ms: int = 0
     race_delay_ms: int = 0
     """A delay that makes this side of a partition lose a fence race. Ignored if the devices' delays pick a winner."""
+    skips_delays: bool = False
+    """The devices' pcmk_delay_base and pcmk_delay_max do not apply."""
     view: ViewId | None = None
     cause: str = ""
     """Why the node must be fenced, as text for the log and the history."""
@@ -54,7 +56,7 @@ BY_HAND = "a person's word"
 
 
 class Fenced(Message, frozen=True, kw_only=True):
-    """The result of a fencing. It is sent to the requester and, if successful, to the crmd of every node."""
+    """The result of a fencing. It is sent to the requester and to the crmd of every node."""
 
     request_id: str
     target: str
@@ -91,6 +93,20 @@ class ListDevices(Message, frozen=True, kw_only=True):
 class Devices(Message, frozen=True, kw_only=True):
     request_id: str
     devices: list[str]
+
+
+class MonitorDevice(Message, frozen=True, kw_only=True):
+    """Asks for one call of the device's action monitor on this node. Answered by DeviceMonitored."""
+
+    request_id: str
+    device: str
+
+
+class DeviceMonitored(Message, frozen=True, kw_only=True):
+    request_id: str
+    is_usable: bool = True
+    """False if the device does not exist, or this node may not use it."""
+    failure: str = ""
 
 
 class GetFenceHistory(Message, frozen=True, kw_only=True):
@@ -149,7 +165,8 @@ class RunDevice(Message, frozen=True, kw_only=True):
     """Asks an executor node to run one action of `device` against `target`. Sent by the coordinator.
 
     The answer is DeviceRan with the same `key`. A repeated request is answered again, but not executed again. The
-    receiver refuses an outdated view, itself as the target, and a device that it does not know or may not use.
+    receiver refuses an outdated view, a device that it does not know or may not use, and itself as the target unless it
+    is the only member.
     """
 
     key: str
@@ -167,6 +184,7 @@ class RunDevice(Message, frozen=True, kw_only=True):
     """The devices that the executor must switch on again if it announces the fencing itself."""
     cause: str = ""
     remote: RemoteTarget | None = None
+    skips_delays: bool = False
 
 
 class DeviceRan(Message, frozen=True, kw_only=True):
@@ -176,6 +194,8 @@ class DeviceRan(Message, frozen=True, kw_only=True):
     ok: bool
     reason: str = ""
     exec_ms: int = 0
+    is_unable: bool = False
+    """The agent was not called, because the device does not have the target."""
 
 
 class FenceReport(Message, frozen=True, kw_only=True):
@@ -215,6 +235,8 @@ class SelfFencingOption(Message, frozen=True, kw_only=True):
     """A lost node counts as reset after this time. -1 means twice its watchdog's timeout, and 0 never."""
     in_force: bool = False
     """At least one node is known to have an active watchdog."""
+    panics: bool = False
+    """fence-reaction is panic. The message is then sent also without stonith-watchdog-timeout."""
 
 
 class FencesItself(Message, frozen=True, kw_only=True):
@@ -269,6 +291,8 @@ class SelfFencers(Message, frozen=True, kw_only=True):
     known: list[SelfFencer]
     sbd: list[SbdReport] = []
     """Not a message of its own, because release 0.1.0 ignores unknown fields but logs unknown messages."""
+    started_devices: tuple[str, ...] | None = None
+    """If given: the fence devices that are started on the sender."""
 
 
 class ResetYourself(Message, frozen=True, kw_only=True):

@@ -138,10 +138,12 @@ class ClusterOptions(OptionValues):
         "0 never waits")
     fencing_mass_hold_ms = Option("fencing-mass-hold", CONTROLLER, DURATION_UP_TO_A_DAY, "5min",
         "How long fencing-mass-limit delays fencing")
-    fencing_max_attempts = Option("stonith-max-attempts", CONTROLLER, LIMIT, "10",
-        "Failed fencings before giving up", newer="fencing-max-attempts", has_effect=False)
+    fencing_max_attempts = Option("stonith-max-attempts", CONTROLLER, LIMIT, "INFINITY",
+        "After this many failed fencings of a node, the next waits for a change or for cluster-recheck-interval",
+        newer="fencing-max-attempts")
     fencing_reaction = Option("fence-reaction", CONTROLLER, _REACTION, "stop",
-        "What a node does when it learns of its own fencing", newer="fencing-reaction", has_effect=False)
+        "What a node does when it learns of its own fencing: stop its resources and leave, or reboot at once",
+        newer="fencing-reaction")
 
     # Transitions
     cluster_recheck_interval_ms = Option("cluster-recheck-interval", CONTROLLER, DURATION, "15min",

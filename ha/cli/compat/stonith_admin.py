@@ -41,14 +41,14 @@ from ha.root import Root, RootError
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents
 from ha.stonith.io.plugins import list_external
 from ha.stonith.msg import (
+    DeviceMonitored,
     Devices,
-    DrillDevices,
-    DrillsBegun,
     FenceAction,
     FenceEvent,
     FencingStatus,
     GetFencingStatus,
     ListDevices,
+    MonitorDevice,
 )
 
 T = TypeVar("T")
@@ -64,7 +64,6 @@ DEFINITIONS = {
     "register_level": "levels are part of the configuration: use ha fencing level, or pcs stonith level add",
     "deregister_level": "levels are part of the configuration: use ha fencing level, or pcs stonith level remove",
 }
-POLL_S = 0.2
 ACTION_VERBS = {"off": "turn off", "on": "turn on", "reboot": "reboot"}
 
 
@@ -113,7 +112,9 @@ def parser() -> argparse.ArgumentParser:
     more.add_argument(
         "-t", "--timeout", type=_seconds, default=DEFAULT_TIMEOUT_S, help="timeout in seconds (default: 120)"
     )
-    more.add_argument("-y", "--delay", type=_delay, default=0, help="seconds to wait before fencing")
+    more.add_argument(
+        "-y", "--delay", type=_delay, default=0, help="seconds to wait before fencing; -1 for no delay at all"
+    )
     more.add_argument(
         "--tolerance", type=_seconds, default=0, help="do nothing if the node was fenced within this many seconds"
     )
@@ -136,8 +137,8 @@ def _seconds(text: str) -> int:
 
 
 def _delay(text: str) -> int:
-    """Parse --delay into seconds. Pacemaker's -1 means 0 here: the delays configured on devices still apply."""
-    return 0 if text == "-1" else _seconds(text)
+    """Parse --delay into seconds. The value -1 turns off the delays of the devices."""
+    return -1 if text == "-1" else _seconds(text)
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -245,7 +246,7 @@ class _Command:
         return Exit.OK
 
     def _targets(self, device: str) -> int:
-        """Print the nodes that a device can fence, including those for which only an attempt would show it."""
+        """Print the cluster's nodes that a device can fence."""
 
         def known(target: str) -> list[str]:
             return self._ask(Devices, lambda number: ListDevices(request_id=number, target=target)).devices
@@ -260,24 +261,14 @@ class _Command:
         return self._ask(FencingStatus, lambda number: GetFencingStatus(request_id=number))
 
     def _query(self, device: str) -> int:
-        """Test a fence device from this node. Raises ClientError if the test fails or times out."""
-        begun = self._ask(DrillsBegun, lambda number: DrillDevices(request_id=number, device=device))
-        here = (begun.order, device, self.root.node_name())
-        if here[1:] not in begun.expected:
+        """Monitor a fence device from this node. Raises ClientError if that fails or times out."""
+        answer = self._ask(DeviceMonitored, lambda number: MonitorDevice(request_id=number, device=device))
+        if not answer.is_usable:
             raise ClientError(
                 Exit.NO_SUCH_OBJECT, f"fence device {device} does not exist or may not be used from this node"
             )
-        deadline = time.monotonic() + self.options.timeout
-        status = self._status()
-        while here not in status.orders:
-            if time.monotonic() > deadline:
-                raise ClientError(Exit.TIMEOUT, f"{device} did not answer within {self.options.timeout} s")
-            time.sleep(POLL_S)
-            status = self._status()
-        drill = next(drill for drill in status.drills if (drill.device, drill.node) == here[1:])
-        wrong = next((check for check in drill.checks if not check.ok), None)
-        if wrong is not None:
-            raise ClientError(Exit.ERROR, f"{device}: {wrong.action} failed: {wrong.reason}; {wrong.remedy}")
+        if answer.failure:
+            raise ClientError(Exit.ERROR, f"{device}: monitor failed: {answer.failure}")
         return Exit.OK
 
     def _installed(self) -> int:

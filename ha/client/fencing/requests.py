@@ -35,11 +35,21 @@ def fence(
     root: Root, node: str, action: FenceAction = "reboot", *, timeout_s: float = FENCE_TIMEOUT_S, delay_s: float = 0,
     program: str = "ha",
 ) -> Fenced:  # fmt: skip
-    """Fence a node, and return when a device has confirmed it. Fails with 105 if no device can fence the node."""
-    target, timeout_ms, delay_ms = node_key(node), int(timeout_s * 1000), int(delay_s * 1000)
+    """Fence a node, and return when a device has confirmed it. Fails with 105 if no device can fence the node.
+
+    A negative `delay_s` also turns off the delays of the devices.
+    """
+    target, timeout_ms, delay_ms = node_key(node), int(timeout_s * 1000), max(0, int(delay_s * 1000))
 
     def request(number: str) -> FenceNode:
-        return FenceNode(request_id=number, target=target, action=action, timeout_ms=timeout_ms, delay_ms=delay_ms)
+        return FenceNode(
+            request_id=number,
+            target=target,
+            action=action,
+            timeout_ms=timeout_ms,
+            delay_ms=delay_ms,
+            skips_delays=delay_s < 0,
+        )
 
     answer = ask(
         root, "stonithd", Fenced, request, timeout_ms=timeout_ms + delay_ms + ANSWER_MARGIN_MS, program=program

@@ -96,5 +96,6 @@ class Fencer:
         name, action, _ = step
         device = self._registry.device(name)
         assert device is not None, "a plan names only devices that exist"
-        delay_ms = max(device.delay_max_ms, device.delay_base_ms(target))
-        return self._registry.self_fencing_ms(name, target) or device.timeout_ms(action, self._timeout_ms) + delay_ms
+        timeout_ms = device.timeout_ms(action, self._timeout_ms)
+        wait_ms = self._registry.longest_wait_ms(device, target, action, timeout_ms)
+        return self._registry.self_fencing_ms(name, target) or wait_ms + timeout_ms

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ha.cib.language.element import Element, attribute_values, children, within
+from ha.cib.language.element import Element, attribute_values, within
 from ha.cib.language.option_sets import SET_TAG, overridden_options
 from ha.cib.language.options import BY_NAME
 from ha.cib.language.values import is_true
@@ -70,15 +70,11 @@ def _misplaced(tree: Tree, resource: Element) -> Iterator[Finding]:
 
 
 def _device_parameters(tree: Tree, device: Element) -> Iterator[Finding]:
-    sets_with_rules = (each for each in children(device, PARAMETERS) if each.find("rule") is not None)
-    under_rules = {pair.get("id") for each in sets_with_rules for pair in each.iter("nvpair")}
     for pair in tree.pairs(device, PARAMETERS):
         if pair.name in lists.FENCE_DEVICE:
             yield _finding(device, pair, lists.FENCE_DEVICE[pair.name])
         elif pair.name.startswith("pcmk_") and pair.name not in EVERY_FENCE_DEVICE:
             yield _finding(device, pair, "the cluster knows no such parameter of fence devices")
-        elif pair.id in under_rules:
-            yield _finding(device, pair, "fencing uses only the parameters in sets without a rule")
 
 
 def _listed(holder: Element, pair: Pair, reasons: Mapping[str, str]) -> Iterator[Finding]:

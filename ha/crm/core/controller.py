@@ -41,7 +41,7 @@ from ha.machine import (
 )
 from ha.pe.msg import Scheduled
 from ha.remote.msg import RemoteHistories, SessionBegun
-from ha.rmd.msg import LeaseKept, LeaveCluster, WatchdogArmed
+from ha.rmd.msg import LeaseKept, LeaveCluster, ResetNode, WatchdogArmed
 from ha.stonith.msg import Fenced, ResetYourself, SbdStatus, SelfFencingOption, shown_device
 from ha.te.msg import GuestFenced, MaintenanceChanged, RequestAction, TransitionDone
 
@@ -58,6 +58,8 @@ class Controller:
         """Created when this node wins the election, and dropped when it loses the role."""
         self._context = self.member.context
         self._is_exiting = False
+        self._panics = False
+        """fence-reaction is panic. stonithd reports that, because only the DC reads the configuration."""
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
         assert now >= self._context.now, "time went back"
@@ -228,6 +230,7 @@ class Controller:
         elif isinstance(change, Following):
             assert self.dc is None, "a follower has the state of a DC"
             self.member.follow(change.dc)
+            self.member.alerts.on_dc_chosen(change.dc)
         elif isinstance(change, DcLost):
             self._context.log("notice", f"no DC: {change.reason}")
             self.member.fsm.become("S_PENDING", change.reason)
@@ -243,6 +246,7 @@ class Controller:
         self.dc.on_elected()
         self.member.engines.start()
         self.member.reports.on_new_dc()
+        self.member.alerts.on_dc_chosen(self._context.node)
 
     def _drop_dc(self, reason: str) -> None:
         if self.dc is not None:
@@ -329,18 +333,14 @@ class Controller:
         if not is_cluster_node and self.dc is not None and not self.dc.cib.is_ready:
             self.dc.held_fencing_results.append(result)
             return
-        if member.role.is_dc:
-            member.alerts.on_fencing_result(result)
+        member.alerts.on_fencing_result(result, member.role.dc_node)
         outcome, device = member.confirmations.outcome_of(result), shown_device(result.device)
         if self.dc is not None and (remote_node := self.dc.remote_nodes.name_of(node)):
             node = remote_node
             if outcome is FencingOutcome.DOWN and not self.dc.remote_nodes.is_fencing_current(node, result):
                 outcome = FencingOutcome.REJOINED
         if outcome is FencingOutcome.SELF_SURVIVED:
-            # The device cuts only the storage, or hit another machine. This is Pacemaker's fence-reaction=stop.
-            text = f"this node was fenced by {device or 'another node'} but is still running; leaving the cluster"
-            self._context.log("critical", text)
-            member.shutdown.leave("the other nodes treat this node as fenced", is_clean=False)
+            self._on_own_fencing(device)
             return
         if outcome is FencingOutcome.REJOINED:
             self._context.log("notice", f"{node} was fenced, and rejoined before the result arrived")
@@ -355,6 +355,14 @@ class Controller:
                 member.confirmations.confirm(node)
         if self.dc is not None:
             self.dc.fencing.on_result(result, outcome)
+
+    def _on_own_fencing(self, device: str) -> None:
+        """Follow fence-reaction. The device has cut only the storage, or has hit another machine."""
+        text = f"this node was fenced by {device or 'another node'} but is still running"
+        self._context.log("critical", f"{text}; {'resetting it' if self._panics else 'leaving the cluster'}")
+        if self._panics:
+            self._context.send_to_worker("rmd", ResetNode(reason=f"{text}, and fence-reaction is panic", panics=True))
+        self.member.shutdown.leave("the other nodes treat this node as fenced", is_clean=False)
 
     def _on_cib_answer(self, answer: Answer) -> None:
         if answer.request_id == QUERY_ID:
@@ -392,6 +400,7 @@ class Controller:
             self.dc.triggers.request_run("a node has reported whether sbd runs there")
 
     def _on_self_fencing_option(self, message: SelfFencingOption) -> None:
+        self._panics = message.panics
         if self.member.lease.set_used_in_cluster(message.in_force) and self.dc is not None:
             self.dc.on_configuration_change()
         self.member.lease.on_option(message.wait_ms)

@@ -19,9 +19,10 @@ class EndWorkers(Struct, frozen=True):
 
 
 class ResetMachine(Struct, frozen=True):
-    """Kill all workers and reset the machine as rmd.cf says."""
+    """Kill all workers and reset the machine as rmd.cf says. With `panics`, it reboots if that names no method."""
 
     reason: str
+    panics: bool = False
 
 
 class StartCheck(Struct, frozen=True):

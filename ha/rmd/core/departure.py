@@ -164,10 +164,10 @@ class Departure:
         else:
             self._fail(f"the resources were not stopped {within}")
 
-    def reset_node(self, reason: str) -> None:
+    def reset_node(self, reason: str, *, panics: bool = False) -> None:
         """Request a reset of the machine. An earlier failure remains the one that rmd reports at its exit."""
         self.failure = self.failure or reason
-        self._outbox.emit(Execute("reset", ResetMachine(reason)))
+        self._outbox.emit(Execute("reset", ResetMachine(reason, panics)))
 
     def _ask_crmd(self, managers: Managers) -> None:
         self._enter(Phase.LEAVING)

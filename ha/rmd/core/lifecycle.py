@@ -125,8 +125,8 @@ class Lifecycle:
                 self._departure.on_crmd_left(managers, nothing_runs=nothing_runs)
             case ResourcesStopped(failed=failed):
                 self._departure.on_resources_stopped(failed)
-            case ResetNode(reason=reason):
-                self._departure.reset_node(reason)
+            case ResetNode(reason=reason, panics=panics):
+                self._departure.reset_node(reason, panics=panics)
             case ReloadRequested() if self.phase is Phase.MEMBER:
                 self._reload.on_request()
             case ReloadRequested():

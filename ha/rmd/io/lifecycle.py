@@ -37,7 +37,7 @@ from ha.rmd.io.reset import reset_machine
 from ha.rmd.io.rmd_socket import RmdSocket
 from ha.rmd.io.stopping import STOP_ASKED
 from ha.rmd.io.workers import WorkerTable
-from ha.rmd.model import Settings
+from ha.rmd.model import Reset, Settings
 from ha.rmd.msg import ResetNode
 
 MOODS = {
@@ -109,8 +109,8 @@ class LifecycleRunner:
                 self._lease.release()
             case actions.EndWorkers():
                 assert self._options.mood == SupervisorStates.SHUTDOWN  # in this mood the loop stops the workers
-            case actions.ResetMachine(reason):
-                self._reset_machine(reason)
+            case actions.ResetMachine(reason, panics):
+                self._reset_machine(reason, panics=panics)
             case actions.StartCheck():
                 self._start_check()
             case actions.KillCheck():
@@ -128,9 +128,11 @@ class LifecycleRunner:
         except OSError as error:  # out of processes or descriptors, or the interpreter was removed
             self.handle(CheckFinished(str(error.strerror)))
 
-    def _reset_machine(self, reason: str) -> NoReturn:
+    def _reset_machine(self, reason: str, *, panics: bool) -> NoReturn:
         """Kill all workers and reset the machine. If no reset is possible, as in a container, rmd just exits."""
         how = self._reset_method
+        if panics and how is Reset.NONE and not self._root.prefix:  # a node with its own root must not reboot its host
+            how = Reset.REBOOT
         self._log.critical(f"resetting this node: {reason} (rmd.cf: reset {how.value})", NodeResetting())
         self._workers.kill_all()
         self._log.critical(f"every worker was killed; {reset_machine(how, self._root)}")

@@ -18,6 +18,7 @@ The node that receives a request is its coordinator. The node that calls a fence
     confirmations     recent answers, for requests that are repeated
     rate_limit        disarmed fencing, and the limit on fencing many nodes at once
     device_calls      runs the steps that a coordinator has assigned to this node
+    host_checks       asks a device whether it has the target, before it is used
     executor          the queue of agent calls for each device
     watchdogs         which nodes have reported an active watchdog
     self_fencing      waits until the target's watchdog must have reset it
@@ -27,12 +28,15 @@ The node that receives a request is its coordinator. The node that calls a fence
     device_tests      scheduled read-only tests of every fence device
     readiness         the findings of `ha fencing status`
     device_resources  start, stop and monitor of fence devices, for lrmd
+    started_devices   the nodes on which each device is started
+    device_queries    the questions of stonith_admin that need an agent
     client_requests   the requests of command-line tools
 
 Rules
 
 * A target is fenced only if an agent succeeded, an operator confirmed it, or its watchdog must have reset it.
-* A target never executes its own fencing.
+* A target executes its own fencing only if it is the only member.
+* A device is used only for a target that its configuration names, or that it has itself reported.
 * A request that is repeated after a restart gets the earlier result. No device is called twice (worker recovery).
 * A delayed or refused request never counts as done, so the node's resources start nowhere else (single instance).
 * The coordinator and every executor reject requests from older membership views (single DC).

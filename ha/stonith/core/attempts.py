@@ -20,7 +20,8 @@ from ha.stonith.core.device_calls import DeviceCalls
 from ha.stonith.core.plan import executors, make_plan
 from ha.stonith.core.rate_limit import RateLimit
 from ha.stonith.core.registry import NO_REMOTE_WATCHDOG, Registry
-from ha.stonith.core.request import Request
+from ha.stonith.core.request import MAX_REPORTED_FAILURES, Request
+from ha.stonith.core.started_devices import StartedDevices
 from ha.stonith.msg import (
     DeviceRan,
     FenceAction,
@@ -45,6 +46,7 @@ class Attempts:
         registry: Registry,
         rate_limit: RateLimit,
         device_calls: DeviceCalls,
+        started: StartedDevices,
         on_finished: Callable[[Request, bool], None],
     ) -> None:
         self._outbox = outbox
@@ -53,6 +55,7 @@ class Attempts:
         self._registry = registry
         self._rate_limit = rate_limit
         self._device_calls = device_calls
+        self._started = started
         self._on_finished = on_finished
         self._requests: dict[str, Request] = {}
         device_calls.subscribe(self.on_device_result)
@@ -64,12 +67,14 @@ class Attempts:
         request.plan = make_plan(self._registry, request.target, request.action, is_running=self._is_running(request))
         request.failures += [f"device {name} of the topology is not configured" for name in request.plan.missing]
         if not request.plan.levels and not request.failures:
-            count = len(self._registry.configuration.devices)
-            request.failures.append(f"none of {count} fence devices can fence {request.target}")
+            request.failures.append(self._no_device(request))
             if request.remote and request.action != "on" and self._registry.configuration.options.watchdog_wait_ms:
                 request.failures.append(NO_REMOTE_WATCHDOG)
         self._reserve(request)
         self._enter_step(request)
+
+    def _no_device(self, request: Request) -> str:
+        return f"none of {len(self._registry.configuration.devices)} fence devices can fence {request.target}"
 
     def _is_running(self, request: Request) -> bool:
         """Return True if "on" means unfencing for this target. The DC unfences a remote node before it connects."""
@@ -96,6 +101,8 @@ class Attempts:
         """Choose the executors of the current step and ask the first. Finish the request if no step is left."""
         assert request.plan is not None
         if request.level >= len(request.plan.levels):
+            if request.attempts and request.attempts == request.unable_attempts:
+                request.failures = [self._no_device(request), *request.failures[1 - MAX_REPORTED_FAILURES :]]
             self._on_finished(request, False)
             return
         level = request.plan.levels[request.level]
@@ -104,7 +111,8 @@ class Attempts:
             return
         request.step_until_ms = self._outbox.now + request.timeout_ms
         device, action, _ = level[request.step]
-        usable = executors(self._registry, device, request.target, action, self._node, self._cluster.members)
+        members, started_on = self._cluster.members, self._started.nodes_of(device)
+        usable = executors(self._registry, device, request.target, action, self._node, members, started_on)
         wanted = request.postponed.pop(request.level, usable)
         request.candidates = [node for node in usable if node in wanted]
         if objection := self._registry.objection(device, request.target, action):
@@ -154,11 +162,12 @@ class Attempts:
             then_on=tuple(name for name, _, counts in request.plan.levels[request.level] if not counts),
             cause=request.cause,
             remote=request.remote,
+            skips_delays=request.skips_delays,
         )
         request.attempt = step
         known = self._registry.device(device)
-        delay_ms = max(known.delay_max_ms, known.delay_base_ms(request.target)) if known else 0
-        request.attempt_deadline_ms = self._outbox.now + step.timeout_ms + delay_ms + ATTEMPT_MARGIN_MS
+        wait_ms = self._registry.longest_wait_ms(known, step.target, action, step.timeout_ms) if known else 0
+        request.attempt_deadline_ms = self._outbox.now + wait_ms + step.timeout_ms + ATTEMPT_MARGIN_MS
         request.deadline_ms = max(request.deadline_ms, request.attempt_deadline_ms)
         self._outbox.arm_at(f"expire {request.key}", request.deadline_ms)
         if request.executor == self._node:
@@ -232,6 +241,7 @@ class Attempts:
         else:
             return
         request.exec_ms += message.exec_ms
+        request.unable_attempts += message.is_unable
         if not message.ok:
             self.fail_attempt(request, message.reason)
             return

@@ -9,13 +9,13 @@ from ha.cib.language.node_names import node_key
 from ha.machine import Client, Message, Outbox
 from ha.stonith.core.cluster import EVERY_STONITHD, Cluster
 from ha.stonith.core.coordinator import Coordinator
+from ha.stonith.core.device_queries import DeviceQueries
 from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.readiness import findings, node_fencing
 from ha.stonith.core.registry import Registry
 from ha.stonith.msg import (
     ConfirmFenced,
-    Devices,
     DrillDevices,
     DrillOrder,
     DrillsBegun,
@@ -25,6 +25,7 @@ from ha.stonith.msg import (
     GetFenceHistory,
     GetFencingStatus,
     ListDevices,
+    MonitorDevice,
 )
 
 
@@ -37,6 +38,7 @@ class ClientRequests:
         coordinator: Coordinator,
         log: FenceLog,
         device_tests: DeviceTests,
+        queries: DeviceQueries,
     ) -> None:
         self._outbox = outbox
         self._cluster = cluster
@@ -45,15 +47,16 @@ class ClientRequests:
         self._coordinator = coordinator
         self._log = log
         self._device_tests = device_tests
+        self._queries = queries
 
     def on_request(self, client: Client, message: Message) -> None:
         match message:
             case ConfirmFenced():
                 self._coordinator.confirm(message.request_id, message.target, client)
             case ListDevices():
-                self._outbox.reply(
-                    client, Devices(request_id=message.request_id, devices=self._devices(message.target))
-                )
+                self._queries.list_devices(client, message)
+            case MonitorDevice():
+                self._queries.monitor(client, message)
             case GetFenceHistory():
                 self._outbox.reply(client, self.history(message.request_id, message.target))
             case ForgetFenceHistory():
@@ -71,13 +74,6 @@ class ClientRequests:
                 self._outbox.reply(client, self._status(message.request_id))
             case _:
                 self._outbox.log("warning", f"ignoring unexpected {type(message).__name__} from {client.program}")
-
-    def _devices(self, target: str) -> list[str]:
-        """Return the ids of the devices that may be able to fence `target`, or of all devices for ""."""
-        if not target:
-            watchdog = [self._registry.configuration.watchdog.id] if self._registry.armed() else []
-            return [*self._registry.configuration.devices, *watchdog]
-        return [device.id for device in self._registry.devices_for(node_key(target))]
 
     def history(self, request_id: str, target: str) -> FenceHistory:
         """Return the finished and pending fencings of `target`, or of all nodes for ""."""

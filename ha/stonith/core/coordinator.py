@@ -23,7 +23,17 @@ from ha.stonith.core.history import FenceLog
 from ha.stonith.core.rate_limit import RateLimit
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.remote_targets import RemoteTargets
-from ha.stonith.core.request import Request, Requester, answer, is_automatic, is_name, name_of, request_key
+from ha.stonith.core.request import (
+    MAX_REPORTED_FAILURES,
+    Request,
+    Requester,
+    answer,
+    is_automatic,
+    is_name,
+    name_of,
+    request_key,
+)
+from ha.stonith.core.started_devices import StartedDevices
 from ha.stonith.model.device import attempt_timeout_ms
 from ha.stonith.msg import (
     BY_HAND,
@@ -45,15 +55,16 @@ METADATA_WAIT_MS = 2_000
 
 class Coordinator:
     def __init__(
-        self, outbox: Outbox, cluster: Cluster, registry: Registry, log: FenceLog, device_calls: DeviceCalls
-    ) -> None:
+        self, outbox: Outbox, cluster: Cluster, registry: Registry, log: FenceLog, device_calls: DeviceCalls,
+        started: StartedDevices,
+    ) -> None:  # fmt: skip
         self._outbox = outbox
         self._cluster = cluster
         self._node = cluster.node
         self._registry = registry
         self._log = log
         self._rate_limit = RateLimit(outbox, cluster, registry)
-        self.attempts = Attempts(outbox, cluster, registry, self._rate_limit, device_calls, self._finish)
+        self.attempts = Attempts(outbox, cluster, registry, self._rate_limit, device_calls, started, self._finish)
         self._requests: dict[str, Request] = {}
         """The pending requests by key, oldest first."""
         self._confirmations = Confirmations(outbox)
@@ -141,6 +152,7 @@ class Coordinator:
             cause=message.cause[:MAX_CAUSE_LENGTH] if message.cause.isprintable() else "",
             target_incarnation=self._cluster.incarnations.get(message.target, ""),
             remote=message.remote,
+            skips_delays=message.skips_delays,
         )
         self._requests[request.key] = request
         because = f": {request.cause}" if request.cause else ""
@@ -282,7 +294,7 @@ class Coordinator:
         self._remove(request)
         devices = device or ",".join(dict.fromkeys(device for device, _ in request.used))
         executor = ",".join(dict.fromkeys(executor for _, executor in request.used)) or self._node
-        reason = "" if ok else "; ".join(request.failures[-5:])
+        reason = "" if ok else "; ".join(request.failures[-MAX_REPORTED_FAILURES:])
         at_s = self._cluster.unix_s
         is_back = ok and not device and request.action != "on" and self._has_rejoined(request)
         result = Fenced(
@@ -305,7 +317,7 @@ class Coordinator:
             self._confirmations.on_nodes_up((request.target,))
         for requester, request_id in request.requesters:
             self._confirmations.send_answer(requester, request_id, result)
-        if ok and all(requester != CRMD for requester, _ in request.requesters):
+        if all(requester != CRMD for requester, _ in request.requesters):
             self._outbox.send(CRMD, result)
         event = request.final_event(self._node, result)
         self._outbox.send(EVERY_STONITHD, FenceReport(fenced=result, event=event))

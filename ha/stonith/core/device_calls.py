@@ -19,6 +19,8 @@ from ha.machine import Execute, Outbox, Remote
 from ha.stonith.core.cluster import CRMD, EVERY_STONITHD, Cluster
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.history import FenceLog
+from ha.stonith.core.host_checks import HostCheck, HostChecks
+from ha.stonith.core.plan import may_execute_own
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.self_fencing import SelfFencing, Wait
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
@@ -40,6 +42,7 @@ class DeviceCalls:
         registry: Registry,
         log: FenceLog,
         executor: Executor,
+        host_checks: HostChecks,
         self_fencing: SelfFencing,
     ) -> None:
         self._outbox = outbox
@@ -49,6 +52,7 @@ class DeviceCalls:
         self._local_listener: Callable[[DeviceRan, str], None] | None = None
         self._log = log
         self._executor = executor
+        self._host_checks = host_checks
         self._self_fencing = self_fencing
         self._outcomes: OrderedDict[str, DeviceRan] = OrderedDict()
         self._adopted: dict[str, RunDevice | None] = {}
@@ -133,7 +137,7 @@ class DeviceCalls:
         self._joined[what] = {}
         task = Task(
             kind="fence", key=step.key, device=device, action=step.action, target=step.target,
-            timeout_ms=max(1, step.timeout_ms), requester=requester, on_end=_nothing,
+            timeout_ms=max(1, step.timeout_ms), requester=requester, on_end=_nothing, skips_delays=step.skips_delays,
         )  # fmt: skip
 
         def on_end(result: FenceAgentResult) -> None:
@@ -152,34 +156,21 @@ class DeviceCalls:
             return f"{step.target} is a member again" if was_lost and step.target in self._cluster.members else ""
 
         task.on_end, task.skip_reason = on_end, skip_reason
-        if self._registry.may_fence_wrong_node(device, step.target):
-            self._list_first(task)
-            return
-        self._executor.submit(task)
 
-    def _list_first(self, fence: Task) -> None:
-        """Refresh the device's list of targets, and fence only if the target is on it.
-
-        The cached list may be out of date. The list call uses the fencing's key and counts against its timeout.
-        """
-
-        submitted_at = self._outbox.now
-
-        def on_end(result: FenceAgentResult) -> None:
-            if fence.device != self._registry.device(fence.device.id):
-                reason = "the device's configuration has changed meanwhile"
-            elif not result.ok:
-                reason = f"the device cannot list its targets: {result.reason}"
+        def on_checked(reason: str) -> None:
+            if reason:
+                on_end(FenceAgentResult(ok=False, fate="unable", reason=reason))
             else:
-                self._registry.store_list(fence.device.id, result.output)
-                if not self._registry.may_fence_wrong_node(fence.device, fence.target):
-                    fence.timeout_ms = max(1, fence.timeout_ms - (self._outbox.now - submitted_at))
-                    self._executor.submit(fence)
-                    return
-                reason = f"the device does not list {fence.target}"
-            fence.on_end(FenceAgentResult(ok=False, fate="error", reason=reason))
+                self._executor.submit(task)
 
-        self._executor.submit(replace(fence, kind="list", action="list", target="", on_end=on_end))
+        if not self._registry.check_actions(device, step.target, step.action):
+            self._executor.submit(task)
+            return
+        check = HostCheck(
+            key=step.key, device=device, target=step.target, timeout_ms=task.timeout_ms, is_urgent=True,
+            on_answer=on_checked,
+        )  # fmt: skip
+        self._host_checks.begin(check)
 
     def _await_watchdog(self, step: RunDevice, requester: str, incarnation: str) -> None:
         """Execute a step of fence_watchdog by waiting until the target's watchdog must have reset it."""
@@ -195,8 +186,8 @@ class DeviceCalls:
         newest = self._cluster.newest_view
         if step.view is not None and newest is not None and step.view < newest:
             return f"refused: view {step.view.instance} is older than {newest.instance}"
-        if step.target == self._node and step.action != "on":
-            return "refused: a node cannot execute its own fencing"
+        if step.target == self._node and not may_execute_own(step.target, step.action, self._cluster.members):
+            return "refused: a node executes its own fencing only if it is the only member"
         device = self._registry.device(step.device)
         if device is None:
             return f"device {step.device} is unknown on this node"
@@ -250,7 +241,9 @@ class DeviceCalls:
         if result.fate == "revoked":
             self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
             return
-        outcome = DeviceRan(key=key, ok=result.ok, reason=result.reason, exec_ms=result.exec_ms)
+        outcome = DeviceRan(
+            key=key, ok=result.ok, reason=result.reason, exec_ms=result.exec_ms, is_unable=result.fate == "unable"
+        )
         self._outcomes[key] = outcome
         if len(self._outcomes) > MAX_OUTCOMES:
             self._outcomes.popitem(last=False)

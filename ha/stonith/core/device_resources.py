@@ -1,36 +1,33 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Starts, stops and monitors fence devices for lrmd, which treats them as resources.
 
-Starting a device on a node only makes that node monitor it. Every node that the device's location constraints allow may
-use it for fencing.
+Starting a device on a node makes that node monitor it, and be the first to use it. Every node that the device's
+location constraints allow may use it for fencing.
 """
 
 from __future__ import annotations
 
 from ha.cib.language.history import GENERIC_ERROR, NOT_INSTALLED, NOT_RUNNING, OK, UNIMPLEMENTED
-from ha.machine import Execute, Local, Outbox
+from ha.machine import Local, Outbox
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.registry import Registry
+from ha.stonith.core.started_devices import StartedDevices
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
-from ha.stonith.model.execution import FenceAgentResult, KeepFenceRecord
-from ha.stonith.model.records import REGISTERED, Registered, decode, encode
+from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.msg import DeviceOperation, DeviceOperationDone
 
 LRMD = Local("lrmd")
 
 
 class DeviceResources:
-    def __init__(self, outbox: Outbox, node: str, executor: Executor, registry: Registry) -> None:
+    def __init__(
+        self, outbox: Outbox, node: str, executor: Executor, registry: Registry, started: StartedDevices
+    ) -> None:
         self._outbox = outbox
         self._node = node
         self._executor = executor
         self._registry = registry
-        self._registered: set[str] = set()
-        """The ids of the devices that are started on this node."""
-
-    def restore(self, data: bytes) -> None:
-        """Load the started devices from the previous stonithd's record. Raises RecordError."""
-        self._registered = set(decode(data, Registered).devices)
+        self._started = started
 
     def on_operation(self, message: DeviceOperation) -> None:
         """Run one resource operation and answer lrmd. A repeated request for a pending operation is ignored."""
@@ -40,12 +37,12 @@ class DeviceResources:
             case "start" | "migrate_from":
                 self._monitor(message, register=True)
             case "migrate_to":  # sent if rsc_defaults has allow-migrate; a stop on this node follows
-                self._answer(message, OK if message.device in self._registered else NOT_RUNNING)
+                self._answer(message, OK if self._started.is_started_here(message.device) else NOT_RUNNING)
             case "stop":
-                self._register(message.device, False)
+                self._started.set_started(message.device, False)
                 self._answer(message, OK)
             case "monitor" | "status":
-                if message.device not in self._registered:
+                if not self._started.is_started_here(message.device):
                     self._answer(message, NOT_RUNNING)
                     return
                 self._monitor(message, register=False)
@@ -63,13 +60,13 @@ class DeviceResources:
         def on_end(result: FenceAgentResult) -> None:
             rc = OK if result.ok else NOT_INSTALLED if result.fate == "not installed" else GENERIC_ERROR
             if register and result.ok:
-                self._register(message.device, True)
+                self._started.set_started(message.device, True)
             timed_out = result.fate == "timeout"
             self._answer(message, rc, result.reason, timed_out=timed_out, exec_ms=result.exec_ms)
 
         task = Task(
             kind="monitor", key=message.request_id, device=device, action="monitor", target="",
-            timeout_ms=min(max(1, message.timeout_ms), device.timeout_ms("monitor", message.timeout_ms) or 1),
+            timeout_ms=device.timeout_ms("monitor", max(1, message.timeout_ms)),
             requester=self._node, on_end=on_end,
         )  # fmt: skip
         self._executor.submit(task)
@@ -83,16 +80,8 @@ class DeviceResources:
             self._answer(message, GENERIC_ERROR, reason="self-fencing is off: set stonith-watchdog-timeout")
             return
         if register:
-            self._register(message.device, True)
+            self._started.set_started(message.device, True)
         self._answer(message, OK)
-
-    def _register(self, device_id: str, registered: bool) -> None:
-        """Mark a device as started or stopped, and save the change."""
-        if registered == (device_id in self._registered):
-            return
-        (self._registered.add if registered else self._registered.discard)(device_id)
-        record = KeepFenceRecord(name=REGISTERED, data=encode(Registered(sorted(self._registered))))
-        self._outbox.emit(Execute("keep registered", record))
 
     def _answer(
         self, request: DeviceOperation, rc: int, reason: str = "", *, timed_out: bool = False, exec_ms: int = 0

@@ -210,8 +210,8 @@ class DeviceTests:
                 reason, remedy = judge_call(device, "list", result)
                 test.checks.append(DrillCheck("list", not reason, "", reason, remedy, result.exec_ms))
                 if not reason:
-                    if device == self._registry.device(device.id) and device.id in self._registry.lists:
-                        self._registry.store_list(device.id, result.output)  # the device's targets may have changed
+                    if device.id in self._registry.lists:
+                        self._registry.store_list(device, result.output)  # the device's targets may have changed
                     nodes = {*self._registry.configuration.targets, *self._cluster.members}
                     test.checks += judge_list(device, metadata, result.output, test.targets, nodes)
                 self._ask_targets(test)

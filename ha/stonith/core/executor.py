@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Runs fence agents on this node: one call at a time for each device (pcmk_action_limit), with fencing first.
 
-    waiting ──► running ──► finished, or retried (fencing only), or waiting again (preempted)
+    waiting ──► running ──► finished, or waiting again (preempted, or retried after a pause)
 
 If a fencing arrives while a monitor or list runs on the same device, that call is killed and repeated afterwards.
 Fencing therefore never waits for a monitor to time out.
@@ -29,7 +29,8 @@ from ha.stonith.model.records import Kind, Ticket, encode
 GUARD_MARGIN_MS = 5_000
 """If a runner has not finished this long after its agent's timeout, it is killed."""
 RETRY_SHARE = 0.3
-"""A failed fencing is retried only if more than this share of its timeout is left. Source: Pacemaker's fenced."""
+"""A failed call is retried only if more than this share of its timeout is left. Source: Pacemaker's fenced."""
+RETRY_PAUSE_MS = 1_000
 MAX_WAITING_TASKS = 100
 """The number of tasks that may wait for one device. A further task fails at once."""
 
@@ -53,8 +54,13 @@ class Task(Struct, eq=False):
     on_end: OnEnd
     skip_reason: Callable[[], str] = str
     """Called just before the agent, possibly after a long wait. Returns a reason to fail without calling it, or ""."""
+    skips_delays: bool = False
+    precedes_fencing: bool = False
+    """A fencing waits for this call, which therefore has the same priority."""
     begun_ms: Instant = 0
+    is_retry: bool = False
     tries_left: int = 1
+    """The number of tries that may still be made, including the one that is running."""
     job: str = ""
     preempted: bool = False
     """The agent is being killed to let a fencing go first."""
@@ -63,9 +69,13 @@ class Task(Struct, eq=False):
     def deadline_ms(self) -> Instant:
         return self.begun_ms + self.timeout_ms
 
+    @property
+    def is_urgent(self) -> bool:
+        return self.kind == "fence" or self.precedes_fencing
+
 
 class DeviceQueue(Struct):
-    """The tasks of one device. Those in `delayed` wait for pcmk_delay_base or pcmk_delay_max."""
+    """The tasks of one device. Those in `delayed` wait for pcmk_delay_base, pcmk_delay_max or a retry."""
 
     running: list[Task] = []
     waiting: list[Task] = []
@@ -105,45 +115,48 @@ class Executor:
             full = FenceAgentResult(ok=False, fate="error", reason=f"the device has {MAX_WAITING_TASKS} queued actions")
             task.on_end(full)
             return
-        if task.kind != "fence":
-            queue.waiting.append(task)
-            self._start_waiting(queue)
-            return
-        task.tries_left = task.device.tries(task.action)
+        task.tries_left = 1 if task.kind == "drill" else task.device.tries(task.action)
         delay_ms = self._delay_ms(task)
         if delay_ms > 0:
-            self._delay_serial += 1
-            timer = f"delay {self._delay_serial}"
-            self._delays[timer] = task
-            queue.delayed.append(task)
+            self._delay(queue, task, delay_ms)
             text = f"{task.action} of {task.target} by {task.device.id} is delayed by {delay_ms} ms as configured"
-            self._outbox.arm_in(timer, delay_ms)
             self._outbox.log("info", text)
             return
-        self._submit_fence(queue, task)
+        self._enqueue(queue, task)
+
+    def _delay(self, queue: DeviceQueue, task: Task, delay_ms: int) -> None:
+        self._delay_serial += 1
+        timer = f"delay {self._delay_serial}"
+        self._delays[timer] = task
+        queue.delayed.append(task)
+        self._outbox.arm_in(timer, delay_ms)
 
     def on_delay_passed(self, timer: str) -> None:
         task = self._delays.pop(timer)  # this timer is never disarmed
         queue = self._queues[task.device.id]
         queue.delayed.remove(task)
-        self._submit_fence(queue, task)
+        self._enqueue(queue, task)
 
     def _delay_ms(self, task: Task) -> int:
         """Return pcmk_delay_base plus a random time, together at most pcmk_delay_max.
 
         The delay keeps the two sides of a partition from fencing each other at the same moment.
         """
-        if task.action == "on":
+        if task.kind != "fence" or task.action == "on" or task.skips_delays:
             return 0
         base = task.device.delay_base_ms(task.target)
-        return base + self._chance.randint(0, max(0, task.device.delay_max_ms - base))
+        return base + self._chance.randint(0, task.device.longest_delay_ms(task.target) - base)
 
-    def _submit_fence(self, queue: DeviceQueue, task: Task) -> None:
-        """Queue a fencing ahead of all monitors and lists, and kill those that are running."""
-        behind = next((i for i, waiting in enumerate(queue.waiting) if waiting.kind != "fence"), len(queue.waiting))
+    def _enqueue(self, queue: DeviceQueue, task: Task) -> None:
+        """Queue a task. An urgent one goes ahead of all others, and kills those that are running."""
+        if not task.is_urgent:
+            queue.waiting.append(task)
+            self._start_waiting(queue)
+            return
+        behind = next((i for i, waiting in enumerate(queue.waiting) if not waiting.is_urgent), len(queue.waiting))
         queue.waiting.insert(behind, task)
         for running in queue.running:
-            if running.kind != "fence" and not running.preempted:
+            if not running.is_urgent and not running.preempted:
                 running.preempted = True
                 self._outbox.emit(Execute(f"kill {running.job}", KillFenceAgent(job=running.job)))
         self._start_waiting(queue)
@@ -158,7 +171,8 @@ class Executor:
             if needless:
                 task.on_end(FenceAgentResult(ok=False, fate="error", reason=needless))
                 continue
-            task.begun_ms = self._outbox.now
+            if task.preempted or not task.is_retry:
+                task.begun_ms = self._outbox.now
             queue.running.append(task)
             self._call(task)
 
@@ -173,7 +187,6 @@ class Executor:
         """Start one try of the task, with the time that is left of its timeout."""
         self._jobs += 1
         task.job = f"{self._incarnation}.{self._jobs}"
-        task.tries_left -= 1
         task.preempted = False
         self._running[task.job] = task
         device = task.device
@@ -200,7 +213,7 @@ class Executor:
         """Wait for the result of a fence agent that the previous stonithd started."""
         task.job = job
         task.begun_ms = self._outbox.now
-        task.tries_left = 0
+        task.tries_left = 1
         self._queues.setdefault(task.device.id, DeviceQueue()).running.append(task)
         self._running[job] = task
         self._outbox.arm_in(f"guard {job}", task.timeout_ms + GUARD_MARGIN_MS)
@@ -220,16 +233,16 @@ class Executor:
         task = self._running.pop(job)
         queue = self._queues[task.device.id]
         self._outbox.disarm(f"guard {job}")
-        if self._should_retry(task, result):
-            text = f"{task.action} of {task.target} by {task.device.id} failed ({result.reason}); retrying"
-            self._outbox.log("warning", text)
-            self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
-            self._call(task)
-            return
         queue.running.remove(task)
         if task.preempted:
             queue.waiting.append(task)
             self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
+        elif self._should_retry(task, result):
+            subject = f"{task.action} of {task.target}" if task.target else task.action
+            self._outbox.log("warning", f"{subject} by {task.device.id} failed ({result.reason}); retrying")
+            self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
+            task.job, task.is_retry, task.tries_left = "", True, task.tries_left - 1
+            self._delay(queue, task, RETRY_PAUSE_MS)
         elif task.kind == "fence":
             task.on_end(result)  # saves the result and drops the job
         else:
@@ -238,6 +251,7 @@ class Executor:
         self._start_waiting(queue)
 
     def _should_retry(self, task: Task, result: FenceAgentResult) -> bool:
-        if task.kind != "fence" or result.ok or task.tries_left <= 0 or result.fate not in ("done", "error"):
+        has_answered = result.ok or (task.action == "status" and result.shows_power_off)
+        if has_answered or task.tries_left <= 1 or result.fate not in ("done", "error"):
             return False
-        return task.deadline_ms - self._outbox.now > RETRY_SHARE * task.timeout_ms
+        return task.deadline_ms - self._outbox.now - RETRY_PAUSE_MS > RETRY_SHARE * task.timeout_ms

@@ -35,17 +35,20 @@ from ha.stonith.core.client_requests import ClientRequests
 from ha.stonith.core.cluster import CRMD, Cluster
 from ha.stonith.core.coordinator import Coordinator
 from ha.stonith.core.device_calls import DeviceCalls
+from ha.stonith.core.device_queries import DeviceQueries
 from ha.stonith.core.device_resources import DeviceResources
 from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.history import FenceLog
+from ha.stonith.core.host_checks import HostChecks
 from ha.stonith.core.registry import CIB, Registry
 from ha.stonith.core.remote_targets import QUERY_PREFIX
 from ha.stonith.core.sbd_monitor import SbdMonitor
 from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.self_fencing import SelfFencing
+from ha.stonith.core.started_devices import StartedDevices
 from ha.stonith.core.watchdogs import Watchdogs
-from ha.stonith.model.device import Device
+from ha.stonith.model.device import QUERY_TIMEOUT_MS, Device
 from ha.stonith.model.execution import (
     AdoptFenceAgents,
     AwaitFenceAgent,
@@ -89,7 +92,6 @@ from ha.stonith.msg import (
 
 MAX_HELD_MESSAGES = 1_000
 """The number of messages that may wait for adoption to finish. Further ones are dropped, and their senders retry."""
-LIST_TIMEOUT_MS = 60_000
 
 
 class FenceManager:
@@ -102,15 +104,20 @@ class FenceManager:
         self._watchdogs = Watchdogs(outbox, node)
         self._self_fencing = SelfFencing(outbox, self._watchdogs)
         self._sbd = SbdReports(outbox, node)
-        self._registry = registry = Registry(outbox, self._watchdogs, self._sbd, lambda: cluster.unix_ms)
+        self._registry = registry = Registry(outbox, self._watchdogs, self._sbd, lambda: cluster.unix_ms, node)
         self._sbd_monitor = SbdMonitor(outbox, node, registry)
         self._log = log = FenceLog(outbox)
         self._executor = executor = Executor(outbox, registry)
         self._device_tests = DeviceTests(outbox, cluster, registry, executor)
-        self._device_calls = DeviceCalls(outbox, cluster, registry, log, executor, self._self_fencing)
-        self._coordinator = Coordinator(outbox, cluster, registry, log, self._device_calls)
-        self._devices = DeviceResources(outbox, node, executor, registry)
-        self._client_requests = ClientRequests(outbox, cluster, registry, self._coordinator, log, self._device_tests)
+        self._started = started = StartedDevices(outbox, node)
+        host_checks = HostChecks(node, registry, executor)
+        self._device_calls = DeviceCalls(outbox, cluster, registry, log, executor, host_checks, self._self_fencing)
+        self._coordinator = Coordinator(outbox, cluster, registry, log, self._device_calls, started)
+        self._devices = DeviceResources(outbox, node, executor, registry, started)
+        queries = DeviceQueries(outbox, node, registry, executor, host_checks)
+        self._client_requests = ClientRequests(
+            outbox, cluster, registry, self._coordinator, log, self._device_tests, queries
+        )
         self._disarmed = False
         self._asks_self_fencing = False
         """The local crmd has asked for stonith-watchdog-timeout, which it does if this node has a watchdog."""
@@ -186,7 +193,7 @@ class FenceManager:
             if OUTCOMES in records:
                 self._device_calls.restore(records[OUTCOMES])
             if REGISTERED in records:
-                self._devices.restore(records[REGISTERED])
+                self._started.restore(records[REGISTERED])
             if SBD_SEEN in records:
                 self._sbd_monitor.restore(records[SBD_SEEN])
         except RecordError as error:
@@ -262,6 +269,7 @@ class FenceManager:
             case SelfFencers():
                 self._watchdogs.on_reports(node, message)
                 self._sbd.on_reports(node, message.sbd)
+                self._started.on_report(node, message.started_devices)
                 self._send_watchdog_option()
             case ResetYourself():
                 self._outbox.send(CRMD, message)
@@ -283,7 +291,7 @@ class FenceManager:
                 self._outbox.log("warning", f"ignoring unexpected {type(message).__name__} from stonithd on {node}")
 
     def _on_fence_report(self, message: FenceReport, node: str) -> None:
-        """Add a fencing that another node coordinated to the history, and pass a success on to the crmd."""
+        """Add a fencing that another node coordinated to the history, and pass its result on to the crmd."""
         if node == self._node:
             return
         fenced = message.fenced
@@ -295,9 +303,9 @@ class FenceManager:
                 )
                 self._log.add(replace(message.event, state="failed", reason=objection))
                 return
-        if message.fenced.ok:
-            self._outbox.send(CRMD, message.fenced)
-            self._coordinator.on_fenced(message.fenced)
+        self._outbox.send(CRMD, fenced)
+        if fenced.ok:
+            self._coordinator.on_fenced(fenced)
         self._log.add(message.event)
 
     def _on_peer_started(self, node: str) -> None:
@@ -309,6 +317,7 @@ class FenceManager:
         if self._watchdogs.armed():
             self._outbox.send(peer, self._watchdogs.report())
         self._sbd.send_to_peer(node)
+        self._started.send_to_peer(node)
         for report in self._device_tests.own_results():
             self._outbox.send(peer, report)
         others = sorted(member for member in self._cluster.members if member != node)
@@ -325,6 +334,7 @@ class FenceManager:
             return
         self._watchdogs.on_view(message.view)
         self._sbd.on_view(message.view)
+        self._started.on_nodes_lost(message.view.lost)
         self._sbd_monitor.check()
         if is_first_view:
             self._coordinator.on_first_view()
@@ -348,11 +358,12 @@ class FenceManager:
 
     def _send_watchdog_option(self) -> None:
         """Send stonith-watchdog-timeout to the crmd if it has changed, and whether any node can fence itself."""
-        wait_ms = self._registry.configuration.options.watchdog_wait_ms
-        option = SelfFencingOption(wait_ms=wait_ms, in_force=bool(self._registry.armed()))
+        options = self._registry.configuration.options
+        wait_ms = options.watchdog_wait_ms
+        option = SelfFencingOption(wait_ms=wait_ms, in_force=bool(self._registry.armed()), panics=options.panics)
         if not self._registry.known or option == self._sent_watchdog_option:
             return
-        if not (wait_ms or self._sent_watchdog_option or self._asks_self_fencing):
+        if not (wait_ms or options.panics or self._sent_watchdog_option or self._asks_self_fencing):
             return  # watchdog fencing is neither configured nor available
         self._sent_watchdog_option = option
         self._outbox.send(CRMD, option)
@@ -377,13 +388,13 @@ class FenceManager:
 
         def on_end(result: FenceAgentResult) -> None:
             if result.ok:
-                self._registry.store_list(device.id, result.output)
+                self._registry.store_list(device, result.output)
                 return
             self._outbox.log("warning", f"fence device {device.id} cannot list its targets: {result.reason}")
 
         return Task(
             kind="list", key=f"list {device.id}", device=device, action="list", target="",
-            timeout_ms=device.timeout_ms("list", LIST_TIMEOUT_MS), requester=self._node, on_end=on_end,
+            timeout_ms=device.timeout_ms("list", QUERY_TIMEOUT_MS), requester=self._node, on_end=on_end,
         )  # fmt: skip
 
     # Timers and finished operations ----------------------------------------------------------------------------------

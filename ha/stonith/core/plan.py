@@ -4,9 +4,9 @@
 With a fencing topology, the levels are the configured ones, and every device of a level must succeed. Without one, each
 device that can fence the target is a level of its own.
 
-A reboot with several devices, or with an agent that lacks the action, becomes "off" on all devices and then "on". The
-target is fenced once all are off, even if "on" fails. A device that only blocks a disk or a port stays off, because the
-target is still running its resources.
+A reboot with several devices becomes "off" on all devices and then "on". The target is fenced once all are off, even if
+"on" fails. A device that only blocks a disk or a port stays off, because the target is still running its resources. So
+does a single device whose agent lacks the action reboot, which is typical of such agents.
 
 "on" for a running node is unfencing. It needs every device whose metadata calls "on" automatic or that has
 provides=unfencing, and no power switch. If the metadata says on_target, only the target can execute it, which a remote
@@ -15,10 +15,12 @@ node cannot.
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from msgspec import Struct
 
 from ha.stonith.core.registry import Registry
-from ha.stonith.model.device import FENCE_WATCHDOG, Device
+from ha.stonith.model.device import FENCE_WATCHDOG, OFF_ACTIONS, Device
 from ha.stonith.model.sbd import sbd_devices
 from ha.stonith.msg import FenceAction
 
@@ -69,12 +71,17 @@ def sbd_devices_for(registry: Registry, target: str) -> list[Device]:
 
 
 def _steps(registry: Registry, devices: list[Device], action: FenceAction) -> tuple[Step, ...]:
-    """Return the steps of one level. A reboot is split into "off" and "on" unless a single device can do it."""
+    """Return the steps of one level. A reboot begins with "off" unless a single device can do it."""
     if action != "reboot" or (len(devices) == 1 and _can_reboot(registry, devices[0])):
         return tuple((device.id, action, True) for device in devices)
     off: list[Step] = [(device.id, "off", True) for device in devices]
-    switches = [each for each in devices if each.agent != FENCE_WATCHDOG and not _needs_unfencing(registry, each)]
+    switches = [each for each in devices if len(devices) > 1 and _is_switched_on_again(registry, each)]
     return (*off, *((device.id, "on", False) for device in switches))
+
+
+def _is_switched_on_again(registry: Registry, device: Device) -> bool:
+    stays_off = device.agent == FENCE_WATCHDOG or device.action_name("reboot") in OFF_ACTIONS
+    return not (stays_off or _needs_unfencing(registry, device)) and _offers(registry, device, "on")
 
 
 def _needs_unfencing(registry: Registry, device: Device) -> bool:
@@ -83,25 +90,40 @@ def _needs_unfencing(registry: Registry, device: Device) -> bool:
 
 
 def _can_reboot(registry: Registry, device: Device) -> bool:
-    metadata = registry.metadata(device.agent)
     if _needs_unfencing(registry, device) and device.action_name("reboot") == "reboot":
         return False  # its reboot would unfence the target
-    return not metadata.known or device.action_name("reboot") in metadata.actions
+    return _offers(registry, device, "reboot")
+
+
+def _offers(registry: Registry, device: Device, action: str) -> bool:
+    """Return False if the agent's metadata lacks the action, and the device has no other name for it."""
+    metadata = registry.metadata(device.agent)
+    return not metadata.known or action in metadata.actions or device.action_name(action) != action
 
 
 def executors(
-    registry: Registry, device_id: str, target: str, action: FenceAction, node: str, members: tuple[str, ...]
-) -> list[str]:
+    registry: Registry, device_id: str, target: str, action: FenceAction, node: str, members: tuple[str, ...],
+    started_on: Collection[str] = (),
+) -> list[str]:  # fmt: skip
     """Return the nodes that may execute a step, in the order in which they are asked.
 
-    The local `node` comes first, because it needs no message. The target is listed only for "on", and then last.
+    The nodes on which the device is started come first, because its monitor shows that they reach it. Among equals, the
+    local `node` needs no message. The target comes last, and only for "on" or if it is the only member.
     """
     device = registry.device(device_id)
     if device is None:
         return []
     order = [node, *(member for member in members if member != node)]
-    usable = [name for name in order if device.may_run_on(name)]
+    usable = sorted((name for name in order if device.may_run_on(name)), key=lambda name: name not in started_on)
     if action == "on" and registry.metadata(device.agent).on_target:
         return [name for name in usable if name == target]
     others = [name for name in usable if name != target]
-    return others + ([target] if action == "on" and target in usable else [])
+    return others + ([target] if may_execute_own(target, action, members) and target in usable else [])
+
+
+def may_execute_own(target: str, action: FenceAction, members: tuple[str, ...]) -> bool:
+    """Return True if the target itself may call the agent.
+
+    A node that switches itself off cannot report the result, so any other member would have to fence it again.
+    """
+    return action == "on" or members == (target,)

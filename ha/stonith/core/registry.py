@@ -10,12 +10,12 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.cib.msg import Answer, Changed, Query
-from ha.machine import Execute, Local, Outbox
+from ha.machine import Execute, Instant, Local, Outbox
 from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.change import may_concern
 from ha.stonith.model.configuration import Configuration, ConfigurationError, parse_configuration
-from ha.stonith.model.device import AgentCapabilities, Device, parse_host_list
+from ha.stonith.model.device import FENCE_WATCHDOG, AgentCapabilities, Device, parse_host_list
 from ha.stonith.model.execution import FenceMetadata, ReadFenceMetadata
 from ha.stonith.msg import FenceAction
 
@@ -23,6 +23,8 @@ CIB = Local("cib")
 QUERY_RETRY_MS = 1_000
 MAX_QUERY_RETRY_MS = 16_000
 """The delay before an unanswered query is repeated doubles, up to this limit."""
+LIST_VALID_MS = 60_000
+"""An older list of targets is read again before a fencing, because a virtual machine may have moved."""
 UNREADABLE = AgentCapabilities(known=False)
 NO_REMOTE_WATCHDOG = "stonith-watchdog-timeout does not apply to a remote node, which needs a fence device"
 """pacemaker-remoted does not report whether a watchdog would reset its host."""
@@ -30,8 +32,10 @@ NO_REMOTE_WATCHDOG = "stonith-watchdog-timeout does not apply to a remote node, 
 
 class Registry:
     def __init__(
-        self, outbox: Outbox, watchdogs: Watchdogs, sbd: SbdReports, unix_ms: Callable[[], int] = lambda: 0
-    ) -> None:
+        self, outbox: Outbox, watchdogs: Watchdogs, sbd: SbdReports, unix_ms: Callable[[], int] = lambda: 0,
+        node: str = "",
+    ) -> None:  # fmt: skip
+        self._node = node
         self._outbox = outbox
         self._unix_ms = unix_ms
         self.sbd = sbd
@@ -41,6 +45,7 @@ class Registry:
         """True once a configuration has been read."""
         self.lists: dict[str, frozenset[str]] = {}
         """For each device that has answered the action `list`: the names that it printed."""
+        self._listed_at: dict[str, Instant] = {}
         self._metadata: dict[str, AgentCapabilities] = {}
         self._reading: set[str] = set()
         """The agents whose metadata is being read."""
@@ -111,7 +116,7 @@ class Registry:
     def read(self, xml: str) -> None:
         """Replace the configuration with `xml`. If that is invalid, log an error and keep the previous devices."""
         try:
-            fresh = parse_configuration(xml, self._unix_ms() // 1_000)
+            fresh = parse_configuration(xml, self._unix_ms() // 1_000, self._node)
         except ConfigurationError as error:
             self._is_current = False
             self._outbox.log("error", f"keeping the previous fence devices: {error}")
@@ -201,36 +206,47 @@ class Registry:
             and device.host_check(self.metadata(device.agent)) == "dynamic-list"
         ]
 
-    def store_list(self, device_id: str, output: str) -> None:
-        """Store the output of a device's action `list`."""
-        if device_id in self.configuration.devices:
-            self.lists[device_id] = parse_host_list(output)
+    def store_list(self, device: Device, output: str) -> None:
+        """Store the output of a device's action `list`, unless the device has been changed since the call."""
+        if device == self.configuration.devices.get(device.id):
+            self.lists[device.id] = parse_host_list(output)
+            self._listed_at[device.id] = self._outbox.now
 
     def reach(self, device: Device, target: str) -> bool | None:
-        """Return True if the device can fence the target, False if it cannot, and None if only an attempt
-        would show.
-        """
+        """Return True if the device can fence the target, False if it cannot, and None if only the device knows."""
         match device.host_check(self.metadata(device.agent)):
             case "none":
                 return True
             case "static-list":
                 return target in device.host_list
             case "dynamic-list":
-                return self._has_listed(device, target) or None
+                return self.has_listed(device, target) or None
             case _:
                 return None
 
-    def _has_listed(self, device: Device, target: str) -> bool:
+    def has_listed(self, device: Device, target: str) -> bool:
         return device.host_map.get(target, target).lower() in self.lists.get(device.id, ())
 
-    def may_fence_wrong_node(self, device: Device, target: str) -> bool:
-        """Return True if the device might fence the wrong node: it ignores the target's name and has not listed it.
+    def has_just_listed(self, device: Device, target: str) -> bool:
+        return self.has_listed(device, target) and self._outbox.now - self._listed_at[device.id] <= LIST_VALID_MS
 
-        A fencing level that names this very target and device counts as proof that they belong together.
+    def check_actions(self, device: Device, target: str, action: FenceAction = "off") -> tuple[str, ...]:
+        """Return the agent's actions by which `host_checks` finds out whether the device has the target.
+
+        A device that ignores the target's name needs none if a fencing level names both it and this very target. Any
+        other device needs none for "on", which then switches no wrong machine and counts as no fencing.
         """
-        if any(level.target == target and device.id in level.devices for level in self.configuration.levels):
-            return False
-        return device.must_list(self.metadata(device.agent)) and not self._has_listed(device, target)
+        metadata = self.metadata(device.agent)
+        if device.must_list(metadata):
+            is_known = any(level.target == target and device.id in level.devices for level in self.configuration.levels)
+        else:
+            is_known = action == "on" or device.agent == FENCE_WATCHDOG
+        return () if is_known else device.check_actions(metadata)
+
+    def longest_wait_ms(self, device: Device, target: str, action: FenceAction, timeout_ms: int) -> int:
+        """Return how long the host check and the delay may hold up a call whose own timeout is `timeout_ms`."""
+        check_ms = sum(device.timeout_ms(each, timeout_ms) for each in self.check_actions(device, target, action))
+        return check_ms + device.longest_delay_ms(target)
 
     def delay_base_ms(self, target: str) -> int:
         """Return the longest pcmk_delay_base that any of the target's devices has for it."""

@@ -14,6 +14,7 @@ from ha.stonith.msg import FenceAction, Fenced, FenceEvent, RemoteTarget, RunDev
 
 MAX_NAME_LENGTH = 256
 """A request with a longer id or target name is refused."""
+MAX_REPORTED_FAILURES = 5
 
 Requester = Local | Client
 
@@ -54,6 +55,9 @@ class Request(Struct, eq=False):
     postponed: dict[int, list[str]] = {}
     """The postponed executors, by the index of the extra level that was appended to the plan for them."""
     attempts: int = 0
+    unable_attempts: int = 0
+    """The attempts in which the device did not have the target."""
+    skips_delays: bool = False
     exec_ms: int = 0
     used: list[tuple[str, str]] = []
     """The (device, executor) of each successful step."""

@@ -12,11 +12,12 @@ import re
 from lxml import etree
 from msgspec import Struct
 
-from ha.cib.language.attribute_sets import unconditional_values
+from ha.cib.language.attribute_sets import read_sets, unconditional_values
 from ha.cib.language.node_names import node_key
 from ha.cib.language.option_sets import cluster_options, next_reading_s
 from ha.cib.language.parse import parse_own
 from ha.cib.language.references import References
+from ha.cib.language.rule_input import RuleInput
 from ha.cib.language.scores import INFINITY, parse_or
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
 from ha.stonith.model.options import DEFAULT_OPTIONS, FencingOptions, fencing_options, invalid_options
@@ -66,7 +67,7 @@ class Configuration(Struct, frozen=True):
     targets: frozenset[str] = frozenset()
     """The nodes that need a fence device: cluster nodes and remote nodes."""
     options_until_s: int | None = None
-    """The Unix time at which a rule may change the options, or None if they depend on no rule."""
+    """The Unix time at which a rule may change the options or a device, or None if there is no such rule."""
 
     def levels_of(self, target: str) -> list[tuple[str, ...]]:
         """Return the devices of each of the target's fencing levels, by index. The list is empty if it has no levels.
@@ -88,10 +89,10 @@ class Configuration(Struct, frozen=True):
         return []
 
 
-def parse_configuration(text: str | bytes, now_s: int | None = None) -> Configuration:
+def parse_configuration(text: str | bytes, now_s: int | None = None, node: str = "") -> Configuration:
     """Parse a <cib> or <configuration> document. Raises ConfigurationError for anything else.
 
-    Without the Unix time `now_s`, no option set with a rule counts.
+    Without the Unix time `now_s`, no option set with a rule counts. Devices get their parameters for `node`.
     """
     data = text.encode() if isinstance(text, str) else text
     if len(data) > MAX_CONFIGURATION_BYTES:
@@ -105,7 +106,9 @@ def parse_configuration(text: str | bytes, now_s: int | None = None) -> Configur
         raise ConfigurationError(f"<{root.tag}> holds no configuration")
     nodes = _node_attributes(configuration)
     levels, complaints = _levels(configuration)
-    devices = _devices(configuration, _bans(configuration))
+    given = RuleInput(now_s or 0, References(configuration).resolve, {**nodes.get(node, {}), "#uname": node})
+    devices = _devices(configuration, _bans(configuration), given)
+    changes_s = [] if now_s is None else [next_reading_s(configuration, now_s), given.next_change]
     options = cluster_options(configuration, now_s)
     watchdogs = [devices.pop(name) for name in list(devices) if devices[name].agent == FENCE_WATCHDOG]
     if len(watchdogs) > 1:
@@ -120,7 +123,7 @@ def parse_configuration(text: str | bytes, now_s: int | None = None) -> Configur
             for primitive in configuration.iterfind("resources//primitive")
             if primitive.get("class") == "stonith" or primitive.get("template")
         ),
-        options_until_s=None if now_s is None else next_reading_s(configuration, now_s),
+        options_until_s=min(filter(None, changes_s), default=None),
         refers=configuration.find(".//*[@id-ref]") is not None,
         remote_nodes=remote_nodes, targets=remote_nodes | {node_key(node.get("uname", "")) for node in listed},
     )  # fmt: skip
@@ -137,7 +140,7 @@ def _remote_nodes(configuration: etree._Element) -> frozenset[str]:
     )
 
 
-def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]]) -> dict[str, Device]:
+def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]], given: RuleInput) -> dict[str, Device]:
     devices: dict[str, Device] = {}
     references = References(configuration)
     templates = {str(template.get("id")): template for template in configuration.iterfind("resources//template")}
@@ -150,14 +153,20 @@ def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]]) -> 
         if kind != "stonith" or not agent or not device_id or _meta(references, sources, "target-role") == "stopped":
             continue
         parameters: dict[str, str] = {}
+        given.was_asked = False
         for source in sources:
-            for name, value in unconditional_values(source, "instance_attributes", references.resolve).items():
-                parameters.setdefault(name, value)
+            values: dict[str, str] = {}
+            read_sets(source, "instance_attributes", given, values)
+            parameters = values | parameters
+        sets = (each for source in sources for each in source.iterfind("instance_attributes") if given.was_asked)
+        text = "".join(repr((part.tag, sorted(part.items()))) for each in sets for part in each.iter())
         banned = bans.get(device_id, ABSENT)
         for ancestor in primitive.iterancestors("group", "clone"):
             banned |= bans.get(ancestor.get("id", ""), ABSENT)
         unfences = _meta(references, sources, "provides") == "unfencing"
-        devices[device_id] = Device(device_id, agent, parameters, banned, provides_unfencing=unfences)
+        devices[device_id] = Device(
+            device_id, agent, parameters, banned, provides_unfencing=unfences, sets_with_rules=text
+        )
     return dict(sorted(devices.items()))
 
 

@@ -18,6 +18,8 @@ MAX_DURATION_MS = 24 * 3_600_000
 MIN_TIMEOUT_MS = 1_000
 MAX_TRIES = 10
 DEFAULT_TRIES = 2
+QUERY_TIMEOUT_MS = 60_000
+"""The timeout of a call that only reads, unless the device or a fencing sets one."""
 
 FENCE_WATCHDOG = "fence_watchdog"
 """The agent that stands for a node's own watchdog. It is never called: stonithd waits instead."""
@@ -80,6 +82,8 @@ class Device(Struct, frozen=True):
     """If set, only these nodes may use the device."""
     provides_unfencing: bool = False
     """The meta attribute provides=unfencing is set, so the device unfences whatever its agent's metadata says."""
+    sets_with_rules: str = ""
+    """If rules choose the parameters: a description of all sets, which is the same on every node."""
 
     def is_plugin(self, metadata: AgentCapabilities) -> bool:
         """Return True for a Linux-HA plug-in that is called directly, not through fence_legacy."""
@@ -112,11 +116,23 @@ class Device(Struct, frozen=True):
             return "dynamic-list"
         return "status" if "status" in metadata.actions or not metadata.known else "none"
 
-    def must_list(self, metadata: AgentCapabilities) -> bool:
-        """Return True if the device must list the target before it is used, because it would otherwise fence any node.
+    def check_actions(self, metadata: AgentCapabilities) -> tuple[str, ...]:
+        """Return the actions that can show whether the device has a target. The second is used if the first fails."""
+        if self.must_list(metadata):
+            return ("list",)
+        is_chosen = self._word("pcmk_host_check") in HOST_CHECKS
+        match self.host_check(metadata):
+            case "dynamic-list":
+                return ("list", "status") if "status" in metadata.actions and not is_chosen else ("list",)
+            case "status" if is_chosen or metadata.known:
+                return ("status",)
+            case _:
+                return ()
 
-        An agent that is given the target's name fails for an unknown one. A Linux-HA plug-in such as external/ipmi, or
-        an agent with a fixed outlet, ignores the name.
+    def must_list(self, metadata: AgentCapabilities) -> bool:
+        """Return True if only the device's list shows its targets, because it ignores the name that it is given.
+
+        That holds for a Linux-HA plug-in such as external/ipmi, and for an agent with a fixed outlet.
         """
         if not self.agent.startswith("fence_"):
             return self.host_check(metadata) in ("dynamic-list", "status")
@@ -161,17 +177,20 @@ class Device(Struct, frozen=True):
         return min(MAX_TRIES, max(1, int(text))) if COUNT.fullmatch(text) else DEFAULT_TRIES
 
     def delay_base_ms(self, target: str) -> int:
-        """Return pcmk_delay_base for the target.
+        """Return pcmk_delay_base for the target, at most pcmk_delay_max.
 
         The parameter is one duration, or one for each node: "n1:5s;n2:10s".
         """
         text = self.parameters.get("pcmk_delay_base", "")
         if ":" in text:
             text = parse_host_map(text).get(target, "")
-        return duration_ms(text)
+        return min(duration_ms(text), self._delay_max_ms or MAX_DURATION_MS)
+
+    def longest_delay_ms(self, target: str) -> int:
+        return self._delay_max_ms or self.delay_base_ms(target)
 
     @property
-    def delay_max_ms(self) -> int:
+    def _delay_max_ms(self) -> int:
         return duration_ms(self.parameters.get("pcmk_delay_max", ""))
 
     def options(self, action: str, target: str, metadata: AgentCapabilities) -> dict[str, str]:

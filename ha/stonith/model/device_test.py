@@ -17,7 +17,7 @@ import re
 from collections.abc import Collection
 
 from ha.stonith.model.device import AgentCapabilities, Device
-from ha.stonith.model.execution import STATUS_OFF, FenceAgentResult
+from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.msg import DrillCheck
 
 SAYS_OFF = re.compile(r"\boff\b", re.IGNORECASE)
@@ -36,7 +36,7 @@ OTHER_REMEDY = "try the agent by hand on that node: {agent} --action={action}, w
 
 def definition(device: Device) -> str:
     """Return a short digest of the device's agent and parameters, which changes when either does."""
-    text = repr((device.agent, sorted(device.parameters.items())))
+    text = repr((device.agent, device.sets_with_rules or sorted(device.parameters.items())))
     return hashlib.sha256(text.encode("utf-8", "surrogateescape")).hexdigest()[:12]
 
 
@@ -101,7 +101,7 @@ def judge_status(
     """Return the check for a `status` call. It fails if the call does, or if the outlet of a member is off."""
     reason, remedy = judge_call(device, "status", result)
     # Invalid arguments have the same exit code as "off", so the agent's output decides.
-    if result.fate == "done" and result.rc == STATUS_OFF and SAYS_OFF.search(f"{result.output} {result.reason}"):
+    if result.shows_power_off and SAYS_OFF.search(f"{result.output} {result.reason}"):
         outlet = device.outlet(target, metadata)
         reason = f"outlet {outlet} is off, but {target} is running, so the mapping is wrong" if is_member else ""
         remedy = MAP_REMEDY.format(device=device.id) if reason else ""

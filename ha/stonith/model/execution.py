@@ -54,11 +54,17 @@ class FenceAgentResult(msgspec.Struct, frozen=True, kw_only=True):
     ok: bool
     """The agent exited with code 0."""
     rc: int = 0
-    fate: Literal["done", "timeout", "not installed", "no secrets", "error", "revoked"] = "done"
-    """How the call ended. "done" means that the agent exited by itself, with any code."""
+    fate: Literal["done", "timeout", "not installed", "no secrets", "error", "revoked", "unable"] = "done"
+    """How the call ended. "done" means that the agent exited by itself, with any code. "unable" means that it was not
+    called, because the device does not have the target."""
     reason: str = ""
     output: str = ""
     exec_ms: int = 0
+
+    @property
+    def shows_power_off(self) -> bool:
+        """True if this is the answer "off" to the action status."""
+        return (self.fate, self.rc) == ("done", STATUS_OFF)
 
 
 class KillFenceAgent(msgspec.Struct, frozen=True, kw_only=True):

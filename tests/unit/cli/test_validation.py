@@ -96,8 +96,6 @@ OP = '<operations><op id="o" name="monitor" interval="ten"/></operations>'
 UNAME = """<rsc_location id="l" rsc="r">
 <rule><expression attribute="#uname" operation="eq" value="alpah"/></rule></rsc_location>"""
 PDU = "stonith:fence_pdu"
-DELAY_BY_RULE = """<instance_attributes id="s"><rule id="x"/>
-<nvpair id="p" name="pcmk_delay_base" value="1"/></instance_attributes>"""
 MISTAKES = {
     "agent": (configuration(primitive("ocf:heartbeat:wep")), ("error", "agent", "r", "type", "ocf:heartbeat:web")),
     "class": (configuration(primitive("lsb:nginx")), ("error", "agent", "r", "type", "systemd:nginx")),
@@ -155,12 +153,8 @@ MISTAKES = {
     ),
     "no effect: default": (operation_defaults({"record-pending": "false"}), no_effect("op_defaults", "record-pending")),
     "no effect: device": (
-        configuration(primitive(PDU, {"ip": 1, "pcmk_list_retries": 3})),
-        no_effect("r", "pcmk_list_retries"),
-    ),
-    "no effect: device rule": (
-        configuration(primitive(PDU, {"ip": 1}, more=DELAY_BY_RULE)),
-        no_effect("r", "pcmk_delay_base"),
+        configuration(primitive(PDU, {"ip": 1, "priority": 3})),
+        no_effect("r", "priority"),
     ),
     "no effect: watchdog": (
         configuration(primitive("stonith:fence_watchdog", {"pcmk_hosts": "alpha"})),

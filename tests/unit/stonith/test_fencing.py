@@ -228,12 +228,13 @@ def test_a_confirmation_is_discarded_when_a_node_joins_from_another_partition() 
     assert world.called() == ["n1: power reboot n3"] * 2
 
 
-def test_a_single_node_cannot_fence_itself() -> None:
-    world = World(POWER, names=("n1",))
+@pytest.mark.parametrize(("members", "calls"), [(("n1",), ["n1: power reboot n1"]), (("n1", "n2"), [])])
+def test_a_node_fences_itself_only_if_it_is_the_only_member(members, calls) -> None:
+    world = World(POWER, constraints='<rsc_location id="l" rsc="power" node="n2" score="-INFINITY"/>')
+    world.new_view(*members)
     world.nodes["n1"].fences("n1")
     world.advance(1_000)
-    assert world.called() == []
-    assert not world.nodes["n1"].fenced()[0].ok
+    assert world.called() == calls
 
 
 def test_a_node_rejects_a_request_to_fence_itself() -> None:
@@ -272,7 +273,7 @@ def test_the_requester_gets_the_reasons_when_all_attempts_fail() -> None:
     assert not told.ok
     assert "power on n1: failed (exit code 1)" in told.reason
     assert "power on n2" in told.reason
-    assert world.nodes["n2"].fenced() == []
+    assert world.nodes["n2"].fenced() == [told]
 
 
 def test_fencing_fails_if_no_device_covers_the_target() -> None:
@@ -502,7 +503,7 @@ def test_changes_of_the_configuration_are_followed() -> None:
     assert node.replies[-2:] == [Devices(request_id="1", devices=["other"]), Devices(request_id="2", devices=[])]
 
 
-def test_devices_with_dynamic_lists_are_ordered_by_whether_they_list_the_target() -> None:
+def test_devices_with_dynamic_lists_are_named_only_if_they_list_the_target() -> None:
     def behave(node: str, request: RunFenceAgent) -> Behaviour:
         hosts = {"a": "n2,alias\nn3\n", "b": "n9\n", "c": "outlet7,x\n"}
         return Behaviour(result=FenceAgentResult(ok=True, output=hosts.get(request.device, "")))
@@ -513,8 +514,8 @@ def test_devices_with_dynamic_lists_are_ordered_by_whether_they_list_the_target(
     world.advance(1_000)
     node = world.nodes["n1"]
     node.program(ListDevices(request_id="1", target="n3"))
-    # b does not name n3, so it is tried last: its list may be stale.
-    assert node.replies[-1] == Devices(request_id="1", devices=["a", "c", "b"])
+    world.advance(1_000)
+    assert node.replies[-1] == Devices(request_id="1", devices=["a", "c"])
 
 
 @pytest.mark.parametrize("timeout_ms", [60_000, 1_000])

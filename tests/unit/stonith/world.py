@@ -163,7 +163,7 @@ class Node(Worker):
                     duration_ms = request.timeout_ms
                     result = FenceAgentResult(ok=False, rc=1, fate="timeout", reason="the agent did not end")
                 call = Call(self.name, request.job, request, self.world.now, self.world.now + duration_ms, result)
-                assert request.target != self.name or request.action in ("on", "status")
+                assert request.target != self.name or request.action in ("on", "status") or len(self.world.members) == 1
                 self.world.calls.append(call)
                 self.jobs[request.job] = (request.ticket, call)
                 self.awaited[request.job] = operation

@@ -7,6 +7,7 @@ fenced. So the DC requests that fencing itself, and retries it until it succeeds
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
 
 from msgspec import Struct
@@ -35,6 +36,11 @@ MAX_RETRY_MS = 60_000
 RACE_DELAY_DEADTIMES = 2
 """In a split of two nodes, the one that was not the DC waits this many deadtimes, so that they do not fence each other.
 stonithd ignores this delay if the devices have different delays for the two nodes."""
+REJOIN_WAIT_MS = 10_000
+"""How long the DC still waits for an agent whose target is back from a partition. A working agent ends by then, and no
+resource should be given to a node that is about to be switched off."""
+REJOIN_TIMER = "fencing/"
+"""The timers that retry the fencing of a peer have its name after the slash."""
 REJOINED = "the node has rejoined meanwhile"
 
 
@@ -44,6 +50,7 @@ class FencingRequest(Struct):
     message: FenceNode
     action: RequestAction | None
     """The action of the graph that waits for it. None for the peer in a two-node cluster."""
+    was_target_lost: bool = False
 
 
 class Fencing:
@@ -58,6 +65,9 @@ class Fencing:
         self.requests: dict[str, FencingRequest] = {}
         self.failed_attempts: dict[str, int] = {}
         """How often the fencing of the peer in a two-node cluster has failed."""
+        self._failures: Counter[str] = Counter()
+        """The failed fencings of each node since it last joined or was fenced."""
+        self._has_exhausted_attempts = False
         self._causes: Mapping[str, str] = {}
 
     @property
@@ -70,9 +80,14 @@ class Fencing:
     def may_still_gain_quorum(self) -> bool:
         return self.is_deciding_quorum or bool(self.failed_attempts)
 
+    @property
+    def has_exhausted_attempts(self) -> bool:
+        """True if a fencing of the current transition has failed for the last time that stonith-max-attempts allows."""
+        return self._has_exhausted_attempts
+
     def set_causes(self, causes: Mapping[str, str]) -> None:
-        """Store why the scheduler wants each node fenced, for the log and the fencing history."""
-        self._causes = causes
+        """Begin a transition. Store why the scheduler wants each node fenced, for the log and the fencing history."""
+        self._causes, self._has_exhausted_attempts = causes, False
 
     def on_request(self, action: RequestAction) -> None:
         word = action.meta.get("stonith_action", "reboot")
@@ -94,7 +109,7 @@ class Fencing:
             timeout_ms=timeout_ms, delay_ms=delay_ms, race_delay_ms=race_delay_ms,
             view=self._membership.view_id, cause=cause, remote=self._remote_target(target),
         )  # fmt: skip
-        self.requests[message.request_id] = FencingRequest(message, action)
+        self.requests[message.request_id] = FencingRequest(message, action, target not in self._membership.members)
         self._timeline.on_fencing(target, kind)
         self._context.log("warning", f"fencing {target} ({kind})" + (f": {cause}" if cause else ""))
         self._context.send_to_worker("stonithd", message)
@@ -120,6 +135,8 @@ class Fencing:
 
     def on_result(self, result: Fenced, outcome: FencingOutcome) -> None:
         """End the request that has this result. A result that another node or a person requested triggers a run."""
+        if result.ok:
+            del self._failures[result.target]
         pending = self.requests.pop(result.request_id, None)
         if pending is None:
             if result.ok:
@@ -132,13 +149,30 @@ class Fencing:
         else:
             event = None if result.action == "on" else FencingFailed(result.target)
             self._context.log("error", f"fencing {result.target} failed: {result.reason}", event)
+            self._count_failure(result.target)
         has_rejoined = outcome is FencingOutcome.REJOINED
         if pending.action is not None:
             self._finish(pending.action, result.ok and not has_rejoined, REJOINED if has_rejoined else result.reason)
         elif has_rejoined or not result.ok:
             attempts = self.failed_attempts.get(result.target, 0)
             self.failed_attempts[result.target] = attempts + 1
-            self._context.arm_in(f"fencing/{result.target}", min(MAX_RETRY_MS, RETRY_MS << min(attempts, 10)))
+            delay_ms = min(MAX_RETRY_MS, RETRY_MS << min(attempts, 10))
+            if self._is_exhausted(result.target):
+                delay_ms = max(delay_ms, self._configuration.current.recheck_interval_ms)
+            self._context.arm_in(f"fencing/{result.target}", delay_ms)
+
+    def _count_failure(self, node: str) -> None:
+        self._failures[node] += 1
+        if self._is_exhausted(node):
+            self._has_exhausted_attempts = True
+            text = (
+                f"fencing {node} has failed {self._failures[node]} times (stonith-max-attempts): its resources are not "
+                f"recovered, and the next attempt may wait for cluster-recheck-interval. Run: ha fencing fence {node}"
+            )
+            self._context.log("error", text)
+
+    def _is_exhausted(self, node: str) -> bool:
+        return 0 < self._configuration.current.options.fencing_max_attempts <= self._failures[node]
 
     def _finish(self, action: RequestAction, ok: bool, reason: str) -> None:
         if action.transition_id == self._transition.id:
@@ -157,12 +191,18 @@ class Fencing:
         """Stop waiting for the fencing of nodes that are back, because a fence agent may hang for minutes."""
         for request_id, pending in list(self.requests.items()):
             if pending.message.target in (view.names() if pending.action is None else restarted):
-                del self.requests[request_id]
-                if pending.action is not None:
-                    self._finish(pending.action, False, REJOINED)
+                self._stop_waiting(request_id)
+            elif pending.was_target_lost and pending.message.target in view.names():
+                self._context.arm_in(REJOIN_TIMER, REJOIN_WAIT_MS)
+        for node in restarted:
+            del self._failures[node]
         for node in view.names():
             self.failed_attempts.pop(node, None)
             self._context.disarm(f"fencing/{node}")
+
+    def _stop_waiting(self, request_id: str) -> None:
+        if (action := self.requests.pop(request_id).action) is not None:
+            self._finish(action, False, REJOINED)
 
     def fence_lost_peer(self) -> None:
         """In a two-node cluster without quorum, request the fencing of the lost peer."""
@@ -213,7 +253,12 @@ class Fencing:
         return 0, (0 if self._membership.was_dc_before else RACE_DELAY_DEADTIMES * self._context.settings.deadtime_ms)
 
     def on_timer(self, timer: str, *, is_cib_loaded: bool) -> None:
-        """Retry the fencing of the peer."""
+        """Retry the fencing of the peer, or stop waiting for the fencing of nodes that are back."""
+        if timer == REJOIN_TIMER:
+            for request_id, pending in list(self.requests.items()):
+                if pending.was_target_lost and pending.message.target in self._membership.members:
+                    self._stop_waiting(request_id)
+            return
         node = timer.partition("/")[2]
         if node not in self.failed_attempts:
             return
@@ -227,5 +272,6 @@ class Fencing:
 
     def close(self) -> None:
         """Stop retrying. stonithd completes the requests that it already has."""
+        self._context.disarm(REJOIN_TIMER)
         for node in sorted(self.failed_attempts):
             self._context.disarm(f"fencing/{node}")

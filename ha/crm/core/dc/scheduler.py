@@ -112,7 +112,7 @@ class Scheduler:
     def on_transition_done(self, message: TransitionDone) -> None:
         """Request the next run if one is needed. A first failure is retried at once, and further ones after a pause."""
         triggers = self._triggers
-        if message.outcome == "failed":
+        if message.outcome == "failed" and not self._fencing.has_exhausted_attempts:
             self._consecutive_failures += 1
             reason = f"transition {message.transition_id} failed: {message.reason}"
             if triggers.demand is Demand.NONE and self._consecutive_failures > 1:

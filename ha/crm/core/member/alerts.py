@@ -5,6 +5,8 @@ Every node alerts about the operations of its own resources. The DC also alerts 
 attributes, and sends the alerts section of the CIB to the members (`dc.alert_distribution`). A member that loses its
 DC keeps the section that it has.
 
+Every member learns of a fencing. If the DC is its target, or there is no DC, the member that is elected next alerts.
+
 The cluster never waits for an alert. An alert is lost if crmd or lrmd dies, and it is never sent twice.
 """
 
@@ -41,6 +43,7 @@ class Alerts:
         self._dropped_events = 0
         self._skipped_agents = 0
         self._known_fences: deque[tuple[str, str, bool]] = deque(maxlen=MAX_KNOWN_FENCES)
+        self._for_next_dc: deque[AlertEvent] = deque(maxlen=MAX_KNOWN_FENCES)
 
     @property
     def digest(self) -> str:
@@ -68,12 +71,27 @@ class Alerts:
         if (event := resource_event(result.node or self._context.node, result, self._context.unix_ms())) is not None:
             self.add(event)
 
-    def on_fencing_result(self, result: Fenced) -> None:
-        """Alert about a fencing result once. stonithd sends it both to the requester and to all nodes."""
+    def on_fencing_result(self, result: Fenced, dc: str) -> None:
+        """Alert about a fencing result once, or leave that to the DC `dc`, which is "" during an election.
+
+        stonithd sends a result both to the requester and to all nodes.
+        """
         identity = (result.request_id, result.target, result.ok)
-        if identity not in self._known_fences:
-            self._known_fences.append(identity)
-            self.add(fencing_event(result, self._context.unix_ms()))
+        if identity in self._known_fences:
+            return
+        self._known_fences.append(identity)
+        event = fencing_event(result, self._context.unix_ms())
+        if not dc or (result.target == dc and result.ok and result.action != "on"):
+            self._for_next_dc.append(event)
+        elif dc == self._context.node:
+            self.add(event)
+
+    def on_dc_chosen(self, dc: str) -> None:
+        """Send the alerts that have waited for a DC if that is this node, and otherwise leave them to the other."""
+        while self._for_next_dc:
+            event = self._for_next_dc.popleft()
+            if dc == self._context.node:
+                self.add(event)
 
     def add(self, event: AlertEvent) -> None:
         if self._section is None:

@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Which device fences a node, which node calls it, and what a node finds when it starts again without a reboot."""
+
+from tests.lab.hosts import wait_until
+from tests.machines import services
+from tests.machines.cluster import TIMEOUT_S, running
+
+CANNOT_STOP = """#!/bin/sh
+case $1 in
+meta-data) echo '<resource-agent name="stuck"><parameters/><actions/></resource-agent>' ;;
+start) touch /run/stuck ;;
+monitor) [ -e /run/stuck ] || exit 7 ;;
+stop) exit 1 ;;
+esac
+"""
+PAGER = '#!/bin/sh\n[ "$CRM_alert_kind" != fencing ] || echo "$CRM_alert_node $CRM_alert_rc" >>/lab/pages\n'
+
+
+def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the_alert(layer):
+    with running(layer) as cluster:
+        dc = cluster.status("n1")["dc"]
+        other = next(name for name in cluster.nodes if name != dc)
+        elsewhere = services.DEVICE | {"pcmk_host_map": "n1:7;n2:8;n3:9", "pcmk_host_check": "dynamic-list"}
+        pairs = "".join(f'<nvpair id="e-{name}" name="{name}" value="{value}"/>' for name, value in elsewhere.items())
+        for machine in cluster.machines:
+            machine.write("/usr/bin/pager-agent", PAGER, 0o755)
+        cluster.run(other, "touch /lab/pages && chmod 666 /lab/pages")
+        cluster.run(
+            other,
+            "cibadmin --modify --allow-create --xml-text '<configuration><resources>"
+            f'<primitive id="elsewhere" class="stonith" type="fence_apc"><instance_attributes id="e">{pairs}'
+            "</instance_attributes></primitive></resources><fencing-topology>"
+            f'<fencing-level id="a" index="1" target="{dc}" devices="elsewhere"/>'
+            f'<fencing-level id="b" index="2" target="{dc}" devices="power"/></fencing-topology>'
+            '<alerts><alert id="pager" path="/usr/bin/pager-agent"/></alerts></configuration>\'',
+        )
+        cluster.settle()
+        assert cluster.run(other, f"stonith_admin --quiet --list {dc}").split() == ["power"]
+
+        with cluster.disturbing(*cluster.nodes):  # the devices move
+            boots = cluster[dc].boots
+            cluster.to_be_fenced.append(dc)
+            cluster.run(other, f"stonith_admin --reboot {dc}")
+            cluster[dc].await_boot(after=boots)
+        cluster.check_services()
+        cluster.run(other, f"grep -q 'the device does not list {dc}' /var/log/heartbeat/ha-log")
+        assert f"{dc} 0" in cluster.run(other, "cat /lab/pages").splitlines()
+
+
+def test_the_last_node_fences_itself_after_a_failed_stop(layer):
+    with running(layer, count=2) as cluster:
+        with cluster.disturbing("n1", "n2", without=["n2"]):
+            cluster.run("n2", "systemctl stop heartbeat")
+        cluster["n1"].write("/usr/lib/ocf/resource.d/lab/stuck", CANNOT_STOP, 0o755)
+        cluster.run("n1", "ha resource create stuck ocf:lab:stuck")
+
+        with cluster.disturbing("n1", without=cluster.nodes):
+            cluster.to_be_fenced.append("n1")
+            cluster.run(
+                "n1", "crm_resource --resource stuck --meta --set-parameter target-role --parameter-value Stopped"
+            )
+            wait_until(lambda: not cluster["n1"].is_on, TIMEOUT_S, what="n1 switches itself off")
+
+
+def test_a_service_that_was_started_by_hand_is_found_when_the_node_starts_again(layer):
+    with running(layer) as cluster:
+        with cluster.disturbing(*cluster.nodes, without=["n3"]):
+            cluster.run("n1", "ha node standby n3")
+            cluster.run("n3", "systemctl stop heartbeat")
+        cluster.run("n3", f"systemctl start {services.CLONED}")
+        with cluster.disturbing("n3"):
+            cluster.run("n3", "systemctl start heartbeat")
+        cluster.check_services(without=["n3"])
