@@ -21,7 +21,7 @@ DEB_PYTHON ?= /usr/bin/python3
 DIST ?= dist
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo lint check test test-long test-peers test-machines release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos lock deb install uninstall clean
+.PHONY: help setup demo lint check test test-long test-peers test-machines test-twins twins record-twins release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos lock deb install uninstall clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 20
@@ -60,9 +60,19 @@ test-machines: setup ## as root: a cluster's life on hosts with systemd, from th
 	$(BIN)/python -m tests.lab.machines.images
 	$(BIN)/python -m pytest -n 3 --dist worksteal tests/machines
 
+test-twins: setup ## as root: a broad sample of the scenarios whose outcome under Pacemaker is recorded (under eight minutes)
+	$(BIN)/python -m tests.twins gate
+
+twins: setup ## as root: all those scenarios, on both cluster layers: make twins ONLY='fencing/*'
+	$(BIN)/python -m tests.twins play $(if $(ONLY),'$(ONLY)')
+
+record-twins: setup ## as root: play them on the installed Pacemaker, and store its outcomes: make record-twins ONLY='fencing/*'
+	$(BIN)/python -m tests.twins record $(if $(ONLY),'$(ONLY)')
+
 release-check: setup ## as root, before a release: the tests that .ci/run leaves out, and the machines on Debian 13 (hours)
 	$(PARALLEL) -ra -m release $(IN_PROCESS)
 	$(BIN)/python -m pytest -ra -m release tests/real
+	$(MAKE) twins
 	HA_DEBIAN=13 $(MAKE) test-machines
 
 minimum: ## the tests of `make check` with the oldest version of each package that pyproject.toml allows

@@ -5,9 +5,10 @@
     make test-long      long, and not lab, slow or release
     make test-peers     the lab and slow tests that PEERS names
     make test-machines  tests/machines
+    make test-twins     the scenarios of tests/twins/gate.py, which are not run by pytest
     make release-check  `release`: the other lab and slow tests, and those that RELEASE_ONLY names
 
-.ci/run runs the first four. The lists' entries are prefixes of pytest's test ids, relative to this folder.
+.ci/run runs the first five. The lists' entries are prefixes of pytest's test ids, relative to this folder.
 """
 
 LONG_SEARCHES = (

@@ -48,8 +48,9 @@ def test_a_source_file_keeps_the_rules(path: Path) -> None:
             complaints.append(f"line {handler.lineno}: a broad except that swallows")
     if path != Path(__file__):
         complaints += [f"line {n}: {line.strip()}" for n, line in enumerate(lines, 1) if UNFINISHED.search(line)]
-        # The lab is exempt: it measures real time, and lets other cluster stacks settle for a fixed period.
-        if path.is_relative_to(HOUSE / "tests") and not path.is_relative_to(HOUSE / "tests" / "lab"):
+        # The lab and the twin runner are exempt: they measure real time, and let other cluster stacks settle.
+        is_exempt = any(path.is_relative_to(HOUSE / "tests" / folder) for folder in ("lab", "twins"))
+        if path.is_relative_to(HOUSE / "tests") and not is_exempt:
             complaints += [
                 f"line {n}: a test that sleeps or mocks" for n, line in enumerate(lines, 1) if sleeps_or_mocks(line)
             ]

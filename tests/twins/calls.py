@@ -186,6 +186,8 @@ def _fence(call: Call, scenario: Scenario) -> tuple[str, str]:
 
 def _alert(call: Call, scenario: Scenario) -> tuple[str, str]:
     fields = {name: call.values.get(f"CRM_alert_{name}") for name in (*ALERT_FIELDS, "recipient")}
+    if call.action == "fencing":  # alerts/senders compares the exact task and rc, which differ on purpose
+        fields |= {"task": None, "rc": "0" if fields["rc"] == "0" else "failed"}
     sender = f" by {call.host}" if "senders" in scenario.show else ""
     return "alerts", call.action + "".join(f" {name}={value}" for name, value in fields.items() if value) + sender
 

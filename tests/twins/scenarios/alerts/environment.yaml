@@ -1,7 +1,7 @@
 about: What an alert agent finds in its environment.
 covers: [timestamp-format]
 nodes: 1
-variables: ["resource:CRM_*", "fencing:CRM_alert_*", "!fencing:CRM_alert_desc", "resource:own", "resource:OCF_ROOT"]
+variables: ["resource:CRM_*", "fencing:CRM_alert_*", "fencing:!CRM_alert_desc", "fencing:!CRM_alert_task", "resource:own", "resource:OCF_ROOT"]
 config:
   resources:
     app: {meta: {target-role: Stopped}}

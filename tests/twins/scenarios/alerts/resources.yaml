@@ -1,5 +1,6 @@
 about: An alert is sent for each operation, and when a monitor's result changes.
 covers: [Alerts]
+difference: cancelled-monitors
 show: [senders]
 config:
   resources:

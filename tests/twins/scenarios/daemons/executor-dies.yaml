@@ -1,5 +1,6 @@
 about: The executor of a node that runs a resource is killed.
 covers: [ComponentFail]
+difference: worker-restart
 nodes: 3
 config:
   resources:

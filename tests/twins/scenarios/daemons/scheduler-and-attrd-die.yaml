@@ -1,5 +1,6 @@
 about: The scheduler and the attribute manager are restarted when they are killed, and no resource notices.
 covers: [ComponentFail]
+difference: worker-restart
 config:
   resources:
     app: {monitor: 1s}

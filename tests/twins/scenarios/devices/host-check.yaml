@@ -12,7 +12,7 @@ config:
       any: {params: {pcmk_host_check: none, pcmk_host_list: x1}}
       dynamic: {params: {pcmk_host_check: dynamic-list, pcmk_host_list: x7}}
 steps: |
-  n1? stonith_admin --quiet --list x1 | sort
-  n1? stonith_admin --quiet --list x7 | sort
-  n1? stonith_admin --quiet --list x9 | sort
-  n1? stonith_admin --quiet --list-registered | sort
+  n1? stonith_admin --quiet --list x1 | grep -v 'devices found' | sort
+  n1? stonith_admin --quiet --list x7 | grep -v 'devices found' | sort
+  n1? stonith_admin --quiet --list x9 | grep -v 'devices found' | sort
+  n1? stonith_admin --quiet --list-registered | grep -v 'devices found' | sort

@@ -1,4 +1,5 @@
 about: An agent that declares the parameters port and nodeid gets both.
+difference: no-nodeid
 layers: [corosync]
 config:
   fencing:

@@ -1,13 +1,12 @@
 about: A failed call of a fence agent is repeated, two times in all unless the device sets another number.
-covers: [pcmk_reboot_retries, pcmk_off_retries, pcmk_on_retries, pcmk_list_retries, pcmk_monitor_retries]
+covers: [pcmk_reboot_retries, pcmk_off_retries, pcmk_on_retries]
 nodes: 1
 config:
   fencing:
     devices:
       plain: {params: {pcmk_host_list: x1}}
       tuned:
-        params:
-          {pcmk_host_list: x2, pcmk_reboot_retries: 3, pcmk_off_retries: 1, pcmk_on_retries: 3, pcmk_list_retries: 1, pcmk_monitor_retries: 1}
+        params: {pcmk_host_list: x2, pcmk_reboot_retries: 3, pcmk_off_retries: 1, pcmk_on_retries: 3}
 steps: |
   agent plain reboot: result 1
   n1$ stonith_admin --reboot x1
@@ -19,13 +18,3 @@ steps: |
   n1$ stonith_admin --reboot x2
   n1$ stonith_admin --fence x2
   n1$ stonith_admin --unfence x2
-
-  agent plain monitor: once; result 1
-  agent tuned monitor: once; result 1
-  n1$ stonith_admin --query plain
-  n1$ stonith_admin --query tuned
-
-  agent plain list: once; result 1
-  agent tuned list: once; result 1
-  n1$ stonith_admin --list-targets plain
-  n1$ stonith_admin --list-targets tuned

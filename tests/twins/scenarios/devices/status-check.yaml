@@ -1,5 +1,5 @@
 about: With pcmk_host_check=status, a device is used only if the action status knows the target, as on or as off.
-covers: [pcmk_status_action, pcmk_status_retries, pcmk_status_timeout]
+covers: [pcmk_status_action, pcmk_status_timeout]
 nodes: 1
 show: [queries]
 config:

@@ -11,8 +11,9 @@ steps: |
   power off n2 n3
   overlap of power reboot *
 
-  n1$ crm_attribute -n concurrent-fencing -v false
   start n2 n3
+
+  n1$ crm_attribute -n concurrent-fencing -v false
 
   power off n2 n3
   overlap of power reboot *

@@ -1,4 +1,4 @@
-about: A node executes its own fencing when no other node may use its device.
+about: A node does not execute its own fencing while it has peers, although no other node may use its device.
 nodes: 3
 config:
   resources:

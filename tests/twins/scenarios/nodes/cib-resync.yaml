@@ -2,7 +2,7 @@ about: A node that returns with an older configuration gets the current one, and
 covers: [ResyncCIB]
 config:
   resources:
-    app: {params: {fixed: 1}}
+    app: {params: {fixed: 1}, meta: {resource-stickiness: 100}}
 steps: |
   stop n2
   n1$ crm_resource -r app -p fixed -v 2
@@ -12,4 +12,5 @@ steps: |
   stop n2
   n2$ rm -rf /var/lib/pacemaker/cib/* /var/lib/heartbeat/crm/*
   start n2
-  n2? crm_resource --wait; crm_resource -r app -g fixed
+
+  n2? crm_resource -r app -g fixed

@@ -1,5 +1,6 @@
 about: What the tools say about the nodes, the DC and the cluster's name.
 covers: [cluster-name]
+difference: have-watchdog
 layers: [corosync]
 nodes: 3
 config:

@@ -1,5 +1,6 @@
 about: All nodes stop one by one, and start one by one.
 covers: [StopOnebyOne, StartOnebyOne]
+difference: stored-status
 nodes: 3
 config:
   options: {startup-fencing: false}

@@ -1,5 +1,6 @@
 about: A node that cannot stop its resources leaves after shutdown-escalation, and is then fenced.
 covers: [shutdown-escalation]
+difference: stop-before-leaving
 nodes: 3
 config:
   options: {shutdown-escalation: 5s}

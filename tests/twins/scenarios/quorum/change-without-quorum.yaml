@@ -1,4 +1,5 @@
 about: What an operator can change in a partition without quorum.
+difference: no-writes-without-quorum
 nodes: 3
 config:
   resources:

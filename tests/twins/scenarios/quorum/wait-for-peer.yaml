@@ -1,5 +1,6 @@
 about: One of two nodes starts nothing and fences nobody until it has seen its peer.
 covers: [PartialStart]
+difference: stored-status
 config:
   resources:
     app: {monitor: 1s}

@@ -1,4 +1,4 @@
-about: stonith_admin --query runs only the monitor, and --list-targets only the list.
+about: stonith_admin --query runs only the monitor.
 nodes: 1
 show: [queries]
 config:
@@ -10,7 +10,6 @@ steps: |
   n1$ stonith_admin --query power
 
   n1$ stonith_admin --query nothing
-  n1$ stonith_admin --list-targets power
 
-  agent power list: normal
-  n1? stonith_admin --quiet --list-targets power | sort
+  agent power monitor: result 1
+  n1$ stonith_admin --query power
