@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Literal, TypeAlias
 
 import msgspec
 
@@ -60,12 +60,16 @@ class Attributes(Message, frozen=True, kw_only=True):
     attributes: list[Attribute]
 
 
+Scope: TypeAlias = Literal["all", "public", "private"]
+
+
 class ClearNode(Message, frozen=True, kw_only=True):
-    """From the DC's crmd: remove all transient attributes of a node that has left the cluster."""
+    """From the DC's crmd: remove the transient attributes of a node that has left the cluster."""
 
     node: str
     request_id: str = ""
     """If set, the reply is Updated. A remote node needs it: no attrd of its own makes up for a lost request."""
+    scope: Scope = "all"
 
 
 class KeepAttributes(Message, frozen=True, kw_only=True):
@@ -154,6 +158,8 @@ class Change(msgspec.Struct, frozen=True, kw_only=True):
     dampen_ms: int = 0
     keep_dampening: bool = True
     clear: bool = False
+    keep_private: bool = False
+    """With `clear`, only the public attributes are removed. An owner of release 0.2.0 removes all."""
 
 
 class Changes(Message, frozen=True, kw_only=True):

@@ -77,6 +77,12 @@ class CibWriter:
         for key in keys:
             self._ready_at[key] = ready_at
 
+    def postpone(self, name: str, ready_at: Instant) -> None:
+        """Move the writes of this attribute that are still being dampened, for any node, to `ready_at`."""
+        for key, moment in self._ready_at.items():
+            if key[1] == name and self._context.now < moment < ready_at:
+                self._ready_at[key] = ready_at
+
     def schedule_clear(self, node: str) -> None:
         """Schedule the removal of all transient attributes of a node from the CIB."""
         self._to_clear.add(node)

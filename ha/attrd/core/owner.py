@@ -7,6 +7,9 @@ Rule. Only the owner computes a new value. It remembers the ids of recent change
 change that caused it, so no change is applied twice. A change is confirmed when the CIB has the value, or at once if
 the attribute is private or dampened.
 
+As in Pacemaker, privacy and dampening belong to an attribute's name, not to one node's value. A change on any node
+restarts the delay on all, so that nodes which lose their uplink one after the other appear in the CIB together.
+
 During a partition, a remote node has an owner on each side. The side with quorum runs its resources, so the stamps that
 this side gives exceed all stamps of the other side, and its changes win at the merge.
 """
@@ -22,7 +25,7 @@ from msgspec.structs import replace
 from ha.attrd import model
 from ha.attrd.core.cib_writer import CibWriter
 from ha.attrd.core.context import BUSY, INVALID_PARAMETER, MAX_PENDING_REQUESTS, Context
-from ha.attrd.core.table import AttributeTable, Key
+from ha.attrd.core.table import AttributeTable, Key, spreads
 from ha.attrd.msg import Change, Done, Entry, Spread, Stamp
 from ha.machine import Instant
 
@@ -66,7 +69,7 @@ class Owner:
         elif change.request_id in self._unwritten:
             self._unwritten[change.request_id].requesters.add(requester)
         elif change.clear:
-            self.clear(change.node)
+            self.clear(change.node, keep_private=change.keep_private)
             self._finish(change.request_id, {requester})
         else:
             self._set(requester, change)
@@ -86,14 +89,15 @@ class Owner:
             self._finish(change.request_id, {requester}, INVALID_PARAMETER, reason)
             return
         floor = self._stamp_floor(change.node)
+        namesakes = self._table.values_named(change.name) if model.is_of_agents(change.name) else []
         entry = Entry(
             node=change.node,
             name=change.name,
             value=value,
             stamp=self._table.next_stamp(floor),
             set_id=change.set_id or (known.set_id if known else ""),
-            private=change.private or (known is not None and known.private and known.value is not None),
-            dampen_ms=change.dampen_ms or (known.dampen_ms if known and change.keep_dampening else 0),
+            private=_is_private(change, known, namesakes),
+            dampen_ms=_dampen_ms(change, known, namesakes),
             cause=change.request_id,
         )
         is_same = known is not None and replace(known, stamp=entry.stamp, cause=entry.cause) == entry
@@ -120,14 +124,25 @@ class Owner:
             self._context.send_to_attrd(requester, Spread(entries=[entry]))
         if not entry.private:
             self._writer.schedule([key], self._context.now + entry.dampen_ms)
+            self.restart_delays([key])
         if entry.private or entry.dampen_ms:
             self._finish(entry.cause, {requester})
         else:
             self._unwritten[entry.cause] = UnwrittenChange(key, entry.stamp, {requester})
 
-    def clear(self, node: str) -> None:
-        """Remove all attributes of a node from every member's table and from the CIB."""
+    def restart_delays(self, changed: Iterable[Key]) -> None:
+        """Restart the dampening of the owned values that have the name of a changed attribute."""
+        for entry in filter(None, map(self._table.entries.get, changed)):
+            if entry.dampen_ms:
+                self._writer.postpone(entry.name, self._context.now + entry.dampen_ms)
+
+    def clear(self, node: str, *, keep_private: bool = False) -> None:
+        """Remove the attributes of a node from every member's table and from the CIB."""
         stamp = self._table.next_stamp(self._stamp_floor(node))
+        kept = [replace(each, stamp=self._table.next_stamp()) for each in self._table.private_of(node) if keep_private]
+        self._table.merge(kept, {})
+        for spread in spreads(kept):
+            self._context.multicast(spread)
         self._table.clear(node, stamp)
         self._context.multicast(Spread(entries=[], cleared={node: stamp}))
         self._writer.schedule_clear(node)
@@ -177,3 +192,18 @@ class Owner:
             self._confirm_locally(done)
         else:
             self._context.send_to_attrd(requester, done)
+
+
+def _is_private(change: Change, known: Entry | None, namesakes: list[Entry]) -> bool:
+    """Return whether the changed attribute is private. The change decides only if no node has a value."""
+    if known is not None and known.value is not None:
+        return known.private
+    return any(each.private for each in namesakes) if namesakes else change.private
+
+
+def _dampen_ms(change: Change, known: Entry | None, namesakes: list[Entry]) -> int:
+    """Return the delay that the change sets, or else that of the attribute's latest change on any node."""
+    if change.dampen_ms or not change.keep_dampening:
+        return change.dampen_ms
+    latest = max(filter(None, (known, *namesakes)), key=lambda each: each.stamp, default=None)
+    return latest.dampen_ms if latest is not None else 0

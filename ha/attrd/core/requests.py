@@ -100,7 +100,7 @@ class Requests:
         self._submit(sender, message.request_id, changes)
 
     def on_clear_node(self, sender: Caller, message: ClearNode) -> None:
-        """Request the removal of all attributes of a node. Only a request with an id is answered."""
+        """Request the removal of a node's attributes. Only a request with an id is answered."""
         caller = sender if message.request_id else None
         try:
             model.check(message.node, "any", None)
@@ -110,7 +110,13 @@ class Requests:
             return
         self._serial += 1
         request_id = message.request_id or f"clear-{self._context.incarnation}-{self._serial}"
-        self._submit(caller, request_id, [Change(request_id=request_id, node=node_key(message.node), clear=True)])
+        node = node_key(message.node)
+        if message.scope == "private":
+            names = (entry.name for entry in self._table.private_of(node))
+            changes = [Change(request_id=f"{request_id}/{name}", node=node, name=name, private=True) for name in names]
+        else:
+            changes = [Change(request_id=request_id, node=node, clear=True, keep_private=message.scope == "public")]
+        self._submit(caller, request_id, changes)
 
     def on_query(self, sender: Caller, message: QueryAttributes) -> None:
         """Answer with the matching attributes from the local table."""

@@ -52,6 +52,8 @@ class AttributeTable:
         self._counter = 0
         self._names: dict[Key, str] = {}
         """The name of each attribute that has a value, by node and by its id in the CIB."""
+        self._holders: dict[str, set[str]] = {}
+        """The nodes that have a value, by the attribute's name."""
         self._length = 0
 
     def next_stamp(self, above: int = 0) -> Stamp:
@@ -82,12 +84,16 @@ class AttributeTable:
         self._length -= len(self.value(key) or "")
         if self._names.get(place) == key[1]:
             del self._names[place]
+        self._holders.get(key[1], set()).discard(key[0])
+        if not self._holders.get(key[1], True):
+            del self._holders[key[1]]
         if entry is None:
             del self.entries[key]
             return
         self.entries[key] = entry
         if entry.value is not None:
             self._names[place] = entry.name
+            self._holders.setdefault(entry.name, set()).add(entry.node)
             self._length += len(entry.value)
 
     def merge(self, entries: Iterable[Entry], cleared: Mapping[str, Stamp]) -> set[Key]:
@@ -150,6 +156,15 @@ class AttributeTable:
 
     def keys_of(self, node: str) -> list[Key]:
         return [key for key in self.entries if key[0] == node]
+
+    def values_named(self, name: str) -> list[Entry]:
+        """Return the entries of all nodes that have a value for this attribute."""
+        return [self.entries[node, name] for node in sorted(self._holders.get(name, ()))]
+
+    def private_of(self, node: str) -> list[Entry]:
+        """Return a node's private attributes that have a value."""
+        entries = (self.entries[key] for key in sorted(self.keys_of(node)))
+        return [entry for entry in entries if entry.private and entry.value is not None]
 
     def public(self, keys: Iterable[Key]) -> list[Key]:
         """Return, sorted, those of `keys` that are in the table and not private."""

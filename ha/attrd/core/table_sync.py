@@ -185,4 +185,5 @@ class TableSync:
         """Merge received values into the table, and write those that have changed to the CIB if this node owns them."""
         changed = self._table.merge(message.entries, message.cleared)
         if self.is_ready:
+            self._owner.restart_delays(changed)
             self._owner.write_owned(changed, self._context.now)

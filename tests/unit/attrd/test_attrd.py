@@ -124,6 +124,34 @@ def test_private_attributes_are_replicated_but_never_written() -> None:
     assert world.written("n1") == {}
 
 
+@pytest.mark.parametrize("is_private", [True, False])
+def test_the_first_value_decides_whether_a_name_is_private(is_private: bool) -> None:
+    world = cluster("n1", "n2")
+    world.ask("n2", update("r1", "lsn", "1", private=is_private))
+    world.ask("n1", update("r2", "lsn", "2", private=not is_private))
+    world.ask("n2", update("r3", "lsn", "3", private=not is_private))
+    assert world.table("n1") == {"n1:lsn": "2", "n2:lsn": "3"}
+    assert [world.written("n1"), world.written("n2")] == ([{}, {}] if is_private else [{"lsn": "2"}, {"lsn": "3"}])
+
+
+def test_a_private_value_does_not_hide_what_the_cluster_sets_on_another_node() -> None:
+    world = cluster("n1", "n2")
+    world.ask("n2", update("r1", "shutdown", "1", private=True))
+    world.ask("n1", update("r2", "shutdown", "2"))
+    assert world.written("n1") == {"shutdown": "2"}
+
+
+def test_all_nodes_share_the_delay_of_an_attribute() -> None:
+    world = cluster("n1", "n2")
+    world.ask("n1", update("r1", "pingd", "0", dampen_ms=1_000))
+    world.run(600)
+    world.ask("n2", update("r2", "pingd", "0"))
+    world.run(800)
+    assert world.written("n1") == world.written("n2") == {}
+    world.run(300)
+    assert world.written("n1") == world.written("n2") == {"pingd": "0"}
+
+
 def test_dampening_delays_the_write_until_the_value_is_stable() -> None:
     world = cluster("n1", "n2")
     for number in range(4):

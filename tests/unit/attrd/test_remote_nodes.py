@@ -166,3 +166,15 @@ class TestMerge:
         world.ask("n1", ClearNode(node="r1", request_id="gone"))
         world.partition(merged)
         assert_everywhere(world, {})
+
+
+@pytest.mark.parametrize("host", NODES)
+@pytest.mark.parametrize(("scope", "left"), [("all", []), ("public", ["evacuate"]), ("private", [SCORE])])
+def test_a_clearing_removes_the_attributes_of_its_scope(host, scope, left):
+    world = cluster()
+    world.ask("n2", update("10"))
+    world.ask("n3", UpdateAttribute(request_id="p", node="r1", name="evacuate", value="10", private=True))
+    assert world.ask(host, ClearNode(node="r1", request_id="gone", scope=scope)).rc == 0
+    world.run(10_000)
+    assert [world.table(name, "r1") for name in NODES] == [{f"r1:{name}": "10" for name in left}] * len(NODES)
+    assert world.written("r1") == {name: "10" for name in left if name == SCORE}
