@@ -6,7 +6,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Iterator
 
-from ha.cib.language.history import NOT_INSTALLED
+from ha.cib.language.history import CONNECTION_HOST, NOT_INSTALLED
 from ha.cib.language.values import integer, is_true
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.reading import read
@@ -67,9 +67,20 @@ def is_there(node: Node) -> bool:
     """Return True if the node should be displayed as online.
 
     An unreachable node is displayed as offline, although the scheduler may treat it as online because it may still run
-    resources.
+    resources. So is a remote node to which the cluster is still connecting.
     """
-    return node.online and not node.is_unreachable
+    return node.online and not node.is_unreachable and not is_reconnecting(node)
+
+
+def is_reconnecting(node: Node) -> bool:
+    """Return True if a remote node has not answered the start of its connection. The scheduler counts it as online."""
+    if node.remote is None or node.remote.pending_action != "start" or node.remote.pending_node is None:
+        return False
+    host = node.remote.pending_node.name
+    return not any(
+        state.get("id") == node.id and is_true(state.get("in_ccm")) and state.get(CONNECTION_HOST) in (None, host)
+        for state in node.remote.cluster.document.root.iterfind("status/node_state")
+    )
 
 
 def is_in_maintenance(node: Node) -> bool:

@@ -52,6 +52,8 @@ class Execution(IntEnum):
 
 JOIN = "join"
 """The crm-debug-origin of a node_state of one of our members. An empty lrm_resource there may still be active."""
+CONNECTION_HOST = "connection_host"
+"""The node_state attribute with the member that had a remote node's last session."""
 SESSION = "session"
 """The node_state attribute with a remote node's last session. An empty lrm_resource there may still be active."""
 UNVERIFIED = "unverified"

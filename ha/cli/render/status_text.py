@@ -87,19 +87,20 @@ def node_state(node: Node) -> str:
         if is_in_maintenance(node):
             return "OFFLINE (maintenance)"
         return "OFFLINE (pending recovery)" if node.awaited else "OFFLINE"
+    is_online = is_there(node)
     if node.unclean:
-        return f"UNCLEAN ({'online' if node.online else 'pending' if node.pending else 'offline'})"
+        return f"UNCLEAN ({'online' if is_online else 'pending' if node.pending else 'offline'})"
     if node.pending:
         return "pending"
-    if node.fail_standby and node.online:
+    if node.fail_standby and is_online:
         return "standby (on-fail)"
     if node.standby:
-        if not node.online:
+        if not is_online:
             return "OFFLINE (standby)"
         return "standby (with active resources)" if node.running else "standby"
     if node.maintenance:
-        return "maintenance" if node.online else "OFFLINE (maintenance)"
-    return "online" if node.online else "OFFLINE"
+        return "maintenance" if is_online else "OFFLINE (maintenance)"
+    return "online" if is_online else "OFFLINE"
 
 
 def _has_special_state(cluster: Cluster, node: Node) -> bool:

@@ -12,7 +12,7 @@ from ha.client.status import remote_nodes
 from ha.client.status.model import NodeState, NodeStatus, Problem, error, warning
 from ha.crm.model.status import GRACE
 from ha.pe.model.cluster import Cluster, Node
-from ha.pe.view import is_in_maintenance, is_in_standby, is_joining, is_there
+from ha.pe.view import is_in_maintenance, is_in_standby, is_joining, is_reconnecting, is_there
 from ha.stonith.msg import FenceEvent
 
 START = "ha cluster start"
@@ -51,7 +51,7 @@ def _state(node: Node) -> NodeState:
         return "unclean"
     if is_joining(node):
         return "pending"
-    if not is_there(node) or remote_nodes.is_reconnecting(node):
+    if not is_there(node):
         return "offline"
     return "maintenance" if node.maintenance else "standby" if node.standby else "online"
 
@@ -107,7 +107,7 @@ def _problems(node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[
         )
     elif is_joining(node):
         yield warning(f"{name} is joining the cluster", "wait; if it takes long, run on that node: ha status")
-    elif not node.online or remote_nodes.is_reconnecting(node):
+    elif not node.online or is_reconnecting(node):
         yield _offline(node, fence, left)
     elif node.fail_standby:
         yield warning(

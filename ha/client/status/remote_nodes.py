@@ -11,7 +11,7 @@ from ha.pe.core.instances.replicas import Replica
 from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.model.cluster import Cluster, FailedOperation, Node, Resource
 from ha.pe.model.roles import Role
-from ha.pe.view import disabled, is_there, reason_of
+from ha.pe.view import disabled, is_reconnecting, is_there, reason_of
 
 
 def host_of(resource: Resource | None) -> str | None:
@@ -40,14 +40,6 @@ def awaits_first_connection(node: Node) -> bool:
     return is_new and not is_switched_off(node) and _last_failure(node) is None
 
 
-def is_reconnecting(node: Node) -> bool:
-    """Return True for a node that is down while its connection is being started. The scheduler counts it as online."""
-    if node.remote is None or node.remote.pending_action != "start":
-        return False
-    states = node.remote.cluster.document.root.iterfind("status/node_state")
-    return not any(state.get("id") == node.id and is_true(state.get("in_ccm")) for state in states)
-
-
 def _last_failure(node: Node) -> FailedOperation | None:
     if node.remote is None:
         return None
@@ -58,7 +50,7 @@ def _last_failure(node: Node) -> FailedOperation | None:
 def offline_reason(node: Node) -> str:
     """Return why a remote or guest node is not online, or "" if it is."""
     connection = node.remote
-    if is_there(node) and not node.unclean and not is_reconnecting(node):
+    if is_there(node) and not node.unclean:
         return ""
     if connection is None or connection.removed:
         return "it has no connection resource"

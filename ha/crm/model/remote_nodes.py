@@ -5,9 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ha.cib.language.history import JOIN, OK, SESSION
+from ha.cib.language.history import CONNECTION_HOST, JOIN, LAST_FAILURE, OK, SESSION
 from ha.crm.model.history import is_held, last_operation, leaves_active
-from ha.crm.model.status import CONNECTION_HOST, NodeRecord, ResourceRecord, Status
+from ha.crm.model.status import NodeRecord, ResourceRecord, Status
 from ha.remote.msg import SessionBegun
 
 STOPPED = {"in_ccm": "false", "crm-debug-origin": "left"}
@@ -71,6 +71,25 @@ def is_disconnected_cleanly(status: Status, node: NodeRecord) -> bool:
     last = last_operation(record.operations.values()) if record is not None else {}
     is_stopped = (last.get("operation"), last.get("rc-code")) == ("stop", str(OK))
     return is_stopped or (node.shutting_down and not may_run_resources(node))
+
+
+def is_unclean(status: Status, node: NodeRecord) -> bool:
+    """Return True if a remote node may be running resources, or its connection has a failure in its history."""
+    connection = status.find(node.connection_host, node.name)
+    has_failed = connection is not None and node.name + LAST_FAILURE in connection.operations
+    return not node.container and (has_failed or may_run_resources(node))
+
+
+def successor_of(status: Status, node: str, host: str) -> str:
+    """Return a member other than `host` that holds the node's session or is starting its connection, or ""."""
+    record = status.nodes.get(node)
+    current = record.connection_host if record is not None and record.in_cluster else ""
+    for member in possible_hosts(status, node):
+        last = last_operation(status.nodes[member].resources[node].operations.values())
+        is_starting = (last.get("operation"), last.get("op-status")) == ("start", "-1")
+        if member != host and (is_starting or member == current):
+            return member
+    return ""
 
 
 def container_of(status: Status, node: NodeRecord) -> str:

@@ -13,7 +13,7 @@ from typing import Literal, NamedTuple
 from lxml import etree
 from msgspec import Struct
 
-from ha.cib.language.history import LAST_FAILURE, SESSION, UNVERIFIED
+from ha.cib.language.history import CONNECTION_HOST, LAST_FAILURE, SESSION, UNVERIFIED
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean
 from ha.crm.model.history import call_id, changed_s, leaves_active, shows_failure
@@ -50,8 +50,6 @@ SHUTDOWN = "shutdown"
 
 MAINTENANCE = "maintenance"
 
-CONNECTION_HOST = "connection_host"
-"""The node_state attribute with the member that had a remote node's last session."""
 
 GRACE = "takeover-grace"
 """The value of the node_state attribute `awaited` while the node's takeover grace is running."""

@@ -121,3 +121,12 @@ def test_a_node_pending_recovery_is_not_in_maintenance(show):
     assert "Started n2 (pending recovery)" in lines
     root = show(text, "--output-as=xml")
     assert root.xpath("nodes/node[@name='n2']/@maintenance | resources/resource/@managed") == ["false", "true"]
+
+
+def test_a_ticket_that_was_never_granted_is_revoked_and_freezes_its_resource(show):
+    needs = '<rsc_ticket id="t" rsc="web" ticket="site" loss-policy="freeze"/>'
+    text = cib(primitive("web"), on_n1=history("web", "start"), constraints=needs)
+    root = show(text, "--output-as=xml")
+    assert root.xpath("tickets/ticket[@id='site']/@status") == ["revoked"]
+    assert root.xpath("resources/resource/@blocked") == ["true"]
+    assert "* site: revoked" in " ".join(show(text, "--tickets").split())

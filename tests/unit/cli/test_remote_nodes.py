@@ -10,6 +10,7 @@ from click.testing import CliRunner
 from lxml import etree
 
 from ha import log_events as logged
+from ha.cli.compat import crm_mon
 from ha.cli.ha.root_group import main
 from ha.client import remote_nodes
 from ha.client.check.remote_nodes import connection_findings
@@ -145,10 +146,12 @@ def test_a_resource_is_explained_by_the_connection_of_its_only_node(file):
     assert "and will stay there" in ha("explain web --node n1")
 
 
-def test_a_fenced_node_stays_offline_while_its_connection_is_being_started(file):
+@pytest.mark.parametrize("cause", ["fenced", "its connection host was lost"])
+def test_a_node_is_offline_while_its_connection_is_being_started(file, cause, capsys):
     cib = EditedCib(file.read_bytes())
     cib.forget_node("r1")
-    cib.set_node("r1", up=False)
+    cib.set_node("r1", up=cause != "fenced")
+    cib.node_state("r1").set("connection_host", "n1" if cause == "fenced" else "n2")
     history = cib.histories(cib.node_state("n1"))["r1"]
     history[:] = [history.find("lrm_rsc_op[@operation='start']")]
     history[0].attrib.update({"op-status": "-1", "call-id": "-1", "rc-code": "193"})
@@ -156,6 +159,10 @@ def test_a_fenced_node_stays_offline_while_its_connection_is_being_started(file)
     [node] = (each for each in status()["nodes"] if each["name"] == "r1")
     assert (node["state"], node["connection_host"]) == ("offline", None)
     assert node["reason"] == "the cluster is connecting to it"
+    assert crm_mon.main(["--xml-file", str(file), "--output-as=xml"]) == 0
+    assert etree.fromstring(capsys.readouterr().out).xpath("nodes/node[@name='r1']/@online") == ["false"]
+    assert crm_mon.main(["--xml-file", str(file), "-1"]) == 0
+    assert "RemoteOFFLINE: [ r1 ]" in capsys.readouterr().out
 
 
 def test_a_new_remote_node_is_pending_and_not_lost(file):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Find the location constraints that keep resources off nodes, for crm_mon's list of negative constraints."""
+"""The constraints that crm_mon shows: those that keep resources off nodes, and the effects of those on tickets."""
 
 from __future__ import annotations
 
@@ -21,16 +21,24 @@ class Ban(Struct, frozen=True):
     promoted_only: bool
 
 
+def read_shown_constraints(cluster: Cluster, sections: Sections) -> None:
+    """Apply the constraints to a cluster that was only read, if bans or tickets are shown.
+
+    As in Pacemaker, that adds the tickets which were never granted, and blocks what a loss-policy freezes.
+    """
+    section = cluster.document.section("constraints")
+    if section is None or not sections.parts & {"bans", "tickets"}:
+        return
+    has_bans = "bans" in sections.parts and section.find("rsc_location") is not None
+    if has_bans or section.find("rsc_ticket") is not None:
+        read_constraints(cluster)
+
+
 def bans_of(cluster: Cluster, sections: Sections) -> Iterator[Ban]:
     """Yield the negative location constraints that are in effect and pass the filters, the last one first.
 
-    Rules are evaluated. The scheduler must not have run on `cluster` yet.
+    Rules are evaluated. Call `read_shown_constraints` first.
     """
-    section = cluster.document.section("constraints")
-    if section is None or section.find(".//rsc_location") is None:
-        return
-    if not cluster.locations:
-        read_constraints(cluster)
     for location in reversed(cluster.locations):
         if not location.id.startswith(sections.bans) or not sections.style.is_named(location.resource):
             continue

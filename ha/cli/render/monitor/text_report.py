@@ -11,7 +11,7 @@ from ha.cib.language.element import Element
 from ha.cib.language.history import split_key
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import integer
-from ha.cli.render.monitor.bans import bans_of
+from ha.cli.render.monitor.bans import bans_of, read_shown_constraints
 from ha.cli.render.monitor.connectivity import connectivity_warning, expected_values
 from ha.cli.render.monitor.history import (
     failed_histories,
@@ -38,6 +38,7 @@ NO_QUORUM_WORDS = {
 
 def report(cluster: Cluster, sections: Sections, fences: Iterable[str] = ()) -> Iterator[str]:
     """Yield the report's lines. `fences` are the already formatted lines of the fencing history."""
+    read_shown_constraints(cluster, sections)
     first = True
     for part in (
         _summary(cluster, sections),

@@ -13,7 +13,7 @@ from ha.cib.language.element import Element as CibElement
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import integer
 from ha.cib.language.xml_text import yes_no
-from ha.cli.render.monitor.bans import bans_of
+from ha.cli.render.monitor.bans import bans_of, read_shown_constraints
 from ha.cli.render.monitor.connectivity import expected_values
 from ha.cli.render.monitor.fences import Fences
 from ha.cli.render.monitor.history import failed_histories, histories, shown_failures, task_of
@@ -44,6 +44,7 @@ from ha.pe.view import (
 
 def report(parent: Element, cluster: Cluster, sections: Sections, fences: Fences) -> None:
     """Append the XML elements of the selected sections to `parent`."""
+    read_shown_constraints(cluster, sections)
     style, by_node = sections.style, sections.group_by_node
     parts: dict[str, Callable[[], None]] = {
         "nodes": lambda: append_nodes(parent, cluster, style, with_resources=by_node),
