@@ -46,6 +46,8 @@ class ConnectionOperationDone(Message, frozen=True, kw_only=True):
     request_id: str
     rc: int
     timed_out: bool = False
+    is_lost: bool = False
+    """The connection has ended. As in Pacemaker, the operation's status is then `error`."""
     exit_reason: str = ""
     exec_ms: int = 0
 

@@ -98,7 +98,7 @@ def is_failure(result: OperationResult) -> bool:
 
 
 def counts_as_failure(result: OperationResult) -> bool:
-    """Return True if the result raises the fail count. The unexpected result of a probe does not."""
+    """Return True if the result is a failure of the resource. The unexpected result of a probe is not."""
     return is_failure(result) and (result.interval_ms > 0 or result.operation in COUNTED)
 
 

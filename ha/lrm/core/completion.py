@@ -200,9 +200,10 @@ class Completion:
         task = self._jobs.find(message.request_id)
         if task is None:
             return  # answered twice, or after its timeout
+        is_lost = isinstance(message, ConnectionOperationDone) and message.is_lost
         outcome = AgentResult(
             rc=message.rc,
-            status="timeout" if message.timed_out else "done",
+            status="timeout" if message.timed_out else "error" if is_lost else "done",
             exit_reason=message.exit_reason,
             started_ms=task.begun_ms,
             exec_ms=message.exec_ms,

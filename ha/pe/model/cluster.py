@@ -293,10 +293,10 @@ class Resource(ABC):
         "ban_after_failures", "blocked", "children", "cluster", "critical", "dangling_sources", "exclusive_discovery",
         "failed", "failure_expiration_ms", "fence_device", "history_id", "id", "ignore_failure", "in_flight",
         "is_remote_connection", "launched", "launcher", "locations", "lock_node", "lock_time", "maintenance",
-        "managed", "meta", "migratable", "migration_source", "migration_target", "multiply_active", "needs_fencing",
-        "needs_quorum", "needs_unfencing", "next_role", "notify", "operation_metas", "operations", "orig_role",
-        "orig_xml", "parameter_cache", "parent", "pending_action", "pending_node", "priority", "probed", "promotable",
-        "promotion_priority", "reload", "remote_nesting_allowed", "remote_reconnect_ms", "removed",
+        "managed", "meta", "migratable", "migration_source", "migration_target", "multiply_active", "must_reconnect",
+        "needs_fencing", "needs_quorum", "needs_unfencing", "next_role", "notify", "operation_metas", "operations",
+        "orig_role", "orig_xml", "parameter_cache", "parent", "pending_action", "pending_node", "priority", "probed",
+        "promotable", "promotion_priority", "reload", "remote_nesting_allowed", "remote_reconnect_ms", "removed",
         "removed_launched", "replica_container", "restarting", "score_sum", "start_pending", "stickiness",
         "stop_if_failed", "stop_unexpected", "this_with", "tickets", "unassigned", "unique", "updating_nodes",
         "utilization", "with_this", "xml",
@@ -308,7 +308,7 @@ class Resource(ABC):
         self.migratable = self.needs_fencing = self.needs_quorum = self.needs_unfencing = self.notify = False
         self.promotable = self.reload = self.remote_nesting_allowed = self.removed = self.removed_launched = False
         self.replica_container = self.restarting = self.start_pending = self.stop_if_failed = False
-        self.stop_unexpected = self.unique = self.updating_nodes = False
+        self.must_reconnect = self.stop_unexpected = self.unique = self.updating_nodes = False
         self.unassigned = True
         self.cluster = cluster
         self.id = id

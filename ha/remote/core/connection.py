@@ -155,7 +155,7 @@ class Connection:
         elif self._held is not None:
             return  # the poke follows the registration
         elif self.is_lost and (request.interval_ms or request.operation == "migrate_to"):
-            self._finish(codes.ERR_GENERIC, self._failure)
+            self._finish(codes.ERR_GENERIC, self._failure, is_lost=True)
         else:
             reason = self._failure if self.is_lost else ""
             self._stop()
@@ -192,7 +192,7 @@ class Connection:
             return self._dialer.failure
         return f"pacemaker-remoted at {self._address} does not answer: its host is down, unreachable or hung"
 
-    def _finish(self, rc: int, reason: str = "", *, timed_out: bool = False) -> None:
+    def _finish(self, rc: int, reason: str = "", *, timed_out: bool = False, is_lost: bool = False) -> None:
         """Report the result of the pending action, if there is one."""
         action, self._action = self._action, None
         if action is None:
@@ -200,8 +200,9 @@ class Connection:
         self._context.cancel_timer(action.timer)
         exec_ms = self._context.now - action.begun_ms
         done = ConnectionOperationDone(
-            request_id=action.request_id, rc=rc, timed_out=timed_out, exit_reason=reason, exec_ms=exec_ms
-        )
+            request_id=action.request_id, rc=rc, timed_out=timed_out, is_lost=is_lost, exit_reason=reason,
+            exec_ms=exec_ms,
+        )  # fmt: skip
         self._context.outbox.send(LRMD, done)
 
     # The channel -----------------------------------------------------------------------------------------------------
@@ -286,7 +287,7 @@ class Connection:
         has_moved = self.session is not None and self.session.has_moved
         self._close(reason)
         self._stop_when_idle()
-        self._finish(codes.ERR_GENERIC, reason)
+        self._finish(codes.ERR_GENERIC, reason, is_lost=True)
         if not has_moved:
             self._context.outbox.log("error", f"lost the connection to {self._node}: {reason}")
             self._context.outbox.send(LRMD, ConnectionLost(node=self._node))

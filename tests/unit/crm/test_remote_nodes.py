@@ -9,7 +9,7 @@ import pytest
 from lxml import etree
 from msgspec.structs import replace
 
-from ha.attrd.msg import ClearNode
+from ha.attrd.msg import ClearNode, CountFailure
 from ha.ccm.msg import ConfirmedDown
 from ha.cib import schema
 from ha.cib.model.document import Document
@@ -196,7 +196,58 @@ def test_a_stop_of_the_connection_takes_the_node_down():
     cluster = Cluster()
     cluster.report("n2", cluster.result(R1, "stop"))
     assert not cluster.r1.in_cluster
-    assert [each.message.node for each in sent(cluster.effects, ClearNode)] == ["r1"]
+    assert cleared(cluster) == ["all"]
+
+
+def cleared(cluster):
+    return [each.message.scope for each in sent(cluster.effects, ClearNode) if each.message.node == "r1"]
+
+
+@pytest.mark.parametrize("cause", ["lost connection", "active resource"])
+def test_private_attributes_outlive_a_fencing_until_the_node_is_back(cause):
+    cluster = Cluster()
+    if cause == "lost connection":
+        cluster.report("n2", cluster.result(R1, "monitor", 1, interval_ms=10_000))
+    else:
+        cluster.on_r1("start")
+    cluster.report("n2", cluster.result(R1, "stop"))
+    assert cleared(cluster) == ["public"]
+    cluster.fence("r1", life="s1")
+    assert cleared(cluster) == ["public"]
+    cluster.request("start", R1, node="n2", router="")
+    cluster.report("n2", SessionBegun(node="r1", session="s2"))
+    assert cleared(cluster) == ["private"]
+
+
+def test_a_session_that_has_ended_is_not_revived():
+    cluster = Cluster()
+    cluster.report("n3", SessionBegun(node="r1", session="s2", is_migration=True))
+    cluster.report("n3", cluster.result(R1, "migrate_from"))
+    cluster.report("n2", cluster.result(R1, "stop"))
+    cluster.report("n2", cluster.result(R1, "migrate_from", 1, status="timeout"))
+    cluster.report("n3", cluster.result(R1, "stop"))
+    cluster.fence("r1", life="s2")
+    assert (cluster.r1.session, cluster.r1.in_cluster) == ("s2", False)
+
+
+@pytest.mark.parametrize("successor", ["none", "starting", "connected"])
+def test_a_connection_that_another_member_has_taken_over_has_not_failed(successor):
+    cluster = Cluster()
+    if successor != "none":
+        cluster.request("start", R1, node="n3", router="")
+    if successor == "connected":
+        cluster.report("n3", SessionBegun(node="r1", session="s2"))
+        cluster.report("n3", cluster.result(R1, "start"))
+    cluster.report("n2", cluster.result(R1, "monitor", 1, interval_ms=10_000))
+    assert list(cluster.dc.status.copy.nodes["n2"].failures()) == [("r1", "monitor")] * (successor == "none")
+    assert bool(sent(cluster.effects, CountFailure)) == (successor == "none")
+
+
+@pytest.mark.parametrize(("operation", "is_counted"), [("migrate_to", False), ("migrate_from", False), ("start", True)])
+def test_a_failed_migration_raises_no_fail_count(operation, is_counted):
+    cluster = Cluster()
+    cluster.report("n2", cluster.result(VM, operation, 1))
+    assert bool(sent(cluster.effects, CountFailure)) == is_counted
 
 
 def test_the_fencing_of_the_connection_host_leaves_the_node_as_it_is():

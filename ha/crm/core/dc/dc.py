@@ -330,7 +330,8 @@ class Dc:
         if not message.leaving:
             self.departures.cancel_shutdown(node)  # the last node to shut down had no DC to delete the attribute
         for result in new_failures:
-            self.fail_counts.count(node, result)
+            if not self.remote_nodes.excuse_takeover(node, result):
+                self.fail_counts.count(node, result)
         self.courier.on_rejoined(node)
         self.cleanups.on_rejoined(node, {each.begun.node for each in message.remotes})
         self.dispatcher.on_rejoined(node, message)

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
-from ha.attrd.msg import ClearFailures, ClearNode, CountFailure, UpdateAttribute, Updated
+from ha.attrd.msg import ClearFailures, ClearNode, CountFailure, Scope, UpdateAttribute, Updated
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
 from ha.crm.model.history import counts_as_failure
@@ -52,6 +52,8 @@ class FailCounts:
         is_fatal = operation == "stop" or (operation == "start" and self._configuration.current.start_failure_is_fatal)
         text = f"{name}: {operation} on {node} failed (rc {result.rc}, {result.status})"
         self._context.log("warning", f"{text}: {result.exit_reason}" if result.exit_reason else text)
+        if operation in ("migrate_to", "migrate_from"):
+            return  # as in Pacemaker: the start that follows shows whether the resource can run there
         # Every DC derives the same id, so attrd does not count a failure twice if the first DC dies.
         request_id = f"failure-{node}-{name}-{result.call_id}-{result.last_rc_change_s}-{result.user_data}"
         # failure-timeout counts from now. By the node's clock, or from the start of a hung call, it might be over.
@@ -66,9 +68,9 @@ class FailCounts:
             interval_ms=interval_ms,
         ))  # fmt: skip
 
-    def clear_node(self, node: str) -> None:
-        """Delete all transient attributes of a remote node."""
-        self._send(ClearNode(request_id=self._context.new_request_id(), node=node))
+    def clear_node(self, node: str, scope: Scope = "all") -> None:
+        """Delete the transient attributes of a remote node."""
+        self._send(ClearNode(request_id=self._context.new_request_id(), node=node, scope=scope))
 
     def set_attribute(self, node: str, name: str, value: str | None) -> None:
         """Set any other transient attribute of a node, or delete it if `value` is None."""

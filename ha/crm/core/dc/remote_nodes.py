@@ -6,10 +6,15 @@
 
 A node stays up while its connection is merely lost, because it may be running resources. The scheduler then has it
 fenced or connects to it from another member. Only the host of the current session may report its results.
+
+A fence agent may leave a private attribute on its target, as fence_compute does for OpenStack. So the private
+attributes of a remote node that may be fenced are deleted only when it comes up again.
 """
 
 from __future__ import annotations
 
+from ha.attrd.msg import Scope
+from ha.cib.language.history import OK
 from ha.cib.language.node_names import find_node_name, node_key
 from ha.crm.core.dc.cleanups import Cleanups
 from ha.crm.core.dc.dispatcher import Dispatcher
@@ -48,7 +53,7 @@ class RemoteNodes:
         self._dispatcher, self._migrations = dispatcher, migrations
         self._cleanups, self._fail_counts, self._standby_writes = cleanups, fail_counts, standby_writes
         self._sessions: dict[str, dict[str, str]] = {}
-        """The last session that each member has reported, by remote node and then by member."""
+        """The session that each member has reported and not yet ended, by remote node and then by member."""
         self._guests: dict[str, str] = {}
         """The guest node in each container resource."""
         self._cleared: set[str] = set()
@@ -83,6 +88,8 @@ class RemoteNodes:
             is_migration=begun.is_migration and record.in_cluster,
             is_history_current=was_connected or self._configuration.current.stonith_enabled,
         )
+        if record.session and not record.in_cluster:
+            self._fail_counts.clear_node(node, "private")
         self._nodes.set_remote(node, rules.connected(begun, host))
         self._dispatcher.on_new_session(node, host)
         self._cleanups.on_new_session(node, host)
@@ -172,6 +179,29 @@ class RemoteNodes:
         return record is not None and bool(migrated_to(record.operations.values()))
 
     def excuse_failure(self, host: str, result: OperationResult) -> bool:
+        """Return True if a reported loss of a connection is not a failure. The host's history is then deleted."""
+        if result.resource.is_connection and _ends_session(result):
+            self._sessions.get(result.resource.id, {}).pop(host, None)
+        return self.excuse_takeover(host, result) or self._excuse_in_maintenance(host, result)
+
+    def excuse_takeover(self, host: str, result: OperationResult) -> bool:
+        """Return True if `host` has lost a connection that the cluster has given to another member.
+
+        That happens while `host` is partitioned. It cannot tell the new host from an intruder, so it has recorded and
+        counted a failure, for which the scheduler would fence the remote node.
+        """
+        node, status = result.resource.id, self._status.copy
+        if not (result.resource.is_connection and result.interval_ms and is_failure(result)):
+            return False
+        if not (successor := rules.successor_of(status, node, host)):
+            return False
+        self._context.log("notice", f"{successor} has taken over the connection to remote node {node} from {host}")
+        self._cleanups.request(host, node)
+        self._fail_counts.clear(node, host, result.operation, result.interval_ms)
+        self._triggers.request_run_after_transition(f"{host} is no longer connected to remote node {node}")
+        return True
+
+    def _excuse_in_maintenance(self, host: str, result: OperationResult) -> bool:
         """Return True if a connection was lost during its node's maintenance. It is then started again, as if stopped.
 
         As in Pacemaker, an operator may restart pacemaker-remoted there without causing a fencing.
@@ -192,6 +222,9 @@ class RemoteNodes:
         if result.resource.is_connection and result.operation == "monitor" and counts_as_failure(result):
             text = f"{node} has lost the connection to remote node {name}: {result.exit_reason or result.status}"
             self._context.log("warning", text, RemoteNodeLost(name, node))
+        if result.resource.is_connection and result.operation == "start":
+            # After a failed migration the source repeats its start, and the scheduler has planned no monitor with it.
+            self._triggers.request_run_after_transition(f"the connection to remote node {name} was started")
         if result.resource.is_connection or name in self._guests:
             self._to_review.add(self._guests.get(name, name))
         is_stop_on_remote = result.node and result.operation == "stop" and not self._status.copy.nodes[node].container
@@ -221,7 +254,7 @@ class RemoteNodes:
         return result.life == record.session and not is_session_on_its_way
 
     def on_fenced(self, node: str) -> None:
-        self._set_down(node, rules.fenced(self._context.unix_s()))
+        self._set_down(node, rules.fenced(self._context.unix_s()), "public")
         self._drop_history(node)
         self._fail_connection(self._status.copy.router_of(node), node, "the node was fenced")
         self.request_review()  # it may have run the containers of guest nodes
@@ -230,7 +263,7 @@ class RemoteNodes:
     def on_guest_fenced(self, node: str) -> None:
         """Mark a guest node as down, because the transition has stopped its container or fenced the host."""
         if node in self._status.copy.remote_nodes:
-            self._set_down(node, rules.STOPPED)
+            self._set_down(node, rules.STOPPED, "all")
             self._drop_history(node)
 
     def on_maintenance(self, nodes: dict[str, bool]) -> None:
@@ -264,26 +297,32 @@ class RemoteNodes:
         is_off = rules.is_guest_off(status, record)
         if record.in_cluster and (is_off or rules.is_disconnected_cleanly(status, record)):
             self._context.log("notice", f"remote node {node} is disconnected")
-            self._set_down(node, rules.STOPPED)
+            may_be_fenced = self._configuration.current.stonith_enabled and rules.is_unclean(status, record)
+            self._set_down(node, rules.STOPPED, "public" if may_be_fenced else "all")
         elif record.session and not record.in_cluster and (node not in self._cleared or record.shutting_down):
-            self._clear_attributes(node)  # an earlier DC may have died before attrd had its request
+            self._clear_attributes(node, "public")  # an earlier DC may have died before attrd had its request
         if is_off and self._drop_history(node):
             self._triggers.request_run_after_transition(f"guest node {node} is off")
 
-    def _set_down(self, node: str, attributes: dict[str, str]) -> None:
+    def _set_down(self, node: str, attributes: dict[str, str], scope: Scope) -> None:
         self._nodes.set_remote(node, attributes)
         self._sessions.pop(node, None)
-        self._clear_attributes(node)
+        self._clear_attributes(node, scope)
         self._dispatcher.on_remote_node_down(node)
         self._cleanups.on_node_lost(node)
 
-    def _clear_attributes(self, node: str) -> None:
+    def _clear_attributes(self, node: str, scope: Scope) -> None:
         if self._status.copy.nodes[node].shutting_down:  # the scheduler may now connect to the node again
             self._triggers.request_run_after_transition(f"remote node {node} has shut down")
         self._status.copy.drop_transient(node)
-        self._fail_counts.clear_node(node)
+        self._fail_counts.clear_node(node, scope)
         self._cleared.add(node)
 
     def _drop_history(self, node: str) -> bool:
         self._migrations.on_source_down(node)
         return self._status.copy.drop_history(node)
+
+
+def _ends_session(result: OperationResult) -> bool:
+    """Return True if a result of a connection resource shows that its host is not connected any more."""
+    return result.status != "cancelled" and (result.operation == "stop" or result.rc != OK)

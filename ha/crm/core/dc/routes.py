@@ -10,14 +10,14 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.cib.language.history import ARRIVAL
+from ha.cib.language.history import ARRIVAL, LAST_FAILURE
 from ha.cib.language.node_names import node_key
 from ha.crm.core.dc.joins import Joins
 from ha.crm.core.dc.pending_actions import PendingActions
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.membership import Membership
-from ha.crm.model.history import last_operation, migrated_to
+from ha.crm.model.history import is_held, last_operation, migrated_to
 from ha.crm.model.operations import is_for_connection, remote_node_of
 from ha.crm.model.remote_nodes import connection_histories, may_be_active
 from ha.crm.model.status import ResourceRecord
@@ -72,7 +72,7 @@ class Routes:
             return f"{router} is not connected to remote node {node}"
         is_migrating = any(each.resource_id == node for each in self._status.copy.migrations())
         target = self._status.copy.find(migrated_to(connection.operations.values()), node)
-        is_abandoned = target is not None and _is_only_expected(target)
+        is_abandoned = target is not None and (_is_only_expected(target) or _has_failed_to_connect(target))
         has_left = last_operation(connection.operations.values()).get("operation") == "migrate_to" and not is_abandoned
         if is_migrating or has_left:
             return f"the connection to remote node {node} is migrating"
@@ -104,3 +104,11 @@ class Routes:
 def _is_only_expected(record: ResourceRecord) -> bool:
     """Return True if a migration has announced the resource on this node, and no migrate_from has followed."""
     return last_operation(record.operations.values()).get("crm-debug-origin") == ARRIVAL
+
+
+def _has_failed_to_connect(record: ResourceRecord) -> bool:
+    """Return True if a migrate_from has failed on this node, so that the source has kept the connection."""
+    failure = record.operations.get(record.resource.id + LAST_FAILURE, {})
+    return failure.get("operation") == "migrate_from" and not (
+        record.pending_keys or is_held(record.operations.values())
+    )

@@ -48,13 +48,14 @@ def create_role_actions(resource: Resource) -> None:
     if resource.next_role is Role.UNKNOWN:
         set_next_role(resource, X if resource.assigned is None else S, "assignment")
     current, all_active, clean_active = active_nodes(resource)
-    for node in reversed(resource.dangling_sources):
-        abort_dangling_migration(resource, node)
     target = resource.assigned
     moving = migrate = stop = False
     if current is not None and target is not None and target.node is not current and resource.next_role >= S:
         moving = stop = True
         migrate = can_migrate(resource, current)
+    if not (migrate and resource.must_reconnect):  # these stops would turn the migration into a restart
+        for node in reversed(resource.dangling_sources):
+            abort_dangling_migration(resource, node)
     multiply_active = False
     if (
         resource.migration_source is not None
@@ -73,7 +74,7 @@ def create_role_actions(resource: Resource) -> None:
     else:
         multiply_active = (all_active if resource.needs_fencing else clean_active) > 1
     stop = _handle_multiply_active(resource, multiply_active) or stop
-    if resource.start_pending:
+    if resource.start_pending or (resource.must_reconnect and target is not None and not moving):
         start_action(resource, target, True).set(ALWAYS_IN_GRAPH)
     promote = False
     if not moving:

@@ -35,7 +35,8 @@ from ha.pe.core.configuration.operations import (
     role_after_failure,
 )
 from ha.pe.core.placement.node_scores import add_node_score, ban_everywhere, replace_by_ban
-from ha.pe.core.status.failcounts import clear_fail_count, fail_count
+from ha.pe.core.status.connection_moves import has_failed_to_take_over
+from ha.pe.core.status.failcounts import clear_fail_count, fail_count, lrm_entries
 from ha.pe.core.status.history_entry import Entry
 from ha.pe.core.status.history_facts import history_key
 from ha.pe.core.status.migration_history import (
@@ -77,6 +78,8 @@ def read_operation(resource: Resource, node: Node, recorded: Recorded, findings:
         _record_pending(entry, findings.last_failure)
     elif entry.execution is Execution.DONE:
         _update_role(entry, entry.exit_code, findings)
+    elif entry.task == "migrate_from" and has_failed_to_take_over(resource, node, entry.owner):
+        _ban_target_of_connection(entry)
     elif entry.execution is Execution.NOT_INSTALLED:
         on_fail, role = _failure_handling(entry)
         if on_fail is OnFail.IGNORE:
@@ -302,6 +305,17 @@ def _mask_probe_failure(entry: Entry, findings: Findings) -> None:
     _update_role(entry, entry.expected_exit_code, findings)
     record_failure(entry)
     add_node_score(banned, entry.node, MINUS_INFINITY, "masked probe failure")
+
+
+def _ban_target_of_connection(entry: Entry) -> None:
+    """Apply the failed migrate_from of a remote node's connection, which is not a failure of the connection itself."""
+    resource, node = entry.resource, entry.node
+    resource.orig_role = Role.STOPPED
+    record_failure(entry)
+    add_node_score(resource, node, MINUS_INFINITY, "cannot reach the remote node")
+    is_stopped = any(each.get("operation") == "stop" for each in lrm_entries(resource, node.name, entry.owner))
+    if node.online and not (is_stopped or node.is_unreachable or node in resource.dangling_sources):
+        resource.dangling_sources.append(node)
 
 
 def _record_pending(entry: Entry, last_failure: Element | None) -> None:

@@ -15,6 +15,7 @@ from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import integer
 from ha.pe.core.placement.node_scores import add_node_score
 from ha.pe.core.status import history_order
+from ha.pe.core.status.connection_moves import has_failed_to_take_over
 from ha.pe.core.status.failcounts import lrm_entries
 from ha.pe.core.status.history_entry import Entry
 from ha.pe.core.status.running import add_running
@@ -171,7 +172,9 @@ def _read_announced_source(entry: Entry, target: str) -> None:
             resource.dangling_sources.append(entry.node)
         return
     resource.orig_role = Role.STARTED
-    if node is None or not node.online or last not in (ARRIVAL, "monitor", ""):
+    if node is not None and has_failed_to_take_over(resource, node, entry.owner):
+        resource.must_reconnect = True
+    elif node is None or not node.online or last not in (ARRIVAL, "monitor", ""):
         _require_full_recovery(resource)
     elif last:
         add_running(resource, node, failed=False)
