@@ -9,6 +9,9 @@ import msgspec
 
 import ha.machine
 
+DAMPENED_ORIGIN = "attrd-dampened"
+"""The origin of a CIB write of dampened values. Other nodes may write the same attribute at that moment."""
+
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"attrd.{name}"):
     """The base class of attrd's messages."""

@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.attrd import model
 from ha.attrd.core.context import Context
 from ha.attrd.core.table import AttributeTable, Key
-from ha.attrd.msg import Entry
+from ha.attrd.msg import DAMPENED_ORIGIN, Entry
 from ha.cib.model.query import MAX_XPATH_LENGTH
 from ha.cib.msg import Answer, Query, Write, Written
 from ha.machine import Instant, Local
@@ -224,6 +225,8 @@ class CibWriter:
     def _write(self, node: str, entries: list[Entry], message: Write) -> Request:
         for entry in entries:
             del self._ready_at[entry.node, entry.name]
+        if all(entry.dampen_ms for entry in entries):
+            message = replace(message, origin=DAMPENED_ORIGIN)
         return Request(node, message, entries)
 
     def _id(self) -> str:

@@ -12,7 +12,15 @@ from ha.attrd.core.context import INVALID_PARAMETER, TIMED_OUT
 from ha.attrd.core.requests import REQUEST_TIMEOUT_MS
 from ha.attrd.core.table import LENGTH_LIMIT
 from ha.attrd.core.table_sync import LOAD_TIMEOUT_MS
-from ha.attrd.msg import ClearFailures, ClearNode, CountFailure, KeepAttributes, Refresh, UpdateAttribute
+from ha.attrd.msg import (
+    DAMPENED_ORIGIN,
+    ClearFailures,
+    ClearNode,
+    CountFailure,
+    KeepAttributes,
+    Refresh,
+    UpdateAttribute,
+)
 from ha.cib.msg import Write, Written
 from ha.machine import Client, Message, Note, Received, Remote
 from tests.unit.attrd.world import CRMD, World
@@ -150,6 +158,7 @@ def test_all_nodes_share_the_delay_of_an_attribute() -> None:
     assert world.written("n1") == world.written("n2") == {}
     world.run(300)
     assert world.written("n1") == world.written("n2") == {"pingd": "0"}
+    assert [write.origin for write in world.writes if write.operation == "modify"] == [DAMPENED_ORIGIN] * 2
 
 
 def test_dampening_delays_the_write_until_the_value_is_stable() -> None:

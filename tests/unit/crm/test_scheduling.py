@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import pytest
 
+from ha.attrd.msg import DAMPENED_ORIGIN
 from ha.cib.msg import Answer, Changed, Leading, Query, Version, Write, Written
 from ha.crm.core import Controller
 from ha.crm.core.dc.triggers import BATCH_MS, PROMPT_CHANGES, STREAM_PAUSE_MS
@@ -52,10 +53,11 @@ class Leader:
             request_id = asked.message.request_id  # type: ignore[attr-defined]
             self.hear("pengine", Scheduled(request_id=request_id, generation=1, graph="<transition_graph/>"))
 
-    def change(self, diff: str = OPTION) -> None:
+    def change(self, diff: str = OPTION, origin: str = "") -> None:
         self.version += 1
         version = Version(0, self.version, 0)
-        self.hear("cib", Changed(generation=self.version, version=version, digest="", diff=diff, whole=CIB))
+        changed = Changed(generation=self.version, version=version, digest="", diff=diff, whole=CIB, origin=origin)
+        self.hear("cib", changed)
 
 
 def test_the_first_few_changes_are_scheduled_immediately() -> None:
@@ -64,6 +66,18 @@ def test_the_first_few_changes_are_scheduled_immediately() -> None:
         leader.now += 1
         leader.change()
     assert len(leader.asked) == PROMPT_CHANGES
+
+
+def test_dampened_values_of_several_nodes_are_scheduled_together() -> None:
+    leader = Leader()
+    began = leader.now
+    for _ in range(2):
+        leader.change(STATE, DAMPENED_ORIGIN)
+        leader.now += 20
+    assert not leader.asked
+    leader.now = leader.timers["schedule/batch"]
+    leader.carry_out(leader.machine.step(Fired("schedule/batch"), leader.now))
+    assert leader.asked == [began + BATCH_MS]
 
 
 def test_only_one_configuration_query_is_in_flight() -> None:

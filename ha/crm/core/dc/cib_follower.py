@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from lxml import etree
 
+from ha.attrd.msg import DAMPENED_ORIGIN
 from ha.cib.language.option_sets import next_reading_s
 from ha.cib.msg import Changed, Leading, Written
 from ha.crm.core.dc.cib_session import ORIGIN, WHOLE_CIB, CibSession
@@ -107,6 +108,8 @@ class CibFollower:
         for change in impact.written:
             self._alert_about(change)
         if impact.needs_scheduling:
+            if message.origin == DAMPENED_ORIGIN:
+                self._triggers.expect_more_changes()
             self._triggers.request_run(impact.text, is_cib_change=True)
 
     def _may_end_maintenance(self, impact: ChangeImpact) -> bool:

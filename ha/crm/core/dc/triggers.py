@@ -57,6 +57,7 @@ class Triggers:
         self._consecutive_changes = 0
         self._changed_at: Instant = 0
         self._run_began_at: Instant = 0
+        self._gathers_until: Instant = 0
 
     def request_run(self, reason: str, *, is_cib_change: bool = False) -> None:
         """Request a scheduler run and abort the transition, because of an event that the transition did not expect."""
@@ -76,6 +77,11 @@ class Triggers:
             self.reason = reason
         self.demand = Demand.DUE
         self._transition.abort(reason)
+
+    def expect_more_changes(self) -> None:
+        """Let the run for the next change of the CIB wait for BATCH_MS, unless a run is due already."""
+        if self.demand is Demand.NONE:
+            self._gathers_until = self._context.now + BATCH_MS
 
     def request_follow_up(self, reason: str) -> None:
         """Request a run after the current transition, without aborting it."""
@@ -104,10 +110,11 @@ class Triggers:
         return self._is_stream or self._context.now - self._outdated_since >= STARVATION_MS
 
     def batching_delay_ms(self) -> int:
-        """Return how long the next run should wait for further changes of a stream, or 0."""
-        if not (self._has_only_cib_changes and self._is_stream):
+        """Return how long the next run should wait for further changes of the CIB, or 0."""
+        if not self._has_only_cib_changes:
             return 0
-        return max(0, self._run_began_at + BATCH_MS - self._context.now)
+        due = max(self._gathers_until, self._run_began_at + BATCH_MS if self._is_stream else 0)
+        return max(0, due - self._context.now)
 
     def on_run_began(self) -> None:
         self.demand, self.run, self.follow_up = Demand.NONE, Run.PENDING, ""
