@@ -73,6 +73,8 @@ class SessionBegun(Message, frozen=True, kw_only=True):
     is_migration: bool = False
     start_state: str = ""
     """The remote host's PCMK_node_start_state, if the start of the connection resource has begun the session."""
+    is_dropped: bool = False
+    """The message is repeated because the channel has failed. A DC of release 0.2.0 ignores it as a duplicate."""
 
 
 class GetRemoteHistories(Message, frozen=True, kw_only=True):

@@ -12,6 +12,7 @@ is closed and counts as failed. Source: daemons/controld/controld_remote_ra.c of
 from __future__ import annotations
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.lrm.model import codes
 from ha.lrm.model.queue import DEFAULT_TIMEOUT_MS
@@ -254,6 +255,8 @@ class Connection:
             self._dialer.retry(reason)
         else:
             is_unnoticed = self._action is None and not self._expects_takeover
+            if is_unnoticed and self.session is not None:
+                self._context.outbox.send(CRMD, replace(self.session.begun, is_dropped=True))
             self._lose(reason)
             self._dropped_ms = self._context.now if is_unnoticed else None
 

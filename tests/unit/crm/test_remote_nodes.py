@@ -398,6 +398,17 @@ def test_a_connection_that_is_lost_in_maintenance_has_not_failed():
     assert cluster.dc.status.copy.find("n2", "r1").operations == {}
 
 
+@pytest.mark.parametrize(
+    ("is_in_maintenance", "session", "has_ended"), [(True, "s1", True), (True, "s0", False), (False, "s1", False)]
+)
+def test_a_connection_without_a_monitor_ends_when_it_drops_in_maintenance(is_in_maintenance, session, has_ended):
+    cluster = Cluster()
+    cluster.dc.remote_nodes.on_maintenance({"r1": is_in_maintenance})
+    cluster.report("n2", SessionBegun(node="r1", session=session, is_dropped=True))
+    assert bool(cluster.dc.status.copy.find("n2", "r1").operations) != has_ended
+    assert cluster.r1.session == "s1"
+
+
 def test_a_member_of_the_first_release_gets_no_action_for_a_remote_node():
     cluster = Cluster(old=["n3"])
     for arguments in (("start", WEB, "r1", "n3"), ("monitor", R1, "n3", "")):

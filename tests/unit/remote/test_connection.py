@@ -140,7 +140,8 @@ def test_the_first_monitor_after_maintenance_reconnects(is_back):
         host = bench.hosts[1].accept()
         host.reply(host.last("poke"), 0)
     bench.advance(20_000)
-    assert (bench.done().rc, len(bench.take(SessionBegun))) == ((0, 2) if is_back else (1, 1))
+    assert bench.done().rc == (0 if is_back else 1)
+    assert [each.is_dropped for each in bench.take(SessionBegun)] == [False, True] + [False] * is_back
 
 
 def test_each_connection_is_a_new_session():

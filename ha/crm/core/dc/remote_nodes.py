@@ -104,6 +104,16 @@ class RemoteNodes:
         else:
             self._triggers.request_run_after_transition(f"remote node {node} is connected")
 
+    def on_session_dropped(self, host: str, begun: SessionBegun) -> None:
+        """Show the end of a connection whose monitor is paused for maintenance. Otherwise an operation reports it.
+
+        A guest stays connected in the status, because the scheduler would restart it after the maintenance.
+        """
+        record = self._status.copy.nodes.get(begun.node)
+        is_current = record is not None and record.session == begun.session and not record.container
+        if is_current and not self._is_monitored(host, begun.node):
+            self._end_in_maintenance(host, begun.node)
+
     def _standby_at_start(self, begun: SessionBegun) -> str:
         """Return the value for the node's attribute `standby`, or "" to leave it."""
         value = STANDBY_VALUES.get(begun.start_state.lower())
@@ -182,7 +192,9 @@ class RemoteNodes:
         """Return True if a reported loss of a connection is not a failure. The host's history is then deleted."""
         if result.resource.is_connection and _ends_session(result):
             self._sessions.get(result.resource.id, {}).pop(host, None)
-        return self.excuse_takeover(host, result) or self._excuse_in_maintenance(host, result)
+        if self.excuse_takeover(host, result):
+            return True
+        return _is_loss(result) and self._end_in_maintenance(host, result.resource.id)
 
     def excuse_takeover(self, host: str, result: OperationResult) -> bool:
         """Return True if `host` has lost a connection that the cluster has given to another member.
@@ -190,10 +202,8 @@ class RemoteNodes:
         That happens while `host` is partitioned. It cannot tell the new host from an intruder, so it has recorded and
         counted a failure, for which the scheduler would fence the remote node.
         """
-        node, status = result.resource.id, self._status.copy
-        if not (result.resource.is_connection and result.interval_ms and is_failure(result)):
-            return False
-        if not (successor := rules.successor_of(status, node, host)):
+        node = result.resource.id
+        if not (_is_loss(result) and (successor := rules.successor_of(self._status.copy, node, host))):
             return False
         self._context.log("notice", f"{successor} has taken over the connection to remote node {node} from {host}")
         self._cleanups.request(host, node)
@@ -201,15 +211,13 @@ class RemoteNodes:
         self._triggers.request_run_after_transition(f"{host} is no longer connected to remote node {node}")
         return True
 
-    def _excuse_in_maintenance(self, host: str, result: OperationResult) -> bool:
-        """Return True if a connection was lost during its node's maintenance. It is then started again, as if stopped.
+    def _end_in_maintenance(self, host: str, node: str) -> bool:
+        """Treat a lost connection as stopped if its node is in maintenance. Return True if so.
 
         As in Pacemaker, an operator may restart pacemaker-remoted there without causing a fencing.
         """
-        node, record = result.resource.id, self._status.copy.nodes.get(result.resource.id)
-        if not (result.resource.is_connection and result.interval_ms and is_failure(result)) or record is None:
-            return False
-        if record.attributes.get("node_in_maintenance") != "1" or record.connection_host != host:
+        record = self._status.copy.nodes.get(node)
+        if record is None or record.attributes.get("node_in_maintenance") != "1" or record.connection_host != host:
             return False
         self._context.log("notice", f"{host} has lost the connection to remote node {node}, which is in maintenance")
         self._cleanups.request(host, node)
@@ -321,6 +329,11 @@ class RemoteNodes:
     def _drop_history(self, node: str) -> bool:
         self._migrations.on_source_down(node)
         return self._status.copy.drop_history(node)
+
+
+def _is_loss(result: OperationResult) -> bool:
+    """Return True for a failure of a connection's recurring monitor."""
+    return result.resource.is_connection and result.interval_ms > 0 and is_failure(result)
 
 
 def _ends_session(result: OperationResult) -> bool:

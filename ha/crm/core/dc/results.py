@@ -53,6 +53,8 @@ class Results:
                 early[report.incarnation, report.serial] = report
         elif not self._joins.accept_report(node, report):
             return
+        elif isinstance(report.result, SessionBegun) and report.result.is_dropped:
+            self._remote_nodes.on_session_dropped(node, report.result)
         elif isinstance(report.result, SessionBegun):
             self._remote_nodes.on_session(node, report.result)
         elif self._cleanups.check_result(node, report.result):

@@ -36,7 +36,7 @@ class RemoteSessions:
         if self.snapshot is not None:
             self._held.append(message)
         elif isinstance(message, SessionBegun):
-            if self._remember(message):
+            if message.is_dropped or self._remember(message):
                 self._reports.add(message, None)
         elif isinstance(message, OperationResult):
             self._executor.on_result(message)
