@@ -5,10 +5,13 @@ config:
   constraints:
     - location: {resource: app, rule: {score: -INFINITY, all: [{attribute: link, operation: eq, value: down}]}}
 steps: |
-  n2$ attrd_updater -n link -U down -d 4s
+  n2$ attrd_updater -n link -B up -d 4s
+  wait until attribute link: n2=up
+
+  n2$ attrd_updater -n link -U down
   sleep 1
   n2? attrd_updater -n link -Q
-  n2$ attrd_updater -n link -U up -d 4s
+  n2$ attrd_updater -n link -U up
   sleep 4
 
   n2$ attrd_updater -n link -U down

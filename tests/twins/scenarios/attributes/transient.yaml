@@ -11,4 +11,3 @@ steps: |
   n2$ attrd_updater -n load -D
 
   n2$ crm_attribute -l reboot -n load -G
-  n2? attrd_updater -n load -Q

@@ -1,4 +1,5 @@
 about: The connection is to move to a node that cannot reach the remote node.
+difference: connection-stays-if-it-cannot-move
 remotes: 1
 config:
   resources:

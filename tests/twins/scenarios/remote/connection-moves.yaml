@@ -7,9 +7,9 @@ config:
     app: {monitor: 1s}
   constraints:
     - location: {resource: app, node: r1, score: 10}
+    - location: {resource: r1, node: n1, score: 10}
 steps: |
   n1$ attrd_updater -n load -U 3 -N r1
-  n1$ crm_resource -r r1 --move --node n1
 
   n1$ crm_resource -r r1 --move --node n2
 

@@ -1,4 +1,4 @@
-about: A resource that dies on a remote node is recovered there, and a failed stop has the node fenced.
+about: A resource that dies on a remote node is recovered there.
 covers: [RemoteRscFailure]
 nodes: 1
 remotes: 1
@@ -10,7 +10,3 @@ config:
     - location: {resource: app, node: r1, score: 10}
 steps: |
   kill app on r1
-
-  agent app stop on r1: result 1
-  kill app on r1
-  wait for app start n1

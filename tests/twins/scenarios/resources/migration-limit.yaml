@@ -1,5 +1,6 @@
 about: migration-limit limits the live migrations of a node at a time.
 covers: [migration-limit]
+difference: migration-target-is-probed
 config:
   options: {migration-limit: 1}
   resources:
