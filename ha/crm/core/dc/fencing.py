@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from ha.ccm.msg import View
 from ha.cib.language.node_names import node_key
 from ha.crm.core.dc.fail_counts import FailCounts
+from ha.crm.core.dc.safety_rules import assert_may_fence_peer
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.transition import Transition
 from ha.crm.core.dc.triggers import Triggers
@@ -217,6 +218,7 @@ class Fencing:
             text = f"not fencing lost node {node}: maintenance-mode is set. To fence it, run: ha fencing fence {node}"
             self._context.log("warning", text)
             return
+        assert_may_fence_peer(node, self._membership, configuration, self._context.settings)
         kind = configuration.options.fencing_action
         cause = "the peer of a two-node cluster is lost"
         self._request(node, kind, configuration.fencing_timeout_ms, None, cause, *self._delays_ms(node))
