@@ -62,6 +62,8 @@ class Attempts:
 
     def start(self, request: Request) -> None:
         """Make the plan for a request and try its first step."""
+        is_free = all(each.target != request.target for each in self._requests.values())
+        assert is_free, f"another request for {request.target} is being tried"
         self._requests[request.key] = request
         request.state = "trying"
         request.plan = make_plan(self._registry, request.target, request.action, is_running=self._is_running(request))
@@ -147,6 +149,7 @@ class Attempts:
                 request.step += 1
             self._enter_step(request)
             return
+        assert request.attempt is None, f"the attempt on {request.executor} has not ended"
         request.executor = request.candidates.pop(0)
         request.attempts += 1
         left_ms = request.deadline_ms - self._outbox.now

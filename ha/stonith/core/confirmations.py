@@ -39,6 +39,7 @@ class Confirmations:
 
     def remember_fenced(self, result: Fenced) -> None:
         """Remember that a device has fenced a target that is not a member."""
+        assert result.ok and result.action != "on" and not result.is_back, f"{result.target} is not known to be down"
         self._fenced[(result.target, result.action)] = (result, self._outbox.now)
 
     def recent_fencing(self, target: str, action: FenceAction) -> Fenced | None:

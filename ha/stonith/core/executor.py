@@ -235,6 +235,7 @@ class Executor:
         self._outbox.disarm(f"guard {job}")
         queue.running.remove(task)
         if task.preempted:
+            assert task.kind != "fence", "a fencing is never killed in favour of another call"
             queue.waiting.append(task)
             self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
         elif self._should_retry(task, result):

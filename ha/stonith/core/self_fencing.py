@@ -107,6 +107,8 @@ class SelfFencing:
             self._outbox.arm_at(f"{TIMER} {wait.step.key}", due)
 
     def _end(self, wait: Wait, failure: str) -> None:
+        is_lost = self._quorate and not self._in_doubt and wait.step.target not in self._members
+        assert failure or is_lost, f"{wait.step.target} counts as reset only once a view with quorum has lost it"
         del self._waits[wait.step.key]
         rc = FAILURE if failure else SUCCESS
         result = FenceAgentResult(ok=not failure, rc=rc, reason=failure, exec_ms=self._outbox.now - wait.begun)
