@@ -96,7 +96,7 @@ class Devices(Message, frozen=True, kw_only=True):
 
 
 class MonitorDevice(Message, frozen=True, kw_only=True):
-    """Asks for one call of the device's action monitor on this node. Answered by DeviceMonitored."""
+    """Asks whether the device answers this node's monitor, or else its list. Answered by DeviceMonitored."""
 
     request_id: str
     device: str

@@ -139,3 +139,31 @@ def test_the_dc_waits_only_briefly_for_a_hanging_agent_whose_target_is_back_from
     cluster.run(12)
     assert cluster.state(cluster.state(target).dc).fsm == "S_IDLE"
     assert len(cluster.places()["web"]) == 1
+
+
+@pytest.mark.parametrize(("count", "lost"), [(3, ["n2", "n3"]), (5, ["n3", "n4", "n5"])])
+def test_with_the_policy_suicide_a_partition_without_quorum_fences_itself_once(count, lost):
+    cluster = Running(count, "no-quorum-policy=suicide stonith-action=off")
+    for node in lost:
+        cluster.power_off(node)
+    cluster.run(15)
+    assert cluster.powered() == []
+    cluster.start(["n1"])
+    cluster.run(30)
+    assert [node.name for node in cluster.powered()] == ["n1"]
+
+
+def test_the_policy_suicide_spares_the_last_node_of_a_shutdown():
+    cluster = Running(3, "no-quorum-policy=suicide")
+    for node in ("n3", "n2"):
+        cluster.shut_down(node)
+        cluster.run(10)
+    assert cluster.story.requests == [] and not cluster.places().get("web")
+
+
+def test_the_policy_suicide_spares_one_of_two_nodes_that_cannot_fence_the_other():
+    cluster = Running(2, "no-quorum-policy=suicide")
+    cluster.break_switch(SwitchFault("fails", "n2"))
+    cluster.power_off("n2")
+    cluster.run(20)
+    assert set(cluster.story.requests) == {"n2"}

@@ -16,7 +16,7 @@ from ha.cib.language.values import compare_versions
 from ha.cib.model.document import FEATURE_SET, Document
 from ha.cib.model.operations import schema_number
 
-_OF_THE_RUNNING_CLUSTER = ("have-quorum", "dc-uuid")
+_OF_THE_RUNNING_CLUSTER = ("have-quorum", "dc-uuid", "no-quorum-panic")
 _PORTABLE_WORDS = {(ClusterOptions.no_quorum_policy, "fence"): "suicide"}
 """Normalised values that Pacemaker 2.1 knows only by another word, which Pacemaker 3 accepts too."""
 

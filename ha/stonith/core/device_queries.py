@@ -7,10 +7,10 @@ from functools import partial
 
 from ha.cib.language.node_names import node_key
 from ha.machine import Client, Outbox
-from ha.stonith.core.executor import Executor, Task
+from ha.stonith.core.executor import Executor, OnEnd, Task
 from ha.stonith.core.host_checks import HostCheck, HostChecks
 from ha.stonith.core.registry import Registry
-from ha.stonith.model.device import QUERY_TIMEOUT_MS
+from ha.stonith.model.device import QUERY_TIMEOUT_MS, Device
 from ha.stonith.model.device_test import judge_call
 from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.msg import DeviceMonitored, Devices, ListDevices, MonitorDevice
@@ -57,18 +57,26 @@ class DeviceQueries:
         self._outbox.reply(client, Devices(request_id=message.request_id, devices=devices))
 
     def monitor(self, client: Client, message: MonitorDevice) -> None:
-        """Call the agent's action monitor, and reply with its result."""
+        """Call the agent's action monitor, and reply with its result. As in Pacemaker, a list may replace it."""
         device = self._registry.configuration.devices.get(message.device)
         if device is None or not device.may_run_on(self._node):
             self._outbox.reply(client, DeviceMonitored(request_id=message.request_id, is_usable=False))
             return
 
-        def on_end(result: FenceAgentResult) -> None:
-            failure = "; ".join(filter(None, judge_call(device, "monitor", result)))
+        def reply(failure: str) -> None:
             self._outbox.reply(client, DeviceMonitored(request_id=message.request_id, failure=failure))
 
+        def on_monitored(result: FenceAgentResult) -> None:
+            if failure := "; ".join(filter(None, judge_call(device, "monitor", result))):
+                self._call(message, device, "list", lambda listed: reply("" if listed.ok else failure))
+            else:
+                reply("")
+
+        self._call(message, device, "monitor", on_monitored)
+
+    def _call(self, message: MonitorDevice, device: Device, action: str, on_end: OnEnd) -> None:
         task = Task(
-            kind="monitor", key=f"query {message.request_id}", device=device, action="monitor", target="",
-            timeout_ms=device.timeout_ms("monitor", QUERY_TIMEOUT_MS), requester=self._node, on_end=on_end,
+            kind="monitor", key=f"query {message.request_id}", device=device, action=action, target="",
+            timeout_ms=device.timeout_ms(action, QUERY_TIMEOUT_MS), requester=self._node, on_end=on_end,
         )  # fmt: skip
         self._executor.submit(task)

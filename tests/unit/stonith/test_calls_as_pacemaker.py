@@ -42,17 +42,20 @@ def test_a_failed_call_is_repeated_after_a_pause():
     assert fenced(world) == [("n1: power reboot n3", 0), ("n1: power reboot n3", 1_100)]
 
 
-@pytest.mark.parametrize(("retries", "fails"), [("", False), ("1", True)])
-def test_a_query_calls_only_the_monitor_and_repeats_it(retries, fails):
-    answers = [FAILS, OK]
-    device = primitive("power", pcmk_host_list="n3", pcmk_monitor_retries=retries)
+@pytest.mark.parametrize(
+    ("failures", "actions"),
+    [(0, "monitor"), (1, "monitor monitor"), (2, "monitor monitor list"), (3, "monitor monitor list")],
+)
+def test_a_query_repeats_the_monitor_and_then_tries_the_list(failures, actions):
+    answers = [*[FAILS] * failures, OK]
+    device = primitive("power", pcmk_host_list="n3", pcmk_list_retries="1")
     world = World(device, behave=lambda node, request: answers.pop(0))
     world.nodes["n1"].program(MonitorDevice(request_id="1", device="power"))
     world.nodes["n1"].program(MonitorDevice(request_id="2", device="nothing"))
     world.advance(5_000)
     unknown, answer = world.nodes["n1"].replies
     assert unknown == DeviceMonitored(request_id="2", is_usable=False)
-    assert bool(answer.failure) == fails and {call.request.action for call in world.calls} == {"monitor"}
+    assert (bool(answer.failure), " ".join(call.request.action for call in world.calls)) == (failures == 3, actions)
 
 
 @pytest.mark.parametrize(

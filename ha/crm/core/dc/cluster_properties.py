@@ -22,6 +22,8 @@ from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.model import COMPATIBLE_WITH
 
 DC_VERSION = f"{COMPATIBLE_WITH}-heartbeat{ha.__version__}"
+PANIC = "no-quorum-panic"
+"""The scheduler treats no-quorum-policy=fence as stop unless this attribute of <cib> is 1."""
 
 
 class ClusterProperties:
@@ -35,11 +37,15 @@ class ClusterProperties:
 
     def load(self, cib: etree._Element) -> None:
         self._root_attributes = {name: cib.get(name, "") for name in ("have-quorum", "dc-uuid")}
+        if cib.get(PANIC) is not None:
+            self._root_attributes[PANIC] = cib.get(PANIC, "")
 
     def write(self) -> None:
         """Write the values that differ from the CIB. Without quorum the configuration cannot be changed."""
         view = self._membership.required_view()
         wanted = {"have-quorum": "1" if view.quorate else "0", "dc-uuid": self._status.node_id(self._context.node)}
+        if self._must_fence_own_nodes() or PANIC in self._root_attributes:
+            wanted[PANIC] = "1" if self._must_fence_own_nodes() else "0"
         if wanted != self._root_attributes:
             self._root_attributes = wanted
             text = "".join(f" {name}={quoteattr(value)}" for name, value in wanted.items())
@@ -48,6 +54,18 @@ class ClusterProperties:
         if view.quorate:
             self._add_missing_nodes()
             self._write_options()
+
+    def _must_fence_own_nodes(self) -> bool:
+        """Return True if no-quorum-policy=fence applies, because this partition has lost its quorum by a failure.
+
+        One of two nodes, or a partition with a tie-breaker, may be about to regain quorum, and only stops.
+        """
+        return (
+            self._configuration.current.options.no_quorum_policy == "fence"
+            and self._membership.has_lost_quorum_by_failure
+            and len(self._membership.nodes) > 2
+            and not self._context.settings.has_tie_breaker
+        )
 
     def _add_missing_nodes(self) -> None:
         missing = [node for node in self._membership.members if node not in self._configuration.current.node_ids]

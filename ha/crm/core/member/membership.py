@@ -19,6 +19,8 @@ class Membership:
         self.view: View | None = None
         self.was_dc_before = False
         """This node was the DC when the current view arrived."""
+        self.has_lost_quorum_by_failure = False
+        """The view has no quorum, and the change that ended it was not a clean shutdown of other nodes."""
         self.chosen_in: ViewId | None = None
         """The view without quorum in which the arbiter votes for this node (`dc.absent_peer`)."""
         self._misses_member = False
@@ -90,12 +92,18 @@ class Membership:
 
     def on_quorum_change(self, view: View) -> None:
         assert view.id == self.view_id, "only the quorum of the current view can change"
+        self._note_quorum(view, is_failure=True)
         self.view = view
+
+    def _note_quorum(self, view: View, *, is_failure: bool) -> None:
+        if view.quorate or (self.view is not None and self.view.quorate):
+            self.has_lost_quorum_by_failure = is_failure and not view.quorate
 
     def on_new_view(self, view: View, *, was_dc: bool) -> set[str]:
         """Enter a view. Return the members that were in the previous view with the same incarnation."""
         assert self.view is None or view.id > self.view.id, "ccm went back to an older view"
         before = self.view.members if self.view is not None else ()
+        self._note_quorum(view, is_failure=any(node not in view.left for node in view.lost))
         self.view, self.was_dc_before = view, was_dc
         stayed = {member.node for member in view.members if member in before}
         for node in view.names():
