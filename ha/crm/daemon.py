@@ -7,8 +7,9 @@ import os
 import sys
 from typing import Any
 
+from ha.cib.language.values import integer
 from ha.crm.core import build
-from ha.environment.settings import state_at_start
+from ha.environment.settings import ACTION_LIMIT, setting, state_at_start
 from ha.heartbeat.model import HaCfError
 from ha.node_config import load_as_member
 from ha.rmd.msg import PAIR_VARIABLE
@@ -35,6 +36,7 @@ def main(root: Root) -> int:
         "tie_breaker_wait_ms": ha_cf.tie_breaker_wait_ms,
         "least_deadtime_ms": ha_cf.times.least_deadtime_ms,
         "start_state": state_at_start(),
+        "action_limit": integer(setting(root, ACTION_LIMIT)),
         "start_id": os.environ.get(PAIR_VARIABLE, ""),
     }
     machine = build(**settings)

@@ -238,6 +238,8 @@ class JoinConfirm(Message, frozen=True, kw_only=True):
     """The sessions with remote nodes that the member has."""
     awaits_standby: bool = False
     """As in JoinRequest. Only a transient attribute keeps resources off the member."""
+    action_limit: int | None = None
+    """The member's PCMK_node_action_limit, if it is set."""
 
 
 class Leave(msgspec.Struct, frozen=True, tag_field="t", tag="crm.Leave"):

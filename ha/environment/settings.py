@@ -16,6 +16,7 @@ from ha.root import Root
 START_STATE = "PCMK_node_start_state"
 KEY_LOCATION = "PCMK_authkey_location"
 TLS_PRIORITIES = "PCMK_tls_priorities"
+ACTION_LIMIT = "PCMK_node_action_limit"
 
 _FROM_FILES = "HA_FROM_FILES_"
 """The prefix under which rmd passes a setting. A variable of the plain name, as from a stanza, overrides it."""
@@ -29,7 +30,7 @@ def pass_to_workers(root: Root, *, is_node_start: bool) -> None:
     did not know the setting.
     """
     variables = read_environment(root).variables
-    for name in (KEY_LOCATION, TLS_PRIORITIES):
+    for name in (KEY_LOCATION, TLS_PRIORITIES, ACTION_LIMIT):
         os.environ[_FROM_FILES + name] = value_of(variables, name)
     if is_node_start:
         os.environ[_STATE_AT_START] = os.environ.get(START_STATE) or value_of(variables, START_STATE)
@@ -41,7 +42,7 @@ def state_at_start() -> str:
 
 
 def setting(root: Root, name: str) -> str:
-    """Return the value of KEY_LOCATION or TLS_PRIORITIES for this worker or command, or "" if it is not set."""
+    """Return the value of a setting other than START_STATE for this worker or command, or "" if it is not set."""
     value = os.environ.get(name) or os.environ.get(_FROM_FILES + name)
     return value_of(read_environment(root).variables, name) if value is None else value
 

@@ -30,6 +30,14 @@ class StartTransition(Message, frozen=True, kw_only=True):
     others are counted separately. Fence devices are exempt. An action's timeout starts only when it is requested.
     The limits for remote nodes are derived from it.
     """
+    action_limits: dict[str, int] = {}
+    """The operator's limit on the unfinished operations of all kinds, for each member that has one. As in Pacemaker, a
+    connection host's limit covers its remote nodes, and a live migration counts on its source and on its target.
+    """
+    in_flight: list[tuple[str, str, str]] = []
+    """The node, resource and task of the operations that earlier transitions have left running. If the graph repeats
+    them, they are the first to take up the limits.
+    """
 
 
 class RequestAction(Message, frozen=True, kw_only=True):

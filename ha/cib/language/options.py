@@ -153,11 +153,11 @@ class ClusterOptions(OptionValues):
     migration_limit = Option("migration-limit", SCHEDULER, LIMIT, "-1",
         "Parallel live migrations per node, -1 for no limit")
     node_action_limit = Option("node-action-limit", CONTROLLER, LIMIT, "0",
-        "Actions at once on a node", has_effect=False)
+        "Parallel actions on each node, 0 for no limit")
     load_threshold = Option("load-threshold", CONTROLLER, TEXT, "80%",
         "Utilization above which fewer actions are started", has_effect=False)
     transition_delay_ms = Option("transition-delay", CONTROLLER, DURATION, "0s",
-        "Pause before a transition", older="crmd-transition-delay", has_effect=False)
+        "How long the DC waits after an event for further ones before it schedules", older="crmd-transition-delay")
 
     # Saved scheduler inputs
     pe_input_series_max = Option("pe-input-series-max", SCHEDULER, LIMIT, "400",

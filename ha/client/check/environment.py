@@ -13,11 +13,12 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+from ha.cib.language.values import integer
 from ha.client.check.finding import Finding
 from ha.crm.model.start_state import STANDBY_VALUES
 from ha.directives import FALSE_WORDS
 from ha.environment.files import NodeEnvironment, is_reserved, read_environment
-from ha.environment.settings import KEY_LOCATION, START_STATE, TLS_PRIORITIES
+from ha.environment.settings import ACTION_LIMIT, KEY_LOCATION, START_STATE, TLS_PRIORITIES
 from ha.environment.syntax import Assignment
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
@@ -64,10 +65,6 @@ IGNORED = {
     "stderr": Ignored("the workers do not log to standard error", "run `rmd --foreground`", _OFF),
     **dict.fromkeys(("trace_functions", "trace_files", "trace_formats", "trace_tags"), _TRACE),
     **dict.fromkeys(("blackbox", "trace_blackbox"), _BLACKBOX),
-    "node_action_limit": Ignored(
-        "the number of operations at a time follows the number of processors",
-        "limit the whole cluster with the option batch-limit",
-    ),
     "fail_fast": Ignored("a worker that fails is restarted, and the node is not reset", _RESET, _OFF),
     "panic_action": Ignored(
         "a node that resets itself reboots at once, without a sync or a crash dump", "remove the line", ("reboot",)
@@ -118,6 +115,8 @@ def _why_ignored(root: Root, assignment: Assignment) -> Ignored | None:
             return Ignored("its value is invalid, so the node joins as it left", "set it to standby, online or default")
         lacking = Ignored("haresources mode has no standby attribute", "set `auto_failback off` in ha.cf", ("default",))
         return lacking if haresources_mode(root) else None
+    if setting == ACTION_LIMIT:
+        return Ignored("its value is not a number", "set it to a count, or to 0") if integer(value) is None else None
     if setting in (KEY_LOCATION, TLS_PRIORITIES):
         return None
     if setting.startswith("PCMK_") and (ignored := IGNORED.get(setting.removeprefix("PCMK_"))):

@@ -31,13 +31,14 @@ def build(
     least_deadtime_ms: int = 0,
     start_state: str = "",
     start_id: str = "",
+    action_limit: int | None = None,
 ) -> Controller:
     """Return the crmd of `node`. `Settings` describes the arguments."""
     return Controller(
         Settings(
             node=node, nodes=nodes, deadtime_ms=deadtime_ms, initdead_ms=initdead_ms, feature_set=feature_set,
             has_tie_breaker=has_tie_breaker, tie_breaker_wait_ms=tie_breaker_wait_ms,
-            least_deadtime_ms=least_deadtime_ms, start_state=start_state, start_id=start_id,
+            least_deadtime_ms=least_deadtime_ms, start_state=start_state, start_id=start_id, action_limit=action_limit,
         )
     )  # fmt: skip
 

@@ -72,6 +72,8 @@ class Transition(Struct):
     """The nodes on which the graph has a probe."""
     arrivals: dict[tuple[str, str], Action] = {}
     """The migrate_from actions, by resource and node."""
+    repeated: set[int] = set()
+    """The actions that repeat an operation which an earlier transition has left running."""
     running: int = 0
     continues_probes: bool = False
     abort_priority: int | None = None
@@ -322,7 +324,8 @@ class Engine:
 
 def _prepare(request: StartTransition, graph: Graph) -> Generator[None, None, Transition]:
     """Return the initial state of a transition, in which the synapses without inputs are ready."""
-    gates = Gates(request.batch_limit or graph.batch_limit, graph.migration_limit, request.node_limit)
+    batch_limit, in_flight = request.batch_limit or graph.batch_limit, set(request.in_flight)
+    gates = Gates(batch_limit, graph.migration_limit, request.node_limit, request.action_limits)
     run = Transition(request, graph, gates)
     for synapse in graph.synapses:
         run.missing[synapse.id] = len(synapse.inputs)
@@ -334,6 +337,8 @@ def _prepare(request: StartTransition, graph: Graph) -> Generator[None, None, Tr
             action = graph.actions[number]
             run.progress[number], run.synapse_of[number] = "waiting", synapse
             gates.register(action)
+            if (action.node, action.resource_id, action.task) in in_flight:
+                run.repeated.add(number)
             if action.is_probe:
                 run.probed.add(action.node)
             elif action.task == "migrate_from":
@@ -345,7 +350,11 @@ def _prepare(request: StartTransition, graph: Graph) -> Generator[None, None, Tr
 def _take_candidates(run: Transition) -> list[Candidate]:
     """Return the actions that have just become ready or been released by a gate, in the order in which to try them."""
     ready, run.ready = run.ready, []
-    fresh = [Candidate(False, synapse.id, number) for synapse in ready for number in synapse.actions]
+    fresh = [
+        Candidate(False, number not in run.repeated, synapse.id, number)
+        for synapse in ready
+        for number in synapse.actions
+    ]
     return sorted(fresh + run.gates.release())
 
 

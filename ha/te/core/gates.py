@@ -12,14 +12,14 @@ from __future__ import annotations
 import heapq
 import sys
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Literal, NamedTuple
 
 from ha.te.model import Action
 
 
 class Gate(NamedTuple):
-    kind: Literal["fencing", "stop", "migrations", "node", "remote", "router", "batch"]
+    kind: Literal["fencing", "stop", "migrations", "actions", "node", "remote", "router", "batch"]
     name: str = ""
     """The resource for "stop", nothing for "batch", and otherwise the node."""
     lane: str = ""
@@ -32,6 +32,8 @@ class Candidate(NamedTuple):
     is_deferred_probe: bool
     """It is a probe that has had to wait for the node limit. Other actions overtake it, as they may recover a service.
     """
+    is_new: bool
+    """It does not repeat an operation that is still running."""
     synapse_id: int
     action_id: int
 
@@ -46,7 +48,10 @@ ROUTER_FACTOR = 2
 class Gates:
     """The gates of one transition, and the actions that wait at them. A limit of 0 means none."""
 
-    def __init__(self, batch_limit: int, migration_limit: int, node_limit: int) -> None:
+    def __init__(
+        self, batch_limit: int, migration_limit: int, node_limit: int, action_limits: Mapping[str, int]
+    ) -> None:
+        self._action_limits = action_limits
         self._limits = {
             "batch": batch_limit, "migrations": migration_limit, "node": node_limit,
             "remote": -(-node_limit // REMOTE_SHARE), "router": node_limit * ROUTER_FACTOR,
@@ -102,9 +107,9 @@ class Gates:
     def _room(self, gate: Gate) -> int:
         """Return how many actions may pass a gate now."""
         occupants = self._occupants.get(gate, 0)
-        if gate.kind not in self._limits:
+        if gate.kind in ("fencing", "stop"):
             return 0 if occupants else sys.maxsize
-        limit = self._limits[gate.kind]
+        limit = self._action_limits[gate.name] if gate.kind == "actions" else self._limits[gate.kind]
         return max(0, limit - occupants) if limit > 0 else sys.maxsize
 
     def _limits_on(self, action: Action) -> Iterator[Gate]:
@@ -112,12 +117,21 @@ class Gates:
             return
         if action.task in ("migrate_to", "migrate_from"):
             yield Gate("migrations", action.node)
+        if action.kind == "rsc_op" and self._action_limits:
+            yield from (Gate("actions", node) for node in _busy_nodes(action) if node in self._action_limits)
         if action.kind == "rsc_op" and action.router not in ("", action.node):
             yield Gate("remote", action.node, _lane(action))
             yield Gate("router", action.router, _lane(action))
         elif action.kind == "rsc_op" and action.resource.get("class") != "stonith":
             yield Gate("node", action.node, _lane(action))
         yield BATCH
+
+
+def _busy_nodes(action: Action) -> list[str]:
+    """Return the members against whose action limits an operation counts."""
+    if action.task in ("migrate_to", "migrate_from") and not action.router:
+        return sorted({action.meta.get(end, action.node) for end in ("migrate_source", "migrate_target")})
+    return [action.router or action.node]
 
 
 def _lane(action: Action) -> str:

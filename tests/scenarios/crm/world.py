@@ -122,6 +122,7 @@ class World(Simulation):
         super().__init__(1_000)
         self.names = names
         self.feature_sets: dict[str, str] = {}
+        self.action_limits: dict[str, int] = {}
         self.too_old: set[str] = set()
         """Nodes whose pengine does not understand the CIB."""
         self.nodes = {name: Node(name, {each: Daemon(self, name, each) for each in ("crmd", "te")}) for name in names}
@@ -188,6 +189,7 @@ class World(Simulation):
             deadtime_ms=1_000,
             initdead_ms=5_000,
             feature_set=self.feature_sets.get(name, FEATURE_SET),
+            action_limit=self.action_limits.get(name),
         )
         node.subscribed = node.left = False
         node.daemons["crmd"].spawn(core, seed=1)

@@ -19,7 +19,7 @@ OF_PACEMAKER = """
     tls_priorities trace_blackbox trace_files trace_formats trace_functions trace_tags valgrind_enabled
 """
 """The settings in the sysconfig files of Pacemaker 2.1.5 and 3.0."""
-HONOURED = {"authkey_location", "node_start_state", "tls_priorities"}
+HONOURED = {"authkey_location", "node_action_limit", "node_start_state", "tls_priorities"}
 
 
 def findings(folder: Path, files: dict[str, str | bytes]) -> list[str]:
@@ -29,7 +29,8 @@ def findings(folder: Path, files: dict[str, str | bytes]) -> list[str]:
 def test_each_setting_of_pacemaker_is_honoured_or_named_and_is_in_the_manual(tmp_path: Path) -> None:
     assert IGNORED.keys() | HONOURED == set(OF_PACEMAKER.split())
     for name in OF_PACEMAKER.split():
-        found = findings(tmp_path, {"default/pacemaker": f"\nPCMK_{name}=standby"})
+        value = "2" if name == "node_action_limit" else "standby"
+        found = findings(tmp_path, {"default/pacemaker": f"\nPCMK_{name}={value}"})
         assert [f"pacemaker:2: PCMK_{name} is ignored" in each for each in found] == [True] * (name not in HONOURED)
         assert f"`PCMK_{name}`" in MANUAL.read_text()
 
@@ -55,6 +56,7 @@ def test_an_empty_value_in_heartbeats_file_ends_a_finding(tmp_path: Path) -> Non
     [
         ("PCMK_node_start_state=secret", "set it to standby, online or default"),
         ("PCMK_NODE_START_STATE=secret", "check its spelling"),
+        ("PCMK_node_action_limit=secret", "is not a number"),
         ("HA_logfile=secret", "set `logfile` in ha.cf"),
         ("OCF_RESKEY_password=secret", "OCF_RESKEY_password is ignored"),
         ("export https_proxy=secret", "without `export`"),

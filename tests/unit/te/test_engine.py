@@ -56,7 +56,7 @@ class Bench:
         self.effects = self.engine.step(Received(CRMD, message), self.now)  # type: ignore[arg-type]
         return self.effects
 
-    def start(self, text: str, number: int = 1, **options: int) -> list[int]:
+    def start(self, text: str, number: int = 1, **options: object) -> list[int]:
         self.give(StartTransition(transition_id=number, te_uuid="uuid", graph=text, view=VIEW, **options))
         return self.requested()
 

@@ -146,10 +146,11 @@ class Dc:
             m.context, m.membership, m.role, m.configuration, m.timeline, self.status, self.history, self.nodes,
             self.transition, self.dispatcher, self.migrations, guard, self.fencing, self.fail_counts, self.routes,
             SafetyRules(m.membership, m.configuration, self.cib, self.status, self.transition),
+            self.joins, self.actions,
         )  # fmt: skip
         self.scheduler = Scheduler(
             m.context, m.fsm, m.configuration, m.cold_start, m.timeline, m.scheduler_runs, self.status, self.triggers,
-            self.transition, self.graph, self.fencing, self.recovery,
+            self.transition, self.graph, self.fencing, self.recovery, m.membership,
         )  # fmt: skip
         self.resource_requests = ResourceRequests(
             m.context, self.status, self.history, self.joins, self.triggers, self.migrations, self.cleanups,

@@ -10,8 +10,10 @@ from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fail_counts import FailCounts
 from ha.crm.core.dc.fencing import Fencing
 from ha.crm.core.dc.history import HistoryRecorder
+from ha.crm.core.dc.joins import Joins
 from ha.crm.core.dc.migrations import Migrations, target_probe
 from ha.crm.core.dc.node_states import NodeStates
+from ha.crm.core.dc.pending_actions import PendingActions
 from ha.crm.core.dc.routes import Routes
 from ha.crm.core.dc.safety_rules import SafetyRules
 from ha.crm.core.dc.start_guard import StartGuard
@@ -46,8 +48,9 @@ class GraphActions:
         self, context: Context, membership: Membership, role: Role, configuration: KnownConfiguration,
         timeline: Timeline, status: StatusWriter, history: HistoryRecorder, nodes: NodeStates, transition: Transition,
         dispatcher: Dispatcher, migrations: Migrations, guard: StartGuard, fencing: Fencing, fail_counts: FailCounts,
-        routes: Routes, safety: SafetyRules,
+        routes: Routes, safety: SafetyRules, joins: Joins, actions: PendingActions,
     ) -> None:  # fmt: skip
+        self._joins, self._actions = joins, actions
         self._context, self._membership, self._role, self._configuration = context, membership, role, configuration
         self._timeline, self._status, self._history, self._nodes = timeline, status, history, nodes
         self._transition, self._dispatcher, self._migrations = transition, dispatcher, migrations
@@ -64,9 +67,19 @@ class GraphActions:
         self._safety.on_transition_start()
         configuration = self._configuration.current
         if must_stop_in_time(self._membership.view, configuration):
-            self._transition.start(graph, batch_limit=NO_LIMIT, node_limit=NO_LIMIT)
+            self._transition.start(graph, batch_limit=NO_LIMIT, node_limit=NO_LIMIT, action_limits={}, in_flight=[])
         else:
-            self._transition.start(graph, batch_limit=configuration.batch_limit, node_limit=NODE_LIMIT)
+            self._transition.start(
+                graph, batch_limit=configuration.batch_limit, node_limit=NODE_LIMIT,
+                action_limits=self._action_limits(), in_flight=list(self._actions.detached),
+            )  # fmt: skip
+
+    def _action_limits(self) -> dict[str, int]:
+        """Return the limit of each member that has one: its PCMK_node_action_limit, or else node-action-limit."""
+        limits = dict.fromkeys(self._membership.members, self._configuration.current.options.node_action_limit)
+        joiners = self._joins.joiners.items()
+        limits |= {node: joiner.action_limit for node, joiner in joiners if joiner.action_limit is not None}
+        return {node: limit for node, limit in limits.items() if limit > 0}
 
     def on_request(self, request: RequestAction) -> None:
         if request.transition_id != self._transition.id:

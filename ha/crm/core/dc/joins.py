@@ -47,6 +47,7 @@ class Joiner(Struct):
     knows_remote_nodes: bool = False
     awaits_standby: bool = False
     """The member starts in standby, and the configuration did not have that at its last message."""
+    action_limit: int | None = None
 
 
 class Joins:
@@ -129,7 +130,7 @@ class Joins:
             message.reported,
             message.reports_sbd,
         )
-        joiner.awaits_standby = message.awaits_standby
+        joiner.awaits_standby, joiner.action_limit = message.awaits_standby, message.action_limit
         return True
 
     def take_deferred(self) -> list[tuple[str, JoinConfirm]]:

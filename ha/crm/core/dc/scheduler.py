@@ -19,6 +19,7 @@ from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.dc_memory import Counter
 from ha.crm.core.member.fsm import Fsm
+from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.timeline import Timeline
 from ha.pe.msg import Schedule, Scheduled
 from ha.te.msg import TransitionDone
@@ -34,8 +35,9 @@ class Scheduler:
     def __init__(
         self, context: Context, fsm: Fsm, configuration: KnownConfiguration, cold_start: ColdStart, timeline: Timeline,
         runs: Counter, status: StatusWriter, triggers: Triggers, transition: Transition, graph: GraphActions,
-        fencing: Fencing, recovery: Recovery,
+        fencing: Fencing, recovery: Recovery, membership: Membership,
     ) -> None:  # fmt: skip
+        self._membership = membership
         self._context, self._fsm, self._configuration, self._cold_start = context, fsm, configuration, cold_start
         self._timeline, self._runs, self._status, self._triggers = timeline, runs, status, triggers
         self._transition, self._graph, self._fencing, self._recovery = transition, graph, fencing, recovery
@@ -55,7 +57,7 @@ class Scheduler:
         return self._triggers.demand is Demand.DUE and not self._triggers.must_use_result
 
     def run(self, generation: int) -> None:
-        """Have pengine schedule this generation of the CIB, unless a cold start or a stream of changes delays it."""
+        """Have pengine schedule this generation of the CIB, unless the run must wait for nodes or further events."""
         context = self._context
         if wait_ms := self._cold_start.remaining_ms(self._status.copy.cluster_nodes):
             if not self._has_logged_cold_start:
@@ -64,7 +66,7 @@ class Scheduler:
             context.arm_in("schedule/cold-start", wait_ms)
             return
         self._has_logged_cold_start = False
-        if delay_ms := self._triggers.batching_delay_ms():
+        if delay_ms := max(self._triggers.batching_delay_ms(), self._transition_delay_ms()):
             context.arm_in("schedule/batch", delay_ms)
             return
         self._triggers.on_run_began()
@@ -75,6 +77,14 @@ class Scheduler:
         request = Schedule(request_id=self._runs.advance(), generation=generation, now_s=context.unix_s())
         context.send_to_worker("pengine", request)
         context.arm_in("schedule/answer", ANSWER_TIMEOUT_MS)
+
+    def _transition_delay_ms(self) -> int:
+        """Return what remains of transition-delay.
+
+        It does not apply without quorum, because the takeover grace and the watchdog leave no time for it.
+        """
+        delay_ms = self._configuration.current.options.transition_delay_ms
+        return self._triggers.apply_delay(delay_ms if self._membership.required_view().quorate else 0)
 
     def on_scheduled(self, message: Scheduled, *, may_act: bool) -> bool:
         """Act on pengine's answer. Return True if it was current and reports a CIB of a newer release."""

@@ -44,13 +44,17 @@ class Transition:
         assert phase in MAY_BECOME[self.phase], f"transition {self._numbers.latest}: {self.phase} => {phase}"
         self.phase = phase
 
-    def start(self, graph: str, *, batch_limit: int, node_limit: int) -> None:
+    def start(
+        self, graph: str, *, batch_limit: int, node_limit: int, action_limits: dict[str, int],
+        in_flight: list[tuple[str, str, str]],
+    ) -> None:  # fmt: skip
         assert self._context.is_linked("tengine"), "tengine is not connected"
         self._become(TransitionPhase.RUNNING)
         self._context.disarm(ABORT_TIMER)
         message = StartTransition(
             transition_id=self._numbers.advance(), te_uuid=self._context.te_uuid, graph=graph,
             view=self._membership.required_view().id, batch_limit=batch_limit, node_limit=node_limit,
+            action_limits=action_limits, in_flight=in_flight,
         )  # fmt: skip
         self._context.send_to_worker("tengine", message)
 

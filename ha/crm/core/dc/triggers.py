@@ -22,6 +22,8 @@ STREAM_PAUSE_MS = 100
 """A pause of this length ends a stream of changes."""
 BATCH_MS = 200
 """In a stream of changes, the scheduler runs once in this time."""
+MAX_DELAYS = 5
+"""Further triggers postpone a run by at most this many times transition-delay, so that they cannot starve it."""
 
 
 class Demand(Enum):
@@ -58,6 +60,9 @@ class Triggers:
         self._changed_at: Instant = 0
         self._run_began_at: Instant = 0
         self._gathers_until: Instant = 0
+        self._due_since = self._triggered_at = context.now
+        self.delayed_until = context.now
+        """Until when transition-delay holds back the next run."""
 
     def request_run(self, reason: str, *, is_cib_change: bool = False) -> None:
         """Request a scheduler run and abort the transition, because of an event that the transition did not expect."""
@@ -74,8 +79,8 @@ class Triggers:
             self._changed_at = now
         self._has_only_cib_changes = is_cib_change and (self._has_only_cib_changes or self.demand is Demand.NONE)
         if self.demand is Demand.NONE:
-            self.reason = reason
-        self.demand = Demand.DUE
+            self.reason, self._due_since = reason, now
+        self.demand, self._triggered_at = Demand.DUE, now
         self._transition.abort(reason)
 
     def expect_more_changes(self) -> None:
@@ -95,6 +100,8 @@ class Triggers:
             self.request_run(reason)
 
     def on_elected(self) -> None:
+        if self.demand is Demand.NONE:
+            self._due_since = self._context.now
         self.demand, self.run, self.reason = Demand.DUE, Run.NONE, "a new DC"
         self._has_only_cib_changes, self._outdated_since = False, None
 
@@ -115,6 +122,12 @@ class Triggers:
             return 0
         due = max(self._gathers_until, self._run_began_at + BATCH_MS if self._is_stream else 0)
         return max(0, due - self._context.now)
+
+    def apply_delay(self, transition_delay_ms: int) -> int:
+        """Set `delayed_until` for this transition-delay, and return how long the next run must still wait."""
+        latest = self._due_since + MAX_DELAYS * transition_delay_ms
+        self.delayed_until = min(self._triggered_at + transition_delay_ms, latest)
+        return max(0, self.delayed_until - self._context.now)
 
     def on_run_began(self) -> None:
         self.demand, self.run, self.follow_up = Demand.NONE, Run.PENDING, ""

@@ -36,7 +36,7 @@ class Waits:
 
     def describe(self, now: Instant) -> tuple[str, ...]:
         """Return one sentence for each of the first MAX_WAITS waits, with causes before their consequences."""
-        found = chain(self._for_nodes(now), self._for_fencing(), self._for_retry(), self._for_agents())
+        found = chain(self._for_nodes(now), self._for_fencing(), self._for_retry(now), self._for_agents())
         first = tuple(islice(found, MAX_WAITS))
         return (*first, "and more") if next(found, "") else first
 
@@ -57,7 +57,9 @@ class Waits:
         for node in sorted(self._fencing.failed_attempts.keys() - targets.keys()):
             yield f"fencing of {node} failed and is being retried"
 
-    def _for_retry(self) -> Iterator[str]:
+    def _for_retry(self, now: Instant) -> Iterator[str]:
+        if self._triggers.delayed_until > now:
+            yield f"transition-delay ends in {_seconds(self._triggers.delayed_until - now)}"
         if self._triggers.demand is Demand.BACKING_OFF:
             yield from self._guard.refusals or [f"{self._triggers.reason}; it is tried again"]
 

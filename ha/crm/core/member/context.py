@@ -38,6 +38,8 @@ class Settings(Struct, frozen=True):
     """PCMK_node_start_state, as it was when the node started."""
     start_id: str = ""
     """Identifies this start of the node. A reload or the restart of a worker does not change it."""
+    action_limit: int | None = None
+    """PCMK_node_action_limit, which overrides the option node-action-limit for this node."""
     layer: str = "heartbeat"
     cluster: str = ""
     """The cluster's name, if the cluster layer dictates it."""

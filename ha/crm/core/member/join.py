@@ -117,6 +117,7 @@ class Join:
             view=view.id, term=self._role.term, incarnation=self._context.incarnation, results=history.results,
             running=history.running, reported=self._reports.last_serial, leaving=is_leaving, reports_sbd=True,
             remotes=self._sessions.snapshot or [], awaits_standby=self._start_state.awaits_standby,
+            action_limit=self._context.settings.action_limit,
         )  # fmt: skip
         self._context.send_to_peer(self._role.dc_node, confirmation)
         self._sessions.on_join_confirmed()
