@@ -14,7 +14,6 @@ RESOURCE_META: Mapping[str, str] = {
 }
 OPERATION: Mapping[str, str] = {
     "allow-migrate": "set it as a meta attribute of the resource",
-    "record-pending": "the cluster itself decides which operations it records as pending",
     "requires": "set it as a meta attribute of the resource",
 }
 """Operation attributes, whether they are XML attributes of <op>, its meta attributes, or operation defaults."""
@@ -38,7 +37,5 @@ ONLY_FOR_CLONES = frozenset((
 ONLY_FOR_GUESTS = frozenset(("remote-addr", "remote-allow-migrate", "remote-connect-timeout", "remote-port"))
 """Meta attributes that have no effect without `remote-node`."""
 
-QUIET_IF_TRUE = frozenset(("record-pending",))
-"""Attributes for which true is Pacemaker's default. crmsh writes it into every new cluster."""
 OPTIONS_OF_AGENTS = ("*_REPL_INFO", "*_globalPullState", "hana_*")
 """Patterns of the names under which agents keep their state among the cluster options."""

@@ -11,7 +11,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from ha.cib.language.digits import number
-from ha.cib.language.values import MEMO_SIZE, integer
+from ha.cib.language.values import MEMO_SIZE, integer, is_true
 
 OK = 0
 GENERIC_ERROR = 1
@@ -60,6 +60,8 @@ UNVERIFIED = "unverified"
 """The lrm_resource attribute that is "true" while results may be missing. The history holds until a probe has run."""
 UNDER_WAY = "under-way"
 """The crm-debug-origin of a pending operation that the crmd has recorded. Scheduling does not wait for its result."""
+SHOWN = "shown"
+"""The crm-debug-origin of a pending operation that is only for display. The DC deletes it before it schedules."""
 ARRIVAL = "arrival"
 """The crm-debug-origin of a probe or stop after which the resource may have come by a live migration."""
 ANNOUNCED = "announced"
@@ -68,7 +70,7 @@ meta-attribute.
 """
 RESULT = "crmd"
 """The crm-debug-origin of any other result that our crmd has recorded."""
-OUR_ORIGINS = frozenset((RESULT, UNDER_WAY, ARRIVAL, ANNOUNCED))
+OUR_ORIGINS = frozenset((RESULT, UNDER_WAY, SHOWN, ARRIVAL, ANNOUNCED))
 
 LAST = "_last_0"
 """The id of a resource's latest non-recurring operation is the resource's id and this suffix."""
@@ -81,6 +83,11 @@ _NOTIFY_PREFIXES = ("pre_notify", "post_notify", "confirmed-pre_notify", "confir
 
 def operation_key(resource_id: str, task: str, interval_ms: int = 0) -> str:
     return f"{resource_id}_{task}_{interval_ms}"
+
+
+def records_pending(value: str | None) -> bool:
+    """Return True if this value of an operation's record-pending, or its absence, asks to show it while it runs."""
+    return value is None or is_true(value)
 
 
 def notify_key(resource_id: str, notify_type: str | None, task: str | None) -> str:

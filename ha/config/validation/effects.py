@@ -8,7 +8,6 @@ from collections.abc import Iterator, Mapping
 from ha.cib.language.element import Element, attribute_values, within
 from ha.cib.language.option_sets import SET_TAG, overridden_options
 from ha.cib.language.options import BY_NAME
-from ha.cib.language.values import is_true
 from ha.config import without_effect as lists
 from ha.config.validation.attributes import META, place_of
 from ha.config.validation.finding import Finding
@@ -78,7 +77,7 @@ def _device_parameters(tree: Tree, device: Element) -> Iterator[Finding]:
 
 
 def _listed(holder: Element, pair: Pair, reasons: Mapping[str, str]) -> Iterator[Finding]:
-    if pair.name in reasons and not (pair.name in lists.QUIET_IF_TRUE and is_true(pair.value)):
+    if pair.name in reasons:
         yield _finding(holder, pair, reasons[pair.name])
 
 

@@ -26,6 +26,7 @@ from ha.cib.language.history import (
     OK,
     RESULT,
     RUNNING_PROMOTED,
+    SHOWN,
     UNDER_WAY,
     UNKNOWN_RESULT,
     WITHOUT_DEGRADATION,
@@ -239,6 +240,12 @@ def ending_entry(request: RunOperation, node: str, number: int, now_s: int) -> d
     """
     entry = pending_entry(request, node, number, now_s)
     return {**entry, "id": entry["operation_key"]}
+
+
+def shown_entry(request: RunOperation, node: str, began_s: int) -> dict[str, str]:
+    """Return the entry that only displays a running operation. As in Pacemaker, it has no call id."""
+    entry = pending_entry(request, node, -1, began_s)
+    return {**entry, "id": f"{entry['operation_key']}_pending", "crm-debug-origin": SHOWN}
 
 
 def is_ending(entry: Mapping[str, str]) -> bool:

@@ -13,7 +13,7 @@ from typing import Literal, NamedTuple
 from lxml import etree
 from msgspec import Struct
 
-from ha.cib.language.history import CONNECTION_HOST, LAST_FAILURE, SESSION, UNVERIFIED
+from ha.cib.language.history import CONNECTION_HOST, LAST_FAILURE, SESSION, SHOWN, UNVERIFIED
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean
 from ha.crm.model.history import call_id, changed_s, leaves_active, shows_failure
@@ -39,6 +39,14 @@ class Migration(NamedTuple):
     target: str
     transition_key: str
     entry_id: str
+
+
+class ShownOperation(NamedTuple):
+    """An lrm_rsc_op that is only for display. It is not part of any history, so that no decision depends on it."""
+
+    node: str
+    resource: Resource
+    entry: dict[str, str]
 
 
 PATHS_AT_ONCE = 16
@@ -239,10 +247,17 @@ class Status:
         """The pairs of node and resource that may have a migrate_to. This index spares each probe and stop a full
         search.
         """
+        self.shown: dict[str, ShownOperation] = {}
+        """By transition key."""
+        self._newly_shown: dict[str, ShownOperation] = {}
+        """Those of them that `take_writes` has not returned yet."""
 
     @classmethod
     def read(cls, section: etree._Element | None) -> Status:
-        """Read a <status> element that cib has validated. None gives an empty status."""
+        """Read a <status> element that cib has validated. None gives an empty status.
+
+        The entries that are only for display are left out, and the first writes delete them.
+        """
         status = cls()
         for state in section.iterfind("node_state") if section is not None else ():
             uname = state.get("uname") or state.get("id") or ""
@@ -264,6 +279,8 @@ class Status:
             pairs = state.iterfind(f"transient_attributes//nvpair[@name='{MAINTENANCE}']")
             record.maintenance = {pair.get("id", "") for pair in pairs if boolean(pair.get("value"))}
             status.nodes[uname] = record
+            if f'crm-debug-origin="{SHOWN}"'.encode() in record.unread:
+                status._delete(f"{_state_path(uname)}/lrm//lrm_rsc_op[@crm-debug-origin='{SHOWN}']")
             if b"migrate_to" in record.unread:
                 status._migrating.update((uname, name) for name in record.resources)
         return status
@@ -335,6 +352,21 @@ class Status:
                 self._changed.setdefault(uname, {}).setdefault(resource.id, set()).add(entry_id)
                 changed = True
         return changed
+
+    def show(self, key: str, operation: ShownOperation) -> None:
+        """Display the running operation with this transition key, until `stop_showing` is called."""
+        assert operation.entry["crm-debug-origin"] == SHOWN, "the entry would be read as history"
+        self.shown[key] = self._newly_shown[key] = operation
+        self._changed.setdefault(operation.node, {})
+
+    def stop_showing(self, key: str) -> None:
+        """Delete a displayed operation, and the lrm_resource if only that operation needed it."""
+        operation = self.shown.pop(key, None)
+        if operation is None or self._newly_shown.pop(key, None) is not None:
+            return
+        path = _resource_path(operation.node, operation.resource.id)
+        has_history = self.find(operation.node, operation.resource.id) is not None
+        self._delete(f"{path}/lrm_rsc_op[@id={xpath_literal(operation.entry['id'])}]" if has_history else path)
 
     def set_lock(self, uname: str, resource_id: str, lock: str) -> None:
         self._set_field(uname, resource_id, "lock", lock)
@@ -464,21 +496,27 @@ class Status:
                     self._append_state(section, uname, self._changed[uname])
             if len(section):
                 writes.append(StatusWrite("modify", "", etree.tostring(section, encoding="unicode")))
-        self._deleted, self._changed = {}, {}
+        self._deleted, self._changed, self._newly_shown = {}, {}, {}
         return writes
 
     def _append_state(self, section: etree._Element, uname: str, changed: Mapping[str, set[str]]) -> None:
         record = self.nodes[uname]
         state = etree.SubElement(section, "node_state", {"id": record.id, "uname": uname, **record.attributes})
         lrm = etree.SubElement(etree.SubElement(state, "lrm", {"id": record.id}), "lrm_resources")
+        elements: dict[str, etree._Element] = {}
         for resource_id in sorted(changed):
             stored = record.resources.get(resource_id)
             if stored is None:
                 continue
-            element = etree.SubElement(lrm, "lrm_resource", _resource_attributes(stored))
+            element = elements[resource_id] = etree.SubElement(lrm, "lrm_resource", _resource_attributes(stored))
             for entry_id in sorted(changed[resource_id]):
                 if entry_id in stored.operations:
                     etree.SubElement(element, "lrm_rsc_op", stored.operations[entry_id])
+        for _, resource, entry in (each for each in self._newly_shown.values() if each.node == uname):
+            if resource.id not in elements:
+                stored = record.resources.get(resource.id) or ResourceRecord(resource)
+                elements[resource.id] = etree.SubElement(lrm, "lrm_resource", _resource_attributes(stored))
+            etree.SubElement(elements[resource.id], "lrm_rsc_op", entry)
 
     def _delete(self, path: str) -> None:
         self._deleted[path] = None
@@ -494,6 +532,7 @@ def _read_resource(element: etree._Element) -> ResourceRecord:
     operations = {
         op.get("id", ""): {str(name): str(value) for name, value in op.attrib.items()}
         for op in element.iterfind("lrm_rsc_op")
+        if op.get("crm-debug-origin") != SHOWN
     }
     lock, unverified = element.get("shutdown-lock", ""), element.get(UNVERIFIED, "")
     return ResourceRecord(resource, operations, lock, unverified, element.get("container"))

@@ -151,7 +151,7 @@ MISTAKES = {
         configuration(primitive(more=OP.replace('"ten"', '"10" requires="nothing"'))),
         no_effect("o", "requires"),
     ),
-    "no effect: default": (operation_defaults({"record-pending": "false"}), no_effect("op_defaults", "record-pending")),
+    "no effect: default": (operation_defaults({"requires": "quorum"}), no_effect("op_defaults", "requires")),
     "no effect: device": (
         configuration(primitive(PDU, {"ip": 1, "priority": 3})),
         no_effect("r", "priority"),

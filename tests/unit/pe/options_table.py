@@ -83,7 +83,7 @@ def attributes() -> str:
     return (
         f"{table}| Resource outside a clone or bundle | {listed(lists.ONLY_FOR_CLONES)} | Only clones read them |\n"
         f"| Resource without `remote-node` | {listed(lists.ONLY_FOR_GUESTS)} | Only guest nodes read them |\n\n"
-        f"There is no warning for {listed(lists.QUIET_IF_TRUE)} if it is true, for `{REFRESH_STAMP}`, or for the "
+        f"There is no warning for `{REFRESH_STAMP}`, or for the "
         f"options that agents write:\n{listed(lists.OPTIONS_OF_AGENTS)}.\n"
     )
 

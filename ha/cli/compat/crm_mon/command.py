@@ -31,6 +31,7 @@ from ha.client.exit_codes import Exit, words
 from ha.client.fencing import history as fencing_history
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.durations import DurationError, parse_duration
+from ha.client.source.pending_operations import without_hidden_operations
 from ha.escaping import printable
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
@@ -247,7 +248,7 @@ def read_cluster(root: Root, options: argparse.Namespace) -> Cluster:
     cluster = view_of(read_cib(root, PROGRAM), int(time.time()))
     if options.caller is not None:
         options.caller.on_cluster(cluster)
-    return cluster
+    return without_hidden_operations(cluster)
 
 
 def show_once(root: Root, options: argparse.Namespace, form: str, request: list[str]) -> int:

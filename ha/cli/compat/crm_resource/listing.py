@@ -17,6 +17,7 @@ from ha.cli.render.primitive_text import primitive_text
 from ha.cli.render.resource_text import resource_lines
 from ha.cli.render.status_style import Style, parts_of
 from ha.client.exit_codes import Exit
+from ha.client.source.pending_operations import without_hidden_operations
 from ha.pe.model.cluster import Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import instances, moment, primitives
@@ -135,7 +136,7 @@ def entries_of(session: Session) -> Iterator[tuple[str, Element]]:
     if options.resource:
         known = session.cluster.find(options.resource)
         wanted = {options.resource, *(each.xml.get("id") for each in (instances(known) if known is not None else ()))}
-    status = session.cluster.document.section("status")
+    status = without_hidden_operations(session.cluster).document.section("status")
     for state in children(status, "node_state") if status is not None else ():
         if wanted_node is None or is_same_node(wanted_node, state.get("uname")):
             for entry in state.iterfind("lrm/lrm_resources/lrm_resource"):

@@ -24,6 +24,7 @@ Resources
     graph_actions       decides what to do with each action of the graph; `start_guard` refuses unsafe starts
     safety_rules        asserts single instance and the right to fence, before an action is sent
     dispatcher          matches actions with their results; `pending_actions` is its table
+    running_operations  shows slow operations in the status
     courier             delivers actions to the nodes; `routes` checks the way to a remote node
     results             processes the members' reports
     migrations          live migrations

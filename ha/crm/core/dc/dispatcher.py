@@ -24,6 +24,7 @@ from ha.crm.core.dc.migrations import Migrations
 from ha.crm.core.dc.node_states import NodeStates
 from ha.crm.core.dc.pending_actions import MAKES_ACTIVE, ActionPhase, Content, PendingAction, PendingActions
 from ha.crm.core.dc.routes import Routes
+from ha.crm.core.dc.running_operations import RunningOperations
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.transition import Transition
 from ha.crm.core.member.configuration import KnownConfiguration
@@ -38,7 +39,7 @@ from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOper
 from ha.te.msg import RequestAction
 
 RECORD_MS = 500
-"""At this interval, pending starts and promotions are recorded, so that status tools show a slow one."""
+"""At this interval, pending operations are recorded, so that status tools show a slow one."""
 ORPHAN_TIMEOUT_MS = 120_000
 """After tengine has exited, scheduling waits at most this long for the actions that it had requested."""
 RECORD_TIMER, ORPHAN_TIMER = "actions/record", "actions/orphans"
@@ -53,7 +54,7 @@ class Dispatcher:
         self._context, self._membership, self._configuration = context, membership, configuration
         self._timeline, self._cib, self._status, self._history, self._nodes = timeline, cib, status, history, nodes
         self._courier, self._transition, self._migrations, self._actions = courier, transition, migrations, actions
-        self._routes = routes
+        self._routes, self._running = routes, RunningOperations(context, status, actions)
         self.has_probe_found_active = False
         """A probe of the current transition has found its resource active, as happens after a refresh."""
 
@@ -64,6 +65,7 @@ class Dispatcher:
 
     def on_transition_start(self) -> None:
         assert not self.is_busy, "the previous transition has not ended"
+        assert not self._status.copy.shown, "the scheduler has read an entry that is only for display"
         self.has_probe_found_active = False
 
     def close(self) -> None:
@@ -98,7 +100,8 @@ class Dispatcher:
         assert request.transition_key not in self._actions.by_key, f"{request.transition_key} is dispatched twice"
         if not self._actions.by_key:
             self._context.arm_in(RECORD_TIMER, RECORD_MS)
-        action = self._actions.by_key[request.transition_key] = PendingAction(request, content, next_action)
+        action = PendingAction(request, content, self._context.now, next_action)
+        self._actions.by_key[action.key] = action
         self._record_first_if_needed(action)
         self._send(action)
 
@@ -162,7 +165,9 @@ class Dispatcher:
                 self._drop(action)
         elif actions:
             for action in actions.values():
-                self._record(action)
+                if action.records_pending:
+                    self._record(action)
+            self._running.show_slow()
             self._context.arm_in(RECORD_TIMER, RECORD_MS)
 
     # Answers of the nodes --------------------------------------------------------------------------------------------
@@ -259,6 +264,7 @@ class Dispatcher:
 
     def _drop(self, action: PendingAction) -> None:
         del self._actions.by_key[action.key]
+        self._running.on_ended(action)
         self._courier.remove(action.member, action.key)
 
     def _end(self, action: PendingAction, ok: bool, reason: str) -> None:
@@ -298,5 +304,6 @@ class Dispatcher:
         for action in self._actions.by_key.values():
             assert isinstance(action.content, RunOperation), "only operations can be detached"
             self._history.record_detached(action.node, action.content)
+            self._running.on_ended(action)
         self._actions.detach_all()
         self.close()

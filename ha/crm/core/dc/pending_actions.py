@@ -8,9 +8,11 @@ from typing import TypeAlias
 
 from msgspec import Struct
 
+from ha.cib.language.history import records_pending
 from ha.crm.model.history import has_ended
 from ha.crm.msg import Leave
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOperation
+from ha.machine import Instant
 from ha.te.msg import RequestAction
 
 MAKES_ACTIVE = frozenset({"start", "promote", "migrate_to"})
@@ -35,6 +37,7 @@ class PendingAction(Struct):
     request: RequestAction
     content: Content
     """What the node is asked to do."""
+    accepted_at: Instant
     next_action: RequestAction | None = None
     """For the probe of a migration target: the migrate_to to send when the probe succeeds."""
     phase: ActionPhase = ActionPhase.SENDING
@@ -57,6 +60,11 @@ class PendingAction(Struct):
     @property
     def key(self) -> str:
         return self.request.transition_key
+
+    @property
+    def records_pending(self) -> bool:
+        """True if the operator wants the status to show it while it runs."""
+        return records_pending(self.request.meta.get("record_pending"))
 
     @property
     def is_probe(self) -> bool:
