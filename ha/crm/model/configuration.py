@@ -19,7 +19,7 @@ from ha.cib.language.option_types import AUTO
 from ha.cib.language.options import DEFAULTS, ClusterOptions
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean
-from ha.cib.model.resource_tree import inline_references
+from ha.cib.model.resource_tree import inline_references, meta_values, outermost, templates
 from ha.cib.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
 from ha.crm.model.priorities import priorities
 from ha.crm.model.ties import ties
@@ -56,6 +56,8 @@ class Configuration(Struct, frozen=True):
     """The node attributes that rules and constraints refer to."""
     priorities: Mapping[str, int] = {}
     """The meta attribute `priority` of each primitive that has one."""
+    notified: frozenset[str] = frozenset()
+    """The cloned primitives that may have notify=true."""
     left_running: frozenset[str] = frozenset()
     """The primitives that a node without quorum does not stop, because they are unmanaged or connected to such a one.
     """
@@ -186,6 +188,7 @@ class _Structure(NamedTuple):
     priorities: Mapping[str, int]
     sbd_devices: frozenset[str]
     relaxes_requires: bool
+    notified: frozenset[str]
 
 
 def _structure_of(configuration: etree._Element) -> _Structure:
@@ -212,6 +215,18 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
         priorities(configuration),
         frozenset(device.id for device in sbd_devices(parse_configuration(text))) if b"sbd" in text else frozenset(),
         b"requires" in text and _relaxes_requires(configuration),
+        _notified(configuration) if b"notify" in text else frozenset(),
+    )
+
+
+def _notified(configuration: etree._Element) -> frozenset[str]:
+    known, defaults = templates(configuration), configuration.find("rsc_defaults")
+    return frozenset(
+        primitive.get("id", "")
+        for top in outermost(configuration)
+        if top.tag not in ("primitive", "group")
+        for primitive in top.iter("primitive")
+        if any(boolean(value) for values in meta_values(primitive, "notify", known, defaults) for value in values)
     )
 
 
@@ -245,6 +260,7 @@ def read_configuration(configuration: etree._Element, now_s: int | None = None) 
         referenced_attributes=structure.referenced_attributes.union(
             *(attributes_named(section) for section in configuration if section.tag in ("crm_config", "nodes"))
         ),
+        notified=structure.notified,
         left_running=structure.left_running,
         tied=structure.tied,
         blocking=structure.blocking.operations,

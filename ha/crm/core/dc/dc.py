@@ -19,6 +19,7 @@ from ha.crm.core.dc.courier import Courier
 from ha.crm.core.dc.departures import Departures
 from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fail_counts import FailCounts
+from ha.crm.core.dc.fenced_peer import FencedPeer
 from ha.crm.core.dc.fencing import Fencing
 from ha.crm.core.dc.graph_actions import GraphActions
 from ha.crm.core.dc.history import HistoryRecorder
@@ -49,8 +50,8 @@ from ha.stonith.msg import Fenced
 from ha.te.msg import GuestFenced, MaintenanceChanged, TransitionDone
 
 TIMERS = (
-    "actions", "alerts", "cib", "courier", "fail-counts", "fencing", "grace", "join", "schedule", "status",
-    "transition",
+    "actions", "alerts", "cib", "courier", "fail-counts", "fencing", "grace", "join", "peer", "schedule",
+    "status", "transition",
 )  # fmt: skip
 """The first words of the names of the DC's timers."""
 
@@ -139,6 +140,10 @@ class Dc:
             m.context, m.membership, m.configuration, m.cold_start, m.losses, m.confirmations, self.status, self.nodes,
             self.fencing,
         )  # fmt: skip
+        self.fenced_peer = FencedPeer(
+            m.context, m.membership, m.configuration, m.confirmations, self.status, self.transition, self.triggers,
+            self.departures,
+        )  # fmt: skip
         guard = StartGuard(
             m.membership, m.configuration, m.cold_start, m.sbd, m.standby_writes, self.status, self.joins, self.recovery
         )
@@ -146,7 +151,7 @@ class Dc:
             m.context, m.membership, m.role, m.configuration, m.timeline, self.status, self.history, self.nodes,
             self.transition, self.dispatcher, self.migrations, guard, self.fencing, self.fail_counts, self.routes,
             SafetyRules(m.membership, m.configuration, self.cib, self.status, self.transition),
-            self.joins, self.actions,
+            self.joins, self.actions, self.fenced_peer,
         )  # fmt: skip
         self.scheduler = Scheduler(
             m.context, m.fsm, m.configuration, m.cold_start, m.timeline, m.scheduler_runs, self.status, self.triggers,
@@ -178,13 +183,14 @@ class Dc:
         self.transition.abort(reason)
         for part in (
             self.scheduler, self.dispatcher, self.aborts, self.joins, self.fail_counts, self.fencing, self.recovery,
-            self.courier, self.alerts, self.status, self.cib,
+            self.courier, self.alerts, self.status, self.cib, self.fenced_peer,
         ):  # fmt: skip
             part.close()
 
     def finish_step(self) -> None:
         """Write what the step has changed, and only then send the actions and start the run that depend on it."""
         if self.cib.is_ready:
+            self.fenced_peer.review()
             self.remote_nodes.review()
             self.absent_peer.review()
         self.status.finish_step(may_wait=self.transition.phase is TransitionPhase.RUNNING)
@@ -205,7 +211,7 @@ class Dc:
             and not member.standby_writes.delays_scheduling(member.subscription.version)
             and self.joins.is_complete()
             and not (self.dispatcher.is_busy or self.fail_counts.delays_scheduling or self.cleanups.delays_scheduling)
-            and not (self.fencing.is_deciding_quorum or may_change_a_verdict)
+            and not (self.fencing.is_deciding_quorum or self.fenced_peer.delays_scheduling or may_change_a_verdict)
         )
 
     @property
@@ -359,11 +365,13 @@ class Dc:
             return
         self.joins.drop([node])  # it stays in the view until ccm misses it
         if self.cib.is_ready:
+            self.fenced_peer.on_fenced(node)
             self._mark_fenced(node)
 
     def _mark_fenced(self, node: str) -> None:
         self.recovery.end_grace(node)
-        self.departures.on_fenced(node)
+        if node != self.fenced_peer.node:
+            self.departures.on_fenced(node)
         self.remote_nodes.request_review()
 
     def _review_fencing(self) -> None:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from ha.cib.language.history import NOT_INSTALLED, OK
 from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fail_counts import FailCounts
+from ha.crm.core.dc.fenced_peer import FencedPeer
 from ha.crm.core.dc.fencing import Fencing
 from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.joins import Joins
@@ -48,9 +49,9 @@ class GraphActions:
         self, context: Context, membership: Membership, role: Role, configuration: KnownConfiguration,
         timeline: Timeline, status: StatusWriter, history: HistoryRecorder, nodes: NodeStates, transition: Transition,
         dispatcher: Dispatcher, migrations: Migrations, guard: StartGuard, fencing: Fencing, fail_counts: FailCounts,
-        routes: Routes, safety: SafetyRules, joins: Joins, actions: PendingActions,
+        routes: Routes, safety: SafetyRules, joins: Joins, actions: PendingActions, fenced_peer: FencedPeer,
     ) -> None:  # fmt: skip
-        self._joins, self._actions = joins, actions
+        self._joins, self._actions, self._fenced_peer = joins, actions, fenced_peer
         self._context, self._membership, self._role, self._configuration = context, membership, role, configuration
         self._timeline, self._status, self._history, self._nodes = timeline, status, history, nodes
         self._transition, self._dispatcher, self._migrations = transition, dispatcher, migrations
@@ -109,7 +110,8 @@ class GraphActions:
             self._refuse(request, "an election is in progress")
         elif request.task == "stonith":
             self._safety.assert_may_fence(request)
-            self._fencing.on_request(request)
+            if not self._fenced_peer.answer(request):
+                self._fencing.on_request(request)
         elif request.task in ("do_shutdown", "shutdown"):
             self._allow_shutdown(request)
         elif request.task == "clear_failcount":

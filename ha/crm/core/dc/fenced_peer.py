@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Has the surviving instances of a clone notified of the demotion and the stop that the fencing of their peer implies.
+
+Problem. The scheduler creates these notifications in the graph that fences the node. In a two-node cluster there is no
+such graph, because the survivor fences its peer before it has quorum. Agents such as DRBD's and pgsql need them.
+
+Rule. If the fenced peer had an instance with notify=true, it stays unclean in the status for one scheduler run with
+quorum. The fencing action of that graph succeeds at once, and marks the node as down.
+"""
+
+from __future__ import annotations
+
+from ha.crm.core.dc.departures import Departures
+from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.dc.transition import Transition
+from ha.crm.core.dc.triggers import Demand, Run, Triggers
+from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.confirmations import Confirmations
+from ha.crm.core.member.context import Context
+from ha.crm.core.member.membership import Membership
+from ha.machine import Instant
+from ha.te.msg import RequestAction
+
+QUORUM_WAIT_MS = 1_000
+"""Quorum follows the fencing within milliseconds. If it does not, the notifications are omitted after this time."""
+TIMER = "peer/quorum"
+
+
+class FencedPeer:
+    def __init__(
+        self, context: Context, membership: Membership, configuration: KnownConfiguration,
+        confirmations: Confirmations, status: StatusWriter, transition: Transition, triggers: Triggers,
+        departures: Departures,
+    ) -> None:  # fmt: skip
+        self._context, self._membership, self._configuration = context, membership, configuration
+        self._confirmations, self._status, self._transition = confirmations, status, transition
+        self._triggers, self._departures = triggers, departures
+        self.node = ""
+        """The peer that is fenced and not yet marked as down, or ""."""
+        self._deadline: Instant = 0
+
+    @property
+    def delays_scheduling(self) -> bool:
+        """True until the fencing has brought quorum. A run before that would stop all resources."""
+        return bool(self.node) and not self._has_quorum
+
+    @property
+    def _has_quorum(self) -> bool:
+        return self._membership.view is not None and self._membership.view.quorate
+
+    def on_fenced(self, node: str) -> None:
+        """Set `node` if this fencing is the one for quorum, and notifications must follow it."""
+        record, configuration = self._status.copy.nodes.get(node), self._configuration.current
+        if self._has_quorum or len(self._membership.nodes) != 2 or not configuration.stonith_enabled:
+            return
+        if record is not None and record.is_lost and record.active_among(configuration.notified):
+            self.node, self._deadline = node, self._context.now + QUORUM_WAIT_MS
+            self._context.arm_at(TIMER, self._deadline)
+            self._triggers.request_run(f"{node} was fenced")
+
+    def answer(self, request: RequestAction) -> bool:
+        """End a fencing action of the graph and return True, if the peer's fencing has done its work already."""
+        is_fenced = request.node == self.node and self.node in self._confirmations.fenced
+        if not is_fenced or request.meta.get("stonith_action") == "on":
+            return False
+        self._mark_down()
+        self._transition.finish_action(request, True)
+        return True
+
+    def review(self) -> None:
+        """Mark the peer as down if no graph is going to fence it. Call this only while the CIB is ready."""
+        if not self.node:
+            return
+        if self.node not in self._confirmations.fenced:
+            self.close()  # it has rejoined
+            return
+        triggers = self._triggers
+        is_scheduling = triggers.demand is Demand.DUE or triggers.run is not Run.NONE or self._transition.id is not None
+        may_be_fenced = is_scheduling if self._has_quorum else self._context.now < self._deadline
+        if not may_be_fenced:
+            triggers.request_run(f"{self.node} was fenced")
+            self._mark_down()
+
+    def _mark_down(self) -> None:
+        self._departures.on_fenced(self.node)
+        self.close()
+
+    def close(self) -> None:
+        if self.node:
+            self.node = ""
+            self._context.disarm(TIMER)
