@@ -24,7 +24,7 @@ MAX_FILE_BYTES = 128 * 1024 - 1
 """Linux starts no program with a longer variable (MAX_ARG_STRLEN in execve(2))."""
 
 _RESERVED = re.compile(
-    r"OCF_(?!TRACE_).*|CRM_.*|CIB_.*|LC_ALL|NOTIFY_SOCKET|PCMK_service|(HA|PCMK)_(cluster|quorum)_type"
+    r"OCF_(?!TRACE_).*|CRM_.*|CIB_.*|LC_ALL|NOTIFY_SOCKET|PCMK_service|(HA|PCMK)_((cluster|quorum)_type|mcp)"
     r"|HA_(ROOT|PYTHON|CURHOST|SBIN_DIR|RSCTMP|LOGFILE|PIDFILE|RESOURCE)"
 )
 

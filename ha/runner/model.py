@@ -35,6 +35,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
 
     0 skips SIGTERM, as OCF asks.
     """
+    spares_children: bool = False
+    """At the timeout, only the agent is killed, and not its process group."""
     max_stdout_bytes: int = MAX_OUTPUT_BYTES
     max_stderr_bytes: int = MAX_OUTPUT_BYTES
     ticket: bytes = b""
@@ -57,7 +59,7 @@ class End(msgspec.Struct, frozen=True, kw_only=True):
 
     exited       `code` is the exit code
     signalled    `code` is the signal
-    timeout      the agent's process group was killed
+    timeout      the agent was killed, normally with its process group
     not started  `code` is the errno of fork or exec
     lost         the runner died without a result, and the agent was killed
     revoked      no runner had started the job, and none will

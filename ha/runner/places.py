@@ -151,7 +151,8 @@ def _system_path(configured: str) -> str:
 def _layer_variables(root: Root) -> dict[str, str]:
     if layer_in_use(root) != "corosync":
         return {"HA_cluster_type": "heartbeat"}
-    return dict.fromkeys(("HA_cluster_type", "HA_quorum_type", "PCMK_cluster_type", "PCMK_quorum_type"), "corosync")
+    layer = dict.fromkeys(("HA_cluster_type", "HA_quorum_type", "PCMK_cluster_type", "PCMK_quorum_type"), "corosync")
+    return {**layer, "HA_mcp": "true", "PCMK_mcp": "true"}
 
 
 def _root_variables(root: Root) -> dict[str, str]:

@@ -348,7 +348,7 @@ def _input(data: bytes) -> int:
 
 
 def _supervise(child: Child, job: Job, stdout: Capture, stderr: Capture) -> bool:
-    """Collect the agent's output until it exits. At the timeout, kill its process group and return False."""
+    """Collect the agent's output until it exits. At the timeout, kill it and return False."""
     if _watch(child, min(job.timeout_ms, QUICK_AGENT_MS), stdout, stderr):
         return True
     # An agent may wait for a process to disappear that is now the runner's child, so none may stay a zombie.
@@ -362,7 +362,10 @@ def _supervise(child: Child, job: Job, stdout: Capture, stderr: Capture) -> bool
     if job.term_grace_ms > 0:
         kill_group(child.pid, signal.SIGTERM)
         _watch(child, job.term_grace_ms, stdout, stderr)
-    kill_group(child.pid, signal.SIGKILL)
+    if job.spares_children:
+        os.kill(child.pid, signal.SIGKILL)  # the pid cannot be reused until the agent is reaped
+    else:
+        kill_group(child.pid, signal.SIGKILL)
     _watch(child, KILL_WAIT_MS, stdout, stderr)
     return False
 

@@ -225,6 +225,7 @@ class AgentAdapter:
                 },
                 cgroup=self._group_of(resource.id, request),
                 timeout_ms=request.timeout_ms,
+                spares_children=request.meta.get("on_fail", "").lower() == "block",  # for the operator to inspect
                 ticket=request.ticket,
                 title=f"ha-runner {self._loop.node} {request.operation} {resource.id}",
                 reuse_runner=request.operation in LEAVE_NO_PROCESS,

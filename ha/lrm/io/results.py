@@ -31,6 +31,8 @@ def agent_result(agent_class: str, operation: str, end: End) -> AgentResult:
     logged = "" if rc in codes.NO_FAILURES else logged_error(stderr)
     if rc not in codes.NO_FAILURES and agent_class != "ocf":
         logged = logged or guess_error(stderr)
+    if agent_class == "ocf" and end.fate == "exited" and rc != end.code:
+        logged = logged or f"the agent returned {end.code}, which is not an OCF exit code"
     return AgentResult(
         rc=rc,
         status=status,  # type: ignore[arg-type]

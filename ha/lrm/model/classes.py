@@ -128,7 +128,8 @@ def ocf_code(agent_class: str, operation: str, exit_code: int, stdout: str) -> i
         case "lsb" | "heartbeat":
             return exit_code if exit_code <= codes.NOT_RUNNING else codes.ERR_GENERIC
         case _:
-            return exit_code
+            is_defined = exit_code <= codes.FAILED_PROMOTED or exit_code in codes.WITHOUT_DEGRADATION
+            return exit_code if is_defined else codes.ERR_GENERIC
 
 
 def heartbeat_status(exit_code: int, stdout: str) -> int:

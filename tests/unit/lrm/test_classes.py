@@ -78,7 +78,7 @@ def test_unknown_classes_and_too_many_arguments_are_rejected() -> None:
     [
         ("ocf", "monitor", 7, "", 7),
         ("ocf", "monitor", 190, "", 190),
-        ("ocf", "start", 255, "", 255),
+        ("ocf", "start", 255, "", 1),
         ("lsb", "start", 0, "", 0),
         ("lsb", "stop", 7, "", 7),
         ("lsb", "start", 8, "", 1),
@@ -99,12 +99,19 @@ def test_unknown_classes_and_too_many_arguments_are_rejected() -> None:
         ("heartbeat", "monitor", 0, "is not\nrunning OK", 7),
         ("heartbeat", "monitor", 0, "", 7),
         ("heartbeat", "monitor", 5, "running", 5),
+        ("ocf", "start", 42, "", 1),
+        ("ocf", "monitor", 193, "", 1),
+        ("ocf", "monitor", 191, "", 191),
     ],
 )
 def test_exit_codes_are_mapped_to_ocf_codes(
     agent_class: str, operation: str, exit_code: int, stdout: str, rc: int
 ) -> None:
     assert ocf_code(agent_class, operation, exit_code, stdout) == rc
+
+
+def test_an_undefined_exit_code_is_named_in_the_exit_reason() -> None:
+    assert "returned 127" in agent_result("ocf", "start", End(fate="exited", code=127)).exit_reason
 
 
 def test_the_last_exit_reason_wins() -> None:

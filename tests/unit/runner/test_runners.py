@@ -237,6 +237,13 @@ def test_a_timeout_may_exceed_the_poll_limit_of_the_kernel(bench: Bench, timeout
     assert bench.run("exit 3", timeout_ms=timeout_ms).code == 3
 
 
+def test_a_timeout_can_spare_the_children_of_the_agent(bench: Bench, tmp_path: Path) -> None:
+    child = f"until [ -e {tmp_path}/go ]; do sleep 0.02; done; touch {tmp_path}/alive"
+    assert bench.run(f"({child}) & wait", timeout_ms=500, spares_children=True).fate == "timeout"
+    (tmp_path / "go").touch()
+    wait_for((tmp_path / "alive").exists, "the child survives")
+
+
 def test_killing_a_job_kills_its_agent(bench: Bench, tmp_path: Path) -> None:
     job = bench.start(f"echo $$ >{tmp_path}/pid; sleep 1000")
     bench.waiter.until(lambda: (tmp_path / "pid").exists() and (tmp_path / "pid").read_text())
