@@ -67,9 +67,13 @@ def failure(resource_id: str, operation: str, interval_ms: int, at_s: int, fatal
 
     The count is an increment, or INFINITY.
     """
-    about = f"{resource_id}#{operation}_{interval_ms}"
-    count = f"fail-count-{about}"
-    return {count: readable(INFINITY) if fatal else f"{count}++", f"last-failure-{about}": str(at_s)}
+    count = f"fail-count-{resource_id}#{operation}_{interval_ms}"
+    last = last_failure_name(resource_id, operation, interval_ms)
+    return {count: readable(INFINITY) if fatal else f"{count}++", last: str(at_s)}
+
+
+def last_failure_name(resource_id: str, operation: str, interval_ms: int) -> str:
+    return f"last-failure-{resource_id}#{operation}_{interval_ms}"
 
 
 def is_of_agents(name: str) -> bool:

@@ -11,6 +11,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from ha.cib.language.digits import number
+from ha.cib.language.element import Element
 from ha.cib.language.values import MEMO_SIZE, integer, is_true
 
 OK = 0
@@ -72,6 +73,11 @@ RESULT = "crmd"
 """The crm-debug-origin of any other result that our crmd has recorded."""
 OUR_ORIGINS = frozenset((RESULT, UNDER_WAY, SHOWN, ARRIVAL, ANNOUNCED))
 
+CANCELLED = "cancelled"
+"""The attribute of a recurring operation's failure that has its transition key once the operation no longer runs."""
+DIGESTS_OF = "digests-of"
+"""The attribute of a demotion that names the earlier operation whose digests it has kept."""
+
 LAST = "_last_0"
 """The id of a resource's latest non-recurring operation is the resource's id and this suffix."""
 LAST_FAILURE = "_last_failure_0"
@@ -88,6 +94,21 @@ def operation_key(resource_id: str, task: str, interval_ms: int = 0) -> str:
 def records_pending(value: str | None) -> bool:
     """Return True if this value of an operation's record-pending, or its absence, asks to show it while it runs."""
     return value is None or is_true(value)
+
+
+def is_cancelled(entry: Element) -> bool:
+    """Return True if the entry is the failure of a recurring operation that no longer runs.
+
+    A later failure overwrites the entry and cannot delete the mark, so the mark counts only for its own transition key.
+    """
+    mark = entry.get(CANCELLED)
+    return mark is not None and mark == entry.get("transition-key")
+
+
+def digested_task(entry: Element) -> str:
+    """Return the operation whose parameters the entry's digests describe."""
+    task = entry.get("operation") or ""
+    return (entry.get(DIGESTS_OF) or task) if task == "demote" else task
 
 
 def notify_key(resource_id: str, notify_type: str | None, task: str | None) -> str:

@@ -100,7 +100,7 @@ def is_failure(result: OperationResult) -> bool:
 
 def counts_as_failure(result: OperationResult) -> bool:
     """Return True if the result is a failure of the resource. The unexpected result of a probe is not."""
-    return is_failure(result) and (result.interval_ms > 0 or result.operation in COUNTED)
+    return is_failure(result) and (result.interval_ms > 0 or recorded_task(result) in COUNTED)
 
 
 def shows_failure(entry: Mapping[str, str]) -> bool:
@@ -184,6 +184,7 @@ def entries(result: OperationResult, node: str, metadata: AgentTraits | None = N
 
     A success replaces `R_last_0`, or `R_OP_INTERVAL` if it recurs. A failure is stored as `R_last_failure_0`, and also
     as `R_last_0` if it does not recur. A reported failure leaves that entry, which shows the resource's role.
+    A degraded result is a success that is also stored as `R_last_failure_0`, so that the status keeps showing it.
     """
     name = result.resource.id
     if result.operation in ("notify", "meta-data", "validate-all") or result.status == "cancelled":
@@ -195,6 +196,8 @@ def entries(result: OperationResult, node: str, metadata: AgentTraits | None = N
         ids = [operation_key(name, result.operation, result.interval_ms)]
     else:
         ids = [name + LAST]
+    if result.rc in WITHOUT_DEGRADATION and not is_failure(result):
+        ids.insert(0, name + LAST_FAILURE)
     common = _attributes(result, node, metadata)
     found = [{"id": each, **common} for each in ids]
     if ARRIVES_FROM in result.meta:
@@ -256,14 +259,14 @@ def is_ending(entry: Mapping[str, str]) -> bool:
 def recorded_task(result: OperationResult) -> str:
     """Return the operation under which a result is recorded, because the scheduler does not read reloads.
 
-    As in Pacemaker, a successful reload is recorded as a start, and a failed one as a monitor. The reload of a promoted
-    instance is recorded as a promote, or the scheduler would promote a second instance.
+    As in Pacemaker, a reload is recorded as a start, or as a monitor if the agent has not returned a code. The reload
+    of a promoted instance is recorded as a promote, or the scheduler would promote a second instance.
     """
     if result.operation not in RELOADS:
         return result.operation
     if result.promoted:
         return "promote"
-    return "monitor" if is_failure(result) else "start"
+    return "start" if result.status == "done" else "monitor"
 
 
 def _attributes(result: OperationResult, node: str, metadata: AgentTraits | None) -> dict[str, str]:

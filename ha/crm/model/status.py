@@ -13,9 +13,17 @@ from typing import Literal, NamedTuple
 from lxml import etree
 from msgspec import Struct
 
-from ha.cib.language.history import CONNECTION_HOST, LAST_FAILURE, SESSION, SHOWN, UNVERIFIED
+from ha.cib.language.history import (
+    CONNECTION_HOST,
+    LAST_FAILURE,
+    SESSION,
+    SHOWN,
+    UNVERIFIED,
+    WITHOUT_DEGRADATION,
+    parse_transition_key,
+)
 from ha.cib.language.parse import parse_own
-from ha.cib.language.values import boolean
+from ha.cib.language.values import boolean, integer
 from ha.crm.model.history import call_id, changed_s, leaves_active, shows_failure
 from ha.lrm.msg import Resource
 from ha.pe.model.commitments import StopCommitment, read_commitment
@@ -155,13 +163,15 @@ class NodeRecord(Struct):
     def failures(self) -> Iterator[tuple[str, str]]:
         """Yield the primitive id and operation of each failure that is neither cleaned up nor recovered from.
 
-        A probe that found its resource running is not a failure here.
+        A probe that found its resource running is not a failure here, and neither is a degraded result.
         """
         resources = self.resources
         for name in sorted(self.failed & resources.keys()):
             operations = resources[name].operations
             entry = operations.get(f"{name}{LAST_FAILURE}")
             if not entry or not shows_failure(entry):
+                continue
+            if integer(entry.get("rc-code")) in WITHOUT_DEGRADATION and not _is_unexpected(entry):
                 continue
             if not any(_recovers(other, entry) for other in operations.values()):
                 yield name.partition(":")[0], entry.get("operation", "")
@@ -221,6 +231,12 @@ class NodeRecord(Struct):
     def is_lost(self) -> bool:
         """True if the node is outside the cluster, and has neither shut down cleanly nor been fenced."""
         return not self.in_cluster and self.attributes.get("expected") == "member"
+
+
+def _is_unexpected(degraded: Mapping[str, str]) -> bool:
+    """Return True if a degraded result shows another role than its transition key expects."""
+    key = parse_transition_key(degraded.get("transition-key"))
+    return key is None or key.target_rc != WITHOUT_DEGRADATION[int(degraded["rc-code"])]
 
 
 def _recovers(entry: Mapping[str, str], failure: Mapping[str, str]) -> bool:

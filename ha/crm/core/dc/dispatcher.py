@@ -16,7 +16,7 @@ must never meet a history that shows the connection as stopped.
 from __future__ import annotations
 
 from ha.ccm.msg import ViewId
-from ha.cib.language.history import OK, RUNNING_PROMOTED, operation_key
+from ha.cib.language.history import OK, RUNNING_PROMOTED
 from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.courier import Courier
 from ha.crm.core.dc.history import HistoryRecorder
@@ -195,8 +195,7 @@ class Dispatcher:
             return
         content = action.content
         if message.ok and isinstance(content, CancelOperation):
-            entry_id = operation_key(content.resource_id, content.operation, content.interval_ms)
-            self._status.copy.drop_operation(action.node, content.resource_id, entry_id)
+            self._history.record_cancelled(action.node, content.resource_id, content.operation, content.interval_ms)
         elif message.ok and isinstance(content, ForgetResource):
             self._status.copy.drop_resource(action.node, content.resource_id)
         self._end(action, message.ok, message.reason)

@@ -10,10 +10,11 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
+from ha.attrd.model import last_failure_name
 from ha.attrd.msg import ClearFailures, ClearNode, CountFailure, Scope, UpdateAttribute, Updated
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
-from ha.crm.model.history import counts_as_failure
+from ha.crm.model.history import counts_as_failure, recorded_task
 from ha.lrm.msg import OperationResult
 
 RETRY_MS = 500
@@ -39,8 +40,11 @@ class FailCounts:
     def delays_scheduling(self) -> bool:
         return bool(self._pending) and not self._has_timed_out
 
-    def count(self, node: str, result: OperationResult) -> None:
-        """Log a new failure and raise its fail count. A failed stop, and by default a failed start, set INFINITY."""
+    def count(self, node: str, result: OperationResult, *, is_first_run: bool = False) -> None:
+        """Log a new failure and raise its fail count. A failed stop, and by default a failed start, set INFINITY.
+
+        As in Pacemaker, on-fail=ignore leaves the count alone, except for the later runs of a recurring operation.
+        """
         if not counts_as_failure(result):
             return
         if self._has_timed_out:
@@ -48,12 +52,16 @@ class FailCounts:
             self._uncounted += 1
             timeout_ms = min(MAX_ANSWER_TIMEOUT_MS, ANSWER_TIMEOUT_MS << min(self._uncounted, 10))
             self._context.arm_in("fail-counts/timeout", timeout_ms)
-        name, operation = result.resource.id, result.operation
+        name, operation = result.resource.id, recorded_task(result)
         is_fatal = operation == "stop" or (operation == "start" and self._configuration.current.start_failure_is_fatal)
-        text = f"{name}: {operation} on {node} failed (rc {result.rc}, {result.status})"
+        text = f"{name}: {result.operation} on {node} failed (rc {result.rc}, {result.status})"
         self._context.log("warning", f"{text}: {result.exit_reason}" if result.exit_reason else text)
         if operation in ("migrate_to", "migrate_from"):
             return  # as in Pacemaker: the start that follows shows whether the resource can run there
+        if result.meta.get("on_fail", "").lower() == "ignore" and (is_first_run or not result.interval_ms):
+            attribute = last_failure_name(name, operation, result.interval_ms)
+            self.set_attribute(node, attribute, str(self._context.unix_s()))
+            return
         # Every DC derives the same id, so attrd does not count a failure twice if the first DC dies.
         request_id = f"failure-{node}-{name}-{result.call_id}-{result.last_rc_change_s}-{result.user_data}"
         # failure-timeout counts from now. By the node's clock, or from the start of a hung call, it might be over.

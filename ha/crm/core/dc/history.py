@@ -7,7 +7,16 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from ha.cib.language.history import LAST_FAILURE, OK, TransitionKey, parse_transition_key
+from ha.cib.language.history import (
+    CANCELLED,
+    DIGESTS_OF,
+    LAST,
+    LAST_FAILURE,
+    OK,
+    TransitionKey,
+    operation_key,
+    parse_transition_key,
+)
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.member.context import Context
 from ha.crm.model.history import (
@@ -66,6 +75,7 @@ class HistoryRecorder:
         _keep_chronological(new_entries, self._copy.find(node, name))
         if not result.meta:
             _inherit_digests(new_entries, self._copy.find(node, name))
+        _keep_digests_of_promoted(new_entries, self._copy.find(node, name))
         is_new = self._copy.put(node, result.resource, new_entries) or is_new
         self._note_container(node, result)
         if new_entries and not result.interval_ms:
@@ -120,6 +130,22 @@ class HistoryRecorder:
         for entry_id in ended:
             self._copy.drop_operation(node, resource_id, entry_id)
         return bool(ended)
+
+    def record_cancelled(self, node: str, resource_id: str, operation: str, interval_ms: int) -> None:
+        """Delete the entry of a recurring operation that was cancelled."""
+        key = operation_key(resource_id, operation, interval_ms)
+        self._copy.drop_operation(node, resource_id, key)
+        self.mark_failure_cancelled(node, resource_id, key)
+
+    def mark_failure_cancelled(self, node: str, resource_id: str, key: str = "") -> None:
+        """Mark the last failure if it is of the recurring operation `key`, or of any, because that no longer runs.
+
+        The scheduler would otherwise conclude from the failure that the operation runs, and never start it again.
+        """
+        record = self._copy.find(node, resource_id)
+        failure = record.operations.get(resource_id + LAST_FAILURE, {}) if record is not None else {}
+        if record is not None and failure.get("interval", "0") != "0" and key in ("", failure.get("operation_key")):
+            self._copy.put(node, record.resource, [{**failure, CANCELLED: failure.get("transition-key", "")}])
 
     def has_missing_monitor(self) -> bool:
         """Return True if, since the last call, a change of role has left an active resource without a monitor.
@@ -257,7 +283,9 @@ class HistoryRecorder:
             _keep_reported_failure(operations, wanted[name], name + LAST_FAILURE)
             for entry_id in [entry_id for entry_id in operations if entry_id not in wanted[name]]:
                 self._copy.drop_operation(node, name, entry_id)
-            self._copy.put(node, resources[name], _with_stored_digests(operations, wanted[name]))
+            merged = _with_stored_digests(operations, wanted[name])
+            _keep_digests_of_promoted(merged, stored.get(name))
+            self._copy.put(node, resources[name], merged)
         for result in sorted(results, key=lambda each: each.call_id):
             self._note_container(node, result)
         return new_failures
@@ -297,7 +325,24 @@ def _inherit_digests(new_entries: list[dict[str, str]], record: ResourceRecord |
     operations = record.operations if record is not None else {}
     for entry in new_entries:
         real = operations.get(entry["operation_key"]) or last_operation(operations.values())
-        entry.update({name: value for name, value in real.items() if name.startswith("op-") and name != "op-status"})
+        entry.update(_digests(real))
+
+
+def _keep_digests_of_promoted(new_entries: list[dict[str, str]], record: ResourceRecord | None) -> None:
+    """Give a demotion the digests of the entry that it replaces, because the resource still runs with those parameters.
+
+    The restart for a changed parameter begins with a demotion. If it is interrupted there, only they show the change.
+    """
+    for entry in (each for each in new_entries if each["operation"] == "demote" and each["id"].endswith(LAST)):
+        old = record.operations.get(entry["id"], {}) if record is not None else {}
+        task = old.get(DIGESTS_OF, "") if old.get("operation") == "demote" else old.get("operation", "")
+        entry[DIGESTS_OF] = task if task in ("promote", "monitor") else ""
+        if entry[DIGESTS_OF]:
+            entry.update(_digests(old))
+
+
+def _digests(entry: Mapping[str, str]) -> dict[str, str]:
+    return {name: value for name, value in entry.items() if name.startswith("op-") and name != "op-status"}
 
 
 def _has_entry(record: ResourceRecord | None, entry: dict[str, str]) -> bool:

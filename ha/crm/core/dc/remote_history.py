@@ -44,6 +44,7 @@ class RemoteRecorder:
         resources = status.nodes[node].resources
         for name, record in resources.items():
             self._history.drop_recurring(node, name)
+            self._history.mark_failure_cancelled(node, name)
             is_pending = bool(record.pending_keys)
             if not (is_history_current or is_pending) and leaves_active(record.operations.values()):
                 status.drop_operations(node, name)

@@ -90,7 +90,7 @@ class Results:
             self._restarts.on_result(node, result, self._context.now, self._configuration.current.recheck_interval_ms)
         if is_new and has_failed:
             self._timeline.on_failure(node, result)
-            self._fail_counts.count(node, result)
+            self._fail_counts.count(node, result, is_first_run=was_expected)
         if has_failed and (is_new or (was_expected and not result.node)):
             self._triggers.request_run(f"{name} {result.operation} on {node} returned {result.rc}")
         elif is_new and (result.deleted or not was_expected):

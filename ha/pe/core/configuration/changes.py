@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element
-from ha.cib.language.history import operation_key
+from ha.cib.language.history import digested_task, is_cancelled, operation_key
 from ha.cib.language.node_names import node_key
 from ha.cib.language.values import integer
 from ha.pe.core.actions.fencing import trigger_unfencing
@@ -55,6 +55,10 @@ def _check_history(resource: Resource, node: Node, history: ResourceHistory) -> 
         return
     for recorded in history.operations[max(start, 0) :]:
         operation, task, interval = recorded.element, recorded.task, recorded.interval_ms
+        if task == "demote":
+            task = digested_task(operation)  # an extension: a restart that was interrupted here must still happen
+        if interval > 0 and is_cancelled(operation):
+            continue
         if recorded is history.arrival:
             continue  # it has the parameters of the migration's source
         if interval > 0 and (resource.maintenance or node.maintenance):
@@ -101,7 +105,7 @@ def check_definition(resource: Resource, node: Node, operation: Element, owner: 
     `operation` is the history entry, and `owner` is the resource's name in the history.
     """
     cluster = resource.cluster
-    task = operation.get("operation") or ""
+    task = digested_task(operation)
     interval = integer(operation.get("interval")) or 0
     if interval > 0 and find_operation(resource, task, interval, include_disabled=False) is None:
         if cluster.cancel_removed_actions:

@@ -22,7 +22,7 @@ from ha.cib.language.digests import (
     restart_parameters,
 )
 from ha.cib.language.element import Element
-from ha.cib.language.history import OUR_ORIGINS
+from ha.cib.language.history import OUR_ORIGINS, digested_task
 from ha.cib.language.values import MEMO_SIZE, compare_versions, integer
 from ha.pe.core.configuration.operations import (
     find_operation,
@@ -177,7 +177,7 @@ def compare_with_history(
 
     With `marked_for_restart`, behave as if a parameter that needs a restart had changed.
     """
-    task = operation.get("operation") or ""
+    task = digested_task(operation)
     interval = integer(operation.get("interval")) or 0
     result = _cached(resource, task, interval, node, operation, resource.cluster.sanitized, marked_for_restart)
     recorded = operation.get("op-digest")

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element, attribute_values
-from ha.cib.language.history import JOIN, SESSION, UNVERIFIED, operation_key
+from ha.cib.language.history import JOIN, SESSION, UNVERIFIED, is_cancelled, operation_key
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cib.language.values import integer, ms_to_s
 from ha.pe.core.actions.fencing import fence_node
@@ -202,7 +202,7 @@ def _record_recurring(resource: Resource, node: Node, history: ResourceHistory) 
         return
     for index, recorded in enumerate(history.operations):
         interval = recorded.interval_ms
-        if interval <= 0 or recorded.element.get("op-status") == "-1":
+        if interval <= 0 or recorded.element.get("op-status") == "-1" or is_cancelled(recorded.element):
             continue
         start, stop = span_of(history)
         if (start < stop and index <= stop) or index < start:
