@@ -17,6 +17,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from itertools import groupby
 from pathlib import Path
 
 from tests.twins.scenario import Scenario
@@ -146,6 +147,9 @@ def describe(calls: Iterable[Call], scenario: Scenario) -> Iterator[str]:
             entries = list(dict.fromkeys(entries))
         if is_unordered:
             entries.sort()
+        else:  # the stops of a resource that is active on several hosts run in parallel
+            runs = groupby(entries, key=lambda entry: entry[0].startswith("stop "))
+            entries = [entry for is_stop, run in runs for entry in (sorted(run) if is_stop else run)]
         if lane != "alerts" and not any(variables for _, variables in entries):
             yield f"{lane}: {', '.join(text for text, _ in entries)}"
             continue

@@ -4,11 +4,10 @@ config:
   resources:
     killed: {}
     odd: {}
-    unimplemented: {monitor: 1s}
+    unimplemented: {monitor: 1s, meta: {migration-threshold: 1}}
 steps: |
   agent killed start: kill -9 $$
   agent odd start: result 42
-  agent unimplemented monitor: result 3
   configure
-  wait until failure unimplemented*
-  look
+
+  agent unimplemented monitor: result 3

@@ -1,5 +1,6 @@
 about: With on-fail=demote, a promoted instance that fails is only demoted and promoted again.
 covers: [on-fail, role]
+difference: monitor-after-demote
 config:
   resources:
     db:

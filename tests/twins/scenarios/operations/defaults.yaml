@@ -5,7 +5,7 @@ variables: [OCF_RESKEY_CRM_meta_timeout]
 config:
   defaults:
     operation:
-      - {score: 2, rule: {score: 0, all: [{op: {name: stop}}, {resource: {type: legacy}}]}, values: {timeout: 33s}}
+      - {score: 2, rule: {score: 1, all: [{op: {name: stop}}, {resource: {provider: twin, type: legacy}}]}, values: {timeout: 33s}}
       - {score: 1, values: {timeout: 44s}}
   resources:
     app: {operations: [{name: start, timeout: 11s}]}

@@ -1,7 +1,8 @@
 about: What a resource agent finds in its environment.
 layers: [corosync]
 nodes: 1
-variables: [user, directory, "OCF_*", "HA_cluster_type", "HA_quorum_type", "HA_mcp", "PCMK_cluster_type", "PCMK_service", HOME]
+variables: [user, "OCF_*", "HA_cluster_type", "HA_quorum_type", "*_mcp", "PCMK_cluster_type", "PCMK_service", HOME,
+  "start:!*_meta_interval", "stop:!*_meta_interval", "probe:!*_meta_interval", "stop:!*_meta_name", "probe:!*_meta_name"]
 config:
   resources:
     app:

@@ -1,4 +1,4 @@
-about: An agent of OCF 1.0 is reloaded with the action reload, and a failed reload restarts the resource.
+about: An agent of OCF 1.0 is reloaded with the action reload, and a failed reload counts as a failed start.
 nodes: 1
 config:
   resources:

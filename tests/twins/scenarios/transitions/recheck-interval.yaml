@@ -1,9 +1,13 @@
-about: cluster-recheck-interval is when a date_spec rule is noticed.
+about: cluster-recheck-interval is when the scheduler runs without an event, and so starts a resource that stop_only has stopped.
 covers: [cluster-recheck-interval]
 config:
-  options: {cluster-recheck-interval: 3s}
+  options: {maintenance-mode: true, cluster-recheck-interval: 6s}
   resources:
-    app: {}
+    app: {meta: {multiple-active: stop_only}}
 steps: |
-  n1$ s=$(date +%-S); [ $s -lt 35 ] || { sleep $((61 - s)); s=1; }; cibadmin -C -o constraints -X "<rsc_location id='l' rsc='app'><rule id='r' score='100'><date_expression id='d' operation='date_spec'><date_spec id='s' seconds='$((s + 5))-59'/></date_expression><expression id='e' attribute='#uname' operation='eq' value='n1'/></rule></rsc_location>"
-  wait for app start n1
+  n1$ echo 0 | tee /lab/state/n{1,2}/app
+  configure
+
+  n1$ crm_attribute -n maintenance-mode -v false
+  wait for app start *
+  time from app stop * to app start *: 5.5 to 12 s
