@@ -66,6 +66,10 @@ SHUTDOWN = "shutdown"
 
 MAINTENANCE = "maintenance"
 
+WITHOUT_HISTORY = "without-history"
+"""Marks a displayed operation for which the lrm_resource was created. That must not be read as an empty history."""
+_ONLY_FOR_DISPLAY = f"lrm_rsc_op/@{WITHOUT_HISTORY} and not(lrm_rsc_op[not(@crm-debug-origin='{SHOWN}')])"
+
 
 GRACE = "takeover-grace"
 """The value of the node_state attribute `awaited` while the node's takeover grace is running."""
@@ -130,7 +134,10 @@ class NodeRecord(Struct):
         if self.unread:
             history, self.unread = parse_own(self.unread), b""
             for element in history.iterfind("lrm_resources/lrm_resource"):
-                found = self.known[element.get("id", "")] = _read_resource(element)
+                found = _read_resource(element)
+                if not found.operations and element.xpath(_ONLY_FOR_DISPLAY):
+                    continue
+                self.known[element.get("id", "")] = found
                 self.highest_call_id = max(self.highest_call_id, *map(call_id, found.operations.values()), 0)
                 if f"{found.resource.id}{LAST_FAILURE}" in found.operations:
                     self.failed.add(found.resource.id)
@@ -296,7 +303,9 @@ class Status:
             record.maintenance = {pair.get("id", "") for pair in pairs if boolean(pair.get("value"))}
             status.nodes[uname] = record
             if f'crm-debug-origin="{SHOWN}"'.encode() in record.unread:
-                status._delete(f"{_state_path(uname)}/lrm//lrm_rsc_op[@crm-debug-origin='{SHOWN}']")
+                histories = f"{_state_path(uname)}/lrm/lrm_resources/lrm_resource"
+                entries = f"{histories}[not({_ONLY_FOR_DISPLAY})]/lrm_rsc_op[@crm-debug-origin='{SHOWN}']"
+                status._delete(f"{histories}[{_ONLY_FOR_DISPLAY}]|{entries}")
             if b"migrate_to" in record.unread:
                 status._migrating.update((uname, name) for name in record.resources)
         return status
@@ -446,6 +455,8 @@ class Status:
         """Leave an entry without operations for the resource, which means that it may be active on the node."""
         self.nodes[uname].resources.setdefault(resource.id, ResourceRecord(resource))
         self.drop_operations(uname, resource.id)
+        for key in [key for key, each in self.shown.items() if (each.node, each.resource.id) == (uname, resource.id)]:
+            self.stop_showing(key)  # it may have the mark WITHOUT_HISTORY
         self._changed.setdefault(uname, {}).setdefault(resource.id, set())
 
     def drop_operations(self, uname: str, resource_id: str) -> None:
@@ -529,10 +540,12 @@ class Status:
                 if entry_id in stored.operations:
                     etree.SubElement(element, "lrm_rsc_op", stored.operations[entry_id])
         for _, resource, entry in (each for each in self._newly_shown.values() if each.node == uname):
+            stored = record.resources.get(resource.id)
             if resource.id not in elements:
-                stored = record.resources.get(resource.id) or ResourceRecord(resource)
-                elements[resource.id] = etree.SubElement(lrm, "lrm_resource", _resource_attributes(stored))
-            etree.SubElement(elements[resource.id], "lrm_rsc_op", entry)
+                attributes = _resource_attributes(stored or ResourceRecord(resource))
+                elements[resource.id] = etree.SubElement(lrm, "lrm_resource", attributes)
+            mark = {WITHOUT_HISTORY: "true"} if stored is None else {}
+            etree.SubElement(elements[resource.id], "lrm_rsc_op", entry | mark)
 
     def _delete(self, path: str) -> None:
         self._deleted[path] = None

@@ -4,9 +4,13 @@
 from __future__ import annotations
 
 import pytest
+from lxml import etree
 from msgspec.structs import replace
 
+from ha.crm.model.history import shown_entry
+from ha.crm.model.status import ShownOperation, Status
 from ha.lrm.msg import History, OperationResult, Resource, RunOperation
+from tests.scenarios.crm.world import merge
 from tests.unit.crm.test_controller import crmd, view
 
 VM = Resource(id="vm", agent_class="ocf", agent_type="Dummy", provider="heartbeat")
@@ -67,3 +71,31 @@ def test_an_expected_resource_counts_as_active_until_the_next_operation() -> Non
         assert (
             set(status.copy.nodes["n2"].active_resources()) == History(results=[result], running=[]).active() == active
         )
+
+
+@pytest.mark.parametrize("when", ["never", "before", "after"])
+def test_the_next_dc_finds_an_empty_history_under_a_shown_probe_only_if_there_was_one(when: str) -> None:
+    """An empty history means that the resource may be active, which lengthens the takeover grace."""
+    cib, status = etree.fromstring("<cib><status/></cib>"), Status()
+
+    def write(copy: Status) -> None:
+        for each in copy.take_writes():
+            if each.xml:
+                merge(cib[0], etree.fromstring(each.xml))
+            for element in cib.xpath(each.xpath) if each.xpath else ():
+                element.getparent().remove(element)
+
+    status.node("n2", "2")
+    if when == "before":
+        status.mark_unknown("n2", VM)
+    probe = RunOperation(resource=VM, operation="monitor", timeout_ms=1, user_data="1:1:7:dc")
+    status.show(probe.user_data, ShownOperation("n2", VM, shown_entry(probe, "n2", 1)))
+    write(status)
+    assert cib.xpath("//lrm_rsc_op/@op-status") == ["-1"]
+    if when == "after":
+        status.mark_unknown("n2", VM)
+        write(status)
+    successor = Status.read(cib[0])
+    write(successor)
+    assert [each.operations for each in successor.nodes["n2"].resources.values()] == [{}] * (when != "never")
+    assert [len(each) for each in cib.iter("lrm_resource")] == [0] * (when != "never")

@@ -55,8 +55,7 @@ class RunningOperations:
         is_slow = action.phase is ActionPhase.ACKNOWLEDGED and self._context.now - action.accepted_at >= SLOW_MS
         if not (is_slow and action.records_pending) or action.key in status.shown or action.node not in status.nodes:
             return False
-        if (record := status.find(action.node, content.resource.id)) is None:
-            # Another DC would find an empty history. On a remote node, that counts as active and can cause fencing.
-            return not content.node
+        if (record := status.find(action.node, content.resource.id)) is None or not record.operations:
+            return not content.node  # a DC of release 0.2.0 must see that a remote node's history is empty
         pending = (each for each in record.operations.values() if each.get("op-status") == "-1")
         return all(each.get("operation") != content.operation for each in pending)  # it may have been detached
