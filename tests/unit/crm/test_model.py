@@ -83,7 +83,7 @@ def test_a_recurring_operation_has_its_timeout_in_the_digest() -> None:
         (result("start", 1, status="timeout"), ["A_last_failure_0", "A_last_0"]),
         (result("notify"), []),
         (result("monitor", interval_ms=10_000, status="cancelled"), []),
-        (result("monitor", 190, interval_ms=10_000), ["A_monitor_10000"]),
+        (result("monitor", 190, interval_ms=10_000), ["A_last_failure_0", "A_monitor_10000"]),
         (result("monitor", 8, target=8, interval_ms=10_000), ["A_monitor_10000"]),
     ],
 )
