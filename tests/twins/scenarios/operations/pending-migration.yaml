@@ -1,5 +1,6 @@
 about: Both halves of a live migration, the stop after it and the first run of a monitor are shown as pending.
 covers: [record-pending]
+difference: migration-target-is-probed
 config:
   resources:
     vm: {meta: {allow-migrate: true}, monitor: 1s}

@@ -1,9 +1,9 @@
-about: A demotion, a migration and a probe that are running are shown as pending.
+about: A demotion and a probe that are running are shown as pending.
 covers: [record-pending]
 config:
   resources:
     db: {promotable: true}
-    vm: {meta: {allow-migrate: true}}
+    vm: {}
   constraints:
     - location: {resource: vm, node: n2, score: 10}
 steps: |
@@ -14,9 +14,7 @@ steps: |
   n1$ crm_attribute -N n2 -n master-db -D
   wait for db demote n2
   sleep 2
-  look
-
-  n1$ crm_resource --wait
+  n1? crm_resource --list-all-operations | grep -o 'db_[a-z]*_0 (node=n..*pending$' | cut -d, -f1
 
   agent vm probe on n2: sleep 5
   n1$ crm_resource --refresh -r vm -N n2

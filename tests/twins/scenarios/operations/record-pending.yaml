@@ -3,7 +3,7 @@ covers: [record-pending]
 nodes: 1
 config:
   resources:
-    shown: {}
+    shown: {monitor: 1s}
     hidden: {operations: [{name: start, record-pending: false}, {name: stop, record-pending: false}]}
 steps: |
   agent shown stop: sleep 5
