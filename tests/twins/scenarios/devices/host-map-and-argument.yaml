@@ -8,7 +8,7 @@ config:
       renamed: {params: {pcmk_host_list: x5, pcmk_host_argument: outlet}}
       silent: {params: {pcmk_host_list: x6, pcmk_host_argument: none}}
       fixed: {params: {pcmk_host_list: x7, plug: 9}}
-      open: {params: {pcmk_host_list: x8, plug: dynamic, password: "a b=c"}}
+      open: {params: {pcmk_host_list: x8, password: "a b=c"}}
 steps: |
   agent mapped reboot: result 0
   agent renamed reboot: result 0

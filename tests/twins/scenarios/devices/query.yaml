@@ -1,4 +1,4 @@
-about: stonith_admin --query runs only the monitor.
+about: stonith_admin --query runs the monitor, and the list only if that fails.
 nodes: 1
 show: [queries]
 config:

@@ -9,4 +9,5 @@ steps: |
   begin to stop n2
 
   n1$ crm_resource -r server --meta -d is-managed
+  wait until host n2: *
   stop n2
