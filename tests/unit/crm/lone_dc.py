@@ -6,7 +6,7 @@ from __future__ import annotations
 import itertools
 
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId
-from ha.cib.msg import Answer, Version
+from ha.cib.msg import Answer, Changed, Leading, Version, Written
 from ha.crm import msg
 from ha.crm.core import build
 from ha.crm.model import FEATURE_SET
@@ -34,7 +34,7 @@ class LoneDc:
         self._numbers, self._serials = itertools.count(1), {}
         self.step(Started(incarnation="n1-1", seed=1))
         self.step(Wall(1_000_000))
-        for worker in ("ccm", "cib", "stonithd", "attrd", "tengine"):
+        for worker in ("ccm", "cib", "stonithd", "attrd", "tengine", "pengine"):
             self.step(Connected(Local(worker)))
         self.now = 5
         self.enter(*(members or nodes), late=late)
@@ -78,6 +78,7 @@ class LoneDc:
             id=ViewId(instance=next(self._numbers), coordinator="c"),
             members=tuple(Member(node=node, born_on=1) for node in members),
             quorate=2 * len(members) > len(self.nodes),
+            votes=dict.fromkeys(self.nodes, 1),
             lost=tuple(node for node in before if node not in members),
         )
         self.give("ccm", MembershipEvent(event="NEW_MEMBERSHIP" if self.view.quorate else "INVALID", view=self.view))
@@ -87,6 +88,18 @@ class LoneDc:
         request_id = next(key for key, scope in self.dc.cib.pending_queries.items() if not scope)
         xml = text or cib(nodes=self.nodes, **self.contents).decode()
         self.give("cib", Answer(request_id=request_id, xml=xml, version=Version(0, 1, 0)))
+
+    def become_primary(self):
+        """Let cib accept the DC's claim, so that writes can be committed and the scheduler can run."""
+        self.give("cib", Leading(view=self.view.id, version=Version(0, 1, 0)))
+        self.give("cib", Changed(generation=1, version=Version(0, 1, 0), digest=""))
+        self.load()
+        self.commit()
+
+    def commit(self):
+        """Commit the DC's writes, and those that follow from them."""
+        while self.dc.cib.pending_writes:
+            self.give("cib", Written(request_id=next(iter(self.dc.cib.pending_writes)), outcome="committed"))
 
     @property
     def _term(self):
@@ -134,8 +147,8 @@ class LoneDc:
             kind="rsc_op", task=task, node=node, router=router, resource={"id": name, **agent}, meta=meta
         )
 
-    def request_event(self, task, node, **meta):
-        return self._request(kind="crm_event", task=task, node=node, meta=meta)
+    def request_event(self, task, node, *, node_is_probed=False, **meta):
+        return self._request(kind="crm_event", task=task, node=node, node_is_probed=node_is_probed, meta=meta)
 
     def _request(self, **fields):
         self.begin_transition()
