@@ -106,7 +106,7 @@ fuzz: setup ## malformed input for every parser, invalid requests for every core
 	$(BIN)/python -m tests.fuzz.programs
 
 chaos: setup ## kill, freeze and partition nodes: lab hosts with fencing (as root), else a playground: make chaos MINUTES=30
-	@if [ "$$(id -u)" = 0 ]; then $(BIN)/python -m tests.real.programs.lab_chaos --minutes $(MINUTES); \
+	@if [ "$$(id -u)" = 0 ]; then $(BIN)/python -m tests.real.programs.lab_chaos --minutes $(MINUTES) --layer both; \
 	else $(BIN)/python -m tests.real.programs.chaos --minutes $(MINUTES); fi
 
 lock: ## raise the bundled libraries in init/libraries to their newest versions: make lock ONLY=cryptography

@@ -208,8 +208,7 @@ def _result(call: Call) -> str:
 def _variables(call: Call, patterns: list[str]) -> Iterator[str]:
     """Yield the variables that match a pattern. "ACTION:PATTERN" applies to one action, and "!PATTERN" excludes."""
     wanted = [each.rpartition(":")[2] for each in patterns if each.rpartition(":")[0] in ("", call.action)]
+    excluded = [each[1:] for each in wanted if each.startswith("!")]
     for name, value in sorted(call.values.items()):
-        if any(fnmatchcase(name, each) for each in wanted) and not any(
-            fnmatchcase(f"!{name}", each) for each in wanted
-        ):
+        if any(fnmatchcase(name, each) for each in wanted) and not any(fnmatchcase(name, each) for each in excluded):
             yield f"{name} is set" if any(fnmatchcase(name, each) for each in VARYING) else f"{name}={value!r}"

@@ -101,4 +101,4 @@ def names(*patterns: str) -> list[str]:
 
 
 def load(name: str) -> Scenario:
-    return parse(name, (FOLDER / f"{name}.yaml").read_text())
+    return parse(name, (FOLDER / f"{name}.yaml").read_text(encoding="utf-8"))

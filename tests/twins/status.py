@@ -18,7 +18,9 @@ def facts(status: ET.Element, *, merges_repeats: bool) -> dict[str, str]:
     """Return a value for each subject, such as {"node n1": "online standby", "resource app": "Started on n2"}."""
     found: dict[str, list[str]] = defaultdict(list)
     for name, value in _facts(status):
-        found[name].append(value)
+        is_retry = merges_repeats and name.startswith("fencing history") and value.endswith(" pending")
+        if not is_retry:  # whether one is under way depends on the moment
+            found[name].append(value)
     return {name: ", ".join(sorted(set(values) if merges_repeats else values)) for name, values in found.items()}
 
 

@@ -278,6 +278,8 @@ class HistoryRecorder:
         for name in [name for name in stored if name not in wanted]:
             if not stored[name].is_locked or leaves_active(stored[name].operations.values()):
                 self.clear_resource(node, name)
+            else:
+                self._copy.drop_operations(node, name)  # the lock stays, and the resource is probed
         for name in sorted(wanted):
             operations = stored[name].operations if name in stored else {}
             _keep_reported_failure(operations, wanted[name], name + LAST_FAILURE)

@@ -1,6 +1,6 @@
 about: With the deprecated remove-after-stop, a stopped resource is forgotten and probed again.
 covers: [remove-after-stop]
-difference: remove-after-stop
+difference: no-effect
 nodes: 1
 config:
   options: {remove-after-stop: true}
