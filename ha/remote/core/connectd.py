@@ -63,6 +63,8 @@ class Connectd:
         match message := event.message:
             case HoldConnections() if event.sender == LRMD:
                 self._restore(message)
+            case ConnectionOperation() if event.sender == LRMD and self._early is not None:
+                pass  # it was meant for the previous connectd, and lrmd repeats it after HoldConnections
             case ConnectionOperation() if event.sender == LRMD:
                 self._connection_to(message.request.resource.id).on_operation(message)
                 self._restart_idle_timer()
