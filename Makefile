@@ -12,6 +12,7 @@ PARALLEL := $(BIN)/python -m pytest -n auto --dist worksteal
 BY_FILE := $(BIN)/python -m pytest -n $(if $(filter 0,$(shell id -u)),3,2) --dist loadfile
 IN_PROCESS := tests/sim tests/architecture tests/unit tests/property tests/fuzz tests/scenarios tests/conformance
 SEEDS ?= 1000
+FIRST ?= 1
 EXAMPLES ?= 100000
 PORT ?= 8377
 CASES ?= $(HA_CASES)
@@ -78,8 +79,8 @@ release-check: setup ## as root, before a release: the tests that .ci/run leaves
 minimum: ## the tests of `make check` with the oldest version of each package that pyproject.toml allows
 	@PYTHON='$(PYTHON)' .ci/minimum
 
-sim: setup ## a swarm of simulated clusters: make sim SEEDS=5000
-	$(BIN)/python -m ha.sim swarm --seeds 1..$(SEEDS) --jobs 2
+sim: setup ## a swarm of simulated clusters: make sim SEEDS=5000; with operators during the faults: FIRST=15000000
+	$(BIN)/python -m ha.sim swarm --seeds $(FIRST)..$$(($(FIRST) + $(SEEDS) - 1)) --jobs 2
 
 lab: setup ## as root: beside a real Heartbeat 3.0.6, on hosts in network namespaces (skipped where they cannot be had)
 	$(BIN)/python -m pytest -m lab tests/real
