@@ -6,7 +6,7 @@ resource in between:
 
 * a restart, of the resource or of one that it is ordered after;
 * a relocation, of any resource that constraints connect with it. A failure counts as one;
-* the loss, shutdown or standby of a node on which one of those resources was.
+* the loss, shutdown or standby of a node on which one of those resources was, or of the guest node that one contains.
 
 Cleanups, refreshes, maintenance, slow agents and failed workers justify nothing. The swarm and `make chaos` both use
 these rules.
@@ -65,6 +65,7 @@ class Causes:
 
     def _explained(self, nodes: set[str]) -> set[str]:
         displaced = {resource_id for node, resource_id in self._visits if node in nodes}
+        displaced |= {container for container, guest in self._guests.items() if guest in self._nodes}
         return _reach(self._restarted, self._followers) | _reach(self._relocated | displaced, self._neighbours)
 
 
