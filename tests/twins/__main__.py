@@ -14,6 +14,7 @@ import difflib
 import sys
 import time
 from concurrent.futures import ProcessPoolExecutor, as_completed
+from contextlib import ExitStack
 from pathlib import Path
 
 from tests.bench.lab_stack import prepare
@@ -83,7 +84,8 @@ def main() -> int:
         "play": [(each, layer) for each in chosen for layer in each.layers if arguments.layer in (None, layer)],
     }[arguments.command]
     failed = 0
-    with ProcessPoolExecutor(arguments.jobs) as pool:
+    with ProcessPoolExecutor(arguments.jobs) as pool, ExitStack() as at_exit:
+        at_exit.callback(pool.shutdown, cancel_futures=True)  # after a signal, only the running plays are finished
         titles = {pool.submit(run, arguments.command, *each, arguments.logs): each for each in runs}
         for done in as_completed(titles):
             (scenario, stack), (problem, seconds) = titles[done], done.result()

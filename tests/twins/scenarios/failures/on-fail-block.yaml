@@ -6,4 +6,6 @@ config:
 steps: |
   kill app on n2
 
+  # The blocked resource's monitor may run once more.
+  agent app monitor: result 0
   n1$ crm_resource --cleanup -r app

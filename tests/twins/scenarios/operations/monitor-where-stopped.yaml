@@ -2,7 +2,7 @@ about: A monitor for the role Stopped finds a resource that was started by hand 
 covers: [role]
 config:
   resources:
-    app: {monitor: [{interval: 1s}, {interval: 2s, role: Stopped}], meta: {multiple-active: stop_unexpected}}
+    app: {monitor: [{interval: 1s}, {interval: 2s, role: Stopped, start-delay: 2s}], meta: {multiple-active: stop_unexpected}}
 steps: |
   n1$ echo 0 >/lab/state/n1/app
   wait for app stop n1
