@@ -139,7 +139,7 @@ MISTAKES = {
         configuration(primitive(name="site"), location("alpha", "sitte")),
         ("error", "resource", "l", "rsc", "site"),
     ),
-    "no effect: option": (options({"fencing-reaction": "panic"}), no_effect("crm_config", "fencing-reaction")),
+    "no effect: option": (options({"dc-deadtime": "20s"}), no_effect("crm_config", "dc-deadtime")),
     "no effect: overridden": (
         options({"stonith-timeout": 5, "fencing-timeout": 9}),
         no_effect("crm_config", "stonith-timeout"),
