@@ -54,7 +54,7 @@ uses lrmd's model.
     toolsd > cli > mgmtd > playground > client > config > sim
         > crm > pe | te | lrm | stonith | attrd | remote > cib > corosync, node_config > ccm > heartbeat | logd
         > shell > rmd > apphbd > runner > ipc > every worker's msg > whole_file > sbd > environment
-        > directives | machine | root > escaping | log_events | saved_text | system_calls
+        > directives | machine | root > escaping | log_events | reachability | saved_text | system_calls
 """
 
 __version__ = "0.3.0"

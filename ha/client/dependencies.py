@@ -12,6 +12,7 @@ from msgspec import Struct, field
 
 from ha.cib.language.values import is_true
 from ha.client.names import unknown_name
+from ha.reachability import reachable
 
 _KINDS = {"primitive": "primitive", "group": "group", "clone": "clone", "master": "clone", "bundle": "bundle"}
 
@@ -84,12 +85,7 @@ def _reachable(start: str, pairs: Iterable[tuple[str, str]]) -> set[str]:
     following: dict[str, set[str]] = {}
     for source, target in pairs:
         following.setdefault(source, set()).add(target)
-    found, pending = {start}, [start]
-    while pending:
-        new = following.get(pending.pop(), set()) - found
-        found |= new
-        pending += new
-    return found
+    return set(reachable([start], following))
 
 
 def _edges(cib: Element, elements: dict[str, Element]) -> Iterator[Edge]:

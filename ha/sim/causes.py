@@ -19,6 +19,8 @@ from itertools import pairwise
 
 from lxml import etree
 
+from ha.reachability import reachable
+
 Graph = dict[str, set[str]]
 
 
@@ -66,7 +68,7 @@ class Causes:
     def _explained(self, nodes: set[str]) -> set[str]:
         displaced = {resource_id for node, resource_id in self._visits if node in nodes}
         displaced |= {container for container, guest in self._guests.items() if guest in self._nodes}
-        return _reach(self._restarted, self._followers) | _reach(self._relocated | displaced, self._neighbours)
+        return {*reachable(self._restarted, self._followers), *reachable(self._relocated | displaced, self._neighbours)}
 
 
 def _graphs(cib: etree._Element) -> tuple[Graph, Graph]:
@@ -91,10 +93,3 @@ def _graphs(cib: etree._Element) -> tuple[Graph, Graph]:
         neighbours.setdefault(one, set()).add(other)
         neighbours.setdefault(other, set()).add(one)
     return followers, neighbours
-
-
-def _reach(beginnings: set[str], graph: Graph) -> set[str]:
-    reached = sorted(beginnings)
-    for each in reached:
-        reached += sorted(graph.get(each, set()).difference(reached))
-    return set(reached)

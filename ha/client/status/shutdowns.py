@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator
 
 from lxml import etree
 
@@ -11,6 +11,7 @@ from ha.cib.model.stop_chain import stop_order
 from ha.client.status.model import Problem, error
 from ha.pe.model.cluster import Cluster, Node
 from ha.pe.view import is_there, primitives
+from ha.reachability import reachable
 
 
 def shutdown_problems(cluster: Cluster) -> Iterator[Problem]:
@@ -23,9 +24,13 @@ def shutdown_problems(cluster: Cluster) -> Iterator[Problem]:
         return
     waits_for = stop_order(etree.tostring(cluster.document.root)).waits_for
     for node in leaving:
-        for blocker in _unmanaged(cluster, node):
-            waiting = [each.xml_id for each in node.running if each.managed and each.is_primitive]
-            if names := ", ".join(name for name in waiting if blocker in _stopped_first(name, waits_for)):
+        blockers = _unmanaged(cluster, node)
+        if not blockers:
+            continue
+        waiting = [each.xml_id for each in node.running if each.managed and each.is_primitive]
+        stopped_first = {name: reachable(waits_for.get(name, ()), waits_for) for name in waiting}
+        for blocker in blockers:
+            if names := ", ".join(name for name in waiting if blocker in stopped_first[name]):
                 yield error(
                     f"{node.name} cannot finish its shutdown: {names} must stop after {blocker}, which is not managed",
                     f"let the cluster manage {blocker} again: ha resource set {blocker} --meta is-managed=true",
@@ -36,14 +41,3 @@ def _unmanaged(cluster: Cluster, node: Node) -> list[str]:
     """Return the active, unmanaged primitives. An instance of a clone counts only on this node."""
     found = (each for each in primitives(cluster.resources) if each.active and not each.managed and not each.failed)
     return list(dict.fromkeys(each.xml_id for each in found if each.id == each.xml_id or node in each.active))
-
-
-def _stopped_first(name: str, waits_for: Mapping[str, Sequence[str]]) -> set[str]:
-    """Return everything that must stop before this primitive, directly or through others."""
-    found: set[str] = set()
-    pending = [name]
-    while pending:
-        fresh = set(waits_for.get(pending.pop(), ())) - found
-        found |= fresh
-        pending += fresh
-    return found

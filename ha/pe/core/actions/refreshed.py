@@ -16,6 +16,7 @@ from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.graph.inputs import belongs_in_graph
 from ha.pe.model.action import ORDERED, actions_on_node
 from ha.pe.model.cluster import Action, Cluster, Resource
+from ha.reachability import reachable
 
 _ENDINGS = ("_stop_0", "_demote_0", "_migrate_to_0")
 """The ends of the keys of the actions that wait, which include the notifications before a stop or demote."""
@@ -28,8 +29,10 @@ def wait_for_refreshed(cluster: Cluster) -> None:
         return
     dependents = _direct_dependents(cluster)
     endings = {top: found for top in cluster.resources if (found := _endings(top))}
-    for top, firsts in probes.items() if endings else ():
-        for dependent in _reach(top, dependents):
+    if not endings:
+        return
+    for top, firsts in probes.items():
+        for dependent in reachable([top], dependents):
             for ending in endings.get(dependent, ()):
                 for probe in firsts:
                     order_actions(probe, ending, ORDERED)
@@ -82,13 +85,3 @@ def _direct_dependents(cluster: Cluster) -> dict[Resource, list[Resource]]:
     for first, then in pairs:
         found.setdefault(first.outermost, []).append(then.outermost)
     return found
-
-
-def _reach(top: Resource, dependents: dict[Resource, list[Resource]]) -> list[Resource]:
-    reached, seen = [top], {top}
-    for each in reached:
-        for dependent in dependents.get(each, ()):
-            if dependent not in seen:
-                seen.add(dependent)
-                reached.append(dependent)
-    return reached

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from ha.pe.model.action import IF_REQUIRED_ON_SAME_NODE, ORDERED, PSEUDO, RUNNABLE
 from ha.pe.model.cluster import Action, Relation, Resource
+from ha.reachability import reachable
 
 
 class Synapse:
@@ -58,7 +59,7 @@ def _tied_to(stuck: dict[int, Synapse], synapses: list[Synapse]) -> set[int]:
         for neighbour in neighbours:
             tied.setdefault(id, []).append(neighbour)
             tied.setdefault(neighbour, []).append(id)
-    return _reached(list(stuck), tied)
+    return set(reachable(stuck, tied))
 
 
 def _stuck(synapses: list[Synapse]) -> dict[int, Synapse]:
@@ -187,22 +188,11 @@ def _without_idle(synapses: list[Synapse], concerned: set[int]) -> list[Synapse]
         for first in firsts:
             after.setdefault(first, []).append(follower)
     work = [synapse.action.id for synapse in synapses if not _announces(synapse.action)]
-    busy = _reached(work, before) | _reached(work, after)
+    busy = {*reachable(work, before), *reachable(work, after)}
     idle = {s.action.id for s in synapses if s.action.resource is not None} & concerned - busy
     for synapse in synapses:
         synapse.inputs[:] = [relation for relation in synapse.inputs if relation.action.id not in idle]
     return [synapse for synapse in synapses if synapse.action.id not in idle]
-
-
-def _reached(starts: list[int], steps: dict[int, list[int]]) -> set[int]:
-    found = set(starts)
-    waiting = list(starts)
-    while waiting:
-        for id in steps.get(waiting.pop(), ()):
-            if id not in found:
-                found.add(id)
-                waiting.append(id)
-    return found
 
 
 def _announcements(synapses: list[Synapse], held: set[int]) -> set[int]:
