@@ -92,7 +92,7 @@ def is_in_maintenance(node: Node) -> bool:
 
 
 def is_joining(node: Node) -> bool:
-    """Return True if the node is joining. The scheduler also takes one for that which left resources running."""
+    """Return True if the node is joining. An unreachable node is not, although the scheduler marks it as pending."""
     return node.pending and not node.is_unreachable
 
 

@@ -163,12 +163,9 @@ class DeviceCalls:
             else:
                 self._executor.submit(task)
 
-        if not self._registry.check_actions(device, step.target, step.action):
-            self._executor.submit(task)
-            return
         check = HostCheck(
-            key=step.key, device=device, target=step.target, timeout_ms=task.timeout_ms, is_urgent=True,
-            on_answer=on_checked,
+            key=step.key, device=device, target=step.target, action=step.action, timeout_ms=task.timeout_ms,
+            is_urgent=True, on_answer=on_checked,
         )  # fmt: skip
         self._host_checks.begin(check)
 

@@ -48,8 +48,8 @@ class DeviceQueries:
                 on_answer(device.id, "")
                 continue
             check = HostCheck(
-                key=f"query {message.request_id}", device=device, target=target, timeout_ms=QUERY_TIMEOUT_MS,
-                is_urgent=False, on_answer=partial(on_answer, device.id),
+                key=f"query {message.request_id}", device=device, target=target, action="off",
+                timeout_ms=QUERY_TIMEOUT_MS, is_urgent=False, on_answer=partial(on_answer, device.id),
             )  # fmt: skip
             self._host_checks.begin(check)
 

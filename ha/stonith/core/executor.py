@@ -213,7 +213,6 @@ class Executor:
         """Wait for the result of a fence agent that the previous stonithd started."""
         task.job = job
         task.begun_ms = self._outbox.now
-        task.tries_left = 1
         self._queues.setdefault(task.device.id, DeviceQueue()).running.append(task)
         self._running[job] = task
         self._outbox.arm_in(f"guard {job}", task.timeout_ms + GUARD_MARGIN_MS)

@@ -23,6 +23,7 @@ from ha.stonith.core.executor import Executor, OnEnd, Task
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import Device
 from ha.stonith.model.execution import FenceAgentResult
+from ha.stonith.msg import FenceAction
 
 
 class HostCheck(Struct, frozen=True, kw_only=True):
@@ -32,6 +33,7 @@ class HostCheck(Struct, frozen=True, kw_only=True):
     """The key of the agent calls. Before a fencing it is the fencing's own, so that a repeated request finds them."""
     device: Device
     target: str
+    action: FenceAction
     timeout_ms: int
     """The timeout of each call, unless the device sets pcmk_list_timeout or pcmk_status_timeout."""
     is_urgent: bool
@@ -45,7 +47,7 @@ class HostChecks:
 
     def begin(self, check: HostCheck) -> None:
         """Answer the check at once if that needs no agent, and otherwise call the agent."""
-        actions = self._registry.check_actions(check.device, check.target)
+        actions = self._registry.check_actions(check.device, check.target, check.action)
         if not actions or ("list" in actions and self._registry.has_just_listed(check.device, check.target)):
             check.on_answer("")
         elif "list" in actions:

@@ -357,7 +357,7 @@ class FenceManager:
         self._coordinator.begin_held()
 
     def _send_watchdog_option(self) -> None:
-        """Send stonith-watchdog-timeout to the crmd if it has changed, and whether any node can fence itself."""
+        """Send stonith-watchdog-timeout, fence-reaction and whether any node can fence itself, if one has changed."""
         options = self._registry.configuration.options
         wait_ms = options.watchdog_wait_ms
         option = SelfFencingOption(wait_ms=wait_ms, in_force=bool(self._registry.armed()), panics=options.panics)

@@ -230,7 +230,7 @@ class Registry:
     def has_just_listed(self, device: Device, target: str) -> bool:
         return self.has_listed(device, target) and self._outbox.now - self._listed_at[device.id] <= LIST_VALID_MS
 
-    def check_actions(self, device: Device, target: str, action: FenceAction = "off") -> tuple[str, ...]:
+    def check_actions(self, device: Device, target: str, action: FenceAction) -> tuple[str, ...]:
         """Return the agent's actions by which `host_checks` finds out whether the device has the target.
 
         A device that ignores the target's name needs none if a fencing level names both it and this very target. Any

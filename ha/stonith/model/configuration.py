@@ -104,10 +104,11 @@ def parse_configuration(text: str | bytes, now_s: int | None = None, node: str =
     configuration = root if root.tag == "configuration" else root.find("configuration")
     if configuration is None:
         raise ConfigurationError(f"<{root.tag}> holds no configuration")
-    nodes = _node_attributes(configuration)
+    references = References(configuration)
+    nodes = _node_attributes(configuration, references)
     levels, complaints = _levels(configuration)
-    given = RuleInput(now_s or 0, References(configuration).resolve, {**nodes.get(node, {}), "#uname": node})
-    devices = _devices(configuration, _bans(configuration), given)
+    given = RuleInput(now_s or 0, references.resolve, {**nodes.get(node, {}), "#uname": node})
+    devices = _devices(configuration, references, given)
     changes_s = [] if now_s is None else [next_reading_s(configuration, now_s), given.next_change]
     options = cluster_options(configuration, now_s)
     watchdogs = [devices.pop(name) for name in list(devices) if devices[name].agent == FENCE_WATCHDOG]
@@ -140,9 +141,9 @@ def _remote_nodes(configuration: etree._Element) -> frozenset[str]:
     )
 
 
-def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]], given: RuleInput) -> dict[str, Device]:
+def _devices(configuration: etree._Element, references: References, given: RuleInput) -> dict[str, Device]:
     devices: dict[str, Device] = {}
-    references = References(configuration)
+    bans = _bans(configuration)
     templates = {str(template.get("id")): template for template in configuration.iterfind("resources//template")}
     for primitive in configuration.iterfind("resources//primitive"):
         template = templates.get(primitive.get("template", ""))
@@ -158,8 +159,7 @@ def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]], giv
             values: dict[str, str] = {}
             read_sets(source, "instance_attributes", given, values)
             parameters = values | parameters
-        sets = (each for source in sources for each in source.iterfind("instance_attributes") if given.was_asked)
-        text = "".join(repr((part.tag, sorted(part.items()))) for each in sets for part in each.iter())
+        text = _parameter_sets_as_text(sources) if given.was_asked else ""
         banned = bans.get(device_id, ABSENT)
         for ancestor in primitive.iterancestors("group", "clone"):
             banned |= bans.get(ancestor.get("id", ""), ABSENT)
@@ -168,6 +168,12 @@ def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]], giv
             device_id, agent, parameters, banned, provides_unfencing=unfences, sets_with_rules=text
         )
     return dict(sorted(devices.items()))
+
+
+def _parameter_sets_as_text(sources: list[etree._Element]) -> str:
+    """Return the instance attributes with their rules, as a text that is equal on all nodes."""
+    sets = (each for source in sources for each in source.iterfind("instance_attributes"))
+    return "".join(repr((part.tag, sorted(part.items()))) for each in sets for part in each.iter())
 
 
 def _meta(references: References, sources: list[etree._Element], name: str) -> str:
@@ -249,8 +255,7 @@ def _is_pattern(text: str) -> bool:
     return True
 
 
-def _node_attributes(configuration: etree._Element) -> dict[str, dict[str, str]]:
-    references = References(configuration)
+def _node_attributes(configuration: etree._Element, references: References) -> dict[str, dict[str, str]]:
     return {
         node_key(node.get("uname", "")): unconditional_values(node, "instance_attributes", references.resolve)
         for node in configuration.iterfind("nodes/node")

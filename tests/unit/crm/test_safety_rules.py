@@ -19,10 +19,6 @@ DEVICE = {"class": "stonith", "provider": "", "type": "fence_switch"}
 WEB_ON_N3 = [{"n3": {"web": operation("web", "start", "n3")}}]
 
 
-def fails(text):
-    return pytest.raises(AssertionError, match=text)
-
-
 def alone(policy="stop", **contents):
     """Return the DC of a partition without quorum."""
     return LoneDc(members=("n1",), lost=("n2", "n3"), options={**FENCING, "no-quorum-policy": policy}, **contents)
@@ -35,14 +31,14 @@ def alone(policy="stop", **contents):
 def test_a_start_fails_while_a_member_runs_the_resource(task, rc):
     dc = LoneDc(options=FENCING)
     dc.report("n3", dc.result("web", task, rc))
-    with fails("start of web on n2 while it is active on n3"):
+    with pytest.raises(AssertionError, match="start of web on n2 while it is active on n3"):
         dc.request("start", "web", "n2")
 
 
 def test_a_start_fails_while_another_is_pending():
     dc = LoneDc(members=("n1", "n2", "n3"), options=FENCING)
     dc.request("start", "web", "n3")
-    with fails("which this transition has also started on n3"):
+    with pytest.raises(AssertionError, match="which this transition has also started on n3"):
         dc.request("start", "web", "n2")
 
 
@@ -51,7 +47,7 @@ def test_a_start_fails_beside_a_start_that_has_outlasted_its_transition():
     dc.request("start", "web", "n3")
     dc.dc.dispatcher.detach_all()
     dc.dc.transition.on_ended()
-    with fails("while it is active on n3"):
+    with pytest.raises(AssertionError, match="while it is active on n3"):
         dc.request("start", "web", "n2")
 
 
@@ -78,13 +74,13 @@ def test_only_an_anonymous_instance_may_start_twice():
     dc.request("start", "web", "n2", **ANONYMOUS)
     dc.request("start", "ip:1", "n2", **UNIQUE)
     assert dc.orders() == ["start web", "start ip:1"]
-    with fails("ip:0 on n2 while it is active on n3"):
+    with pytest.raises(AssertionError, match="ip:0 on n2 while it is active on n3"):
         dc.request("start", "ip:0", "n2", **UNIQUE)
 
 
 def test_a_start_fails_until_the_lost_node_of_the_resource_is_fenced():
     unfenced, fenced = (LoneDc(members=TWO, lost=("n3",), history=WEB_ON_N3, options=FENCING) for _ in range(2))
-    with fails("while it is active on n3"):
+    with pytest.raises(AssertionError, match="while it is active on n3"):
         unfenced.request("start", "web", "n2")
     fenced.give("stonithd", Fenced(request_id="f", target="n3", action="reboot", ok=True))
     fenced.request("start", "web", "n2")
@@ -110,7 +106,7 @@ def test_without_fencing_a_start_fails_until_the_takeover_grace_has_expired():
         dc.fire("grace/n3")
         return dc
 
-    with fails("while it is active on n3"):
+    with pytest.raises(AssertionError, match="while it is active on n3"):
         after(9_000).request("start", "web", "n2")
     assert after(10_000).request("start", "web", "n2") == ""
 
@@ -120,7 +116,7 @@ def test_a_start_fails_while_a_connected_remote_node_runs_the_resource():
     dc.report("n3", dc.result("r1", "start", agent=CONNECTION))
     dc.report("n3", SessionBegun(node="r1", session="s1"))
     dc.report("n3", dc.result("web", "start", node="r1"))
-    with fails("while it is active on r1"):
+    with pytest.raises(AssertionError, match="while it is active on r1"):
         dc.request("start", "web", "n2")
 
 
@@ -147,7 +143,7 @@ def test_an_action_is_not_judged_by_facts_that_the_scheduler_did_not_have(change
     [("stop", "start", {}), ("stop", "start", PROMOTABLE), ("demote", "start", {}), ("demote", "promote", PROMOTABLE)],
 )
 def test_an_activation_fails_without_quorum(policy, task, meta):
-    with fails(f"{task} of web on n1 without quorum"):
+    with pytest.raises(AssertionError, match=f"{task} of web on n1 without quorum"):
         alone(policy).request(task, "web", "n1", **meta)
 
 
@@ -170,9 +166,9 @@ def promoted_on_n3(name="db", **contents):
 
 
 def test_a_promotion_fails_beyond_promoted_max():
-    with fails("promote of db on n2 exceeds promoted-max=1: n2, n3"):
+    with pytest.raises(AssertionError, match="promote of db on n2 exceeds promoted-max=1: n2, n3"):
         promoted_on_n3().request("promote", "db", "n2", **PROMOTABLE)
-    with fails("exceeds promoted-max=1"):
+    with pytest.raises(AssertionError, match="exceeds promoted-max=1"):
         promoted_on_n3("db:1").request("promote", "db:0", "n2", **PROMOTABLE | UNIQUE)
 
 
@@ -180,7 +176,7 @@ def test_a_pending_promotion_counts_towards_promoted_max():
     dc, two = promoted_on_n3(), PROMOTABLE | {"promoted_max": "2"}
     dc.request("promote", "db", "n2", **two)
     assert dc.orders() == ["promote db"]
-    with fails("exceeds promoted-max=2: n1, n2, n3"):
+    with pytest.raises(AssertionError, match="exceeds promoted-max=2: n1, n2, n3"):
         dc.request("promote", "db", "n1", **two)
 
 
@@ -200,13 +196,13 @@ def test_an_instance_in_maintenance_does_not_count_towards_promoted_max():
 
 
 def test_fencing_fails_while_it_is_disabled():
-    with fails("fencing of n3 while fencing is disabled"):
+    with pytest.raises(AssertionError, match="fencing of n3 while fencing is disabled"):
         LoneDc().request_event("stonith", "n3")
 
 
 @pytest.mark.parametrize("policy", ["stop", "freeze", "demote", "fence"])
 def test_the_fencing_of_a_lost_node_fails_without_quorum(policy):
-    with fails("fencing of n3 without quorum"):
+    with pytest.raises(AssertionError, match="fencing of n3 without quorum"):
         alone(policy).request_event("stonith", "n3")
 
 
@@ -233,5 +229,5 @@ def test_some_fencing_needs_no_quorum(policy, target, action):
 )
 def test_the_fencing_of_the_peer_fails_unless_one_of_two_nodes_may_decide_alone(cluster, text):
     member = LoneDc(**cluster).machine.member
-    with fails(text):
+    with pytest.raises(AssertionError, match=text):
         assert_may_fence_peer("n2", member.membership, member.configuration.current, member.context.settings)
