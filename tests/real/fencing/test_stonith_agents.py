@@ -110,8 +110,8 @@ def test_the_command_line(node: StonithNode) -> None:
     assert nowhere.returncode == 105
     assert "none of 1 fence devices can fence n9" in nowhere.stderr
     assert admin(node, "--confirm", "n3").returncode == 0
-    assert node.crmd.receive(Fenced).target == "n2"
-    assert node.crmd.receive(Fenced).target == "n3"
+    results = [node.crmd.receive(Fenced) for _ in range(3)]
+    assert [(result.target, result.ok) for result in results] == [("n2", True), ("n9", False), ("n3", True)]
 
 
 def test_the_command_line_without_a_cluster(short_path: Path) -> None:
