@@ -21,8 +21,11 @@ def test_only_a_needless_restart_or_a_lost_monitor_fails_a_round(monkeypatch: py
         operators = chaos_operators.Operators(site, SERVICES, random.Random(1))
         starts = len(site.actions())
         operators.refresh()
+        # A probe records the parameters that it ran with, so a change during a refresh may restart nothing.
+        wait_for(lambda: operators.summary().endswith("refresh 1 of 1"), "the refresh succeeds")
+        site.run("crm_resource --wait").check_returncode()
         operators.change_parameter()
-        wait_for(lambda: operators.summary().endswith("change 1 of 1, refresh 1 of 1"), "the commands succeed")
+        wait_for(lambda: operators.summary().endswith("change 1 of 1, refresh 1 of 1"), "the change succeeds")
         wait_for(lambda: len(site.actions()) > starts, "the change restarts its resource")
         c.settle()
         operators.judge_round()
