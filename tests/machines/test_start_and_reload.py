@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`systemctl start` and `reload` report their true result, and the unit follows the node's cluster layer."""
 
-from tests.lab.hosts import wait_until
+import inspect
+
+from tests.lab.hosts import now, wait_until
+from tests.lab.machines import slow_loading
 from tests.machines.cluster import booted, image_for
 
 MISTAKE, REPAIR = "echo deadtme 5 >>/etc/ha.d/ha.cf", "sed -i /deadtme/d /etc/ha.d/ha.cf"
@@ -38,6 +41,21 @@ def test_a_start_and_a_reload_fail_with_their_cause():
         assert cluster.run("n1", "service heartbeat reload && pgrep -f '^ha-crmd'") != former
         assert "n1" in cluster.run("n1", "crmadmin --dc_lookup")
         assert "Traceback" not in cluster.run("n1", "journalctl -u heartbeat")
+
+
+def test_a_slow_reload_does_not_trigger_the_watchdog_of_systemd():
+    with booted(image_for("heartbeat"), count=1) as cluster:
+        cluster["n1"].write("/opt/slow/sitecustomize.py", inspect.getsource(slow_loading))
+        cluster["n1"].write(
+            "/etc/systemd/system/heartbeat.service.d/slow.conf", "[Service]\nEnvironment=PYTHONPATH=/opt/slow\n"
+        )
+        cluster.create("heartbeat")
+        cluster.run("n1", "systemctl daemon-reload && systemctl start heartbeat")
+        cluster.await_nodes(["n1"])
+        former, began = rmd_pid(cluster), now()
+        cluster.run("n1", "systemctl reload heartbeat")
+        assert now() - began > len(slow_loading.SLOW_MODULES) * slow_loading.DELAY_S, "the delays took effect"
+        assert rmd_pid(cluster) == former
 
 
 def test_a_node_does_not_start_in_emergency_mode():

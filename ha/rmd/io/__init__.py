@@ -16,7 +16,7 @@ The running node:
   requests, rmd_socket, rpc
                   requests on rmd.sock and from supervisorctl
   recoveries      recovery scripts of applications
-  poller, log, clock, systemd, reset, announcement
+  poller, log, clock, systemd, watchdog_pings, reset, announcement
 
 Replacing rmd:
 

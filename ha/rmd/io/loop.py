@@ -46,6 +46,7 @@ from ha.rmd.io.rmd_socket import RmdSocket
 from ha.rmd.io.stopping import STOP_ASKED
 from ha.rmd.io.systemd import Systemd
 from ha.rmd.io.takeover import RmdMain
+from ha.rmd.io.watchdog_pings import WatchdogPings
 from ha.rmd.io.worker_events import WorkerEvents
 from ha.rmd.io.workers import WorkerTable
 from ha.rmd.model import MGMTD, Settings
@@ -68,7 +69,8 @@ class RootSupervisor(Supervisor):
         self._systemd = systemd
         self._log = log = Log(options.logger, Journal("rmd", node, root))
         self.workers = workers = WorkerTable(self.process_groups)
-        self.channel = channel = Channel(settings)
+        self._pings = WatchdogPings(systemd.watchdog_interval_ms, systemd.watchdog, clock.now)
+        self.channel = channel = Channel(settings, on_beat=self._pings.send_early)
         self._poller = poller = Poller(log)
         self._socket = RmdSocket(root, node)
         lease = LeaseKeeper(root, channel, self._socket, log)
@@ -91,7 +93,6 @@ class RootSupervisor(Supervisor):
         self._resumes_stop = False
         self._former: Handover | None = None
         self._kept_channel: int | None = None
-        self._watchdog_at: Instant = 0
         self._root_at: Instant = 0
         self._pid_file = str(root.run_dir / "rmd.pid")
 
@@ -111,6 +112,7 @@ class RootSupervisor(Supervisor):
         """Prepare to replace the workers of the image that re-executed this process. They are still running."""
         self._is_fresh = False
         self._former = former
+        self._pings.send_if_due()  # systemd's timer has been running since the previous image's last ping
         if former.channel is not None:
             self.channel.adopt(former.channel)
             self.channel.beat(busy=True)
@@ -236,10 +238,7 @@ class RootSupervisor(Supervisor):
         self._guard.turn()
         self._recoveries.turn()
         self._on_demand.turn()
-        now = clock.now()
-        if self._systemd.watchdog_interval_ms and now >= self._watchdog_at:
-            self._watchdog_at = now + self._systemd.watchdog_interval_ms
-            self._systemd.watchdog()
+        self._pings.send_if_due()
 
     def _wait_for_event(self) -> None:
         """Serve descriptors until something needs a full turn.
@@ -267,12 +266,10 @@ class RootSupervisor(Supervisor):
     def _idle_time_s(self) -> float:
         """Return the time until a part other than the guard needs a turn."""
         now = clock.now()
-        deadlines = (self._head_start.until, self._recoveries.due, self._readiness.due)
+        deadlines = (self._head_start.until, self._recoveries.due, self._readiness.due, self._pings.due)
         waits = [TICK_S - time.time() % TICK_S, *(max(0, due - now) / 1000 for due in deadlines if due is not None)]
         if (departure_due := self._lifecycle.core.due) is not None:
             waits.append(max(0.001, (departure_due - now) / 1000))
-        if self._systemd.watchdog_interval_ms:
-            waits.append(max(0, self._watchdog_at - now) / 1000)
         waits += [due for worker in self.workers.all() if (due := worker.due()) is not None]
         # An unfinished call of supervisorctl is polled again after its own delay.
         waits += [channel.delay for channel in asyncore.socket_map.values() if getattr(channel, "delay", False)]

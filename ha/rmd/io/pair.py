@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
+from collections.abc import Callable
 
 from ha.apphbd.io.pair_page import APPHBD_AT, RMD_AT, map_page
 from ha.apphbd.io.pulse import make_page
@@ -44,10 +45,14 @@ class BeatLine:
 
 
 class Channel:
-    """rmd's end of the socket pair to apphbd. Each new apphbd gets a new pair, and a new heartbeat page."""
+    """rmd's end of the socket pair to apphbd. Each new apphbd gets a new pair, and a new heartbeat page.
 
-    def __init__(self, settings: Settings) -> None:
+    `on_beat` is called for each heartbeat that is sent as a message, which includes those around a slow step.
+    """
+
+    def __init__(self, settings: Settings, on_beat: Callable[[], None] = lambda: None) -> None:
         self._settings = settings
+        self._on_beat = on_beat
         self._ours: socket.socket | None = None
         self._theirs: socket.socket | None = None
         self._page: memoryview | None = None
@@ -118,6 +123,7 @@ class Channel:
     def beat(self, *, busy: bool = False) -> None:
         """Send rmd's heartbeat. With `busy`, extend the deadline for the next one to BUSY_DEADLINE_MS."""
         self._owes_deadline = not self.send(self._heartbeat(busy=busy)) or busy
+        self._on_beat()
 
     def _heartbeat(self, *, busy: bool) -> Beat:
         return Beat(

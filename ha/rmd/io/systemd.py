@@ -26,14 +26,16 @@ class Systemd:
     def present(self) -> bool:
         return bool(self._address)
 
-    def tell(self, *lines: str) -> None:
+    def tell(self, *lines: str) -> bool:
+        """Send a notification. Return False if systemd is absent, or if its queue is full."""
         if not self._address:
-            return
+            return False
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK) as out:
             try:
                 out.sendto("\n".join(lines).encode(errors="replace"), self._address)
             except OSError:
-                return  # systemd is busy or gone; its own timeouts cover a lost notification
+                return False
+        return True
 
     def ready(self, status: str) -> None:
         self.tell("READY=1", f"MAINPID={os.getpid()}", f"STATUS={status}")
@@ -45,5 +47,5 @@ class Systemd:
     def stopping(self) -> None:
         self.tell("STOPPING=1")
 
-    def watchdog(self) -> None:
-        self.tell("WATCHDOG=1")
+    def watchdog(self) -> bool:
+        return self.tell("WATCHDOG=1")
