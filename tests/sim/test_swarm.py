@@ -79,6 +79,7 @@ FOUND = (
     14000173,  # a connection was to stop after its migrate_to: operations went to the target for ever
     14000370,  # the target of a connection's migration joined late, waiting for a connectd that did not run
     15000118,  # a new connectd got a monitor before it knew its connections, and a healthy remote node was fenced
+    15000513,  # a refreshed clone was still being probed on one node, and its dependents were restarted
 )
 
 

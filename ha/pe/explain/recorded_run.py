@@ -105,10 +105,4 @@ def lineage(resource: Resource) -> Iterator[Resource]:
     while outer is not None:
         yield outer
         outer = outer.parent
-    yield from _within(resource)
-
-
-def _within(resource: Resource) -> Iterator[Resource]:
-    yield resource
-    for child in resource.children:
-        yield from _within(child)
+    yield from resource.with_descendants()

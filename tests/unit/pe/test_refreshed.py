@@ -28,6 +28,19 @@ def test_the_stop_of_a_dependent_waits_for_the_probe(fs):
     assert graph(fs).is_after(STOP, PROBE)
 
 
+def test_it_waits_for_the_last_probe_of_an_anonymous_clone():
+    """The entry of a probe in flight names no instance, and the first free one may then be found on another node."""
+    promotable = '<meta_attributes id="m"><nvpair id="p" name="promotable" value="true"/></meta_attributes>'
+    constraints = (
+        '<rsc_location id="lead" rsc="disks" role="Promoted" node="n1" score="100"/>'
+        '<rsc_order id="after" first="disks" first-action="promote" then="web" then-action="start"/>'
+    )
+    history = [{"n1": {"fs": IN_FLIGHT}}, running("fs", "n2"), running("web", "n1"), absent("web", ["n2"])]
+    resources = f'<clone id="disks">{promotable}{primitive("fs")}</clone>{primitive("web")}'
+    planned = plan(cib(resources=resources, constraints=constraints, history=history))
+    assert planned.is_after("web_stop_0@n1", "fs:1_monitor_0@n1")
+
+
 def test_a_failed_dependent_is_stopped_at_once():
     failure = operation("web", "monitor", "n2", interval_ms=10_000, rc=1, call=3, name="web_last_failure_0")
     assert not graph(web=failure).is_after(STOP, PROBE)

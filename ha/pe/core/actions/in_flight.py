@@ -7,17 +7,15 @@ again, and its node answers the repeated request with the result of the running 
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from ha.pe.core.actions.operations import demote_action
 from ha.pe.model.action import ALWAYS_IN_GRAPH, MIN_RUNNABLE, PSEUDO, actions_on_node
 from ha.pe.model.cluster import Action, Node, Resource
 from ha.pe.model.roles import Role
 
-_ENDS = {"start": "running", "promote": "promoted", "monitor": "stopped"}
-"""For each task in flight, the pseudo-action of the enclosing collection that must stay in the graph with it.
-
-A probe maps to "stopped": the resource may be active, so what it needs must not stop or demote before the result is
-known.
-"""
+_ENDS = {"start": "running", "promote": "promoted"}
+"""For each task in flight, the pseudo-action of the enclosing collection that must stay in the graph with it."""
 
 
 def handle_pending_stop_or_demote(resource: Resource, node: Node) -> tuple[bool, bool]:
@@ -34,19 +32,38 @@ def handle_pending_stop_or_demote(resource: Resource, node: Node) -> tuple[bool,
     return is_stopping, is_demoting
 
 
-def wait_for_in_flight(resource: Resource) -> None:
+def wait_for_in_flight(top: Resource) -> None:
     """Keep the resource's starts, promotions and probes that are in flight in the graph, so that others wait for them.
 
     Call this after all orderings are applied. The actions stay optional, because the resource already counts as started
     or promoted, and requiring them would restart its dependents.
     """
-    for child in resource.children:
-        wait_for_in_flight(child)
-    refreshed = resource.cluster.refreshed.get(resource.xml_id, ()) if resource.cluster.refreshed else ()
-    for task, node in (*resource.in_flight, *(("monitor", node) for node in refreshed)):
-        if task in _ENDS:
-            for action in actions_on_node(resource, resource.key(task), node):
-                _keep_with_pseudo_actions(action, resource.outermost, _ENDS[task])
+    for resource in top.with_descendants():
+        for task, node in resource.in_flight:
+            if task in _ENDS:
+                for action in actions_on_node(resource, resource.key(task), node):
+                    _keep_with_pseudo_actions(action, resource.outermost, _ENDS[task])
+    for resource, probe in open_probes(top):
+        # The resource may be active, so what it needs must not stop or demote before the result is known.
+        _keep_with_pseudo_actions(probe, resource.outermost, "stopped")
+
+
+def open_probes(top: Resource) -> Iterator[tuple[Resource, Action]]:
+    """Yield the probes of erased histories, and those in flight, whose entries hide that a history was erased.
+
+    They are matched by the primitive's id. An anonymous clone may probe a node with another instance than the one that
+    has read the node's history.
+    """
+    parts = list(top.with_descendants())
+    in_flight: dict[str, list[Node]] = {}
+    for resource in parts:
+        for task, node in resource.in_flight:
+            if task == "monitor":
+                in_flight.setdefault(resource.xml_id, []).append(node)
+    for resource in parts:
+        for node in (*top.cluster.refreshed.get(resource.xml_id, ()), *in_flight.get(resource.xml_id, ())):
+            for probe in actions_on_node(resource, resource.key("monitor"), node):
+                yield resource, probe
 
 
 def _keep_with_pseudo_actions(action: Action, outermost: Resource, end: str) -> None:

@@ -12,9 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.pe.core.actions.in_flight import open_probes
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.graph.inputs import belongs_in_graph
-from ha.pe.model.action import ORDERED, actions_on_node
+from ha.pe.model.action import ORDERED
 from ha.pe.model.cluster import Action, Cluster, Resource
 from ha.reachability import reachable
 
@@ -38,30 +39,21 @@ def wait_for_refreshed(cluster: Cluster) -> None:
                     order_actions(probe, ending, ORDERED)
 
 
-def _within(resource: Resource) -> Iterator[Resource]:
-    yield resource
-    for child in resource.children:
-        yield from _within(child)
-
-
 def _deciding_probes(top: Resource) -> Iterator[Action]:
-    """Yield the probes of erased histories, and those in flight, whose entries hide that a history was erased.
+    """Yield the open probes that may find a resource running which now counts as stopped.
 
     A probe that waits for another action is left out, because it could close a cycle.
     """
-    for resource in _within(top):
-        in_flight = [node for task, node in resource.in_flight if task == "monitor"]
-        for node in (*resource.cluster.refreshed.get(resource.xml_id, ()), *in_flight):
-            if resource.active and (resource.unique or node in resource.active):
-                continue
-            for probe in actions_on_node(resource, resource.key("monitor"), node):
-                if belongs_in_graph(probe) and not any(belongs_in_graph(each.action) for each in probe.before):
-                    yield probe
+    for resource, probe in open_probes(top):
+        if resource.active and (resource.unique or probe.node in resource.active):
+            continue
+        if belongs_in_graph(probe) and not any(belongs_in_graph(each.action) for each in probe.before):
+            yield probe
 
 
 def _endings(top: Resource) -> list[Action]:
     """Return the actions that would interrupt a healthy resource."""
-    parts = list(_within(top))
+    parts = list(top.with_descendants())
     if any(each.failed or any(node.unclean or not node.online for node in each.active) for each in parts):
         return []
     return [
