@@ -80,6 +80,7 @@ FOUND = (
     14000370,  # the target of a connection's migration joined late, waiting for a connectd that did not run
     15000118,  # a new connectd got a monitor before it knew its connections, and a healthy remote node was fenced
     15000513,  # a refreshed clone was still being probed on one node, and its dependents were restarted
+    15000736,  # a promoted instance was refreshed on a remote node whose unmanaged connection was then lost
 )
 
 

@@ -64,11 +64,15 @@ def probe_on_node(resource: Resource, node: Node) -> bool:
 def _probe_before_start(resource: Resource, node: Node) -> None:
     probe = _probe_action(resource, node)
     top = resource.top if resource.top.is_clone else resource
-    flags = ORDERED
-    if not probe.has(RUNNABLE) and not top.active:
-        flags |= UNRUNNABLE_FIRST_BLOCKS
     cluster = resource.cluster
+    # An extension: after a refresh the resource may run on a remote node whose connection cannot be restored.
+    may_run_there = node.is_remote_kind and node in cluster.refreshed.get(resource.xml_id, ())
+    flags = ORDERED
+    if may_run_there or (not probe.has(RUNNABLE) and not top.active):
+        flags |= UNRUNNABLE_FIRST_BLOCKS
     new_ordering(cluster, flags, first=probe, then_resource=top, then_key=top.key("start"))
+    if may_run_there:
+        new_ordering(cluster, flags, first=probe, then_resource=top, then_key=top.key("promote"))
     new_ordering(cluster, ORDERED, first=probe, then_resource=top, then_key=resource.key("reload-agent"))
 
 
