@@ -81,6 +81,7 @@ FOUND = (
     15000118,  # a new connectd got a monitor before it knew its connections, and a healthy remote node was fenced
     15000513,  # a refreshed clone was still being probed on one node, and its dependents were restarted
     15000736,  # a promoted instance was refreshed on a remote node whose unmanaged connection was then lost
+    15000955,  # a shutdown was refused because of a probe that then found nothing, and was not scheduled again
 )
 
 

@@ -151,7 +151,7 @@ class Dc:
             m.context, m.membership, m.role, m.configuration, m.timeline, self.status, self.history, self.nodes,
             self.transition, self.dispatcher, self.migrations, guard, self.fencing, self.fail_counts, self.routes,
             SafetyRules(m.membership, m.configuration, self.cib, self.status, self.transition),
-            self.joins, self.actions, self.fenced_peer,
+            self.joins, self.actions, self.fenced_peer, self.triggers,
         )  # fmt: skip
         self.scheduler = Scheduler(
             m.context, m.fsm, m.configuration, m.cold_start, m.timeline, m.scheduler_runs, self.status, self.triggers,

@@ -20,6 +20,7 @@ from ha.crm.core.dc.safety_rules import SafetyRules
 from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.transition import Transition
+from ha.crm.core.dc.triggers import Triggers
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
@@ -50,13 +51,14 @@ class GraphActions:
         timeline: Timeline, status: StatusWriter, history: HistoryRecorder, nodes: NodeStates, transition: Transition,
         dispatcher: Dispatcher, migrations: Migrations, guard: StartGuard, fencing: Fencing, fail_counts: FailCounts,
         routes: Routes, safety: SafetyRules, joins: Joins, actions: PendingActions, fenced_peer: FencedPeer,
+        triggers: Triggers,
     ) -> None:  # fmt: skip
         self._joins, self._actions, self._fenced_peer = joins, actions, fenced_peer
         self._context, self._membership, self._role, self._configuration = context, membership, role, configuration
         self._timeline, self._status, self._history, self._nodes = timeline, status, history, nodes
         self._transition, self._dispatcher, self._migrations = transition, dispatcher, migrations
         self._guard, self._fencing, self._fail_counts, self._routes = guard, fencing, fail_counts, routes
-        self._safety = safety
+        self._safety, self._triggers = safety, triggers
 
     def start(self, graph: str) -> None:
         """Start a transition."""
@@ -167,6 +169,8 @@ class GraphActions:
         elif request.node_is_probed or (record is not None and record.has_pending_probe()):
             # The scheduler orders a shutdown only after stops. After a refresh, lrmd does not know what runs either.
             self._refuse(request, "the node's resources have not been probed yet")
+            if request.node_is_probed:  # tengine ignores the refusal, and a probe that finds nothing triggers no run
+                self._triggers.request_follow_up(f"{node} has been probed, and is waiting to shut down")
         else:
             self._nodes.record_left_running(node)
             active = self._status.copy.nodes[node].active_resources()
