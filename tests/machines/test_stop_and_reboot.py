@@ -9,6 +9,14 @@ from tests.machines.cluster import running
 
 LATE_IN_THE_BOOT = "[Unit]\nAfter=multi-user.target\n"
 """Common in units that administrators write. It must not form a cycle with the ordering before the node's unit."""
+SLOW_PROBE = """#!/bin/sh
+[ "$1" = meta-data ] && exec echo '<resource-agent name="slow"><parameters/><actions/></resource-agent>'
+sleep 8
+exit 7
+"""
+STOPPED_SERVICE = """<primitive id="slow" class="ocf" provider="lab" type="slow">
+<meta_attributes id="slow-meta"><nvpair id="slow-role" name="target-role" value="Stopped"/></meta_attributes>
+</primitive>"""
 
 
 def crmd_pids(cluster, names):
@@ -46,6 +54,18 @@ def test_one_node_stops_restarts_reloads_reboots_and_crashes(layer):
             cluster.cut_power(node)
         cluster.check_services()
         assert cluster.group_node() != node
+
+
+def test_a_node_stops_while_it_probes_a_stopped_service():
+    with running("heartbeat", count=2) as cluster:
+        for machine in cluster.machines:
+            machine.write("/usr/lib/ocf/resource.d/lab/slow", SLOW_PROBE)
+            machine.run("chmod +x /usr/lib/ocf/resource.d/lab/slow")
+        (node,) = set(cluster.nodes) - {cluster.group_node()}
+        with cluster.disturbing(node, without=[node]):
+            create = f"cibadmin --create --scope resources --xml-text '{STOPPED_SERVICE}'"
+            cluster.run(node, f"{create} && systemctl stop heartbeat", timeout_s=60)
+        cluster.check_services(without=[node])
 
 
 def test_all_nodes_reload_stop_restart_and_reboot(layer):
