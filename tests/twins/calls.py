@@ -38,6 +38,7 @@ VARYING = (
     "*_nodeid",
 )
 """Of these variables, only the presence is compared."""
+SLOWEST_MONITOR_S = 5
 
 
 @dataclass(frozen=True)
@@ -96,6 +97,11 @@ class CallLog:
         stems = (path.stem for path in self._folder.glob("*.begin"))
         calls = (self._read(stem) for stem in stems if float(stem.split("-")[0]) >= moment)
         return sorted(filter(None, calls), key=lambda call: call.began)
+
+    def of_step(self, moment: float) -> list[Call]:
+        """Return the calls since this Unix time, and the monitors that were running then. They may see its fault."""
+        calls = self.since(moment - SLOWEST_MONITOR_S)
+        return [each for each in calls if each.began >= moment or (each.is_recurring and (each.ended or 0) >= moment)]
 
     def _read(self, stem: str) -> Call | None:
         """Return None while the agent is still writing the record."""

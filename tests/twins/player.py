@@ -121,7 +121,7 @@ class Player:
         return next((host for host in self._observers if self._cluster.processes(host, "manager")), None)
 
     def _calls(self) -> list[calls.Call]:
-        return self._log.since(self._calls_from)
+        return self._log.of_step(self._calls_from)
 
     def _report(self, facts: dict[str, str], *, final: bool = False) -> list[str]:
         """Return the step's calls, measurements and changed facts. With `final`, the next step begins from here."""

@@ -2,7 +2,7 @@
 """An outcome ignores the order of independent calls, and nothing else about them."""
 
 from tests.twins import scenario
-from tests.twins.calls import Call, describe
+from tests.twins.calls import Call, CallLog, describe
 
 SCENARIO = scenario.parse("a/b", "about: Nothing happens.")
 
@@ -30,3 +30,12 @@ def test_parameters_results_and_repetitions_are_shown():
 def test_a_monitor_is_shown_each_time_that_it_begins_to_fail():
     good, bad = call("app", "monitor", "n1"), call("app", "monitor", "n1", "7")
     assert outcome(good, bad, bad, good, bad) == ["app: monitor n1 -> 7, monitor n1 -> 7"]
+
+
+def test_a_monitor_that_is_running_when_a_step_begins_belongs_to_that_step(tmp_path):
+    for began, ended, action in (
+        (99.0, 99.1, "monitor"), (99.8, 100.1, "start"), (99.9, 100.1, "monitor"), (100.2, 100.3, "stop"),
+    ):  # fmt: skip
+        (tmp_path / f"{began}-n1-1.begin").write_text(f"kind=resource\0subject=app\0action={action}\0directory=/\0")
+        (tmp_path / f"{began}-n1-1.end").write_text(f"{ended} 7\n")
+    assert [call.began for call in CallLog(tmp_path).of_step(100.0)] == [99.9, 100.2]
