@@ -42,7 +42,7 @@ lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-cache
 
-check: lint ## the fast loop: lint, unit tests, scenarios (about three minutes)
+check: lint ## the fast loop: lint, unit tests, scenarios (about seven minutes)
 	$(PARALLEL) -m 'not release' tests/architecture tests/unit tests/scenarios
 
 test: setup ## unit tests, scenarios, short searches, and real processes for every subject (under ten minutes)

@@ -12,6 +12,7 @@ from ha.pe.core.engine import schedule
 from ha.pe.model.action import OPTIONAL, RUNNABLE, newest_action
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.reasons import Reasons, counting
+from ha.pe.model.resource import with_descendants
 from ha.pe.model.roles import Role
 from ha.pe.view import primitives
 
@@ -105,4 +106,4 @@ def lineage(resource: Resource) -> Iterator[Resource]:
     while outer is not None:
         yield outer
         outer = outer.parent
-    yield from resource.with_descendants()
+    yield from with_descendants(resource)

@@ -373,11 +373,6 @@ class Resource(ABC):
             resource = resource.parent
         return resource
 
-    def with_descendants(self) -> Iterator[Resource]:
-        yield self
-        for child in self.children:
-            yield from child.with_descendants()
-
     @property
     def is_anonymous_clone(self) -> bool:
         return self.is_clone and not self.unique

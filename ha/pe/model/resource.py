@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from enum import IntEnum
 
 from ha.pe.model.cluster import Node, Resource
@@ -40,3 +41,9 @@ def active_nodes(resource: Resource) -> tuple[Node | None, int, int]:
         if chosen is None:
             chosen = node
     return chosen, len(resource.active), clean
+
+
+def with_descendants(resource: Resource) -> Iterator[Resource]:
+    yield resource
+    for child in resource.children:
+        yield from with_descendants(child)

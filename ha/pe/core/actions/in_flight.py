@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from ha.pe.core.actions.operations import demote_action
 from ha.pe.model.action import ALWAYS_IN_GRAPH, MIN_RUNNABLE, PSEUDO, actions_on_node
 from ha.pe.model.cluster import Action, Node, Resource
+from ha.pe.model.resource import with_descendants
 from ha.pe.model.roles import Role
 
 _ENDS = {"start": "running", "promote": "promoted"}
@@ -38,7 +39,7 @@ def wait_for_in_flight(top: Resource) -> None:
     Call this after all orderings are applied. The actions stay optional, because the resource already counts as started
     or promoted, and requiring them would restart its dependents.
     """
-    for resource in top.with_descendants():
+    for resource in with_descendants(top):
         for task, node in resource.in_flight:
             if task in _ENDS:
                 for action in actions_on_node(resource, resource.key(task), node):
@@ -54,7 +55,7 @@ def open_probes(top: Resource) -> Iterator[tuple[Resource, Action]]:
     They are matched by the primitive's id. An anonymous clone may probe a node with another instance than the one that
     has read the node's history.
     """
-    parts = list(top.with_descendants())
+    parts = list(with_descendants(top))
     in_flight: dict[str, list[Node]] = {}
     for resource in parts:
         for task, node in resource.in_flight:

@@ -17,6 +17,7 @@ from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.graph.inputs import belongs_in_graph
 from ha.pe.model.action import ORDERED
 from ha.pe.model.cluster import Action, Cluster, Resource
+from ha.pe.model.resource import with_descendants
 from ha.reachability import reachable
 
 _ENDINGS = ("_stop_0", "_demote_0", "_migrate_to_0")
@@ -53,7 +54,7 @@ def _deciding_probes(top: Resource) -> Iterator[Action]:
 
 def _endings(top: Resource) -> list[Action]:
     """Return the actions that would interrupt a healthy resource."""
-    parts = list(top.with_descendants())
+    parts = list(with_descendants(top))
     if any(each.failed or any(node.unclean or not node.online for node in each.active) for each in parts):
         return []
     return [
