@@ -11,8 +11,9 @@ The modules resources, constraints, nodes and fencing.devices make proposals. Al
 from __future__ import annotations
 
 import copy
+import functools
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Literal
+from typing import Any, Literal, ParamSpec
 
 from lxml.etree import _Element as Element
 from msgspec import Struct
@@ -37,6 +38,8 @@ from ha.root import Root
 MAX_NAMED = 10
 """The most resources that one message lists by name."""
 
+_Arguments = ParamSpec("_Arguments")
+
 
 class Goal(Struct, frozen=True):
     """A state that must hold once the cluster is idle, or the change has failed."""
@@ -56,7 +59,7 @@ class TransientValue(Struct, frozen=True):
     value: str | None
 
 
-class Proposal(Struct, frozen=True):
+class Proposal(Struct, frozen=True, dict=True):
     """A change that is checked and planned, but not made."""
 
     plan: Plan
@@ -68,6 +71,24 @@ class Proposal(Struct, frozen=True):
     def is_empty(self) -> bool:
         """True if everything is as proposed already."""
         return self.plan.is_empty and not self.transient
+
+
+def proposes(verb: Callable[_Arguments, Proposal]) -> Callable[_Arguments, Proposal]:
+    """Decorate a verb, so that `commit` can call it again if the configuration has changed since its proposal."""
+
+    @functools.wraps(verb)
+    def propose(*arguments: Any, **named: Any) -> Proposal:
+        arguments = tuple(map(_reusable, arguments))
+        named = {name: _reusable(value) for name, value in named.items()}
+        proposal = verb(*arguments, **named)
+        vars(proposal)["again"] = functools.partial(propose, *arguments, **named)  # a field could not be encoded
+        return proposal
+
+    return propose
+
+
+def _reusable(argument: object) -> object:
+    return list(argument) if isinstance(argument, Iterator) else argument
 
 
 class Placement(Struct, frozen=True):
