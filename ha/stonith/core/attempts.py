@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from ha.machine import Outbox, Remote
 from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.device_calls import DeviceCalls
-from ha.stonith.core.plan import executors, make_plan
+from ha.stonith.core.plan import attempt_limit_ms, executors, make_plan, step_timeout_ms
 from ha.stonith.core.rate_limit import RateLimit
 from ha.stonith.core.registry import NO_REMOTE_WATCHDOG, Registry
 from ha.stonith.core.request import MAX_REPORTED_FAILURES, Request
@@ -168,9 +168,8 @@ class Attempts:
             skips_delays=request.skips_delays,
         )
         request.attempt = step
-        known = self._registry.device(device)
-        wait_ms = self._registry.longest_wait_ms(known, step.target, action, step.timeout_ms) if known else 0
-        request.attempt_deadline_ms = self._outbox.now + wait_ms + step.timeout_ms + ATTEMPT_MARGIN_MS
+        limit_ms = attempt_limit_ms(self._registry, device, step.target, action, step.timeout_ms)
+        request.attempt_deadline_ms = self._outbox.now + limit_ms + ATTEMPT_MARGIN_MS
         request.deadline_ms = max(request.deadline_ms, request.attempt_deadline_ms)
         self._outbox.arm_at(f"expire {request.key}", request.deadline_ms)
         if request.executor == self._node:
@@ -204,8 +203,7 @@ class Attempts:
         assert request.plan is not None
         if self._registry.self_fencing_ms(device_id, request.target):
             return max(left_ms, request.reserved_ms)
-        device = self._registry.device(device_id)
-        return device.timeout_ms(action, request.timeout_ms) if device else request.timeout_ms
+        return step_timeout_ms(self._registry, device_id, action, request.timeout_ms)
 
     def _stale_reason(self, request: Request) -> str:
         """Return the reason to make no further attempt, or "".

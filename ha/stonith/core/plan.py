@@ -121,6 +121,18 @@ def executors(
     return others + ([target] if may_execute_own(target, action, members) and target in usable else [])
 
 
+def step_timeout_ms(registry: Registry, device_id: str, action: FenceAction, request_timeout_ms: int) -> int:
+    """Return the timeout of the agent's call: the device's own for this action, or else that of the request."""
+    device = registry.device(device_id)
+    return device.timeout_ms(action, request_timeout_ms) if device else request_timeout_ms
+
+
+def attempt_limit_ms(registry: Registry, device_id: str, target: str, action: FenceAction, timeout_ms: int) -> int:
+    """Return the longest time that one node needs for a step: its host check, its delay and `timeout_ms`."""
+    device = registry.device(device_id)
+    return timeout_ms + (registry.longest_wait_ms(device, target, action, timeout_ms) if device else 0)
+
+
 def may_execute_own(target: str, action: FenceAction, members: tuple[str, ...]) -> bool:
     """Return True if the target itself may call the agent.
 

@@ -40,7 +40,7 @@ class RateLimit:
         options = self._registry.configuration.options
         self._lost = {name: at for name, at in self._lost.items() if self._outbox.now - at < MASS_WINDOW_MS}
         self._lost.setdefault(target, self._outbox.now)
-        if not options.mass_limit or len(self._lost) <= options.mass_limit or self._waited.get(target) == session:
+        if not options.exceeds_mass_limit(len(self._lost)) or self._waited.get(target) == session:
             return 0
         self._waited[target] = session
         return options.mass_hold_ms

@@ -39,6 +39,9 @@ class FencingOptions(Struct, frozen=True):
     def disarmed_at(self, unix_s: float) -> bool:
         return unix_s < self.disarmed_until_s
 
+    def exceeds_mass_limit(self, lost_count: int) -> bool:
+        return 0 < self.mass_limit < lost_count
+
 
 def fencing_options(options: ClusterOptions) -> FencingOptions:
     interval_ms = options.fencing_drill_interval_ms
