@@ -6,20 +6,24 @@ Class and field names are part of the protocol between releases. `Order` and `Le
 
 from __future__ import annotations
 
-from typing import Annotated, TypeAlias
+from typing import Annotated, Literal, TypeAlias
 
 import msgspec
 
 import ha.machine
 from ha.ccm.msg import ViewId
 from ha.cib.msg import Version
-from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOperation
+from ha.lrm.msg import CancelOperation, ForgetResource, OperationLine, OperationResult, RecurringLine, RunOperation
 from ha.remote.msg import RemoteHistory, SessionBegun
+from ha.rmd.msg import WorkerLine
 
 MAX_VOTES = 1_000
 """The most votes that a node can have, as for node_weight in ha.cf."""
 MAX_BATCH = 64
 """The most messages that a crmd puts into one Batch. It bounds the receiver's step."""
+
+Absence: TypeAlias = Literal["not a member", "down", "silent", "busy"]
+"""The node is not in the view; its crmd does not run; it has not answered in time; too many requests are pending."""
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"crm.{name}"):
@@ -31,6 +35,24 @@ class GetState(Message, frozen=True, kw_only=True):
 
     request_id: str
     node: str = ""
+    with_report: bool = False
+    """The State is to include a NodeReport. Releases 0.1.0 and 0.2.0 ignore this, and answer without one."""
+
+
+class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
+    """What a member's crmd has just learnt from its rmd, lrmd and connectd."""
+
+    release: str
+    workers: tuple[WorkerLine, ...] = ()
+    silent: tuple[str, ...] = ()
+    """Those of rmd, lrmd and connectd that are down or have not answered in time. Their part of the report is missing.
+
+    connectd counts only while it runs, or while this node holds a connection to a remote node.
+    """
+    recurring: tuple[RecurringLine, ...] = ()
+    operations: tuple[OperationLine, ...] = ()
+    remote_nodes: tuple[str, ...] = ()
+    """The remote and guest nodes whose operations are included."""
 
 
 class RestartLoop(msgspec.Struct, frozen=True, kw_only=True):
@@ -42,6 +64,18 @@ class RestartLoop(msgspec.Struct, frozen=True, kw_only=True):
     within_ms: int
     failed_operation: str
     """The operation whose failure preceded the last restart; "" if nothing had failed."""
+
+
+class RunningAction(msgspec.Struct, frozen=True, kw_only=True):
+    """An operation whose result the DC is waiting for."""
+
+    resource_id: str
+    operation: str
+    interval_ms: int
+    node: str
+    age_ms: int
+    """The time since this DC has requested it, which includes the wait for its turn on the node."""
+    timeout_ms: int
 
 
 class State(Message, frozen=True, kw_only=True):
@@ -65,6 +99,12 @@ class State(Message, frozen=True, kw_only=True):
     """Transitions have failed several times in a row, and the DC pauses before the next try."""
     view: ViewId | None = None
     """The membership view of this crmd. Release 0.1.0 does not send it."""
+    running: tuple[RunningAction, ...] = ()
+    """The oldest of the DC's pending operations, oldest first. Releases 0.1.0 and 0.2.0 do not send them."""
+    report: NodeReport | None = None
+    """Set if the request has `with_report`."""
+    absence: Absence | None = None
+    """Why the crmd of `node` has not answered, if `fsm` is "". Releases 0.1.0 and 0.2.0 do not send it."""
 
 
 class Cleanup(Message, frozen=True, kw_only=True):

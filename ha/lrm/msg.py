@@ -106,6 +106,8 @@ class OperationResult(Message, frozen=True, kw_only=True):
     promoted: bool = False
     """Set for a reload of an instance that was promoted, and therefore still is."""
     node: str = ""
+    silent_ms: int | None = None
+    """For a recurring operation: the time from the resource's last sign of life to this result, if it is known."""
 
     @property
     def is_killed_start(self) -> bool:
@@ -202,6 +204,63 @@ class Activities(Message, frozen=True, kw_only=True):
     """The state of each resource that is not stopped on this node. Unlike the CIB, it includes pending operations."""
 
     resources: dict[str, Activity]
+
+
+OVERDUE_MARGIN_MS = 5_000
+"""How long a run of a recurring operation may wait for its turn, and for its result to arrive."""
+
+
+class RecurringLine(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """A recurring operation, such as a monitor, as its executor knows it. All times are durations up to the account.
+
+    A node may have thousands, so the fields are sent without their names. New ones go to the end.
+    """
+
+    resource_id: str
+    operation: str
+    interval_ms: int
+    timeout_ms: int
+    node: str = ""
+    """The remote or guest node. pacemaker-remoted reports only changes, so the three times below are None for it."""
+    last_run_ms: int | None = None
+    """The time since the latest run ended. None if none has ended since the request, or since lrmd was restarted."""
+    running_ms: int | None = None
+    """The age of the run in progress, or None if there is none."""
+    late_ms: int | None = None
+    """The time since the next run should have begun. It is negative before that."""
+
+    @property
+    def is_overdue(self) -> bool:
+        """True if the next run should have ended by now, even if it took its whole timeout."""
+        return self.late_ms is not None and self.late_ms > self.timeout_ms + OVERDUE_MARGIN_MS
+
+
+class OperationLine(msgspec.Struct, frozen=True, kw_only=True):
+    """A one-shot operation that has no result yet."""
+
+    resource_id: str
+    operation: str
+    timeout_ms: int
+    age_ms: int
+    """The time for which it has been running, or else waiting."""
+    is_running: bool
+    node: str = ""
+
+
+class GetAccount(Message, frozen=True, kw_only=True):
+    """The crmd asks lrmd or connectd for its Account."""
+
+    serial: int
+
+
+class Account(Message, frozen=True, kw_only=True):
+    """What lrmd or connectd is really doing, whatever the CIB shows. It contains no parameters and no output."""
+
+    serial: int
+    recurring: list[RecurringLine]
+    operations: list[OperationLine]
+    remote_nodes: list[str] = []
+    """The remote and guest nodes that connectd's account covers, which are those with an established session."""
 
 
 class RunAlert(Message, frozen=True, kw_only=True):

@@ -84,13 +84,15 @@ class SimulatedRmd:
             return [Send(CRMD, LeaseKept())]
         elif isinstance(message, ReleaseLease):
             self.supervisor.lease(None)
-        elif isinstance(message, GetWorkers) and not isinstance(sender, Local):
-            return [Reply(sender, self._workers())]  # type: ignore[arg-type]
+        elif isinstance(message, GetWorkers) and isinstance(sender, Local):
+            return [Send(sender, self.workers())]
+        elif isinstance(message, GetWorkers):
+            return [Reply(sender, self.workers())]  # type: ignore[arg-type]
         else:
             raise AssertionError(f"rmd does not know {type(message).__name__}")
         return []
 
-    def _workers(self) -> Workers:
+    def workers(self) -> Workers:
         restarts = self.supervisor.restarts
         return Workers(
             workers=[

@@ -6,6 +6,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from msgspec.structs import replace
+
 from ha.attrd.msg import Updated
 from ha.ccm.msg import ArbiterChoice, LayerSettings, MembershipEvent, NodesChanged, View
 from ha.cib.msg import Answer, Changed, Leading, Written
@@ -22,7 +24,7 @@ from ha.crm.core.member.role_changes import DcLost, Deposed, Elected, Following,
 from ha.crm.core.member.shutdown import QUERY_ID
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeStatus
 from ha.log_events import DcElected, NodeFenced
-from ha.lrm.msg import AgentChanged, Cancelled, Forgotten, History, Metadata, OperationResult
+from ha.lrm.msg import Account, AgentChanged, Cancelled, Forgotten, History, Metadata, OperationResult
 from ha.machine import (
     Client,
     Connected,
@@ -41,7 +43,7 @@ from ha.machine import (
 )
 from ha.pe.msg import Scheduled
 from ha.remote.msg import RemoteHistories, SessionBegun
-from ha.rmd.msg import LeaseKept, LeaveCluster, ResetNode, WatchdogArmed
+from ha.rmd.msg import LeaseKept, LeaveCluster, ResetNode, WatchdogArmed, Workers
 from ha.stonith.msg import Fenced, ResetYourself, SbdStatus, SelfFencingOption, shown_device
 from ha.te.msg import GuestFenced, MaintenanceChanged, RequestAction, TransitionDone
 
@@ -215,6 +217,7 @@ class Controller:
             return
         self._context.on_unlinked(peer.module)
         self.member.lease.on_unlinked(peer.module)
+        self.member.node_reports.on_unlinked(peer.module)
         if self.dc is not None:
             self.dc.on_unlinked(peer.module)
         if peer.module in ENGINES:
@@ -412,7 +415,11 @@ class Controller:
         if call is None:
             return
         router, request = self.member.router, call.request
-        if isinstance(request, msg.GetState):
+        if isinstance(request, msg.GetState) and request.with_report:
+            self.member.node_reports.collect(
+                lambda report: router.answer(call, replace(self.state(request.request_id), report=report))
+            )
+        elif isinstance(request, msg.GetState):
             router.answer(call, self.state(request.request_id))
         elif isinstance(request, msg.WatchTimeline):
             router.answer(call, msg.Timeline(request_id=request.request_id, phases=list(self.member.timeline.phases)))
@@ -436,6 +443,7 @@ class Controller:
             restart_loops=dc.restarts.loops(now) if dc is not None else (),
             is_backing_off=dc is not None and dc.triggers.demand is Demand.BACKING_OFF,
             view=member.membership.view_id,
+            running=dc.waits.running(now) if dc is not None else (),
         )
 
 
@@ -453,6 +461,9 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
         [("connectd", kind) for kind in (SessionBegun, OperationResult, Cancelled, Forgotten)],
         lambda member, m: member.remote_sessions.on_message(m),
     ),
+    ("lrmd", Account): lambda member, m: member.node_reports.on_account("lrmd", m),
+    ("connectd", Account): lambda member, m: member.node_reports.on_account("connectd", m),
+    ("rmd", Workers): lambda member, m: member.node_reports.on_workers(m),
     ("connectd", RemoteHistories): lambda member, m: member.join.on_remote_histories(m),
     ("stonithd", ResetYourself): lambda member, m: member.lease.reset_node(m.reason),
     ("rmd", WatchdogArmed): Member.on_watchdog,
@@ -514,6 +525,7 @@ _MEMBER_TIMERS: dict[str, Callable[[Member, str], None]] = {
     "engines": lambda member, timer: member.engines.start(),
     "lease": lambda member, timer: member.lease.renew(),
     "node-list": lambda member, timer: member.node_list.on_timer(timer),
+    "node-reports": lambda member, timer: member.node_reports.on_timer(timer),
     "reports": lambda member, timer: member.reports.on_timer(),
     "requests": lambda member, timer: member.router.on_timer(timer),
     "shutdown": lambda member, timer: member.shutdown.on_timer(timer),

@@ -103,10 +103,11 @@ class Adoption:
     def _resume_recurring(self) -> None:
         for _, queue in sorted(self._resources.queues.items()):
             for key, known in sorted(queue.recurring.items()):
+                known.due_at = self._outbox.now
                 if not queue.is_pending(known):
                     within_ms = known.request.start_delay_ms if known.last is None else key[1]
-                    due = self._outbox.now + self._chance.randint(0, max(1, within_ms))
-                    self._outbox.arm_at(recurring_timer(queue, known), due)
+                    known.due_at += self._chance.randint(0, max(1, within_ms))
+                    self._outbox.arm_at(recurring_timer(queue, known), known.due_at)
                 self._watches.resume(queue, known, recurring_timer(queue, known))
 
 

@@ -21,6 +21,7 @@ from ha.lrm.core.requests import Requests
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
 from ha.lrm.core.watches import Watches
+from ha.lrm.model.account import account_of
 from ha.lrm.model.execution import (
     AdoptAgents,
     AgentResult,
@@ -36,10 +37,12 @@ from ha.lrm.model.execution import (
 )
 from ha.lrm.model.peers import CONNECTD, CRMD, RMD, STONITHD
 from ha.lrm.msg import (
+    Account,
     Activities,
     Agents,
     CancelOperation,
     ForgetResource,
+    GetAccount,
     GetActivities,
     GetHistory,
     GetMetadata,
@@ -215,10 +218,16 @@ class ResourceManager:
                 self._requests.cancel_activations()
             case GetHistory() if sender == CRMD:
                 self._outbox.send(CRMD, self._history())
+            case GetAccount() if sender == CRMD:
+                self._outbox.send(CRMD, self.account(message.serial, self._outbox.now))
             case RunAlert() if sender == CRMD:
                 self._alerts.run(message)
             case _:
                 self._outbox.log("warning", f"ignoring unexpected message {type(message).__name__} from {sender}")
+
+    def account(self, serial: int, now: Instant) -> Account:
+        """Return the recurring and the pending operations. It changes nothing."""
+        return account_of(serial, self._resources.queues.values(), now)
 
     def _history(self) -> History:
         results, running = self._resources.history()

@@ -30,7 +30,7 @@ class RecurringOperations:
         former = queue.recurring.get((request.operation, request.interval_ms))
         if former is not None:
             self.withdraw(queue, former)
-        known = Recurring(request, call_id)
+        known = Recurring(request, call_id, due_at=self._outbox.now + request.start_delay_ms)
         queue.recurring[known.key] = known
         self._resources.save(queue)
         if request.start_delay_ms > 0:
@@ -95,9 +95,14 @@ class RecurringOperations:
         """Run a resource's recurring operations without waiting for their interval."""
         if (queue := self._resources.queues.get(resource_id)) is not None:
             for known in queue.recurring.values():
+                if not queue.is_pending(known):
+                    known.alive_at = self._outbox.now
                 self._outbox.arm_in(recurring_timer(queue, known), 0)
 
     def schedule_next_run(self, queue: ResourceQueue, known: Recurring) -> None:
+        """Note that a run has ended, and arm the timer of the next."""
+        known.alive_at = known.ended_at = self._outbox.now
+        known.due_at = self._outbox.now + known.request.interval_ms
         self._outbox.arm_in(recurring_timer(queue, known), 0 if known.is_due_again else known.request.interval_ms)
         known.is_due_again = False
 

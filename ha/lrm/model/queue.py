@@ -17,7 +17,7 @@ from ha.lrm.model import codes
 from ha.lrm.model.peers import CONNECTD, STONITHD
 from ha.lrm.model.records import RecurringRecord, ResourceRecord
 from ha.lrm.msg import ARRIVES_FROM, OperationResult, Resource, RunOperation
-from ha.machine import Local
+from ha.machine import Instant, Local
 
 DEFAULT_TIMEOUT_MS = 20_000
 """The timeout of a request that gives none. Source: Pacemaker's default-action-timeout."""
@@ -68,6 +68,12 @@ class Recurring(Struct, eq=False):
     """The latest result that was reported to the crmd."""
     is_due_again: bool = False
     """It became due during a run, which may have checked too early. The next run then follows at once."""
+    alive_at: Instant | None = None
+    """The last sign of life for the next result: the end of the previous run, or the exit of a watched process."""
+    ended_at: Instant | None = None
+    """The end of the latest run under this lrmd."""
+    due_at: Instant | None = None
+    """When the pending or the next run should begin, at the latest. None on a remote node, which has its own timers."""
 
     @property
     def key(self) -> RecurringKey:

@@ -7,9 +7,10 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
+from ha.lrm.model.account import account_of
 from ha.lrm.model.admission import check_view
 from ha.lrm.model.results import refused_result
-from ha.lrm.msg import CancelOperation, ForgetResource, RunOperation
+from ha.lrm.msg import Account, CancelOperation, ForgetResource, GetAccount, RunOperation
 from ha.machine import Connected, Effect, Event, Execute, Finished, Fired, Instant, Received, Started, Wall
 from ha.remote.core.connection import NOT_STARTED, Connection
 from ha.remote.core.context import CRMD, LRMD, Context
@@ -72,6 +73,8 @@ class Connectd:
                 self._on_request(message)
             case GetRemoteHistories() if event.sender == CRMD:
                 self._send_histories()
+            case GetAccount() if event.sender == CRMD:
+                self._outbox.send(CRMD, self.account(message.serial, self._outbox.now))
             case _:
                 self._outbox.log("warning", f"ignoring unexpected message {type(message).__name__} from {event.sender}")
 
@@ -130,6 +133,13 @@ class Connectd:
             session.cancel_activations()
         histories = [session.history() for session in sessions if not session.has_moved]
         self._outbox.send(CRMD, RemoteHistories(histories=histories))
+
+    def account(self, serial: int, now: Instant) -> Account:
+        """Return the recurring and the pending operations of all sessions, except migrated ones. It changes nothing."""
+        sessions = [each.session for _, each in sorted(self._connections.items()) if each.session is not None]
+        sessions = [each for each in sessions if not each.has_moved]
+        account = account_of(serial, (queue for each in sessions for queue in each.queues), now)
+        return replace(account, remote_nodes=[each.begun.node for each in sessions])
 
     def _restart_idle_timer(self) -> None:
         self._context.cancel_timer(self._idle_timer)

@@ -8,6 +8,7 @@ from its recurring ones. The others wait here, where they can still be cancelled
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterable
 from functools import partial
 
 from msgspec.structs import replace
@@ -57,6 +58,10 @@ class Session:
     @property
     def is_busy(self) -> bool:
         return any(queue.running is not None or queue.waiting for queue in self._queues.values())
+
+    @property
+    def queues(self) -> Iterable[ResourceQueue]:
+        return self._queues.values()
 
     def history(self) -> RemoteHistory:
         queues = [queue for _, queue in sorted(self._queues.items())]

@@ -273,6 +273,7 @@ class Dc:
         if configuration is not None:
             self.follower.load_configuration(configuration)
             self.alerts.load(configuration)
+            self.restarts.keep_only(self._member.configuration.current.has)
             self.on_configuration_change()
         if root.tag == "cib":
             assert answer.version is not None, "cib sends the version with every answer"

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from enum import Enum, auto
 from typing import TypeAlias
 
@@ -81,6 +82,8 @@ class PendingActions:
         """The actions in phase RECORDING. One that has ended stays here until the end of the step."""
         self.detached: dict[tuple[str, str, str], RunOperation] = {}
         """Running operations that no transition waits for, by node, resource and operation."""
+        self._accepted_at: dict[tuple[str, str, str], Instant] = {}
+        """When each detached operation was accepted."""
         self._routers: dict[str, str] = {}
         """The member that relays the detached operations of each remote node."""
 
@@ -110,13 +113,23 @@ class PendingActions:
         keys = ((node, resource_id, operation) for operation in sorted(MAKES_ACTIVE))
         return [self.detached[key] for key in keys if key in self.detached]
 
+    def operations(self) -> Iterator[tuple[Instant, str, RunOperation]]:
+        """Yield the time of acceptance, the node and the request of each operation, the detached ones first."""
+        for key, operation in self.detached.items():
+            yield self._accepted_at[key], key[0], operation
+        for action in self.by_key.values():
+            if isinstance(action.content, RunOperation):
+                yield action.accepted_at, action.node, action.content
+
     def detach_all(self) -> None:
         """Stop waiting for all actions, which must be operations. Recurring ones are not tracked further."""
+        self._accepted_at = {key: self._accepted_at[key] for key in self.detached}
         for action in self.by_key.values():
             assert isinstance(action.content, RunOperation), "only operations can be detached"
             assert action.content.operation in DETACHABLE, f"{action.content.operation} cannot be detached"
             if action.content.interval_ms == 0:
-                self.detached[action.node, action.content.resource.id, action.content.operation] = action.content
+                key = (action.node, action.content.resource.id, action.content.operation)
+                self.detached[key], self._accepted_at[key] = action.content, action.accepted_at
                 self._routers[action.node] = action.member
         self.by_key = {}
 

@@ -11,6 +11,7 @@ counts them from the results that it receives. A new DC counts from zero.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from itertools import pairwise
 
 from msgspec import Struct
@@ -94,6 +95,10 @@ class Restarts:
     def clear(self, resource_id: str, node: str) -> None:
         """Count from zero after an operator's cleanup of this resource on this node."""
         self._series.pop((resource_id, node), None)
+
+    def keep_only(self, is_configured: Callable[[str], bool]) -> None:
+        """Forget the resources that were deleted, so that a new one of the same name counts from zero."""
+        self._series = {key: series for key, series in self._series.items() if is_configured(key[0].partition(":")[0])}
 
     def _sweep(self, now: Instant) -> None:
         if self._swept is None or now - self._swept >= SWEEP_INTERVAL_MS:

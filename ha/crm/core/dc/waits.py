@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import chain, islice
+from operator import itemgetter
 
 from ha.crm.core.dc.fencing import Fencing
 from ha.crm.core.dc.joins import Joins
@@ -19,10 +20,11 @@ from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.triggers import Demand, Triggers
 from ha.crm.core.member.cold_start import ColdStart
 from ha.crm.core.member.membership import Membership
-from ha.lrm.msg import RunOperation
+from ha.crm.msg import RunningAction
 from ha.machine import Instant
 
 MAX_WAITS = 10
+MAX_RUNNING = 64
 
 
 class Waits:
@@ -39,6 +41,16 @@ class Waits:
         found = chain(self._for_nodes(now), self._for_fencing(), self._for_retry(now), self._for_agents())
         first = tuple(islice(found, MAX_WAITS))
         return (*first, "and more") if next(found, "") else first
+
+    def running(self, now: Instant) -> tuple[RunningAction, ...]:
+        """Return up to MAX_RUNNING of the operations that have no result yet, the oldest first."""
+        return tuple(
+            RunningAction(
+                resource_id=each.resource.id, operation=each.operation, interval_ms=each.interval_ms, node=node,
+                age_ms=now - since, timeout_ms=each.timeout_ms,
+            )
+            for since, node, each in sorted(islice(self._actions.operations(), MAX_RUNNING), key=itemgetter(0))
+        )  # fmt: skip
 
     def _for_nodes(self, now: Instant) -> Iterator[str]:
         if wait_ms := self._cold_start.remaining_ms(self._status.copy.cluster_nodes):
@@ -64,11 +76,8 @@ class Waits:
             yield from self._guard.refusals or [f"{self._triggers.reason}; it is tried again"]
 
     def _for_agents(self) -> Iterator[str]:
-        detached = ((node, each) for (node, _, _), each in self._actions.detached.items())
-        pending = ((action.node, action.content) for action in self._actions.by_key.values())
-        for node, each in chain(detached, pending):
-            if isinstance(each, RunOperation):
-                yield f"{each.operation} of {each.resource.id} on {node} (timeout {_seconds(each.timeout_ms)})"
+        for _, node, each in self._actions.operations():
+            yield f"{each.operation} of {each.resource.id} on {node} (timeout {_seconds(each.timeout_ms)})"
 
 
 def _seconds(time_ms: int) -> str:

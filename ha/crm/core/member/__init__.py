@@ -16,6 +16,7 @@ shutdown        a clean shutdown of this node
 watchdog_lease  watchdog self-fencing
 sbd_guard       which nodes run sbd
 request_router  forwards the requests of programs; `node_list` has ccm add and delete nodes
+node_reports    asks rmd, lrmd and connectd what really runs on this node
 timeline        the phases of a recovery
 
 A node may become the DC at any time, so every node also keeps what a new DC must know: `losses`, `confirmations`,

@@ -23,6 +23,7 @@ from ha.crm.core.member.join import Join
 from ha.crm.core.member.losses import Losses
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.node_list import NodeListChanges
+from ha.crm.core.member.node_reports import NodeReports
 from ha.crm.core.member.ranking import Ranking
 from ha.crm.core.member.remote_sessions import RemoteSessions
 from ha.crm.core.member.reports import Reports
@@ -64,6 +65,7 @@ class Member:
         self.lease = WatchdogLease(context, membership, self.executor)
         self.shutdown = Shutdown(context, role, self.executor, self.lease)
         self.router = RequestRouter(context, membership, role)
+        self.node_reports = NodeReports(context, self.executor)
         self.node_list = NodeListChanges(context, self.router)
         self._feature_sets = feature_sets = FeatureSets(context)
         ranking = Ranking(context.node, membership, feature_sets, self.shutdown)

@@ -13,6 +13,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.role import Role
 from ha.crm.msg import (
+    Absence,
     AddNode,
     Cleanup,
     Done,
@@ -67,9 +68,11 @@ class RequestRouter:
         if target == self._context.node:
             return call
         if not target or target not in self._membership.members:
-            self._refuse(call, f"{target} is not a cluster member" if target else "there is no DC")
+            self._refuse(call, f"{target} is not a cluster member" if target else "there is no DC", "not a member")
+        elif isinstance(request, GetState) and request.with_report and self._membership.is_reported_down(target):
+            self._refuse(call, f"the crmd of {target} is down", "down")
         elif len(self.forwarded) >= MAX_RELAYED:
-            self._refuse(call, "too many pending requests; try again")
+            self._refuse(call, "too many pending requests; try again", "busy")
         else:
             serial = self._context.next_serial()
             self.forwarded[serial] = call
@@ -100,7 +103,7 @@ class RequestRouter:
 
     def on_timer(self, timer: str) -> None:
         if (call := self.forwarded.pop(int(timer.partition("/")[2]), None)) is not None:
-            self._refuse(call, f"no reply within {RELAY_WAIT_MS} ms")
+            self._refuse(call, f"no reply within {RELAY_WAIT_MS} ms", "silent")
 
     def on_client_closed(self, client: Client | Local) -> None:
         for serial in [serial for serial, call in self.forwarded.items() if call.caller == client]:
@@ -117,9 +120,10 @@ class RequestRouter:
             return self._role.dc_node or self._context.node
         return self._role.dc_node
 
-    def _refuse(self, call: Call, reason: str) -> None:
+    def _refuse(self, call: Call, reason: str, absence: Absence | None = None) -> None:
         request = call.request
         if isinstance(request, GetState):
-            self.answer(call, State(request_id=request.request_id, node=request.node, fsm="", dc=self._role.dc_node))
+            dc = self._role.dc_node
+            self.answer(call, State(request_id=request.request_id, node=request.node, fsm="", dc=dc, absence=absence))
         else:
             self.answer(call, Done(request_id=request.request_id, rc=RC_NO_DC, reason=reason))

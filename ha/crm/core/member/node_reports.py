@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Collects this node's report, on request: the workers from rmd, and the operations from lrmd and connectd.
+
+Nothing is cached, so a report is never older than its request. A worker that is down or does not answer in time is
+named in the report.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from typing import TypeAlias
+
+from msgspec import Struct
+
+import ha
+from ha.crm.core.member.context import Context
+from ha.crm.core.member.executor import Executor
+from ha.crm.msg import NodeReport
+from ha.lrm.msg import Account, GetAccount
+from ha.rmd.msg import GetWorkers, Workers
+
+ANSWER_TIMEOUT_MS = 1_500
+"""A program waits longer than this for the crmd, so that a hung lrmd is not taken for a hung crmd."""
+
+Answers: TypeAlias = Mapping[str, Workers | Account]
+"""By worker."""
+
+
+class _Collection(Struct):
+    deliver: Callable[[NodeReport], None]
+    asked: tuple[str, ...]
+    awaited: set[str]
+    answers: dict[str, Workers | Account] = {}
+
+
+class NodeReports:
+    def __init__(self, context: Context, executor: Executor) -> None:
+        self._context, self._executor = context, executor
+        self._collections: dict[int, _Collection] = {}
+        """By serial. Each lasts for at most ANSWER_TIMEOUT_MS."""
+
+    def sources(self) -> tuple[str, ...]:
+        """Return the workers that contribute to a report now."""
+        has_remote_nodes = self._executor.connections or self._context.is_linked("connectd")
+        return ("rmd", "lrmd", "connectd") if has_remote_nodes else ("rmd", "lrmd")
+
+    def collect(self, deliver: Callable[[NodeReport], None]) -> None:
+        """Ask the workers, and call `deliver` when all have answered or the time is up."""
+        context, asked = self._context, self.sources()
+        serial, awaited = context.next_serial(), {worker for worker in asked if context.is_linked(worker)}
+        self._collections[serial] = _Collection(deliver, asked, awaited)
+        for worker in asked:
+            context.send_to_worker(worker, GetWorkers() if worker == "rmd" else GetAccount(serial=serial))
+        context.arm_in(f"node-reports/{serial}", ANSWER_TIMEOUT_MS if awaited else 0)
+
+    def on_workers(self, message: Workers) -> None:
+        for serial in list(self._collections):  # rmd's answer does not name its request
+            self._on_answer(serial, "rmd", message)
+
+    def on_account(self, worker: str, message: Account) -> None:
+        self._on_answer(message.serial, worker, message)
+
+    def on_unlinked(self, worker: str) -> None:
+        for serial in list(self._collections):
+            self._on_answer(serial, worker, None)
+
+    def on_timer(self, timer: str) -> None:
+        self._finish(int(timer.partition("/")[2]))
+
+    def _on_answer(self, serial: int, worker: str, answer: Workers | Account | None) -> None:
+        collection = self._collections.get(serial)
+        if collection is None or worker not in collection.awaited:
+            return
+        collection.awaited.remove(worker)
+        if answer is not None:
+            collection.answers[worker] = answer
+        if not collection.awaited:
+            self._context.disarm(f"node-reports/{serial}")
+            self._finish(serial)
+
+    def _finish(self, serial: int) -> None:
+        if (collection := self._collections.pop(serial, None)) is not None:
+            collection.deliver(report_of(collection.asked, collection.answers))
+
+
+def report_of(asked: Collection[str], answers: Answers) -> NodeReport:
+    """Return the report that the answers of these workers make."""
+    accounts = [answer for _, answer in sorted(answers.items()) if isinstance(answer, Account)]
+    return NodeReport(
+        release=ha.__version__,
+        workers=tuple(line for answer in answers.values() if isinstance(answer, Workers) for line in answer.workers),
+        silent=tuple(worker for worker in asked if worker not in answers),
+        recurring=tuple(line for account in accounts for line in account.recurring),
+        operations=tuple(line for account in accounts for line in account.operations),
+        remote_nodes=tuple(node for account in accounts for node in account.remote_nodes),
+    )
