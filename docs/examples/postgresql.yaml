@@ -28,14 +28,14 @@ resources:
         - {role: Unpromoted, interval: 4s, timeout: 60s, params: {pidfile: /run/postgresql/15-main.pid}}
   postgresql-addresses:
     group:
-      postgresql-address:
-        agent: IPaddr2
-        params: {ip: 10.77.0.200, cidr_netmask: 24}
-        monitor: {interval: 10s, timeout: 20s}
-      postgresql-replication-address:
-        agent: IPaddr2
-        params: {ip: 10.77.0.201, cidr_netmask: 24}
-        monitor: {interval: 10s, timeout: 20s}
+      - postgresql-address:
+          agent: IPaddr2
+          params: {ip: 10.77.0.200, cidr_netmask: 24}
+          monitor: {interval: 10s, timeout: 20s}
+      - postgresql-replication-address:
+          agent: IPaddr2
+          params: {ip: 10.77.0.201, cidr_netmask: 24}
+          monitor: {interval: 10s, timeout: 20s}
 
 constraints:
   - colocation: {resource: postgresql-addresses, with: postgresql-clone, with-role: Promoted}

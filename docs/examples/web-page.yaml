@@ -3,11 +3,11 @@
 resources:
   web:
     group:
-      web-address:
-        agent: Address
-        params: {ip: 127.0.0.77}
-        monitor: 5s
-      web-page:
-        agent: WebPage
-        params: {ip: 127.0.0.77, port: 8377}
-        monitor: 1s
+      - web-address:
+          agent: Address
+          params: {ip: 127.0.0.77}
+          monitor: 5s
+      - web-page:
+          agent: WebPage
+          params: {ip: 127.0.0.77, port: 8377}
+          monitor: 1s

@@ -69,6 +69,8 @@ class Metadata(Struct, frozen=True):
     """Parameters that the agent's script mentions although its metadata does not."""
     meta_attributes: frozenset[str] = frozenset()
     """Meta attributes that the agent's script mentions, with `_` for `-`."""
+    unique_groups: tuple[tuple[str, ...], ...] = ()
+    """Sets of parameters whose values, taken together, no two resources of this agent may share."""
 
 
 def read_metadata(document: bytes) -> Metadata:
@@ -86,7 +88,11 @@ def read_metadata(document: bytes) -> Metadata:
         old_names.setdefault(name, []).extend(element.get("obsoletes", "").split())
         for successor in element.iterfind("deprecated/replaced-with"):
             old_names.setdefault(successor.get("name", ""), []).append(name)
+    unique: dict[str, list[str]] = {}
+    for element in (each for each in elements if each.get("unique-group") or is_true(each.get("unique"))):
+        unique.setdefault(element.get("unique-group", ""), []).append(element.get("name", ""))
     return Metadata(
+        unique_groups=tuple(map(tuple, unique.values())),
         summary=" ".join(_text(root, "shortdesc").split()),
         description=_text(root, "longdesc"),
         parameters=tuple(_parameter(each, old_names[each.get("name", "")]) for each in elements),

@@ -17,6 +17,7 @@ from ha.config.agent_cache import CachedAgentFiles
 from ha.config.agent_files import CLASSES, AgentFiles
 from ha.config.agent_metadata import Action, Agent, AgentError, Metadata, Parameter, read_metadata
 from ha.config.spelling import nearest, with_suggestion
+from ha.lrm.model.units import SUFFIXES as UNIT_SUFFIXES
 from ha.root import Root
 
 __all__ = ["CLASSES", "Action", "Agent", "AgentError", "Catalog", "Metadata", "Parameter", "installed_catalog"]
@@ -62,11 +63,14 @@ class Catalog:
     def resolve(self, name: str) -> Agent:
         """Return the agent that TYPE, CLASS:TYPE or ocf:PROVIDER:TYPE means, whether it is installed or not.
 
-        A bare `fence_*` or `external/*` is a fence agent. Any other bare name is an OCF agent: of the provider
-        heartbeat, unless only another provider has it. Raises AgentError for an invalid or ambiguous name.
+        A bare `fence_*` or `external/*` is a fence agent, and a name such as `nginx.service` is a systemd unit. Any
+        other bare name is an OCF agent: of the provider heartbeat, unless only another provider has it.
+        Raises AgentError for an invalid or ambiguous name.
         """
         agent_class, colon, rest = name.partition(":")
-        if not colon:
+        if not colon and name.endswith(UNIT_SUFFIXES) and not self.has(self._ocf_agent(name)):
+            agent_class, rest = "systemd", name
+        elif not colon:
             agent_class, rest = "stonith" if name.startswith(FENCE_PREFIXES) else "ocf", name
         if agent_class not in (*CLASSES, *FOREIGN_CLASSES):
             text = f"invalid agent {name!r}: expected one of the classes {', '.join(CLASSES)} before the colon"

@@ -8,10 +8,12 @@ attribute_sets, resources, constraints, remote_nodes
                     the parts of the vocabulary that have short forms
 drafts              elements as the file describes them, before they have ids
 advice              completes drafts from the agents' metadata
+member_order        keeps or questions an order that depends on the keys of a mapping
 matching, updating  pair drafts with existing elements, and change those as little as possible
 checking            ids, references and grammar of the result
 preserved           what stays although the file lacks it
 merging             form + CIB -> new configuration
+absent_nodes        skips the entries of nodes that the cluster does not have
 export              CIB -> form
 json_schema         the vocabulary for editors
 """

@@ -28,6 +28,8 @@ def complete_agent(draft: Draft, old: Element | None, catalog: Catalog | None) -
     place = draft.places["type"]
     if old is not None and old.get("type") == name and old.get("class") == "ocf":
         agent = Agent("ocf", old.get("provider", ""), name)
+    elif old is not None and old.get("class") == "systemd" and name == f"{old.get('type')}.service":
+        agent = Agent("systemd", "", old.get("type", ""))  # another spelling would restart it
     elif catalog is None:
         yield Mistake(place, f"expected the agent's full name, such as ocf:heartbeat:{name}")
         return
@@ -38,7 +40,7 @@ def complete_agent(draft: Draft, old: Element | None, catalog: Catalog | None) -
             yield Mistake(place, str(error))
             return
     del draft.attributes["type"]  # so that it comes last
-    for attribute, value in (("class", agent.agent_class), ("provider", agent.provider), ("type", name)):
+    for attribute, value in (("class", agent.agent_class), ("provider", agent.provider), ("type", agent.type)):
         if value:
             draft.set(attribute, value, place)
 

@@ -78,6 +78,7 @@ class _SecretSource(Field):
     """`file` or `env` in place of a value."""
 
     keys = ("file", "env")
+    holds_text = True
 
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
         if "file" not in entries and "env" not in entries:
@@ -113,6 +114,12 @@ def pair_draft(name: str, item: Item) -> Draft:
     return draft
 
 
+def pair_drafts(entries: Mapping[str, Item]) -> list[Draft]:
+    """Return the pairs of a mapping, without those whose value is absent, as in `nic: null` or `{file: null}`."""
+    pairs = ((pair_draft(name, item), item) for name, item in entries.items() if not item.is_absent)
+    return [pair for pair, item in pairs if len(pair.attributes) > 1 or not item.value]
+
+
 class _Values(Field):
     """The pairs of a set: a mapping, or a list if a name is missing or occurs twice."""
 
@@ -124,7 +131,7 @@ class _Values(Field):
             if isinstance(item.value, list):
                 draft.children.extend(map(_PAIR.read, item.items()))
             else:
-                draft.children.extend(pair_draft(name, value) for name, value in item.entries().items())
+                draft.children.extend(pair_drafts(item.entries()))
 
     def export(self, element: Element, usage: Usage, data: Data) -> None:
         pairs = [_PAIR.export(pair, usage) for pair in element.iterchildren("nvpair")]

@@ -108,6 +108,7 @@ class _Exact(Field):
     """`exact: true`: the name of a cloned resource stands for that resource, and not for its clone."""
 
     keys = ("exact",)
+    holds_text = True
 
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
         draft.is_exact = "exact" in entries and read_flag(entries["exact"])

@@ -46,6 +46,11 @@ class Draft(Struct, eq=False):
     name: str | None = None
     """For a resource: its key in the file."""
     secret: Secret | None = None
+    former_order: tuple[str, ...] = ()
+    """For a group or <resources> whose mapping has `<<`: the names of its members as releases up to 0.2.0 read them."""
+    is_order_by_keys: bool = False
+    """For a group: its members are the keys of a mapping, which a tool may have sorted."""
+    warnings: list[Mistake] = field(default_factory=list)
 
     def set(self, attribute: str, value: str, place: Place) -> None:
         self.attributes[attribute] = value
@@ -60,10 +65,12 @@ class Draft(Struct, eq=False):
 class Item:
     """A value of the file with its place. Asking for the wrong shape records a mistake and returns an empty value."""
 
-    __slots__ = ("_mistakes", "place", "value")
+    __slots__ = ("_mistakes", "blank", "former_order", "place", "value")
 
     def __init__(self, node: Node, place: Place, mistakes: list[Mistake]) -> None:
         self.value = node.value
+        self.blank = node.blank if node.value is None else None
+        self.former_order = node.former_order
         self.place = place
         self._mistakes = mistakes
 
@@ -71,6 +78,11 @@ class Item:
         self._mistakes.append(Mistake(self.place, text))
         if len(self._mistakes) >= MAX_MISTAKES:
             raise FormError(*self._mistakes)
+
+    @property
+    def is_absent(self) -> bool:
+        """True for null and for a key without a value. Where text is expected, both mean that the key is not there."""
+        return self.blank in ("null", "empty")
 
     def text(self) -> str:
         if isinstance(self.value, str):
@@ -81,8 +93,11 @@ class Item:
             self.complain(f"expected one value, found {self._found()}; quote text that begins with '[' or '{{'")
         return ""
 
-    def entries(self, known: Collection[str] | None = None) -> dict[str, Item]:
-        """Return the entries of a mapping. If `known` is given, any other key is a mistake and is left out."""
+    def entries(self, known: Collection[str] | None = None, *, with_nulls: bool = False) -> dict[str, Item]:
+        """Return the entries of a mapping. If `known` is given, any other key is a mistake and is left out.
+
+        A key whose value is null is left out too. `with_nulls` keeps it, for keys that mean something by themselves.
+        """
         if not isinstance(self.value, dict):
             if self.value is not None:
                 self.complain(f"expected 'key: value' pairs, found {self._found()}")
@@ -91,19 +106,39 @@ class Item:
         entries = {}
         for key, node in self.value.items():
             item = Item(node, Place(self.place.source, node.line, prefix + shortened(key)), self._mistakes)
-            if known is None or key in known:
-                entries[key] = item
-            else:
+            if known is not None and key not in known:
                 item.complain(f"unknown key {quoted(key)}{unusual_character_note(key)}{suggestion(key, known)}")
+            elif with_nulls or item.blank != "null":
+                entries[key] = item
         return entries
 
+    def ordered_entries(self) -> dict[str, Item]:
+        """Return the entries of a mapping, or of a list of single pairs, which keeps its order in any tool."""
+        if not isinstance(self.value, list):
+            return self.entries()
+        entries: dict[str, Item] = {}
+        for item in self.items():
+            if not isinstance(item.value, dict) or len(item.value) != 1:
+                item.complain("expected one name with its settings indented below, as in '- vip: {agent: IPaddr2}'")
+                continue
+            for key, entry in Item(Node(item.value), self.place, self._mistakes).entries().items():
+                if entries.setdefault(key, entry) is not entry:
+                    entry.complain(f"duplicate name {quoted(key)}, first used on line {entries[key].place.line}")
+        return entries
+
+    def given_keys(self) -> list[str]:
+        """Return the keys that `entries` would return, and record no mistake."""
+        nodes = self.value if isinstance(self.value, dict) else {}
+        return [key for key, node in nodes.items() if node.value is not None or node.blank != "null"]
+
     def items(self) -> list[Item]:
-        """Return the items of a list. Any other value counts as a list of one."""
+        """Return the items of a list, without those that are null or empty. Any other value counts as a list of one."""
         if not isinstance(self.value, list):
             return [] if self.value is None else [self]
         return [
             Item(node, Place(self.place.source, node.line, f"{self.place.key}[{index}]"), self._mistakes)
             for index, node in enumerate(self.value)
+            if node.value is not None
         ]
 
     def as_key(self) -> Item:

@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from itertools import takewhile
+from typing import Any
 
 from lxml import etree
 
@@ -18,13 +20,27 @@ from ha.config.form.writing import to_yaml
 
 def export_text(cib: Element) -> str:
     """Return the configuration of a <cib> as YAML. Raises FormError if it is outside the CIB language."""
-    return to_yaml(export_data(cib))
+    return to_yaml(with_lists(export_data(cib)))
+
+
+def with_lists(data: Data) -> Data:
+    """Return the result of `export_data` with each group as a list."""
+    return {**data, "resources": with_listed_groups(data["resources"])}
+
+
+def with_listed_groups(resources: Mapping[str, Any]) -> Data:
+    """Return exported resources with each group as a list of single pairs, whose order no tool changes."""
+    return {
+        name: {**each, "group": [dict([member]) for member in each["group"].items()]} if "group" in each else each
+        for name, each in resources.items()
+    }
 
 
 def export_data(cib: Element) -> Data:
     """Return the configuration of a <cib> as mappings, lists and text.
 
-    Empty sections are included, so that applying the export also removes what has been added since.
+    Empty sections are included, so that applying the export also removes what has been added since. A group is
+    a mapping here, because programs index it by name.
     """
     configuration = configuration_of(cib)
     for section in configuration.iterchildren("*"):

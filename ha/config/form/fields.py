@@ -25,7 +25,7 @@ Element = etree._Element
 Data = dict[str, Any]
 JsonSchema = dict[str, Any]
 
-TEXT: JsonSchema = {"type": ["string", "number", "boolean"]}
+TEXT: JsonSchema = {"type": ["string", "number", "boolean", "null"]}
 """The JSON Schema of a text value. It allows numbers too, because an editor parses an unquoted 24 as one."""
 POINTERS = ("resource_ref", "obj_ref", "role", "role_ref")
 """Elements whose `id` names another element."""
@@ -37,6 +37,11 @@ def one_or_many(schema: JsonSchema) -> JsonSchema:
 
 def mapping_of(schema: JsonSchema) -> JsonSchema:
     return {"type": ["object", "null"], "additionalProperties": schema}
+
+
+def ordered_mapping_of(schema: JsonSchema) -> JsonSchema:
+    pair = {**mapping_of(schema), "minProperties": 1, "maxProperties": 1}
+    return {"anyOf": [{"type": "array", "items": pair}, mapping_of(schema)]}
 
 
 def record_of(properties: JsonSchema) -> JsonSchema:
@@ -83,6 +88,8 @@ class Field(ABC):
     keys: tuple[str, ...] = ()
     attributes: tuple[str, ...] = ()
     tags: tuple[str, ...] = ()
+    holds_text = False
+    """A key without a value is absent. For other fields it is an empty mapping or list."""
 
     @abstractmethod
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
@@ -116,6 +123,7 @@ class Kind:
         self._is_ordered = is_ordered
         self.fields: list[Field] = []
         self.keys: dict[str, None] = {}
+        self._text_keys: set[str] = set()
         self._attributes: set[str] = set()
         self._tags: set[str] = set()
         self.extend(*fields)
@@ -125,6 +133,7 @@ class Kind:
         for field in fields:
             self.fields.append(field)
             self.keys.update(dict.fromkeys(field.keys))
+            self._text_keys.update(field.keys if field.holds_text else ())
             self._attributes.update(field.attributes)
             self._tags.update(field.tags)
 
@@ -137,6 +146,7 @@ class Kind:
 
     def read_entries(self, entries: Mapping[str, Item], item: Item, *, check_needs: bool = True) -> Draft:
         draft = Draft(self.tag, item.place, is_ordered=self._is_ordered)
+        entries = {key: each for key, each in entries.items() if not (each.is_absent and key in self._text_keys)}
         for field in self.fields:
             field.read(entries, draft)
         if "id-ref" in draft.attributes:
@@ -176,6 +186,8 @@ class Kind:
 class Attribute(Field):
     """One attribute. `key` is its name in YAML, if that differs."""
 
+    holds_text = True
+
     def __init__(self, name: str, key: str | None = None) -> None:
         self.name = name
         self.key = key or name
@@ -191,7 +203,7 @@ class Attribute(Field):
 
     def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
         words = attribute_type(tag, self.name).words
-        return {self.key: {"enum": list(words)} if words else TEXT}
+        return {self.key: {"enum": [*words, None]} if words else TEXT}
 
 
 def attributes(names: str) -> list[Field]:
@@ -296,15 +308,19 @@ class Wrapped(Field):
 
 
 class Named(Field):
-    """The children of one kind, as a mapping. The key in the mapping is the attribute `by`."""
+    """The children of one kind, as a mapping. The key in the mapping is the attribute `by`.
 
-    def __init__(self, key: str, kind: Kind, by: str = "id") -> None:
-        self._key, self._kind, self._by = key, kind, by
+    With `with_nulls`, a name whose value is null stands for a child without settings. Otherwise it is absent.
+    """
+
+    def __init__(self, key: str, kind: Kind, by: str = "id", *, with_nulls: bool = False) -> None:
+        self._key, self._kind, self._by, self._with_nulls = key, kind, by, with_nulls
         self.keys, self.tags = (key,), (kind.tag,)
         kind.extend(_ImpliedAttribute(by))
 
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
-        for name, item in entries[self._key].entries().items() if self._key in entries else ():
+        children = entries[self._key].entries(with_nulls=self._with_nulls) if self._key in entries else {}
+        for name, item in children.items():
             named = self._kind.read(item)
             if self._by not in named.attributes:
                 named.attributes = {self._by: name, **named.attributes}
@@ -365,11 +381,12 @@ class Tagged(Field):
     def _read_item(self, item: Item) -> Draft | None:
         if isinstance(item.value, str):
             item = item.as_key()
-        present = item.value if isinstance(item.value, dict) else {}
+        is_single = isinstance(item.value, dict) and len(item.value) == 1
+        present = list(item.entries(with_nulls=True)) if is_single else item.given_keys()
         if self._untagged and not any(word in present for word in self._kinds):
             return max(self._untagged, key=lambda kind: sum(key in kind.keys for key in present)).read(item)
         count = item.mistake_count
-        entries = item.entries(self._kinds if len(present) <= 1 else None)
+        entries = item.entries(self._kinds if len(present) <= 1 else None, with_nulls=is_single)
         if len(entries) == 1:
             [(word, content)] = entries.items()
             return self._kinds[word].read(content)

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.config.form.fields import TEXT, JsonSchema, mapping_of, one_or_many, record_of
+from ha.config.form.fields import TEXT, JsonSchema, mapping_of, one_or_many, ordered_mapping_of, record_of
 from ha.config.form.resources import describe_primitive, describe_resource
 from ha.config.form.vocabulary import EXPECT_KEYS, NESTED_KEYS, PARTS, SECTIONS
 
@@ -25,7 +25,7 @@ def json_schema() -> JsonSchema:
     definitions: JsonSchema = {}
     sections = {section: record_of({}) for section in NESTED_KEYS}
     sections["fencing"]["properties"]["devices"] = mapping_of(describe_primitive(definitions))
-    sections["resources"] = mapping_of(describe_resource(definitions))
+    sections["resources"] = ordered_mapping_of(describe_resource(definitions))
     sections["expect"] = one_or_many(record_of(dict.fromkeys(EXPECT_KEYS, one_or_many(TEXT))))
     for part in PARTS:
         (sections[part.section]["properties"] if part.is_nested else sections).update(part.kind.properties(definitions))

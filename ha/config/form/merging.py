@@ -25,6 +25,7 @@ from ha.config.form.constraints import RESOURCE_ATTRIBUTES, id_words
 from ha.config.form.drafts import Draft, Item, Secret
 from ha.config.form.export import configuration_of
 from ha.config.form.fields import POINTERS, Element
+from ha.config.form.member_order import settle_order
 from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place, quoted
 from ha.config.form.preserved import RESOURCE_TAGS, is_temporary_constraint
 from ha.config.form.reading import Form, Node
@@ -51,6 +52,10 @@ class Merged(Struct, frozen=True):
     """Cluster nodes that the file lists and the CIB did not have. On a running cluster, they are likely typos."""
     drafts: Mapping[str, Draft]
     """What the file says about each id. Use `place`."""
+    warnings: tuple[Mistake, ...] = ()
+    """What the file may mean differently than its author thinks."""
+    listed_nodes: frozenset[str] = frozenset()
+    """The keys (`node_key`) of the nodes that the file lists."""
 
     def place(self, element_id: str, key: str | None = None) -> Place | None:
         """Return where the file describes an element, or None if it does not.
@@ -102,6 +107,9 @@ def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool
         for draft in (each for each in drafts["resources"].children if not is_connection_draft(each)):
             draft.is_ordered = True  # at the end, a fence device cannot shift the placement of other resources
 
+    warnings = [*_null_sections(form, old), *(settle_order(drafts["resources"], old) if "resources" in drafts else ())]
+    warnings += (warning for section in drafts.values() for each in section.walk() for warning in each.warnings)
+
     updater = Updater(old, drafts.values())
     built = {tag: updater.section(draft, old.find(tag), kept[tag]) for tag, draft in drafts.items()}
     _raise_any(updater.mistakes)
@@ -114,7 +122,20 @@ def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool
     root = as_cib(configuration)
     _raise_any(list(islice(check(root, cib, updater.origins, form.source), MAX_MISTAKES)))
     root.remove(configuration)
-    return Merged(configuration, found_secrets, expectations, new_nodes, _by_id(drafts, updater.origins))
+    by_id = _by_id(drafts, updater.origins)
+    return Merged(
+        configuration, found_secrets, expectations, new_nodes, by_id, tuple(warnings), frozenset(listed or ())
+    )
+
+
+def _null_sections(form: Form, old: Element) -> Iterator[Mistake]:
+    """Yield a warning for each null section that has entries in the CIB: the author may have meant to delete them."""
+    for name, node in form.sections.items():
+        tags = [name] if name == "resources" else [part.kind.tag for part in PARTS if part.section == name]
+        if node.value is None and node.blank == "null" and any(old.find(f"{tag}/*") is not None for tag in tags):
+            empty = "[]" if name == "constraints" else "{}"
+            text = f"this section is null, so it stays as it is. To empty it, write '{name}: {empty}'"
+            yield Mistake(Place(form.source, node.line, name), text)
 
 
 def _raise_any(mistakes: list[Mistake]) -> None:
@@ -137,7 +158,8 @@ def _read_sections(given: Mapping[str, Item]) -> dict[str, Draft]:
             resources.children.extend(read_fence_device(*entry) for entry in devices.entries().items())
         resources.children.extend(connections)
         if "resources" in given:
-            resources.children.extend(read_resource(*entry) for entry in given["resources"].entries().items())
+            resources.children.extend(read_resource(*entry) for entry in given["resources"].ordered_entries().items())
+            resources.former_order = given["resources"].former_order
     return drafts
 
 

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """From YAML text to a tree of text, lists and mappings, with line numbers.
 
-The tree is built from the parser's events, so no scalar is ever converted: `on`, `010` and `1.10` stay text. Limits
-are checked at each event, before the rest of the file is parsed.
+The tree is built from the parser's events, so no scalar is ever converted: `on`, `010` and `1.10` stay text. Only
+null is recognized. Limits are checked at each event, before the rest of the file is parsed.
 """
 
 from __future__ import annotations
@@ -10,9 +10,10 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping
-from typing import Any, NoReturn
+from typing import Any, Literal, NoReturn
 
 from msgspec import Struct
+from msgspec.structs import replace
 from ruamel.yaml import YAML, events
 from ruamel.yaml.error import MarkedYAMLError
 from ruamel.yaml.reader import ReaderError
@@ -32,17 +33,30 @@ MAX_ALIASED_CHARACTERS = 4 * MAX_FORM_BYTES
 
 _TOO_DEEP = f"nested deeper than {MAX_FORM_NESTING} levels"
 _MERGE_KEY = "<<"
+_NULL_WORDS = ("null", "Null", "NULL", "~")
+_NULL_TAG = "tag:yaml.org,2002:null"
+_COMMENTED_VALUE = re.compile(r"[ \t]+#\S")
+_COLON = re.compile(r"\s*:")
+_ENDS_A_WORD = "\0 \t\r\n\x85\u2028\u2029,[]{}"
 _JSON_START = re.compile(r'\s*\{\s*"')
 _STRING_OR_TAB = re.compile(r'"(?:[^"\\]++|\\.)*+"?|\t')
 _ESCAPE = re.compile(r"(\\ud[89ab][0-9a-f]{2}\\ud[c-f][0-9a-f]{2})|\\.", re.IGNORECASE)
 _not_xml = re.compile(NOT_XML).search
 
 
+Blank = Literal["null", "empty", "cut"]
+"""The word null; nothing after the key; or text that YAML's syntax has cut off, as in `{a: 1,2}` and `a: #1`."""
+
+
 class Node(Struct, frozen=True):
-    """A value of the file. `value` is None if nothing was typed. In a mapping, `line` is that of the key."""
+    """A value of the file. In a mapping, `line` is that of the key."""
 
     value: str | list[Node] | dict[str, Node] | None
     line: int = 0
+    blank: Blank = "empty"
+    """Why `value` is None, if it is."""
+    former_order: tuple[str, ...] = ()
+    """For a mapping with `<<`: its keys in the order in which releases up to 0.2.0 read them."""
 
 
 class Form(Struct, frozen=True):
@@ -66,7 +80,7 @@ def read_form(data: bytes, source: str) -> Form:
     yaml = YAML(typ="base", pure=True)
     yaml.Scanner = _Scanner
     try:
-        root = _Composer(yaml.parse(text), source).document()
+        root = _Composer(yaml.parse(text), text, source).document()
     except FormError:
         raise
     except ReaderError as error:
@@ -105,7 +119,7 @@ def _node_of(data: object, source: str) -> Node:
     if isinstance(data, list | tuple):
         return Node([_node_of(each, source) for each in data])
     if data is None:
-        return Node(None)
+        return Node(None, blank="null")
     return Node(str(data).lower() if isinstance(data, bool) else _checked(str(data), Place(source)))
 
 
@@ -124,10 +138,32 @@ def _syntax_mistake(error: MarkedYAMLError, text: str, source: str) -> Mistake:
     message = f"invalid YAML: {error.problem or error.context}"
     if error.problem and error.context and error.context_mark is not None:
         message += f" ({error.context} that begins on line {error.context_mark.line + 1})"
+    if re.search(r"::(\s|$)", lines[line - 1]):
+        message += "; quote an address that ends with '::'"
     return Mistake(Place(source, line), message)
 
 
 class _Scanner(Scanner):
+    _last_indicator_end = -1
+    """The position of the first token after the latest ': '."""
+
+    def fetch_value(self) -> None:
+        super().fetch_value()
+        if self.flow_level:
+            self.scan_to_next_token()
+            self._last_indicator_end = self.reader.index
+
+    def check_value(self) -> bool:
+        """Return True at the colon after a key. A colon at the start of a value, as in `{ip: ::1}`, is text."""
+        return not self._is_at_colon_in_value() and bool(super().check_value())
+
+    def check_plain(self) -> bool:
+        return self._is_at_colon_in_value() or bool(super().check_plain())
+
+    def _is_at_colon_in_value(self) -> bool:
+        is_value = self.reader.index == self._last_indicator_end
+        return is_value and self.reader.peek() == ":" and self.reader.peek(1) not in _ENDS_A_WORD
+
     def scan_to_next_token(self) -> None:
         """Also skip tabs before a comment or a line end, as YAML allows, and stop early in deep brackets."""
         super().scan_to_next_token()
@@ -153,8 +189,9 @@ class _Anchored(Struct, frozen=True):
 
 
 class _Composer:
-    def __init__(self, stream: Iterator[Any], source: str) -> None:
+    def __init__(self, stream: Iterator[Any], text: str, source: str) -> None:
         self._events = stream
+        self._text = text
         self._source = source
         self._anchors: dict[str, _Anchored] = {}
         self._values = self._characters = self._deepest = 0
@@ -206,7 +243,7 @@ class _Composer:
             self._fail(event, f"aliases expand to more than {MAX_ALIASED_VALUES} values")
         if self._aliased_characters > MAX_ALIASED_CHARACTERS:
             self._fail(event, f"aliases expand to more than {MAX_ALIASED_CHARACTERS} characters")
-        return Node(anchored.node.value, event.start_mark.line + 1)
+        return replace(anchored.node, line=event.start_mark.line + 1)
 
     def _content(self, event: Any, depth: int) -> Node:
         line = event.start_mark.line + 1
@@ -215,30 +252,61 @@ class _Composer:
             self._fail(event, f"unknown YAML tag {quoted(str(event.tag))}; quote text that begins with '!'")
         if isinstance(event, events.ScalarEvent):
             self._characters += len(event.value)
-            is_typed = event.value or event.style
+            if event.tag == _NULL_TAG or (event.value in _NULL_WORDS and not event.style and event.tag is None):
+                return Node(None, line, "null")
+            is_typed = event.value or event.style or event.tag is not None
             return Node(_checked(str(event.value), Place(self._source, line)) if is_typed else None, line)
         if isinstance(event, events.MappingStartEvent):
-            return Node(self._mapping(depth + 1), line)
+            return self._mapping(depth + 1, line)
         items = []
         while not isinstance(event := next(self._events), events.SequenceEndEvent):
             items.append(self._node(event, depth + 1))
         return Node(items, line)
 
-    def _mapping(self, depth: int) -> dict[str, Node]:
-        entries: dict[str, Node] = {}
-        inherited: dict[str, Node] = {}
+    def _mapping(self, depth: int, line: int) -> Node:
+        own: dict[str, Node] = {}
+        merged: list[tuple[int, Node]] = []
         while not isinstance(event := next(self._events), events.MappingEndEvent):
             key = self._node(event, depth)
-            if not isinstance(key.value, str):
+            name = event.value if isinstance(event, events.ScalarEvent) and key.blank == "null" else key.value
+            if not isinstance(name, str):
                 self._fail(event, "a key must be text; quote a value that begins with '{' or '['")
-            if key.value in entries:
-                self._fail(event, f"duplicate key {quoted(key.value)}, first used on line {entries[key.value].line}")
-            node = self._node(next(self._events), depth)
-            if key.value == _MERGE_KEY and isinstance(event, events.ScalarEvent) and not event.style:
+            if name in own:
+                self._fail(event, f"duplicate key {quoted(name)}, first used on line {own[name].line}")
+            node = self._value(event, depth)
+            if name == _MERGE_KEY and isinstance(event, events.ScalarEvent) and not event.style:
                 for other in node.value if isinstance(node.value, list) else [node]:
-                    if not isinstance(other.value, dict):
+                    if not isinstance(other.value, dict) and other.blank != "null":
                         self._fail(event, "'<<' needs a mapping or a list of mappings")
-                    inherited = other.value | inherited
+                    merged.append((len(own), other))
             else:
-                entries[key.value] = Node(node.value, key.line)
-        return inherited | entries
+                own[name] = replace(node, line=key.line)
+        return _with_merged(own, merged, line) if merged else Node(own, line)
+
+    def _value(self, key_event: Any, depth: int) -> Node:
+        node = self._node(next(self._events), depth)
+        if node.value is not None or node.blank == "null":
+            return node
+        colon = _COLON.match(self._text, key_event.end_mark.index)
+        is_cut = colon is None or _COMMENTED_VALUE.match(self._text, colon.end())
+        return replace(node, blank="cut") if is_cut else node
+
+
+def _with_merged(own: dict[str, Node], merged: list[tuple[int, Node]], line: int) -> Node:
+    """Return a mapping in which the merged keys stand where `<<` does. `merged` has the number of own keys before each.
+
+    An own key overrides a merged one and takes its position. Among merged mappings, the first wins.
+    """
+    inherited: dict[str, Node] = {}
+    positions: dict[str, int] = {}
+    former: list[str] = []
+    for position, other in merged:
+        entries = other.value if isinstance(other.value, dict) else {}
+        for key in (each for each in entries if each not in inherited):
+            inherited[key], positions[key] = entries[key], position
+    for _, other in reversed(merged):
+        former += other.former_order or (other.value if isinstance(other.value, dict) else ())
+    positions |= {key: position for position, key in enumerate(own) if key not in inherited}
+    values = inherited | own
+    ordered = {key: values[key] for key in sorted(positions, key=positions.__getitem__)}
+    return Node(ordered, line, former_order=tuple(dict.fromkeys([*former, *own])))

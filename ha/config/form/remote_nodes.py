@@ -13,7 +13,7 @@ from ha.config.form.advice import agent_of
 from ha.config.form.attribute_sets import pair_draft
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.fields import TEXT, Attribute, Data, Element, Field, JsonSchema, Kind, Usage
-from ha.config.form.resources import SETTINGS
+from ha.config.form.resources import SETTINGS, bare_key_warnings
 from ha.config.remote_nodes import REMOTE, is_connection
 
 KEY = "remote"
@@ -26,13 +26,14 @@ class _Address(Field):
 
     keys = tuple(_PARAMETERS)
     attributes = ("id", "class", "provider", "type")
+    holds_text = True
 
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
         draft.attributes |= {"class": REMOTE.agent_class, "provider": REMOTE.provider, "type": REMOTE.type}
         given = {key: item for key, item in entries.items() if key in _PARAMETERS}
-        others = entries["params"].value if "params" in entries else None
+        others = entries.get("params")
         for key, item in given.items():
-            if isinstance(others, list) or _PARAMETERS[key] in (others or ()):
+            if others is not None and (isinstance(others.value, list) or _PARAMETERS[key] in others.given_keys()):
                 item.complain(f"'params' sets this too, or is a list of sets: write {_PARAMETERS[key]} only there")
         if not given:
             return
@@ -78,6 +79,7 @@ class Connection(Field):
         if draft.attributes.get("type", "remote") != "remote":
             entries["type"].complain("a node that has the key 'remote' can only have the type remote")
         draft.children.append(_CONNECTION.read(item))
+        draft.children[-1].warnings += bare_key_warnings(KEY, item, "{}")
 
     def export(self, element: Element, usage: Usage, data: Data) -> None:
         """Export nothing, because `export_connections` finds the connection among the resources."""

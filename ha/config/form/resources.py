@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 
 from ha.cib.language.ids import derive_id
 from ha.cib.language.values import boolean
-from ha.config.form.attribute_sets import META, PARAMS, UTILIZATION, pair_draft, plain_set_schema
+from ha.config.form.attribute_sets import META, PARAMS, UTILIZATION, pair_drafts, plain_set_schema
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.fields import (
     TEXT,
@@ -33,10 +33,11 @@ from ha.config.form.fields import (
     is_zero,
     mapping_of,
     one_or_many,
+    ordered_mapping_of,
     read_flag,
     record_of,
 )
-from ha.config.form.mistakes import Place, quoted
+from ha.config.form.mistakes import Mistake, Place, quoted
 
 FENCE_CLASS = "stonith"
 _AGENT_PARTS = ("class", "provider", "type")
@@ -57,6 +58,7 @@ def _split_agent(text: str) -> dict[str, str]:
 class _Agent(Field):
     keys = ("agent",)
     attributes = _AGENT_PARTS
+    holds_text = True
 
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
         item = entries.get("agent")
@@ -64,7 +66,7 @@ class _Agent(Field):
             return
         count = item.mistake_count
         if isinstance(item.value, dict):
-            parts = {key: part.text() for key, part in item.entries(_AGENT_PARTS).items()}
+            parts = {key: part.text() for key, part in item.entries(_AGENT_PARTS).items() if not part.is_absent}
             is_valid = "type" in parts
         else:
             parts = _split_agent(item.text())
@@ -122,7 +124,7 @@ class _Operations(Field):
             if isinstance(listed.value, dict):
                 ops += [
                     self._read_op(item, name)
-                    for name, each in listed.entries().items()
+                    for name, each in listed.entries(with_nulls=True).items()
                     for item in each.items() or [each]
                 ]
             else:
@@ -166,7 +168,7 @@ class _Operations(Field):
 
 
 class _Members(Field):
-    """The primitives in a group or a bundle."""
+    """The primitives in a group or a bundle: a list of single pairs, or a mapping. `export` gives the mapping."""
 
     tags = ("primitive",)
 
@@ -176,8 +178,10 @@ class _Members(Field):
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
         if item := entries.get(self.keys[0]):
             count = item.mistake_count
-            draft.children.extend(_named(_PRIMITIVE.read(each), name) for name, each in item.entries().items())
-            if not item.value and item.mistake_count == count:
+            members = item.ordered_entries()
+            draft.children.extend(_read_member(name, each) for name, each in members.items())
+            draft.former_order, draft.is_order_by_keys = item.former_order, isinstance(item.value, dict)
+            if not members and item.mistake_count == count:
                 item.complain("expected at least one resource")
 
     def export(self, element: Element, usage: Usage, data: Data) -> None:
@@ -187,7 +191,21 @@ class _Members(Field):
             raise cannot_export(element, "it has no members")
 
     def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
-        return {self.keys[0]: mapping_of(_PRIMITIVE.describe(definitions))}
+        return {self.keys[0]: ordered_mapping_of(_PRIMITIVE.describe(definitions))}
+
+
+def _read_member(name: str, item: Item) -> Draft:
+    count = item.mistake_count
+    for key in (each for each in item.given_keys() if each in _WRAPPERS):
+        item.complain(f"a member of a group or bundle cannot have {quoted(key)}; clone the whole group instead")
+    entries = _resource_entries(item, [*_PRIMITIVE.keys]) if item.mistake_count == count else {}
+    return _named(_PRIMITIVE.read_entries(entries, item, check_needs=item.mistake_count == count), name)
+
+
+def _resource_entries(item: Item, known: list[str]) -> dict[str, Item]:
+    """Return the entries of a resource. A key of another kind of resource is allowed if it is null."""
+    nulls = set(item.value).difference(item.given_keys()) if isinstance(item.value, dict) else ()
+    return item.entries([*known, *(key for key in _ANY_KEY if key in nulls)])
 
 
 class _Inline(Field):
@@ -251,6 +269,7 @@ _BUNDLE = Kind("bundle", implied_id(), _DESCRIPTION, _Inline("bundle", _BUNDLE_P
 _KINDS = {kind.tag: kind for kind in (_PRIMITIVE, _TEMPLATE, _GROUP, _BUNDLE)}
 _MARKERS = {"group": _GROUP, "bundle": _BUNDLE, "is-template": _TEMPLATE}
 """The key that makes a resource something other than a primitive."""
+_ANY_KEY = (*_PRIMITIVE.keys, *_MARKERS, *_WRAPPERS)
 _CLONE = Kind("clone", Attribute("id"), _DESCRIPTION, PARAMS, META, _Content())
 
 
@@ -262,13 +281,13 @@ def _named(draft: Draft, name: str) -> Draft:
 
 def read_resource(name: str, item: Item) -> Draft:
     """Return the outermost element for `name: item`."""
-    present = item.value if isinstance(item.value, dict) else {}
+    present = item.given_keys()
     kind = next((kind for key, kind in _MARKERS.items() if key in present), _PRIMITIVE)
     extra = {_PRIMITIVE: (*_WRAPPERS, *_MARKERS), _GROUP: _WRAPPERS, _TEMPLATE: ("is-template",), _BUNDLE: ()}[kind]
     count = item.mistake_count
-    entries = item.entries([*kind.keys, *extra])
+    entries = _resource_entries(item, [*kind.keys, *extra])
     draft = _named(kind.read_entries(entries, item, check_needs=item.mistake_count == count), name)
-    if "is-template" in entries and not read_flag(entries["is-template"]):
+    if "is-template" in entries and (entries["is-template"].is_absent or not read_flag(entries["is-template"])):
         draft.tag = "primitive"
     wrappers = [key for key in _WRAPPERS if key in entries and _is_wanted(entries[key])]
     if len(wrappers) > 1:
@@ -280,14 +299,21 @@ def _is_wanted(wrapper: Item) -> bool:
     return not isinstance(wrapper.value, str) or read_flag(wrapper)
 
 
+def bare_key_warnings(key: str, item: Item, value: str) -> list[Mistake]:
+    """Return a warning if a key that creates something has no value, because tools rewrite that as null."""
+    text = f"this key has no value and still counts, but not once a tool rewrites it as null. Write '{key}: {value}'"
+    return [Mistake(item.place, text)] if item.value is None else []
+
+
 def _read_clone(word: str, item: Item, content: Draft) -> Draft:
     """Return the clone around `content`. Keys other than those of `_CLONE` are its meta attributes."""
     entries = {} if isinstance(item.value, str) else item.entries()
     clone = _CLONE.read_entries(entries, item)
     clone.tag = "master" if word == "master" else "clone"
-    pairs = [pair_draft(name, value) for name, value in entries.items() if name not in _CLONE.keys]
+    clone.warnings += bare_key_warnings(word, item, "true")
+    pairs = pair_drafts({name: value for name, value in entries.items() if name not in _CLONE.keys})
     if word == "promotable":
-        if "promotable" not in entries:
+        if "promotable" not in entries or entries["promotable"].is_absent:
             values = {"name": "promotable", "value": "true"}
             pairs.insert(0, Draft("nvpair", item.place, values, id_words=("promotable",), is_ordered=False))
         elif not boolean(entries["promotable"].text()):

@@ -90,7 +90,7 @@ PARTS = (
     Part("options", Kind("crm_config", Sets("options", "cluster_property_set"))),
     Part("defaults", Kind("rsc_defaults", Sets("resource", "meta_attributes", "rsc-defaults")), is_nested=True),
     Part("defaults", Kind("op_defaults", Sets("operation", "meta_attributes", "op-defaults")), is_nested=True),
-    Part("nodes", Kind("nodes", Named("nodes", _NODE, by="uname"))),
+    Part("nodes", Kind("nodes", Named("nodes", _NODE, by="uname", with_nulls=True))),
     Part("fencing", Kind("fencing-topology", Children("levels", _LEVEL)), is_nested=True),
     Part("constraints", Kind("constraints", CONSTRAINTS)),
     Part("tags", Kind("tags", Named("tags", _TAG))),
@@ -119,7 +119,7 @@ def read_expectation(item: Item) -> Expectation:
     lose, running = (
         tuple(each.text() for each in entries[key].items()) if key in entries else () for key in EXPECT_KEYS[:2]
     )
-    within = entries["within"].text() if "within" in entries else None
+    within = entries["within"].text() if "within" in entries and not entries["within"].is_absent else None
     within_ms = None if within is None else exact_milliseconds(within)
     if item.mistake_count == count:
         if not lose:

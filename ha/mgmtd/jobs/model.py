@@ -78,6 +78,8 @@ class ChangeJob(Struct, frozen=True, tag=True):
 class ExportJob(Struct, frozen=True, tag=True):
     """Ends with Exported."""
 
+    group_lists: bool = False
+
 
 class RehearsalJob(Struct, frozen=True, tag=True):
     """Sends Progress, and ends with Rehearsed. Without `data`, it rehearses the live configuration."""

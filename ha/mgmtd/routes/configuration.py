@@ -3,9 +3,12 @@
 
 from __future__ import annotations
 
+from typing import Annotated, Literal
+
 from litestar import Response, Router, get, post, put
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
+from litestar.params import QueryParameter
 
 from ha.client.roles import Role
 from ha.mgmtd.errors import ApiError, Failure
@@ -18,6 +21,10 @@ from ha.mgmtd.routes import changing
 from ha.mgmtd.routes.changing import AnyRequest, IfMatch, Mode
 from ha.mgmtd.security.access import needs
 
+GroupForm = Annotated[
+    Literal["list", "mapping"],
+    QueryParameter(description="The form of a group's members. Only a list keeps its order in tools that sort keys."),
+]
 _PUT_ANSWERS = changing.CHANGE_ANSWERS | {
     428: ResponseSpec(Failure, description="If-Match is missing.", generate_examples=False),
 }
@@ -28,9 +35,9 @@ def configuration_routes(node: Node, changes: Changes) -> Router:
     exporting = Turns(1, "too many requests are waiting for the configuration")
 
     @get("/v1/config", summary="The configuration, with masks for secrets", media_type=YAML, opt=needs(Role.VIEWER))
-    async def export() -> Response[str]:
+    async def export(groups: GroupForm = "mapping") -> Response[str]:
         async with exporting.turn():
-            exported = await answer_of(node.root(), ExportJob(), Exported)
+            exported = await answer_of(node.root(), ExportJob(group_lists=groups == "list"), Exported)
         return Response(exported.text, media_type=f"{YAML}; charset=utf-8", headers={"ETag": exported.etag})
 
     @post(

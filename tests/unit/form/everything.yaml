@@ -74,12 +74,12 @@ resources:
     clone: {id: webs, clone-max: 2}
     meta: {target-role: Stopped}
     group:
-      vip:
-        agent: ocf:heartbeat:IPaddr2
-        operations:
-          - {name: monitor, interval: 10s, on-fail: restart, params: {OCF_CHECK_LEVEL: 10}}
-          - id-ref: shared-start
-      nginx: {agent: systemd:nginx, operations: []}
+      - vip:
+          agent: ocf:heartbeat:IPaddr2
+          operations:
+            - {name: monitor, interval: 10s, on-fail: restart, params: {OCF_CHECK_LEVEL: 10}}
+            - id-ref: shared-start
+      - nginx: {agent: systemd:nginx, operations: []}
   db: {promotable: {notify: true}, agent: ocf:pacemaker:Stateful, operations: []}
   old-db: {master: true, agent: ocf:pacemaker:Stateful, operations: []}
   box:

@@ -38,7 +38,7 @@ export async function mount(container, { signal }) {
 }
 
 async function read(signal) {
-  const { data, etag } = await request("GET", "/v1/config", { signal });
+  const { data, etag } = await request("GET", "/v1/config?groups=list", { signal });
   return { text: data, etag };
 }
 
