@@ -17,6 +17,7 @@ from ha.client.source.waits import dc_waits
 from ha.config.spelling import nearest, with_suggestion
 from ha.pe.explain import account
 from ha.pe.explain.causes import Cause, root_causes, sentence
+from ha.pe.explain.order_cycles import order_cycles
 from ha.pe.explain.recorded_run import Judgement, judge, planned_nodes, present, reaches
 from ha.pe.explain.search import Found, OutOfTime, Search
 from ha.pe.io.collector import paused_collector
@@ -61,7 +62,7 @@ class Explanation(Struct, frozen=True):
     runs_on: tuple[str, ...]
     will_run_on: tuple[str, ...]
     causes: tuple[Cause, ...]
-    """Why the resource, or a part of it, does not run. Each text is a whole sentence."""
+    """Why the resource, or a part of it, does not run or cannot be moved. Each text is a whole sentence."""
     notes: tuple[str, ...]
     """Circumstances, planned actions and promotions."""
     nodes: tuple[NodeVerdict, ...]
@@ -99,6 +100,7 @@ def explain_cib(
             verdict = _with_suggestions(verdict, Search(tree, judged, resource, node, now_s, clock))
         verdicts.append(verdict)
     circumstances = () if causes else account.circumstances(judged, resource)
+    causes[:0] = _cycles(judged, resource)
     return Explanation(
         resource=resource.id,
         summary=account.whereabouts(judged, resource),
@@ -109,6 +111,14 @@ def explain_cib(
         nodes=tuple(verdicts),
         description=resource.xml.get("description") or "",
     )
+
+
+def _cycles(judged: Judgement, resource: Resource) -> list[Cause]:
+    """Return the order cycles that contain the resource, or any part of its group, clone or bundle."""
+    own = {each.get("id") for each in resource.outermost.xml.iter()}
+    configuration = judged.cluster.document.root.find("configuration")
+    assert configuration is not None
+    return [Cause(each.text, each.remedy) for each in order_cycles(configuration) if own.intersection(each.resources)]
 
 
 def _resource(judged: Judgement, name: str) -> Resource:

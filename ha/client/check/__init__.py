@@ -49,7 +49,7 @@ def examine(root: Root) -> Iterator[Finding]:
         if not haresources_mode(root):
             data = read_cib(root, "ha")
             cluster = view_of(data, int(time.time()))
-            findings += [*cib.errors(root, cluster), *cib.warnings(root, data, cluster)]
+            findings += [*cib.errors(root, cluster), *cib.cycles(cluster), *cib.warnings(root, data, cluster)]
             findings += remote_nodes.connection_findings(root, cluster) if chosen_file() is None else ()
     except SourceError as error:
         if error.code == Exit.NOT_CONNECTED and chosen_file() is None:
@@ -73,7 +73,8 @@ def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = N
     """Return the errors that `examine` would find, quickly and without using the network.
 
     `data` is the CIB, or None without a CRM; `cluster` is its view, if the caller has one. The slow checks contribute
-    their last result, or a warning if it had errors and is outdated. With CIB_file set, only the CIB is checked.
+    their last result, or a warning if it had errors and is outdated. With CIB_file set, only the CIB is checked. Order
+    cycles are left out, because the verdict looks for them itself.
     """
     findings: list[Finding] = []
     stored: list[Finding] = []

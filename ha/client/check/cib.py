@@ -18,6 +18,7 @@ from ha.config.cib_traps import traps
 from ha.config.cluster_findings import constraint_errors, fences, fences_by_watchdog, value_errors
 from ha.config.fence_traps import fence_traps
 from ha.pe.core.status.failcounts import base_name
+from ha.pe.explain.order_cycles import order_cycles
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import primitives
 from ha.root import Root
@@ -45,6 +46,12 @@ def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Fin
         found = validation.validate_agents(configuration, installed_catalog(root, quick=quick))
         active = _active(cluster) if found else set()
         yield from (_finding(each, is_error=True) for each in found if _is_error(each, active))
+
+
+def cycles(cluster: Cluster) -> Iterator[Finding]:
+    """Yield an error for each cycle of order constraints."""
+    for configuration in cluster.document.root.findall("configuration"):
+        yield from (Finding("error", each.text, each.remedy, "order-cycle") for each in order_cycles(configuration))
 
 
 def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Finding]:

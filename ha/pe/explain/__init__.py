@@ -6,4 +6,5 @@ account       puts the scheduler's reasons into words
 causes        finds the root causes that keep a resource from running
 changes       lists the changes that an operator could make
 search        tries those changes on copies of the CIB
+order_cycles  finds order constraints that contradict each other
 """
