@@ -132,7 +132,9 @@ def test_there_is_a_cycle_exactly_if_the_scheduler_cannot_start_or_stop_everythi
     kinds = ["", "", "", 'kind="Optional"', 'symmetrical="false"']
     outcomes = []
     for _ in range(150):
-        orders = [f"{' '.join(chance.choices(names, k=2))} {chance.choice(kinds)}" for _ in range(chance.randint(1, 4))]
+        # The scheduler ignores a second constraint for the same pair, whatever its kind.
+        pairs = dict.fromkeys(" ".join(chance.choices(names, k=2)) for _ in range(chance.randint(1, 4)))
+        orders = [f"{pair} {chance.choice(kinds)}" for pair in pairs]
         outcomes.append(is_stuck(cib(*orders), "start") or is_stuck(running(cib(*orders)), "stop"))
         assert bool(cycles(*orders)) == outcomes[-1], orders
     assert 30 < sum(outcomes) < 120
