@@ -17,6 +17,7 @@ It never has two at once: its death must not cost more than one call.
 * `process` is the runner, which starts the agent, limits its time and output, and writes the result.
 * `pool` forks runners on demand, gives them jobs, and ends those that are idle.
 * `runners` is the worker's side, which starts, awaits and kills jobs.
+* `output` masks a job's secrets in what its agent printed.
 * `places` has the agents' search paths and environment, and `secrets` the parameter values kept out of the CIB.
 
 A job belongs to the process that creates its claim file, which link(2) makes atomic. That is a runner, or a restarted

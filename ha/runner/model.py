@@ -29,6 +29,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     environment: dict[str, str] = {}
     """The agent's complete environment. Nothing is inherited."""
     stdin: bytes = b""
+    secrets: tuple[str, ...] = ()
+    """Values to mask in the output, besides those that the names in `environment` and `stdin` show to be secret."""
     timeout_ms: int
     term_grace_ms: int = 0
     """The time between SIGTERM and SIGKILL to the agent's process group at the timeout.
@@ -74,6 +76,10 @@ class End(msgspec.Struct, frozen=True, kw_only=True):
     started_ms: int = 0
     """The start time on CLOCK_BOOTTIME."""
     exec_ms: int = 0
+
+    @property
+    def has_output(self) -> bool:
+        return bool(self.stdout or self.stderr)
 
 
 class Holder(msgspec.Struct, frozen=True):

@@ -17,9 +17,10 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from ha import whole_file
+from ha.masking import RECIPIENT, STORED, secrets_in
 from ha.root import Root
 
-MAGIC = "lrm://"
+MAGIC = STORED
 NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.:+@-]{0,255}")
 """A valid resource or parameter name for a secret. It cannot lead out of the directory."""
 MAX_SECRET_BYTES = 65_536
@@ -122,6 +123,12 @@ def substitute(root: Root, resource_id: str, parameters: Mapping[str, str]) -> d
         if value == MAGIC:
             filled[name] = read(root, re.sub(r":[0-9]+$", "", resource_id), name)
     return filled
+
+
+def stored_values(parameters: Mapping[str, str], filled: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the secrets that `substitute` has put into `filled`, and the secrets inside them."""
+    values = [filled[name] for name, value in parameters.items() if value == MAGIC and filled[name] not in (MAGIC, "")]
+    return (*values, *sorted(secrets_in((RECIPIENT, value) for value in values)))
 
 
 def _check_names(*names: str) -> None:

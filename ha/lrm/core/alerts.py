@@ -12,6 +12,7 @@ from collections import deque
 from ha.lrm.model.execution import AgentResult, KillAgent, RunAlertAgent
 from ha.lrm.msg import RunAlert
 from ha.machine import Execute, Level, Outbox
+from ha.masking import RECIPIENT, mask_value
 
 MAX_PARALLEL = 4
 MAX_WAITING = 1_000
@@ -93,7 +94,7 @@ class Alerts:
 def _log_line(message: RunAlert, outcome: AgentResult) -> tuple[Level, str]:
     """Return the level and text of the log line for a finished alert agent."""
     recipient = message.environment.get("CRM_alert_recipient", "")
-    name = f"alert {message.alert}" + (f" to {recipient}" if recipient else "")
+    name = f"alert {message.alert}" + (f" to {mask_value(RECIPIENT, recipient)}" if recipient else "")
     what = message.environment.get("CRM_alert_kind", "")
     if outcome.status == "done" and outcome.rc == 0:
         return ("debug", f"{name} ({what}): {outcome.exec_ms} ms")

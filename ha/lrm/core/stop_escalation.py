@@ -83,7 +83,9 @@ class StopEscalation:
         if task.attempt == STOP and is_failed_stop(task, outcome):
             self._failed[job] = (task, outcome)
             resource = task.request.resource
-            gather = GatherEvidence(resource_id=resource.id, text=evidence_text(task, outcome), unit=_unit_of(resource))
+            gather = GatherEvidence(
+                resource_id=resource.id, text=evidence_text(task, outcome), unit=_unit_of(resource), job=job
+            )
             self._outbox.disarm(f"guard {job}")
             self._outbox.emit(Execute(f"evidence {job}", gather))
             self._outbox.arm_in(f"guard {job}", INSPECTION_TIMEOUT_MS)

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from ha.cib.io.read_once import newest_xml
 from ha.cib.model.stop_chain import StopOrder, stop_order
+from ha.lrm.io.agent_secrets import AgentSecrets
 from ha.lrm.io.alerts import ALERT_JOB_PREFIX, alert_job
 from ha.lrm.io.cgroups import Cgroups
 from ha.lrm.io.members import MARK, Members
@@ -50,6 +51,7 @@ from ha.rmd.io.directories import cluster_owner
 from ha.root import Root
 from ha.runner import secrets
 from ha.runner.model import End, Job
+from ha.runner.output import spooled_job
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
 from ha.runner.runners import Runners
 from ha.runner.spool import Spool, SpoolError
@@ -98,6 +100,7 @@ class AgentAdapter:
         self._state_directory = environment["HA_RSCTMP"]
         self._owner = cluster_owner(self._root)  # once, because a user lookup can be slow
         self._runners = Runners(self._spool, loop)
+        self._secrets = AgentSecrets(loop, lambda path: self._ask_agent("ocf", Path(path), lambda _read: None))
         self._cgroups = Cgroups(self._root, loop.node)
         if self._cgroups.directory is None:
             loop.note("info", f"resources run without their own control groups: {self._cgroups.why_not}")
@@ -125,7 +128,10 @@ class AgentAdapter:
                 agent_class = request.resource.agent_class
                 # A systemd unit never has a job in the spool.
                 agent_class = "lsb" if agent_class == "service" else agent_class
-                self._runners.await_end(job, lambda end: self._finish(operation, agent_class, request.operation, end))
+                adopted_job = spooled_job(self._spool, job)
+                self._runners.await_end(
+                    job, lambda end: self._finish(operation, adopted_job, agent_class, request.operation, end)
+                )
             case KillAgent(job=job):
                 if not self._units.kill(job):
                     self._runners.kill(job)
@@ -153,7 +159,8 @@ class AgentAdapter:
                     lambda reason: self._loop.finish(operation, ProcessUnknown(reason=reason)),
                 )
             case GatherEvidence():
-                self._loop.in_thread(operation, self._members.gather, request)
+                known = self._secrets.known(spooled_job(self._spool, request.job))
+                self._loop.in_thread(operation, self._members.gather, request, known)
             case KillProcesses():
                 self._loop.in_thread(operation, self._members.kill, request)
             case WatchProcess():
@@ -223,6 +230,7 @@ class AgentAdapter:
                     "HA_PIDFILE": offered_pid_file(self._state_directory, resource.id),
                     MARK: resource.id,
                 },
+                secrets=secrets.stored_values(request.parameters, parameters),
                 cgroup=self._group_of(resource.id, request),
                 timeout_ms=request.timeout_ms,
                 spares_children=request.meta.get("on_fail", "").lower() == "block",  # for the operator to inspect
@@ -234,7 +242,7 @@ class AgentAdapter:
             limited = "" if request.operation in LEAVE_NO_PROCESS and not request.interval_ms else resource.id
             self._runners.start(
                 job,
-                lambda end: self._finish(operation, agent_class, request.operation, end, stamp, limited),
+                lambda end: self._finish(operation, job, agent_class, request.operation, end, stamp, limited),
                 RECURRING_WAIT_MS if request.interval_ms else 0,
             )
         except CallError as error:
@@ -267,7 +275,7 @@ class AgentAdapter:
 
         def on_end(end: End) -> None:
             self._runners.drop(job.id)
-            self._finish(operation, "ocf", "alert", end)
+            self._finish(operation, job, "ocf", "alert", end)
 
         try:
             self._runners.start(job, on_end)
@@ -279,17 +287,26 @@ class AgentAdapter:
         self._loop.finish(operation, result)
 
     def _finish(
-        self, operation: str, agent_class: str, action: str, end: End, stamp: int = 0, limited: str = ""
+        self, operation: str, job: Job, agent_class: str, action: str, end: End, stamp: int = 0, limited: str = ""
     ) -> None:
-        """Pass an agent's result to the core.
+        """Pass an agent's result to the core, with the job's secrets masked.
 
         `limited` is a resource id. After a failure, the limits that this resource has hit are added to the exit reason.
         """
-        result = agent_result(agent_class, action, end)
-        if limited and result.rc not in RUNNING and (reached := self._cgroups.describe_enforcement(limited)):
-            reason = f"{result.exit_reason}; {reached}" if result.exit_reason else reached
-            result = replace(result, exit_reason=reason)
-        self._loop.finish(operation, replace(result, agent_stamp=stamp))
+
+        def finish(known: set[str]) -> None:
+            result = agent_result(agent_class, action, end, known)
+            if limited and result.rc not in RUNNING and (reached := self._cgroups.describe_enforcement(limited)):
+                reason = f"{result.exit_reason}; {reached}" if result.exit_reason else reached
+                result = replace(result, exit_reason=reason)
+            self._loop.finish(operation, replace(result, agent_stamp=stamp))
+
+        if not end.has_output:
+            finish(set())
+        elif action == "alert":
+            finish(self._secrets.known(job))  # an alert agent has no metadata
+        else:
+            self._secrets.find(job, finish)
 
     def _choose_class(
         self, resource: Resource, then: Callable[[Resource], None], otherwise: Callable[[str], None]
@@ -343,9 +360,11 @@ class AgentAdapter:
         if agent_class == "heartbeat":
             xml = heartbeat_metadata(request.agent_type)
             return self._loop.finish(operation, MetadataRead(rc=0, checksum=checksum, xml=xml))
-        return self._ask_agent(operation, agent_class, path, checksum)
+        return self._ask_agent(
+            agent_class, path, lambda read: self._loop.finish(operation, replace(read, checksum=checksum))
+        )
 
-    def _ask_agent(self, operation: str, agent_class: str, path: Path, checksum: str) -> None:
+    def _ask_agent(self, agent_class: str, path: Path, then: Callable[[MetadataRead], None]) -> None:
         job = Job(
             id=next(self._metadata_jobs),
             argv=(str(path), "meta-data") if agent_class == "ocf" else (str(path),),
@@ -357,18 +376,22 @@ class AgentAdapter:
             reuse_runner=True,
         )
 
+        def on_read(read: MetadataRead) -> None:
+            then(read)  # first, so that the crmd has the metadata before the results that waited for it
+            self._secrets.on_metadata(str(path), read.xml)
+
         def on_end(end: End) -> None:
             self._runners.drop(job.id)
             result = agent_result("ocf", "meta-data", end)
             xml = end.stdout.decode("utf-8", "replace") if result.rc == 0 else ""
             reason = result.exit_reason or f"{path} meta-data: exit code {result.rc}"
-            read = MetadataRead(rc=result.rc, checksum=checksum, xml=xml, reason="" if result.rc == 0 else reason)
-            self._loop.finish(operation, read)
+            on_read(MetadataRead(rc=result.rc, xml=xml, reason="" if result.rc == 0 else reason))
 
+        self._secrets.on_asked(str(path))
         try:
             self._runners.start(job, on_end)
         except (OSError, SpoolError) as error:
-            self._loop.finish(operation, MetadataRead(rc=codes.ERR_GENERIC, reason=str(error)))
+            on_read(MetadataRead(rc=codes.ERR_GENERIC, reason=str(error)))
 
     def _read_stop_order(self) -> StopOrder:
         cib = newest_xml(self._root)

@@ -12,12 +12,14 @@ import os
 import select
 import signal
 import time
+from collections.abc import Collection
 from pathlib import Path
 from urllib.parse import quote
 
 from ha import system_calls
 from ha.lrm.io.cgroups import Cgroups
 from ha.lrm.model.execution import EvidenceKept, GatherEvidence, KillProcesses, ProcessesKilled
+from ha.masking import mask, mask_output
 from ha.root import Root
 from ha.whole_file import drop_oldest
 
@@ -58,16 +60,17 @@ class Members:
             marks.add(f"HA_ROOT={self._root.prefix}".encode())
         return marks
 
-    def gather(self, request: GatherEvidence) -> EvidenceKept:
+    def gather(self, request: GatherEvidence, secrets: Collection[str] = ()) -> EvidenceKept:
         """Write an evidence file on the resource's processes and on all others in uninterruptible sleep.
 
-        Raises OSError.
+        `secrets` are masked in their command lines. Raises OSError.
         """
         members = sorted(self.of(request.resource_id) | _in_unit(request.unit))
         parts = [request.text, f"{len(members)} processes of {request.resource_id}: {members}"]
-        parts += [_describe(pid) for pid in members[:MAX_DESCRIBED]]
+        parts += [_describe(pid, secrets) for pid in members[:MAX_DESCRIBED]]
         stuck = [int(e) for e in os.listdir("/proc") if e.isdigit() and _state(int(e)) == "D" and int(e) not in members]
-        parts += ["other processes in uninterruptible sleep:", *(_describe(pid) for pid in stuck[:MAX_DESCRIBED])]
+        parts += ["other processes in uninterruptible sleep:"]
+        parts += [_describe(pid, secrets) for pid in stuck[:MAX_DESCRIBED]]
         directory = self._root.state_dir / "evidence"
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         stamp = time.strftime("%Y%m%dT%H%M%S", time.gmtime())
@@ -128,9 +131,9 @@ def _has_environment(pid: int, marks: set[bytes]) -> bool:
     return marks <= set(_read(f"/proc/{pid}/environ", MAX_ENVIRONMENT_BYTES).split(b"\0"))
 
 
-def _describe(pid: int) -> str:
+def _describe(pid: int, secrets: Collection[str]) -> str:
     command = _read(f"/proc/{pid}/cmdline", 4_096).replace(b"\0", b" ").decode("utf-8", "replace")
-    lines = [f"--- process {pid}: {command}"]
+    lines = [f"--- process {pid}: {mask(mask_output(command, secrets))}"]
     for name in FILES:
         text = _read(f"/proc/{pid}/{name}", 4_096).decode("utf-8", "replace").strip()
         lines.append(f"{name}: {text}")

@@ -6,11 +6,13 @@ from __future__ import annotations
 import errno
 import os
 import signal
+from collections.abc import Collection
 
 from ha.lrm.model import codes
 from ha.lrm.model.classes import MAX_OUTPUT_LENGTH, clean, exit_reason, guess_error, logged_error, ocf_code
 from ha.lrm.model.execution import AgentResult
 from ha.runner.model import End
+from ha.runner.output import masked
 
 EXEC_ERRORS = {
     errno.ENOENT: (codes.ERR_INSTALLED, "not installed"),
@@ -23,11 +25,12 @@ EXEC_ERRORS = {
 """The OCF code and status for each errno of a failed exec, as in Pacemaker's executor. Any other is a generic error."""
 
 
-def agent_result(agent_class: str, operation: str, end: End) -> AgentResult:
-    """Return the result of a finished agent of the class ocf, lsb or heartbeat."""
-    stdout = end.stdout.decode("utf-8", "replace")
-    stderr = end.stderr.decode("utf-8", "replace")
-    rc, status, reason = _fate(agent_class, operation, end, stdout)
+def agent_result(agent_class: str, operation: str, end: End, secrets: Collection[str] = ()) -> AgentResult:
+    """Return the result of a finished agent of the class ocf, lsb or heartbeat, with the secrets masked."""
+    rc, status, reason = _fate(agent_class, operation, end, end.stdout.decode("utf-8", "replace"))
+    shown = masked(end, secrets)
+    stdout = shown.stdout.decode("utf-8", "replace")
+    stderr = shown.stderr.decode("utf-8", "replace")
     logged = "" if rc in codes.NO_FAILURES else logged_error(stderr)
     if rc not in codes.NO_FAILURES and agent_class != "ocf":
         logged = logged or guess_error(stderr)

@@ -160,6 +160,8 @@ class GatherEvidence(msgspec.Struct, frozen=True, kw_only=True):
     text: str
     unit: str = ""
     """The systemd unit that the resource may be. The processes in its control group are then included."""
+    job: str = ""
+    """The job of the failed stop, whose secrets are masked in the file."""
 
 
 class EvidenceKept(msgspec.Struct, frozen=True, kw_only=True):

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Generates OCF metadata for agents that have none: from an init script's LSB header, or from a fixed template.
 
+It also reads which parameters an agent's own metadata declares secret.
+
 Sources: OCF Resource Agent API 1.1; LSB 5.0, chapter 22.3.
 """
 
@@ -8,7 +10,10 @@ from __future__ import annotations
 
 from html import escape
 
+from ha.cib.language.parse import parse_metadata
+from ha.cib.language.refusal import Refusal
 from ha.cib.language.xml_text import quoteattr
+from ha.masking import declared_secret
 
 LSB_BEGIN = "### BEGIN INIT INFO"
 LSB_END = "### END INIT INFO"
@@ -18,6 +23,14 @@ SCRIPT_ACTIONS = (
     '<action name="start" timeout="15s"/><action name="stop" timeout="15s"/>'
     '<action name="status" timeout="15s"/><action name="monitor" timeout="15s" interval="15s"/>'
 )
+
+
+def secret_parameters(xml: str) -> frozenset[str]:
+    """Return the parameters that an agent's metadata declares secret. Missing or invalid metadata declares none."""
+    try:
+        return declared_secret(parse_metadata(xml.encode()))
+    except Refusal:
+        return frozenset()
 
 
 def lsb_header(script: str) -> dict[str, str]:

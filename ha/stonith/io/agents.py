@@ -10,15 +10,17 @@ import itertools
 import os
 import re
 import uuid
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from ha.environment.files import read_environment
+from ha.masking import secrets_in
 from ha.root import Root
 from ha.runner.model import End, Job
+from ha.runner.output import masked, secrets_of, spooled_job
 from ha.runner.places import NO_INNER_TIMEOUTS, AgentPlaces, agent_environment, find
 from ha.runner.runners import Runners
-from ha.runner.secrets import SecretError, substitute
+from ha.runner.secrets import SecretError, stored_values, substitute
 from ha.runner.spool import Spool, SpoolError
 from ha.shell import Loop
 from ha.stonith.io.plugins import ACTIONS, Plugin, PluginError, find_plugin, plugin_environment
@@ -94,6 +96,8 @@ class FenceAdapter:
         self._spool = spool
         self._places = places or AgentPlaces.choose(root)
         self._metadata_jobs = (f"{METADATA_JOB_PREFIX}{uuid.uuid4().hex}.{n}" for n in itertools.count(1))
+        self._declared: dict[str, frozenset[str]] = {}
+        """The parameters that each agent's metadata declares secret."""
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
@@ -112,7 +116,8 @@ class FenceAdapter:
             case RunFenceAgent():
                 self._run(operation, request)
             case AwaitFenceAgent(job=job):
-                self._runners.await_end(job, lambda end: self._loop.finish(operation, fence_result(end)))
+                adopted = spooled_job(self._spool, job)
+                self._runners.await_end(job, lambda end: self._finish(operation, adopted, end))
             case KillFenceAgent(job=job):
                 self._runners.kill(job)
                 self._loop.finish(operation, FenceDone())
@@ -143,11 +148,13 @@ class FenceAdapter:
             return self._loop.finish(operation, missing)
         try:
             argv, environment, stdin = self._call(path, plugin, request, options)
+            declared = secrets_in(options.items(), self._declared.get(request.agent, ()))
             job = Job(
                 id=request.job,
                 argv=argv,
                 environment=environment,
                 stdin=stdin,
+                secrets=(*stored_values(request.options, options), *sorted(declared)),
                 timeout_ms=request.timeout_ms,
                 term_grace_ms=TERM_GRACE_MS,
                 ticket=request.ticket,
@@ -155,11 +162,19 @@ class FenceAdapter:
                 reuse_runner=True,
             )
             codes = EXIT_CODES if plugin is None else {}
-            self._runners.start(job, lambda end: self._loop.finish(operation, fence_result(end, codes)))
+            self._runners.start(job, lambda end: self._finish(operation, job, end, request.agent, codes))
         except (OptionError, PluginError, ClusterNameError, OSError, SpoolError) as error:
             result = FenceAgentResult(ok=False, rc=FAILURE, fate="error", reason=str(error))
             self._loop.finish(operation, result)
         return None
+
+    def _finish(
+        self, operation: str, job: Job, end: End, agent: str = "", codes: Mapping[int, str] = EXIT_CODES
+    ) -> None:
+        """Pass an agent's result to the core, with the job's secrets masked in its reason."""
+        is_failure = (end.fate, end.code) != ("exited", 0)
+        secrets = secrets_of(job, self._declared.get(agent, ())) if is_failure else ()
+        self._loop.finish(operation, fence_result(end, codes, secrets))
 
     def _call(
         self, path: Path | None, plugin: Plugin | None, request: RunFenceAgent, options: dict[str, str]
@@ -196,7 +211,7 @@ class FenceAdapter:
 
         def on_end(end: End) -> None:
             self._runners.drop(job.id)
-            self._loop.finish(operation, _metadata(end) if plugin is None else _plugin_metadata(end))
+            self._loop.finish(operation, self._metadata(agent, end) if plugin is None else _plugin_metadata(end))
 
         try:
             self._runners.start(job, on_end)
@@ -204,18 +219,18 @@ class FenceAdapter:
             self._loop.finish(operation, FenceMetadata(reason=str(error)))
         return None
 
-
-def _metadata(end: End) -> FenceMetadata:
-    result = fence_result(end)
-    if not result.ok:
-        return FenceMetadata(reason=f"cannot get its metadata: {result.reason}")
-    try:
-        found = parse_metadata(end.stdout)
-    except MetadataError as error:
-        return FenceMetadata(reason=str(error))
-    return FenceMetadata(
-        parameters=found.parameters, actions=found.actions, unfences=found.unfences, on_target=found.on_target
-    )
+    def _metadata(self, agent: str, end: End) -> FenceMetadata:
+        result = fence_result(end)
+        if not result.ok:
+            return FenceMetadata(reason=f"cannot get its metadata: {result.reason}")
+        try:
+            found = parse_metadata(end.stdout)
+        except MetadataError as error:
+            return FenceMetadata(reason=str(error))
+        self._declared[agent] = found.secret_parameters
+        return FenceMetadata(
+            parameters=found.parameters, actions=found.actions, unfences=found.unfences, on_target=found.on_target
+        )
 
 
 def _plugin_metadata(end: End) -> FenceMetadata:
@@ -226,12 +241,16 @@ def _plugin_metadata(end: End) -> FenceMetadata:
     return FenceMetadata(parameters=(*result.output.split()[:MAX_NAMES], PLUGIN_TARGET), actions=ACTIONS)
 
 
-def fence_result(end: End, codes: Mapping[int, str] = EXIT_CODES) -> FenceAgentResult:
-    """Convert the end of an agent process to a result. Only exit code 0 is a success; `codes` describes the others."""
-    output = end.stdout.decode("utf-8", "replace")
+def fence_result(end: End, codes: Mapping[int, str] = EXIT_CODES, secrets: Collection[str] = ()) -> FenceAgentResult:
+    """Convert the end of an agent process to a result. Only exit code 0 is a success; `codes` describes the others.
+
+    `secrets` are masked in a failure. The output of a success is only parsed, and must stay whole: a weak password may
+    be a part of a name in the list of targets.
+    """
+    if (end.fate, end.code) == ("exited", 0):
+        return FenceAgentResult(ok=True, output=end.stdout.decode("utf-8", "replace"), exec_ms=end.exec_ms)
+    end = masked(end, secrets)
     match end.fate:
-        case "exited" if end.code == 0:
-            return FenceAgentResult(ok=True, output=output, exec_ms=end.exec_ms)
         case "exited":
             code = f"{codes.get(end.code, 'failed')} (exit code {end.code})"
             return _failure(end, "done", f"{code}{_last_output_line(end)}", rc=end.code)

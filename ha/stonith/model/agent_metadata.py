@@ -8,6 +8,7 @@ from msgspec import Struct
 from ha.cib.language import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.values import is_true
+from ha.masking import declared_secret
 
 MAX_NAMES = 1_000
 
@@ -26,6 +27,7 @@ class AgentDescription(Struct, frozen=True):
     """The action "on" is automatic: nodes must be unfenced before they run resources."""
     on_target: bool
     """The action "on" works only when the target itself runs it."""
+    secret_parameters: frozenset[str] = frozenset()
 
 
 def parse_metadata(document: bytes) -> AgentDescription:
@@ -45,4 +47,5 @@ def parse_metadata(document: bytes) -> AgentDescription:
         actions=tuple(name for name in actions if name)[:MAX_NAMES],
         unfences=any(is_true(action.get("automatic")) or is_true(action.get("required")) for action in on),
         on_target=any(is_true(action.get("on_target")) for action in on),
+        secret_parameters=declared_secret(root),
     )
