@@ -12,15 +12,14 @@ from __future__ import annotations
 
 import contextlib
 import copy
-import hashlib
 import os
 import pwd
-import re
 import socket
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextvars import ContextVar
 from pathlib import Path
+from typing import TypeVar
 
 import msgspec
 from lxml import etree
@@ -28,23 +27,26 @@ from lxml.etree import _Element as Element
 
 from ha.cib.io import history
 from ha.cib.language.parse import parse
-from ha.cib.language.refusal import Refusal
+from ha.cib.language.refusal import Rc, Refusal
+from ha.cib.language.values import is_true
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
-from ha.cib.model.version import counters, version_of
+from ha.cib.model.version import COUNTERS, counters, version_of
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.idle import Stalled, await_idle
-from ha.client.plan import deletion, edits
+from ha.client.idle import STALLED_AFTER_S, Stalled, await_idle, is_idle_at
+from ha.client.plan import deletion, edits, handover
 from ha.client.plan.differences import differences
-from ha.client.plan.model import Plan, PlanError
+from ha.client.plan.model import Plan, PlanError, Preparation
 from ha.client.plan.outcome import Outcome, Progress, outcome_of, progress_of
-from ha.client.plan.prediction import predict
+from ha.client.plan.planning import Planner
+from ha.client.plan.planning import configuration_digest as configuration_digest
+from ha.client.plan.three_way import Conflict, merged_cib
 from ha.client.source.cib import CibSource, LiveCib, chosen_file, open_cib, read_cib
 from ha.ipc.admission import MAX_NAME_LENGTH
 from ha.ipc.client import NotConnected
 from ha.pe.io.collector import paused_collector
-from ha.pe.model.document import CibError
 from ha.pe.view import view_of
 from ha.root import Root
 
@@ -53,9 +55,14 @@ DEFAULT_TIMEOUT_S = 1200.0
 WRITE_TIMEOUT_S = 30.0
 """How long a write is retried if it conflicts only with changes of the status section."""
 PROGRESS_EVERY_S = 0.2
-_INSTANCE = re.compile(r"(:|-(docker|podman|rkt)-)\d+$")
-"""Matches the suffix that a clone instance or a bundle's container adds to the configured name."""
+CONDITIONAL_WRITES = 3
+"""How often a write may lose against others before it no longer requires an unchanged configuration."""
+LOOK_EVERY_S = STALLED_AFTER_S + 0.5
+"""How often a plan that waits for a busy cluster between its writes checks whether its own actions have finished."""
+_MISFITS = (Rc.DIGEST, Rc.NO_SUCH, Rc.EXISTS, Rc.CONFIG)
+"""The refusals of a patch whose elements others have added, moved or deleted."""
 
+_Result = TypeVar("_Result")
 _author: ContextVar[str] = ContextVar("author", default=PROGRAM)
 
 Edit = Callable[[Element], None]
@@ -95,64 +102,95 @@ def plan_edit(root: Root, edit: Edit, *, cib: Element | None = None) -> Plan:
     before = current_cib(root) if cib is None else cib
     after = copy.deepcopy(before)
     edit(after)
-    now_s = int(time.time())
-    with paused_collector():
-        running = deletion.deleted_but_running(before, after, now_s) if is_live() else {}
-        changed = differences(before, after) if running else None
-        stop_first = deletion.keep_disabled(before, after, set(running)) if running else ()
-    plan = plan_between(etree.tostring(before), etree.tostring(after), now_s)
-    stopped = {_INSTANCE.sub("", step.resource) for step in plan.steps if step.operation == "stop"}
-    stopped |= {step.resource for step in plan.steps if step.operation == "stop"}
-    for name, nodes in running.items():
-        if name not in stopped:
-            raise PlanError(
-                Exit.UNSAFE,
-                f"cannot delete {name}: it runs on {', '.join(nodes)} and the cluster cannot stop it, because it is "
-                f"unmanaged, in maintenance or blocked. For details, run: ha explain {name}",
-            )
-    return msgspec.structs.replace(
-        plan, configuration=configuration_digest(before), stop_first=stop_first, differences=changed or plan.differences
-    )
+    plan = _planned(root, before, after, int(time.time()), stops_deleted=is_live())
+    return msgspec.structs.replace(plan, configuration=configuration_digest(before))
+
+
+def plan_between(before: bytes, after: bytes, now_s: int, root: Root | None = None) -> Plan:
+    """Return the plan that turns one CIB into another. It is valid for exactly the revision of `before`.
+
+    With `root`, `before` is the CIB that the plan will be written to, and the plan may have a preparation.
+    """
+    return _planned(root, _parsed(before), _parsed(after), now_s, stops_deleted=False)
+
+
+def _planned(root: Root | None, before: Element, after: Element, now_s: int, *, stops_deleted: bool) -> Plan:
+    planner = Planner(before, now_s, differences)
+    is_running = root is not None and is_live()
+    is_idle = root is not None and is_running and is_idle_at(root, version_of(before).epoch)
+    with paused_collector():  # a prediction collects between its transitions
+        plan = planner.plan(after, stops_deleted=stops_deleted, hands_over=is_running)
+        if not is_running or plan.forecast is None or not plan.forecast.is_firm:
+            return plan
+        is_firm = not _may_be_filtered(before) and (is_idle or planner.is_settled())
+    return msgspec.structs.replace(plan, forecast=msgspec.structs.replace(plan.forecast, is_firm=is_firm))
+
+
+def _may_be_filtered(cib: Element) -> bool:
+    """Return True if ACLs may hide a part of the CIB from this user, who then cannot predict the cluster's choices."""
+    if os.geteuid() == 0 and not os.environ.get("CIB_user"):
+        return False
+    options = {each.get("name"): each.get("value") for each in cib.iterfind("configuration/crm_config/*/nvpair")}
+    return not options or is_true(options.get("enable-acl"))
 
 
 def refresh(root: Root, plan: Plan) -> Plan:
-    """Return a saved plan's change with the actions that it would cause now. Fails with 103 as `write` does."""
-    now_s = int(time.time())
-    if not plan.configuration:
-        return msgspec.structs.replace(plan, made_at=now_s)
+    """Return a saved plan's change with the actions that it would cause now. Fails with 103 as `write` does.
 
-    def repeat(cib: Element) -> None:
-        check_current(plan, cib)
-        if plan.patch:
-            try:
-                apply_diff(Transaction(Document(cib)), _parsed(plan.patch.encode()))
-            except Refusal as refusal:
-                raise PlanError(refusal.rc, f"the plan is damaged: {refusal}") from refusal
-        deletion.remove(cib, plan.stop_first)
-
-    return msgspec.structs.replace(plan_edit(root, repeat), differences=plan.differences, secrets=plan.secrets)
-
-
-def plan_between(before: bytes, after: bytes, now_s: int) -> Plan:
-    """Return the plan that turns one CIB into another. It is valid for exactly the revision of `before`."""
-    with paused_collector():  # predict collects between its transitions
-        edit = edits.edit_between(before, after)
-        try:
-            seen = predict(edit.cib, now_s)
-        except CibError as error:
-            raise PlanError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
-        return Plan(
-            revision=edit.revision, patch=edit.patch, summary=seen.summary, steps=seen.steps, rests=seen.rests,
-            differences=differences(_parsed(before), _parsed(edit.cib)) if edit.patch else (), made_at=now_s,
-        )  # fmt: skip
+    If the plan was interrupted between its writes, the result is the rest of it.
+    """
+    cib, now_s = current_cib(root), int(time.time())
+    present = configuration_digest(cib)
+    if plan.preparation is not None and present == plan.preparation.configuration:
+        patch = plan.preparation.completion
+    elif present == plan.interim:
+        patch = ""
+    elif plan.configuration:
+        check_current(msgspec.structs.replace(plan, insists=False), cib)
+        patch = plan.patch
+    elif plan.patch and plan.revision == str(version_of(cib)):
+        return _planned(root, cib, _patched(cib, plan.patch, damaged=True), now_s, stops_deleted=False)
+    else:
+        return msgspec.structs.replace(plan, made_at=now_s, insists=False)  # writing it fails with 103
+    after = _patched(cib, patch, damaged=True)
+    deletion.remove(after, plan.stop_first)
+    return msgspec.structs.replace(_plan_to(root, cib, after), differences=plan.differences, secrets=plan.secrets)
 
 
-def configuration_digest(cib: Element) -> str:
-    """Return a digest that changes with the configuration, and not with the status or the version."""
-    digest = hashlib.sha256()
-    for configuration in cib.iterchildren("configuration"):
-        digest.update(etree.tostring(configuration, method="c14n"))
-    return digest.hexdigest()
+def carried_over(root: Root, plan: Plan) -> Plan:
+    """Return the plan's patch, planned for the present configuration. Fails with 103 if it no longer fits."""
+    cib = current_cib(root)
+    after = _patched(cib, plan.patch)
+    deletion.remove(after, plan.stop_first)
+    return msgspec.structs.replace(_plan_to(root, cib, after), secrets=plan.secrets)
+
+
+def _plan_to(root: Root, cib: Element, after: Element) -> Plan:
+    plan = _planned(root, cib, after, int(time.time()), stops_deleted=is_live())
+    return msgspec.structs.replace(plan, configuration=configuration_digest(cib))
+
+
+def _patched(cib: Element, patch: str, *, damaged: bool = False) -> Element:
+    """Return a copy of `cib` with the patch applied. If it does not fit, the plan is `damaged` or else outdated."""
+    after = copy.deepcopy(cib)
+    try:
+        if patch:
+            apply_diff(Transaction(Document(after)), _without_results(patch))
+    except Refusal as refusal:
+        if damaged:
+            raise PlanError(refusal.rc, f"the plan is damaged: {refusal}") from refusal
+        raise PlanError(Exit.OLD, f"the change no longer fits the configuration ({refusal})") from refusal
+    for name in COUNTERS:
+        after.set(name, cib.get(name, "0"))
+    return after
+
+
+def _without_results(patch: str) -> Element:
+    """Return a patch that sets only the attributes that it changes, and leaves those that others may have set."""
+    diff = _parsed(patch.encode())
+    for change in diff.iterfind("change[change-list]"):
+        etree.strip_elements(change, "change-result")
+    return diff
 
 
 def write(root: Root, plan: Plan, *, timeout_s: float = DEFAULT_TIMEOUT_S) -> str:
@@ -162,15 +200,130 @@ def write(root: Root, plan: Plan, *, timeout_s: float = DEFAULT_TIMEOUT_S) -> st
 
     If the plan deletes running resources, that write disables them. This function then waits up to `timeout_s` for
     them to stop, and removes their definitions.
+
+    If a service may pass to another definition, as in a rename, an earlier write stops it. That write is undone if the
+    change cannot follow it, also after an exception such as KeyboardInterrupt.
     """
     if not plan.patch:
         return plan.revision
+    if plan.forecast is None and plan.rests and is_live():
+        plan = refresh(root, plan)  # an earlier release has saved it, without a preparation
+    deadline = time.monotonic() + timeout_s
     file = chosen_file()
     earlier = None if file is None else current_cib(root)
-    revision = _write_patch(root, plan)
+    if plan.preparation is not None and file is None:
+        revision = _write_prepared(root, plan, plan.preparation, deadline)
+    else:
+        revision = _write_patch(root, plan)
     if file is not None and earlier is not None:
         _add_to_history(file, earlier)
-    return _remove_stopped(root, plan.stop_first, time.monotonic() + timeout_s) if plan.stop_first else revision
+    return _remove_stopped(root, plan.stop_first, deadline) if plan.stop_first else revision
+
+
+def write_replanned(plan: Plan, again: Callable[[], Plan], write: Callable[[Plan], _Result]) -> _Result:
+    """Call `write` with the plan and, whenever that fails with 103, with a new plan from `again`.
+
+    This is for changes that nobody has reviewed. Planning takes time, so a steady writer could outdate every plan.
+    After a few tries a plan therefore insists: its patch changes its own elements whatever else has been written since.
+    """
+    deadline, losses = time.monotonic() + WRITE_TIMEOUT_S, 0
+    while True:
+        try:
+            return write(plan)
+        except ClientError as error:
+            losses += 1
+            if error.code != Exit.OLD:
+                raise
+            if losses > CONDITIONAL_WRITES and time.monotonic() > deadline:
+                text = "others keep changing the same part of the configuration; nothing was changed. Try again"
+                raise PlanError(Exit.TRY_AGAIN, text) from error
+        plan = msgspec.structs.replace(again(), insists=losses >= CONDITIONAL_WRITES)
+
+
+def _write_prepared(root: Root, plan: Plan, preparation: Preparation, deadline: float) -> str:
+    """Disable the resources that give up a service, wait for them to stop, and write the change."""
+    before = current_cib(root)
+    if plan.configuration:
+        check_current(plan, before)
+    held = _patched(before, preparation.patch)
+    wanted = _patched(held, preparation.completion)
+
+    def completed(cib: Element) -> Element:
+        if running := _running(cib, preparation.resources):
+            raise PlanError(Exit.ERROR, f"{', '.join(running)} did not stop, so nothing was changed; see 'ha status'")
+        return _merged(held, wanted, cib)
+
+    def undone(cib: Element) -> Element:
+        with contextlib.suppress(Conflict):
+            if configuration_digest(merged_cib(held, wanted, cib)) == configuration_digest(cib):
+                return cib  # the interruption came after the second write
+        return _merged(held, before, cib)
+
+    is_held = False
+    try:
+        if preparation.patch:
+            _write_patch(root, msgspec.structs.replace(plan, patch=preparation.patch))
+        is_held = True
+        _await_stop(root, plan, preparation.resources, deadline)
+        return _write_edit(root, completed)
+    except BaseException as error:
+        if is_held or not isinstance(error, ClientError) or error.code != Exit.OLD:  # any other write may have happened
+            _undo(root, undone, preparation.resources)
+        raise
+
+
+def _undo(root: Root, undone: Callable[[Element], Element], names: tuple[str, ...]) -> None:
+    try:
+        _write_edit(root, undone)
+    except ClientError as error:
+        text = f"the change is not written, and {', '.join(names)} may still be disabled for it: {error}"
+        raise PlanError(Exit.ERROR, f"{text}. Repeat the command, or see 'ha status'") from error
+
+
+def _merged(base: Element, wanted: Element, cib: Element) -> Element:
+    try:
+        return merged_cib(base, wanted, cib)
+    except Conflict as conflict:
+        text = f"{conflict} was changed by {cib.get('update-client') or 'another program'} while resources stopped"
+        raise PlanError(Exit.OLD, f"{text}; the change was not written. Make a new plan") from conflict
+
+
+def _running(cib: Element, names: tuple[str, ...]) -> list[str]:
+    services = handover.services(view_of(etree.tostring(cib), int(time.time())))
+    return [name for name in names if name in services and services[name].nodes]
+
+
+def _await_stop(root: Root, plan: Plan, names: tuple[str, ...], deadline: float) -> None:
+    """Wait for the actions of a plan's first write. The service is down, so unrelated actions must not prolong that."""
+    steps = tuple(step for step in plan.steps if step.write == 1)
+    first = msgspec.structs.replace(plan, steps=steps, preparation=None)
+    while time.monotonic() < deadline:
+        try:
+            if _await_idle(root, min(deadline, time.monotonic() + LOOK_EVERY_S)):
+                return
+        except Stalled:
+            return  # nothing more will stop; the caller reports what still runs
+        cib = current_cib(root)
+        progress = progress_of(first, cib)
+        if 0 < progress.total == len(progress.done) and not _running(cib, names):
+            return
+    raise PlanError(Exit.TIMEOUT, f"{', '.join(names)} did not stop in time, so nothing was changed; see 'ha status'")
+
+
+def _write_edit(root: Root, edited: Callable[[Element], Element]) -> str:
+    """Write what `edited` makes of the present CIB, without predicting its actions. Return the new revision."""
+
+    def planned() -> Plan:
+        cib = current_cib(root)
+        after = etree.tostring(edited(cib))
+        try:
+            edit = edits.edit_between(etree.tostring(cib), after)
+        except PlanError as error:
+            raise PlanError(Exit.OLD, f"the configuration was changed while resources stopped: {error}") from error
+        return Plan(revision=edit.revision, patch=edit.patch, summary=(), steps=(), rests=True,
+                    configuration=configuration_digest(cib))  # fmt: skip
+
+    return write_replanned(planned(), planned, lambda plan: _write_patch(root, plan) if plan.patch else plan.revision)
 
 
 def history_folder(file: Path) -> Path:
@@ -188,12 +341,12 @@ def _add_to_history(file: Path, cib: Element) -> None:
 
 def _remove_stopped(root: Root, ids: tuple[str, ...], deadline: float) -> str:
     """Wait for the deleted resources to stop, and remove their definitions."""
-    while True:
-        try:
-            is_idle = not is_live() or _await_idle(root, deadline)
-        except Stalled:
-            is_idle = True  # nothing more will stop; what still runs is reported below
-        before = current_cib(root)
+    try:
+        is_idle = not is_live() or _await_idle(root, deadline)
+    except Stalled:
+        is_idle = True  # nothing more will stop; what still runs is reported below
+
+    def removed(before: Element) -> Element:
         after = copy.deepcopy(before)
         deletion.remove(after, ids)
         if is_live() and (running := deletion.deleted_but_running(before, after, int(time.time()))):
@@ -202,14 +355,15 @@ def _remove_stopped(root: Root, ids: tuple[str, ...], deadline: float) -> str:
                 f"the change is written, but {', '.join(running)} did not stop. What was to be deleted stays in the "
                 "configuration, disabled; see 'ha status', and delete it again",
             )
-        edit = edits.edit_between(etree.tostring(before), etree.tostring(after))
-        removal = Plan(revision=edit.revision, patch=edit.patch, summary=(), steps=(), rests=True,
-                       configuration=configuration_digest(before))  # fmt: skip
-        try:
-            return _write_patch(root, removal) if removal.patch else removal.revision
-        except PlanError as error:
-            if error.code != Exit.OLD or not is_idle:
-                raise
+        return after
+
+    try:
+        return _write_edit(root, removed)
+    except PlanError as error:
+        if error.code not in (Exit.OLD, Exit.TRY_AGAIN):
+            raise
+        text = f"the change is written, but what was to be deleted stays in the configuration, disabled ({error})"
+        raise PlanError(Exit.ERROR, text) from error
 
 
 def _write_patch(root: Root, plan: Plan) -> str:
@@ -222,7 +376,7 @@ def _write_patch(root: Root, plan: Plan) -> str:
                 break
             if time.monotonic() > deadline:
                 raise PlanError(Exit.TRY_AGAIN, "the cluster is too busy to accept the change; try again")
-    if written.rc == Exit.OLD:
+    if written.rc == Exit.OLD or (plan.insists and written.rc in _MISFITS):
         raise PlanError(Exit.OLD, f"{written.reason}: the cluster has changed since; make a new plan")
     if written.outcome != "committed":
         raise PlanError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")
@@ -232,7 +386,7 @@ def _write_patch(root: Root, plan: Plan) -> str:
 
 def check_current(plan: Plan, cib: Element) -> None:
     """Fail with code 103 if `cib` does not have the configuration that the plan was made for."""
-    if configuration_digest(cib) != plan.configuration:
+    if not plan.insists and configuration_digest(cib) != plan.configuration:
         by = f" by {cib.get('update-client')}" if cib.get("update-client") else ""
         raise PlanError(
             Exit.OLD,
@@ -242,17 +396,16 @@ def check_current(plan: Plan, cib: Element) -> None:
 
 
 def _patch_for(plan: Plan, cib: Element) -> str:
-    """Return the plan's patch, addressed to the present version of `cib`.
+    """Return the plan's patch, addressed to the present version of `cib`, or to any version if the plan insists.
 
     A CIB writer that does not know `ignore-status` compares num_updates too, and the write has to be repeated.
     """
     check_current(plan, cib)
-    diff = _parsed(plan.patch.encode())
+    diff = _without_results(plan.patch)  # that of <cib> holds have-quorum and dc-uuid as they were
     etree.strip_elements(diff, "version")
-    diff.insert(0, version := etree.Element("version"))
-    etree.SubElement(version, "source", {**counters(version_of(cib)), "ignore-status": "true"})
-    for change in diff.iterfind("change[@path='/cib']"):
-        etree.strip_elements(change, "change-result")  # it holds have-quorum and dc-uuid as they were
+    if not plan.insists:
+        diff.insert(0, version := etree.Element("version"))
+        etree.SubElement(version, "source", {**counters(version_of(cib)), "ignore-status": "true"})
     if not is_live():  # a cluster records the author itself
         items = etree.SubElement(etree.SubElement(diff, "change", operation="modify", path="/cib"), "change-list")
         stamps = {"cib-last-written": time.asctime(time.gmtime()), "update-origin": socket.gethostname(),

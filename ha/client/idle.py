@@ -17,6 +17,7 @@ from ha.root import Root
 PROGRAM = "wait"
 EVERY_S = 0.01
 ASK_TIMEOUT_MS = 5_000
+QUICK_TIMEOUT_MS = 500
 BUSY_TIMEOUT_S = 60
 """How long a worker may be busy with one step on a large CIB."""
 STALLED_AFTER_S = 2.0
@@ -57,6 +58,16 @@ def await_idle(
                 while_busy()
             time.sleep(EVERY_S)
     return False
+
+
+def is_idle_at(root: Root, epoch: int) -> bool:
+    """Return True if the DC answers at once that it is idle, and has scheduled this epoch of the configuration."""
+    try:
+        with Connection.open(root, "crmd", program=PROGRAM, timeout_ms=QUICK_TIMEOUT_MS) as crmd:
+            state = crmd.ask(GetState(request_id=crmd.new_request_id(), node="dc"), QUICK_TIMEOUT_MS)
+    except NotConnected:
+        return False
+    return isinstance(state, State) and state.idle and state.version is not None and state.version.epoch == epoch
 
 
 def _version_here(cib: Connection, timeout_ms: int) -> tuple[int, int, int]:

@@ -17,6 +17,7 @@ from typing import Any, Literal, ParamSpec
 
 from lxml.etree import _Element as Element
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.client import changes
 from ha.client.editing.draft import Draft
@@ -24,6 +25,7 @@ from ha.client.editing.editor import Editor
 from ha.client.editing.transient import set_transient
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.plan.deviations import placements as placements_of
 from ha.client.plan.model import Plan
 from ha.client.plan.outcome import Progress
 from ha.client.source.cib import CibSource, open_cib
@@ -108,6 +110,10 @@ class Result(Struct, frozen=True):
     """One sentence for each failed operation or missed goal. The change itself stays in the configuration."""
     stopped: tuple[str, ...] = ()
     """New or changed resources that are enabled and do not run."""
+    notes: tuple[str, ...] = ()
+    """Differences from the plan that are no failure."""
+    plan: Plan | None = None
+    """The plan that was written, if it had to be made again."""
 
 
 class Proposer:
@@ -138,6 +144,9 @@ class Proposer:
                 cib.replace(old, copy.deepcopy(after))
 
         plan = changes.plan_edit(self.root, edit, cib=assumed.root if transient else self.before)
+        if plan.forecast is not None:  # transient values are written one by one, and the cluster acts in between
+            is_firm = plan.forecast.is_firm and not transient
+            plan = replace(plan, forecast=replace(plan.forecast, is_firm=is_firm, is_binding=False))
         return Proposal(plan, warnings, goals, tuple(transient))
 
     def _check(self, configuration: Element) -> tuple[str, ...]:
@@ -151,17 +160,33 @@ class Proposer:
 def commit(
     root: Root, proposal: Proposal, *, wait: bool = True, timeout_s: float = changes.DEFAULT_TIMEOUT_S,
     on_progress: Callable[[Progress], None] | None = None, before: Callable[[], object] | None = None,
-    action: Callable[[], object] | None = None,
+    action: Callable[[], object] | None = None, reviewed: bool = False,
 ) -> Result:  # fmt: skip
     """Make the change and, with `wait`, wait until the cluster is idle (124 after `timeout_s`).
+
+    If the configuration has changed since the proposal, the change is proposed again. With `reviewed`, only the
+    proposal's own plan may be written, and the call fails with 103 instead.
 
     `before` and `action` run before and after the write, for requests that belong to the change, such as a cleanup.
     """
     wait = wait and changes.is_live()
-    former = _placements(read_cluster(root)) if wait else {}
+    former = placements_of(read_cluster(root)) if wait else {}
     if before is not None:
         before()
-    changes.write(root, proposal.plan, timeout_s=timeout_s)
+    first = proposal
+
+    def again() -> Plan:
+        nonlocal proposal
+        verb = vars(first).get("again")
+        proposal = verb() if verb else replace(first, plan=changes.carried_over(root, first.plan))
+        return proposal.plan
+
+    write = functools.partial(changes.write, root, timeout_s=timeout_s)
+    if reviewed:
+        write(proposal.plan)
+    else:
+        changes.write_replanned(proposal.plan, again, write)
+    replanned = None if proposal is first else proposal.plan
     for value in proposal.transient:
         if changes.is_live():
             set_transient(root, value.node, value.name, value.value)
@@ -170,15 +195,15 @@ def commit(
     if action is not None:
         action()
     if not wait:
-        return Result()
+        return Result(plan=replanned)
     outcome = changes.wait(root, proposal.plan, timeout_s=timeout_s, on_progress=on_progress)
     cluster = read_cluster(root)
-    after = _placements(cluster)
+    after = placements_of(cluster)
     placements = [Placement(name, former.get(name, ()), after.get(name, ())) for name in {**former, **after}]
     failures = [failure.text for failure in outcome.failures]
     failures = failures or [text for goal in proposal.goals for text in _misses(goal, cluster)]
     changed = tuple(each for each in placements if each.before != each.after)
-    return Result(changed, tuple(dict.fromkeys(failures)), outcome.stopped)
+    return Result(changed, tuple(dict.fromkeys(failures)), outcome.stopped, outcome.notes, replanned)
 
 
 def read_cluster(root: Root) -> Cluster:
@@ -200,14 +225,6 @@ def _write_into_status(cib: CibSource, value: TransientValue) -> None:
     else:
         for pair in pairs.find(value.name):
             pairs.delete(pair)
-
-
-def _placements(cluster: Cluster) -> dict[str, tuple[str, ...]]:
-    nodes: dict[str, set[str]] = {}
-    for instance in view.primitives(cluster.resources):
-        suffix = " (promoted)" if instance.orig_role is Role.PROMOTED else ""
-        nodes.setdefault(instance.xml_id, set()).update(node.name + suffix for node in instance.active)
-    return {name: tuple(sorted(each)) for name, each in nodes.items()}
 
 
 def _misses(goal: Goal, cluster: Cluster) -> Iterator[str]:

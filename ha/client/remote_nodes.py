@@ -28,7 +28,7 @@ from ha.client.definitions import given, require_unused, with_added
 from ha.client.editing import references
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
-from ha.client.proposals import Goal, Proposal, Proposer, read_cluster
+from ha.client.proposals import Goal, Proposal, Proposer, proposes, read_cluster
 from ha.client.source.cib import open_cib
 from ha.client.source.nodes import find_node
 from ha.ipc.credentials import CLUSTER_GROUP
@@ -102,6 +102,7 @@ def _addresses(host: str) -> set[str]:
         return {host.lower()}
 
 
+@proposes
 def add(
     root: Root, name: str, *, address: str | None = None, port: int | None = None,
     reconnect_interval: str | None = None, monitor: str | None = None,
@@ -126,6 +127,7 @@ def is_remote(root: Root, name: str) -> bool:
         return False
 
 
+@proposes
 def delete(root: Root, name: str) -> Proposal:
     """Delete a remote node with its connection and its attributes. Committing moves its resources away first.
 

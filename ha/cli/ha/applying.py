@@ -3,8 +3,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 import click
 
@@ -16,6 +17,7 @@ from ha.client import changes, configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.model import Plan
+from ha.client.signals import unwound_by_signals
 from ha.root import Root
 
 MAX_NAMED = 8
@@ -23,29 +25,56 @@ MAX_NAMED = 8
 yes_option = click.option("--yes", "-y", is_flag=True, help="Do not ask before deleting or stopping anything.")
 
 
-def carry_out(root: Root, plan: Plan, mode: Mode, *, approved: bool) -> None:
+def carry_out(root: Root, plan: Plan, mode: Mode, *, approved: bool, again: Callable[[], Plan] | None = None) -> None:
     """Show the plan and, unless this is a dry run, apply it and wait. Raises ClientError."""
-    if write(root, plan, mode, approved=approved):
-        wait(root, plan, mode)
+    if (written := write(root, plan, mode, approved=approved, again=again)) is not None:
+        wait(root, written, mode)
 
 
-def write(root: Root, plan: Plan, mode: Mode, *, approved: bool) -> bool:
-    """Show the plan, ask if necessary, and write it. Return False if there was nothing to write."""
-    if plan.is_empty:
-        terminal.line("Nothing to change.")
-        return False
-    show_plan(plan)
-    if mode.dry_run:
-        return False
-    terminal.line()
-    if not approved:
-        _confirm(root, plan)
-    with terminal.progress("stopping the deleted resources" if plan.stop_first else "writing"):
-        applied = configuration.apply(root, plan, timeout_s=mode.timeout_s)
-    terminal.line(f"Applied as revision {applied.revision}.")
-    for warning in applied.warnings:
-        terminal.warn(warning)
-    return True
+def write(
+    root: Root, plan: Plan, mode: Mode, *, approved: bool, again: Callable[[], Plan] | None = None
+) -> Plan | None:
+    """Show the plan, ask if necessary, and write it. Return the written plan, or None if there was nothing to write.
+
+    If another write outdates the plan, `again` makes a new one, unless the user has been asked about the old one.
+    """
+    shown: Plan | None = None
+    was_asked = False
+
+    def attempt(plan: Plan) -> Plan | None:
+        nonlocal shown, was_asked
+        if plan.is_empty:
+            terminal.line("Nothing to change.")
+            return None
+        if shown is None or (shown.differences, shown.steps) != (plan.differences, plan.steps):
+            if shown is not None:
+                terminal.line("The configuration has changed in the meantime, so the plan is made again.")
+            show_plan(shown := plan)
+            if mode.dry_run:
+                return None
+            terminal.line()
+            was_asked = not approved and _confirm(root, plan)
+        with progress_and_signals(plan):
+            applied = configuration.apply(root, plan, timeout_s=mode.timeout_s)
+        terminal.line(f"Applied as revision {applied.revision}.")
+        for warning in applied.warnings:
+            terminal.warn(warning)
+        return plan
+
+    def unless_reviewed() -> Plan:
+        if was_asked:
+            raise ClientError(Exit.OLD, "the configuration was changed after the plan was made; nothing was written")
+        assert again is not None
+        return again()
+
+    return attempt(plan) if again is None else changes.write_replanned(plan, unless_reviewed, attempt)
+
+
+@contextlib.contextmanager
+def progress_and_signals(plan: Plan) -> Iterator[None]:
+    """Show that a plan is being written, and let a signal undo its preparation."""
+    with terminal.progress("stopping resources first" if plan.awaits_stop else "writing"), unwound_by_signals():
+        yield
 
 
 def wait(root: Root, plan: Plan, mode: Mode) -> None:
@@ -60,10 +89,10 @@ def wait(root: Root, plan: Plan, mode: Mode) -> None:
         raise ClientError(Exit.ERROR, f"the configuration is changed, but:{causes}")
 
 
-def _confirm(root: Root, plan: Plan) -> None:
+def _confirm(root: Root, plan: Plan) -> bool:
     """Ask for confirmation if the plan deletes or unsets anything, or itself causes a stop, demotion or fencing.
 
-    Raises ClientError if the user declines, or if there is no terminal to ask on.
+    Returns True if the user was asked. Raises ClientError if the user declines, or if there is no terminal to ask on.
     """
     pending = set(changes.plan_edit(root, lambda _: None).interruptions) if plan.interruptions else set()
     caused = [step for step in plan.interruptions if step not in pending]
@@ -76,12 +105,13 @@ def _confirm(root: Root, plan: Plan) -> None:
     }
     text = "; it ".join(f"{verb} {_named(names)}" for verb, names in harm.items() if names)
     if not text:
-        return
+        return False
     if not sys.stdin.isatty():
         raise ClientError(Exit.UNSAFE, f"nothing was changed, because this {text}. To go ahead, add --yes")
     terminal.line(terminal.Styled(f"This {text}.", "warning"), err=True)
     if not click.confirm("Go ahead?", err=True):
         raise ClientError(Exit.ERROR, "nothing was changed")
+    return True
 
 
 def _named(names: Sequence[str]) -> str:

@@ -43,7 +43,7 @@ def edit(root: Root, yes: bool, mode: Mode) -> None:
         plan = _edited_plan(root, cib, file, exported)
         if plan is None:
             terminal.line("Nothing to change.")
-        elif applying.write(root, plan, mode, approved=yes):
+        elif applying.write(root, plan, mode, approved=yes) is not None:
             is_needed = False
             applying.wait(root, plan, mode)
     finally:

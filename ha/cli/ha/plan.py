@@ -11,7 +11,6 @@ import click
 from ha.cli.ha import applying
 from ha.cli.ha.conventions import Mode, examples, output_option, root_option
 from ha.cli.render import terminal
-from ha.cli.render.outcome import progress_shown, show_outcome
 from ha.cli.render.plan import show_plan
 from ha.client import changes, configuration
 from ha.client.errors import ClientError
@@ -57,19 +56,25 @@ def plan(
     """
     if sum((yaml is not None, edit, xml is not None, bool(command))) != 1:
         raise click.UsageError("give exactly one of --file FILE, --cib FILE, --edit and COMMAND")
-    warnings: tuple[str, ...] = ()
+    warnings: list[str] = []
     if yaml is not None:
         content = configuration.read(yaml)
-        made, warnings = (
+        made, found = (
             (changes.refresh(root, content), ()) if isinstance(content, Plan) else _plan_of_form(root, content, yaml)
         )
+        warnings += found
     else:
         cib = read_cib(root, changes.PROGRAM)
         if command:
-            changed = edits.by_command(cib, command, root)
+            changed = edits.by_command(cib, command, root, warnings)
         else:
             changed = edits.from_file(xml) if xml is not None else edits.by_editor(cib)
-        made = changes.plan_between(cib, changed, int(time.time()))
+        made = changes.plan_between(cib, changed, int(time.time()), root)
+        if command and made.preparation is not None:
+            warnings.append(
+                f"the command by itself does not wait for {', '.join(made.preparation.resources)} to stop, so a "
+                "service may stay down or run twice. Plan it with --save FILE, and run: ha apply FILE"
+            )
     if save is not None:
         made.save(save)
     for warning in warnings:
@@ -103,15 +108,15 @@ def apply(root: Root, yes: bool, dry_run: bool, no_wait: bool, timeout: str, fil
     """Make the sections of a YAML file the configuration, or apply a saved plan, and wait for the outcome.
 
     Sections that the file omits stay as they are. Within a section that it has, what it lacks is deleted. The command
-    asks before it deletes anything or stops a resource. A saved plan counts as approved. Deleted resources are
-    stopped first, even with --no-wait.
+    asks before it deletes anything or stops a resource. A saved plan counts as approved. Deleted and renamed
+    resources are stopped first, even with --no-wait.
 
     \b
     Exit codes:
-        1  a resource failed after the change
+        1  a resource failed, or the outcome differs from the plan
        65  the file is malformed
        78  the file names an unknown agent, parameter, node or the like
-      103  the cluster changed after the plan was made; nothing is written
+      103  the cluster changed after you saved or confirmed the plan; nothing is written
       107  --yes is needed, or a deleted resource cannot be stopped
       124  the cluster is still busy after --timeout
     """
@@ -124,7 +129,7 @@ def apply(root: Root, yes: bool, dry_run: bool, no_wait: bool, timeout: str, fil
         made, warnings = _plan_of_form(root, content, file)
         for warning in warnings:
             terminal.warn(warning)
-        applying.carry_out(root, made, mode, approved=yes)
+        applying.carry_out(root, made, mode, approved=yes, again=lambda: _plan_of_form(root, content, file).plan)
     elif content.configuration:
         made = changes.refresh(root, content)
         approved = {(step.operation, step.resource) for step in content.interruptions}
@@ -135,19 +140,13 @@ def apply(root: Root, yes: bool, dry_run: bool, no_wait: bool, timeout: str, fil
 
 
 def _apply_exactly(root: Root, made: Plan, mode: Mode) -> None:
-    """Apply a saved plan that was made from a command, rather than from a YAML file.
-
-    A failed resource causes only a warning, because scripts written for release 0.1.0 expect that.
-    """
+    """Apply a saved plan that was made from a command, rather than from a YAML file."""
     if mode.dry_run:
         show_plan(made)
     elif made.is_empty:
         terminal.line("The plan changes nothing: nothing is done.")
     else:
-        terminal.line(f"applied as revision {changes.write(root, made)}")
-        if mode.wait and changes.is_live():
-            with progress_shown() as on_progress:
-                outcome = changes.wait(root, made, timeout_s=mode.timeout_s, on_progress=on_progress)
-            for failure in outcome.failures:
-                terminal.warn(failure.text)
-            show_outcome(made, outcome)
+        with applying.progress_and_signals(made):
+            revision = changes.write(root, made, timeout_s=mode.timeout_s)
+        terminal.line(f"applied as revision {revision}")
+        applying.wait(root, made, mode)

@@ -47,5 +47,7 @@ def show_outcome(plan: Plan, outcome: Outcome) -> None:
         terminal.warn(f"{name} stays stopped; for the reason, run: ha explain {name}")
     if len(outcome.stopped) > MAX_LISTED:
         terminal.warn(f"{len(outcome.stopped) - MAX_LISTED} more resources stay stopped; see 'ha status'")
+    for note in outcome.notes[:MAX_LISTED]:
+        terminal.warn(note)
     if not outcome.failures:
         terminal.line(Styled("Done", "good"), f" after {outcome.seconds:.1f} s.")

@@ -49,6 +49,10 @@ def describe(plan: Plan, *, everything: bool = False) -> Iterator[str]:
     )
     if not at_once:
         yield "The cluster would do nothing."
+    if plan.preparation is not None:
+        names = plan.preparation.resources
+        more = f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else ""
+        yield f"The change is written only after the stop of {', '.join(names[:MAX_LISTED])}{more}."
     later = [step for step in plan.steps if step.transition > 1 and (everything or not step.is_minor)]
     yield from _listed(later, "Later actions (after an event, or cluster-recheck-interval):", everything)
     if not plan.rests:

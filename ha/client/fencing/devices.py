@@ -19,7 +19,7 @@ from ha.client.definitions import given, require_unused, with_added
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
-from ha.client.proposals import Proposal, Proposer
+from ha.client.proposals import Proposal, Proposer, proposes
 from ha.pe.view import primitives
 from ha.root import Root
 
@@ -35,6 +35,7 @@ class Level(Struct, frozen=True):
     devices: tuple[str, ...]
 
 
+@proposes
 def add(
     root: Root, name: str, agent: str, parameters: Mapping[str, str], *, monitor: str | None = None,
     meta: Mapping[str, str] | None = None,
@@ -47,6 +48,7 @@ def add(
     return proposer.propose(configuration=configuration, check=True)
 
 
+@proposes
 def delete(root: Root, names: Sequence[str]) -> Proposal:
     """Delete fence devices, with the levels and constraints that name them."""
     _require_devices(Proposer(root), names)
@@ -62,6 +64,7 @@ def levels(root: Root, target: str | None = None, index: int | None = None) -> l
     return sorted(found, key=lambda level: (level.target, level.index))
 
 
+@proposes
 def set_level(root: Root, node: str, index: int, devices: Sequence[str]) -> Proposal:
     """Make these devices a node's level `index`, in place of the ones that it had."""
     proposer = Proposer(root)
@@ -77,6 +80,7 @@ def set_level(root: Root, node: str, index: int, devices: Sequence[str]) -> Prop
     return proposer.propose(configuration=with_added(cib, {"fencing": {"levels": [level]}}, proposer.catalog))
 
 
+@proposes
 def delete_levels(root: Root, target: str, index: int | None = None) -> Proposal:
     """Delete one level of a target, or all of them. The target is written as `levels` returns it."""
     proposer = Proposer(root)

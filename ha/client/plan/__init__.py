@@ -5,8 +5,12 @@ model           a plan and its file
 edits           a change made on a copy of the CIB, by a command or an editor
 isolation       runs that command away from the cluster, with `sandbox` and `pcs`
 differences     the change in terms of resources, constraints and options
+planning        puts the writes and their actions together
 deletion        stops deleted resources before they are removed
+handover        stops a service under its old definition before a new one is written
+three_way       carries a later write over what others have written since the first
 prediction      predicts the actions, in order, until the cluster is idle
 cluster_player  simulates a transition on a copy of the CIB
 outcome         progress and result, read from the status
+deviations      how that result differs from the prediction
 """

@@ -10,6 +10,7 @@ Rule. The write that makes the change keeps such resources, disabled. They are r
 from __future__ import annotations
 
 import copy
+import re
 from collections.abc import Iterator
 
 from lxml import etree
@@ -18,6 +19,13 @@ from lxml.etree import _Element as Element
 from ha.pe import view
 
 _CONTAINERS = ("group", "clone", "master", "bundle")
+_INSTANCE = re.compile(r"(:|-(docker|podman|rkt)-)\d+$")
+"""Matches the suffix that a clone instance or a bundle's container adds to the configured name."""
+
+
+def names_of(instance: str) -> tuple[str, str]:
+    """Return the names that the primitive or bundle of an instance may have in the configuration."""
+    return instance, _INSTANCE.sub("", instance)
 
 
 def deleted_but_running(before: Element, after: Element, now_s: int) -> dict[str, list[str]]:

@@ -5,11 +5,14 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import shlex
 import subprocess
+import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from typing import IO
 
 from lxml import etree
 from msgspec import Struct
@@ -24,20 +27,43 @@ from ha.cib.msg import Write
 from ha.cib.schema import load as load_schema
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.plan.isolation import run_on_copy
+from ha.client.plan.isolation import may_be_interactive, run_on_copy
 from ha.client.plan.model import PlanError
 from ha.client.source.xml_input import read_file
 from ha.root import Root
 
 REQUEST_ID = "ha-plan"
+_WARNING = re.compile(r"^(?:\S+: )?warning: *(.*(?:\n[ \t]+.*)*)", re.IGNORECASE | re.MULTILINE)
+"""Matches a tool's warning, with its indented continuation lines."""
 
 
-def by_command(cib: bytes, command: Sequence[str], root: Root | None = None) -> bytes:
-    """Run `command` on a copy of the CIB and return the changed copy. Raises PlanError if it is refused or fails."""
+def by_command(
+    cib: bytes, command: Sequence[str], root: Root | None = None, warnings: list[str] | None = None
+) -> bytes:
+    """Run `command` on a copy of the CIB and return the changed copy. Raises PlanError if it is refused or fails.
+
+    A tool reports what it has done as a fact, so its output is shown only if it fails. Otherwise its warnings are added
+    to `warnings`. A command that may need the terminal keeps it, under a heading.
+    """
     limit = ". Only changes of the CIB can be planned: the command has no access to the running cluster"
-    with _copy_of(cib) as copy:
-        _run(lambda: run_on_copy(command, copy, root or Root.choose()), shlex.join(command), limit)
+    with _copy_of(cib) as copy, tempfile.TemporaryFile() as output:
+        is_interactive = os.isatty(0) and may_be_interactive(command)
+        if is_interactive:
+            print("This runs on a copy of the CIB, and does not change the cluster:", file=sys.stderr, flush=True)
+        target = sys.stderr.fileno() if is_interactive else output.fileno()
+        try:
+            _run(lambda: run_on_copy(command, copy, root or Root.choose(), target), shlex.join(command), limit)
+        except PlanError:
+            sys.stderr.write(_text_of(output))
+            raise
+        if warnings is not None:
+            warnings += (" ".join(text.split()) for text in _WARNING.findall(_text_of(output)))
         return from_file(copy)
+
+
+def _text_of(output: IO[bytes]) -> str:
+    output.seek(0)
+    return output.read().decode(errors="replace")
 
 
 def by_editor(cib: bytes) -> bytes:

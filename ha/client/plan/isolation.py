@@ -26,10 +26,11 @@ _EMPTIED = ("/dev/shm", "/var/cache/crm", "/var/log/crmsh")
 """The cluster's shared memory, and the folders that crmsh must be able to write to."""
 
 
-def run_on_copy(command: Sequence[str], copy: Path, root: Root) -> int:
+def run_on_copy(command: Sequence[str], copy: Path, root: Root, output: int | None = None) -> int:
     """Run `command` on the CIB in `copy`, whose folder is its scratch space, and return its exit code.
 
-    Raises PlanError if the command is refused, OSError if it cannot be executed.
+    Its standard output and error go to the descriptor `output`. Raises PlanError if the command is refused, OSError
+    if it cannot be executed.
     """
     environment = _environment(copy)
     is_pcs = os.path.basename(command[0]) == "pcs"
@@ -38,7 +39,7 @@ def run_on_copy(command: Sequence[str], copy: Path, root: Root) -> int:
     else:
         _redirect_pcs(copy.parent / "bin", environment)
     try:
-        return sandbox.run(command, environment, _files(copy.parent, root))
+        return sandbox.run(command, environment, _files(copy.parent, root), output)
     except sandbox.SandboxUnavailable as error:
         if not is_pcs and not _is_editing_tool(command, environment["PATH"]):
             raise PlanError(
@@ -46,7 +47,15 @@ def run_on_copy(command: Sequence[str], copy: Path, root: Root) -> int:
                 f"cannot isolate {command[0]} from the running cluster ({error}), so it was not run. Plan with pcs, "
                 f"{', '.join(_EDITING_TOOLS)}, --edit or --cib FILE",
             ) from error
-    return subprocess.run(command, env=environment, check=False).returncode
+    return subprocess.run(command, env=environment, stdout=output, stderr=output, check=False).returncode
+
+
+def may_be_interactive(command: Sequence[str]) -> bool:
+    """Return False for the tools that are known to ask no questions and to open no editor."""
+    name = os.path.basename(command[0])
+    if name in ("pcs", "crm"):
+        return "edit" in command or (name == "crm" and len(command) < 3)
+    return name not in _EDITING_TOOLS and not name.startswith("crm_") and name != "ha"
 
 
 def _own_folders() -> list[str]:

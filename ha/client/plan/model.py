@@ -20,6 +20,12 @@ class PlanError(ClientError):
     """A plan cannot be made, read or applied."""
 
 
+def configured_name(instance: str) -> str:
+    """Return a resource's name without the number of a clone instance."""
+    name, colon, number = instance.rpartition(":")
+    return name if colon and number.isdecimal() else instance
+
+
 class Step(msgspec.Struct, frozen=True, kw_only=True):
     """One action that a plan predicts."""
 
@@ -31,6 +37,8 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
     node: str
     interval_ms: int = 0
     is_probe: bool = False
+    write: int = 1
+    """2 if the action follows the second write of a plan that has a preparation."""
 
     @property
     def is_minor(self) -> bool:
@@ -72,6 +80,44 @@ class SecretSource(msgspec.Struct, frozen=True):
     variable: str = ""
 
 
+class Preparation(msgspec.Struct, frozen=True, kw_only=True):
+    """The two writes by which a plan is made if a service passes to another definition; see `handover`."""
+
+    resources: tuple[str, ...]
+    """The resources that must have stopped before the second write."""
+    patch: str
+    """The first write, which disables them. Empty if an interrupted run has done that."""
+    configuration: str
+    """The digest of the configuration after the first write."""
+    completion: str
+    """The second write. Both together equal the plan's `patch`."""
+
+
+class Snapshot(msgspec.Struct, frozen=True, kw_only=True):
+    """The state of an idle cluster."""
+
+    placements: dict[str, tuple[str, ...]]
+    """The nodes of each primitive that runs."""
+    scores: str
+    """A digest of the node attributes that placement depends on. Agents set many of them."""
+    events: str
+    """A digest of quorum, tickets, failures and the states of the nodes."""
+
+
+class Forecast(msgspec.Struct, frozen=True, kw_only=True):
+    """What the outcome of a plan is compared with; see `deviations`."""
+
+    end: Snapshot
+    epoch: int
+    """The CIB's epoch after the plan's last write, if nobody else writes."""
+    starts: dict[str, str]
+    """Identifies the starts that happened before the plan."""
+    is_firm: bool
+    """False if the result depends on timing, for example because the cluster was busy when the plan was made."""
+    is_binding: bool = True
+    """False for a verb, which promises its goal and no particular node: another event may move its resources."""
+
+
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
     """A change of the configuration, and the actions that it causes."""
 
@@ -94,6 +140,18 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     """Ids of deleted elements that `patch` keeps until their resources have stopped; see `deletion`."""
     secrets: tuple[SecretSource, ...] = ()
     """The secrets to store. A plan never holds their values."""
+    interim: str = ""
+    """With `stop_first`, the digest of the configuration after `patch`. An interrupted plan resumes from there."""
+    preparation: Preparation | None = None
+    forecast: Forecast | None = None
+    """None if the plan changes nothing, or was saved by an earlier release."""
+    insists: bool = False
+    """The patch is written to any configuration that it fits; see `changes.write_replanned`."""
+
+    @property
+    def awaits_stop(self) -> bool:
+        """Return True if resources must stop before the plan's last write."""
+        return bool(self.stop_first) or self.preparation is not None
 
     @property
     def is_empty(self) -> bool:

@@ -9,7 +9,8 @@ import msgspec
 from lxml.etree import _Element as Element
 
 from ha.cib.language.values import integer
-from ha.client.plan.model import Plan, Step
+from ha.client.plan.deviations import deviations
+from ha.client.plan.model import Plan, Step, configured_name
 from ha.pe import view
 from ha.pe.model.cluster import Cluster, Resource
 
@@ -39,13 +40,15 @@ class Outcome(msgspec.Struct, frozen=True):
     running: dict[str, tuple[str, ...]] = {}
     """The nodes of each such resource that runs."""
     failures: tuple[Failure, ...] = ()
-    """Operations that failed, and resources that were expected to run and do not."""
+    """Operations that failed, and resources that did not end as planned."""
     stopped: tuple[str, ...] = ()
     """New or changed resources that are not disabled and stay stopped, as the plan predicted."""
+    notes: tuple[str, ...] = ()
+    """Differences from the plan that are no failure, such as a service that was found running."""
 
 
 def progress_of(plan: Plan, cib: Element) -> Progress:
-    """Return which steps of the plan the status shows as finished or pending."""
+    """Return which steps of a written plan the status shows as finished or pending."""
     steps = [step for step in plan.steps if not step.is_minor and step.resource]
     latest: dict[tuple[str | None, str | None], Element] = {}
     for state in cib.iterfind("status/node_state"):
@@ -60,7 +63,9 @@ def progress_of(plan: Plan, cib: Element) -> Progress:
         place = (step.resource, step.node)
         last = latest.get(place)
         is_promoted = last is not None and last.get("operation") == "promote"  # the agent decides that, not the plan
-        if place in superseded or (step.operation == "start" and is_promoted):
+        if plan.preparation is not None and step.write == 1:
+            done.append(step)  # the second write has waited for it
+        elif place in superseded or (step.operation == "start" and is_promoted):
             superseded.add(place)
             done.append(step)
         elif last is not None and last.get("operation") == step.operation:
@@ -76,13 +81,15 @@ def outcome_of(plan: Plan, cluster: Cluster, seconds: float, wanted: Iterable[st
     """Compare an idle cluster with the plan. The resources in `wanted` must run, whatever the plan predicted."""
     instances: dict[str, list[Resource]] = {}
     for instance in view.primitives(cluster.resources):
-        instances.setdefault(_configured_name(instance.id), []).append(instance)
-    last_steps = {_configured_name(step.resource): step for step in plan.steps if step.operation == "stop"}
-    last_steps |= {_configured_name(step.resource): step for step in plan.steps if step.operation == "start"}
+        instances.setdefault(configured_name(instance.id), []).append(instance)
+    last_steps = {configured_name(step.resource): step for step in plan.steps if step.operation == "stop"}
+    last_steps |= {configured_name(step.resource): step for step in plan.steps if step.operation == "start"}
     expected = [name for name, step in last_steps.items() if step.operation == "start"]
+    if plan.forecast is not None:  # a resource that is starting may be stopped by the same plan
+        expected = [name for name in expected if name in plan.forecast.end.placements]
     for name in wanted:
         if (resource := cluster.find(name)) is not None:
-            expected += [_configured_name(each.id) for each in view.primitives([resource])]
+            expected += [configured_name(each.id) for each in view.primitives([resource])]
     edited = [each.name for each in plan.differences if each.kind in ("resource", "fence device")]
     failures = _failed_operations(plan, cluster)
     failed = {failure.resource for failure in failures}
@@ -99,14 +106,17 @@ def outcome_of(plan: Plan, cluster: Cluster, seconds: float, wanted: Iterable[st
             failures.append(Failure(name, f"{name} is not running; for the reason, run: ha explain {name}"))
         elif not nodes and name in edited and not known[0].removed and not view.disabled(known[0]):
             stopped.append(name)
-    return Outcome(seconds, running, tuple(failures), tuple(stopped))
+    found = deviations(plan, cluster, {failure.resource for failure in failures})
+    failures += [Failure(each.resource, each.text) for each in found if each.is_failure]
+    notes = tuple(each.text for each in found if not each.is_failure)
+    return Outcome(seconds, running, tuple(failures), tuple(stopped), notes)
 
 
 def _failed_operations(plan: Plan, cluster: Cluster) -> list[Failure]:
-    concerned = {_configured_name(step.resource) for step in plan.steps}
+    concerned = {configured_name(step.resource) for step in plan.steps}
     failures = []
     for failure in cluster.failed:
-        name, entry = _configured_name(failure.resource_id), failure.element
+        name, entry = configured_name(failure.resource_id), failure.element
         if name in concerned and _is_since(entry.get("last-rc-change"), plan):
             is_probe = entry.get("operation") == "monitor" and entry.get("interval") == "0"
             operation = "probe" if is_probe else entry.get("operation")
@@ -117,8 +127,3 @@ def _failed_operations(plan: Plan, cluster: Cluster) -> list[Failure]:
 
 def _is_since(unix_seconds: str | None, plan: Plan) -> bool:
     return (integer(unix_seconds) or 0) >= plan.made_at
-
-
-def _configured_name(instance: str) -> str:
-    name, colon, number = instance.rpartition(":")
-    return name if colon and number.isdecimal() else instance

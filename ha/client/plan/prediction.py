@@ -4,12 +4,14 @@
 from __future__ import annotations
 
 import gc
+from typing import NamedTuple
 
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
 from ha.client.plan.cluster_player import ClusterPlayer
-from ha.client.plan.model import Step
+from ha.client.plan.deviations import snapshot
+from ha.client.plan.model import Snapshot, Step
 from ha.pe.core.engine import decide_on
 from ha.pe.core.reading import read
 from ha.pe.model.cluster import Cluster
@@ -28,6 +30,12 @@ class Prediction(Struct, frozen=True):
     steps: tuple[Step, ...]
     rests: bool
     """True if the cluster is idle after the last step."""
+    cib: bytes
+    """The CIB after the last step."""
+    end: Snapshot | None
+    """The state in which the cluster becomes idle, if it does."""
+    is_firm: bool
+    """False if the actions depend on timing: some follow only after a fencing, a remote connection or another event."""
 
 
 class _Recorder(ClusterPlayer):
@@ -71,20 +79,36 @@ def predict(cib: bytes, now_s: int) -> Prediction:
     summary: tuple[str, ...] = ()
     steps: list[Step] = []
     for transition in range(1, MAX_TRANSITIONS + 1):
-        lines, recorded, finished = _play_transition(edited, transition, now_s)
-        summary = summary or lines
-        steps.extend(recorded)
-        if not recorded or not finished:
-            return Prediction(summary, tuple(steps), finished)
+        played = _play_transition(edited, transition, now_s)
+        summary = summary or played.summary
+        steps.extend(played.steps)
+        if not played.steps or not played.is_finished:
+            break
         gc.collect()  # a scheduler run leaves reference cycles, which would double the memory in use
-    return Prediction(summary, tuple(steps), False)
+    end = played.start if played.is_finished and not played.steps else None
+    connections = {each.get("id") for each in edited.status.iterfind("node_state[@remote_node]")}
+    is_firm = not any(
+        step.transition > 1 or step.operation == "fence" or step.resource in connections
+        for step in steps
+        if not step.is_minor
+    )
+    return Prediction(summary, tuple(steps), end is not None, edited.text(), end, is_firm)
 
 
-def _play_transition(edited: EditedCib, transition: int, now_s: int) -> tuple[tuple[str, ...], list[Step], bool]:
-    """Decide and play one transition. Return its summary (of the first only), its steps, and whether it finished."""
+class _Transition(NamedTuple):
+    start: Snapshot
+    summary: tuple[str, ...]
+    """Empty unless this is the first transition."""
+    steps: list[Step]
+    is_finished: bool
+
+
+def _play_transition(edited: EditedCib, transition: int, now_s: int) -> _Transition:
+    """Decide and play one transition."""
     cluster = read(edited.text(), now_s)
+    start = snapshot(cluster)
     graph = decide_on(cluster).graph_xml
     summary = tuple(item.text for item in TransitionSummary(cluster).items()) if transition == 1 else ()
     recorder = _Recorder(edited, graph, cluster, transition)
-    finished = recorder.play()
-    return summary, recorder.recorded, finished
+    is_finished = recorder.play()
+    return _Transition(start, summary, recorder.recorded, is_finished)

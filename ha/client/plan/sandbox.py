@@ -54,17 +54,20 @@ class Files(NamedTuple):
     """Maps the path of a program to the program that is mounted over it."""
 
 
-def run(command: Sequence[str], environment: Mapping[str, str], files: Files) -> int:
+def run(command: Sequence[str], environment: Mapping[str, str], files: Files, output: int | None = None) -> int:
     """Run `command` in the sandbox and return its exit code. Processes that it leaves behind are killed.
 
-    Raises SandboxUnavailable, or OSError if the command cannot be executed.
+    Its standard output and error go to the descriptor `output`. Raises SandboxUnavailable, or OSError if the command
+    cannot be executed.
     """
     reading, writing = os.pipe()
     with open(reading, "rb") as pipe:
         try:
             program = [sys.executable, "-I", "-S", __file__, str(writing), json.dumps(files), *command]
             os.set_inheritable(writing, True)  # and the caller's own descriptors stay open, as for `-x <(...)`
-            status = subprocess.run(program, env=environment, close_fds=False, check=False).returncode
+            status = subprocess.run(
+                program, env=environment, stdout=output, stderr=output, close_fds=False, check=False
+            ).returncode
         finally:
             os.close(writing)
         report = pipe.read().decode()
