@@ -9,8 +9,7 @@ import sys
 from pathlib import Path
 from typing import NoReturn
 
-import click
-
+from ha.cli.render import terminal
 from ha.client.exit_codes import Exit
 from ha.config.convert.model import Remark
 from ha.directives import MAX_CONFIG_BYTES, ConfigError, decoded
@@ -54,8 +53,7 @@ def text_of(path: str) -> str:
 
 
 def fail(text: str, code: int) -> NoReturn:
-    click.echo(printable(f"ha config convert: {text}"), err=True)
-    raise SystemExit(code)
+    raise SystemExit(terminal.error("ha config convert", printable(text), code))
 
 
 def report(remarks: tuple[Remark, ...]) -> list[str]:

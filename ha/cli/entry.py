@@ -11,6 +11,7 @@ commands that it serves must not import click, rich or ruamel.yaml at module lev
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import importlib
 import os
@@ -55,14 +56,11 @@ def __getattr__(name: str) -> Main:
 
 def enter(name: str) -> int:
     """Import and run a command, and return its exit code: 128 + the signal's number after a broken pipe or Ctrl-C."""
-    module, function = locate_command(name)
     gc.set_threshold(GARBAGE_THRESHOLD)
     try:
         try:
-            if culprit := _not_utf8(name):
-                return _refuse(name, culprit)
-            main: Main = getattr(importlib.import_module(module), function)
-            return main() or 0
+            with _answering(name):
+                return _run(name)
         finally:
             sys.stdout.flush()
             sys.stderr.flush()
@@ -70,6 +68,24 @@ def enter(name: str) -> int:
         return 128 + signal.SIGPIPE  # the reader has closed the pipe
     except KeyboardInterrupt:
         return 128 + signal.SIGINT
+
+
+def _answering(name: str) -> contextlib.AbstractContextManager[None]:
+    """Return the context that makes the JSON of `ha`. It begins before the imports, which Ctrl-C may interrupt."""
+    if name != "ha":
+        return contextlib.nullcontext()
+    from ha.cli.render.json_answer import answering  # keeps ha.cli.render out of rmd's image
+
+    return answering(sys.argv[1:])
+
+
+def _run(name: str) -> int:
+    module, function = locate_command(name)
+    try:
+        if culprit := _not_utf8(name):
+            return _refuse(name, culprit)
+        main: Main = getattr(importlib.import_module(module), function)
+        return main() or 0
     except UnicodeEncodeError as error:  # a variable that the command reads, or a path that it must send
         given = (*sys.argv[1:], *os.environ.values())
         if not any(not is_text(each) and each in error.object for each in given):
@@ -91,10 +107,10 @@ def _not_utf8(name: str) -> str | None:
 
 
 def _refuse(name: str, culprit: str) -> int:
-    program = name.replace("pacemaker_", "pacemaker-")
-    message = f"{program}: {culprit} is not valid UTF-8: set the terminal or the script to UTF-8"
-    print(message, file=sys.stderr, flush=True)
-    return USAGE_STATUS.get(name, 64)
+    from ha.cli.render import terminal  # keeps ha.cli.render out of rmd's image
+
+    text = f"{culprit} is not valid UTF-8: set the terminal or the script to UTF-8"
+    return terminal.error(name.replace("pacemaker_", "pacemaker-"), text, USAGE_STATUS.get(name, 64))
 
 
 def locate_command(name: str) -> tuple[str, str]:

@@ -20,6 +20,7 @@ from ha.apphbd.model.applications import MAX_MS
 from ha.apphbd.msg import ClientEvent, ClientLine, Clients, GetClients, Subscribe
 from ha.apphbd.relay import LAST_LINE, Outcome, Relay
 from ha.cli.ha.conventions import examples
+from ha.cli.render import json_answer, terminal
 from ha.client.exit_codes import Exit
 from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.machine import Message
@@ -72,7 +73,7 @@ def status(prefix: str | None, output_as: str) -> None:
         _fail(f"apphbd answered {type(answer).__name__}: is it another version?", Exit.NOT_CONNECTED)
     lines = sorted(answer.clients, key=lambda line: (line.module, line.pid))
     if output_as == "json":
-        click.echo(json.dumps(msgspec.to_builtins(lines), indent=2))
+        json_answer.set_document(json.dumps(msgspec.to_builtins(lines), indent=2))
     else:
         click.echo(f"{'client':<24}{'pid':>8}  {'state':<9}{'last beat':>12}{'may be silent':>15}")
         for line in lines:
@@ -86,6 +87,7 @@ def status(prefix: str | None, output_as: str) -> None:
 @output_option
 def watch(prefix: str | None, output_as: str) -> None:
     """Print the clients' events as they happen, until interrupted."""
+    json_answer.begin_stream()
     with _connect(prefix) as apphbd:
         _ask(apphbd, Subscribe())
         while True:
@@ -96,7 +98,7 @@ def watch(prefix: str | None, output_as: str) -> None:
             except NotConnected as error:
                 _fail(str(error), Exit.NOT_CONNECTED)
             if isinstance(message, ClientEvent):
-                click.echo(_event(message, output_as))
+                json_answer.write_line(_event(message, output_as))
 
 
 def registration_options(command: Callable[..., None]) -> Callable[..., None]:
@@ -235,9 +237,9 @@ def _ask(apphbd: Connection, request: Message) -> Message:
 
 
 def _warn(text: str) -> None:
+    json_answer.add_warning(text)
     click.echo(f"ha apphb: {text}", err=True)
 
 
 def _fail(text: str, status: int) -> NoReturn:
-    _warn(text)
-    raise SystemExit(status)
+    raise SystemExit(terminal.error("ha apphb", text, status))

@@ -7,11 +7,13 @@ import contextlib
 import time
 from collections.abc import Callable, Iterator
 
-from ha.cli.ha.conventions import Mode
+from ha.cli.ha.conventions import Mode, warn_if_given
 from ha.cli.render import plan as plan_text
 from ha.cli.render import terminal
+from ha.cli.render.change_fields import record_plan, record_result, record_written
 from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Styled
+from ha.client import changes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.idle import Stalled, await_idle
@@ -34,13 +36,26 @@ def carry_out(root: Root, proposal: Proposal, mode: Mode, done: str, *, unchange
     if mode.dry_run:
         show_plan(proposal)
         return
-    text = unchanged if proposal.is_empty and unchanged else done
+    if not proposal.plan.stop_first:
+        warn_of_idle_timeout(mode)
+    record_plan(proposal.plan, proposal.transient)
+
+    def report_written() -> None:
+        if not proposal.is_empty:
+            record_written()
+        terminal.line(unchanged if proposal.is_empty and unchanged else done)
+
     with waiting() as on_progress:
         result = commit(
-            root, proposal, wait=mode.wait, timeout_s=mode.timeout_s, on_progress=on_progress,
-            action=lambda: terminal.line(text),
-        )  # fmt: skip
-    show_result(result)
+            root, proposal, wait=mode.wait, timeout_s=mode.timeout_s, on_progress=on_progress, action=report_written
+        )
+    show_result(result, has_waited=mode.wait)
+
+
+def warn_of_idle_timeout(mode: Mode) -> None:
+    """Warn of --timeout beside --no-wait, for a command that then waits for nothing."""
+    if not mode.wait:
+        warn_if_given("--timeout", because="with --no-wait")
 
 
 def await_recovery(root: Root, mode: Mode) -> None:
@@ -57,6 +72,7 @@ def await_recovery(root: Root, mode: Mode) -> None:
 
 def show_plan(proposal: Proposal) -> None:
     """Print the differences and the actions of a proposal."""
+    record_plan(proposal.plan, proposal.transient)
     for each in proposal.transient:
         change = "removed" if each.value is None else f"set to {each.value}"
         terminal.line(f"The transient attribute {each.name} of {each.node} would be {change}.")
@@ -94,8 +110,10 @@ def waiting(text: str = WAITING) -> Iterator[Callable[[Progress], None]]:
         yield on_progress
 
 
-def show_result(result: Result) -> None:
+def show_result(result: Result, *, has_waited: bool = True) -> None:
     """Print what started, stopped or moved. Raises ClientError (1) with the causes if the outcome is a failure."""
+    if has_waited and changes.is_live():
+        record_result(result)
     for placement in result.placements[:MAX_LISTED]:
         terminal.line(f"{placement.resource} ", _what_happened(placement), indent=2)
     if (more := len(result.placements) - MAX_LISTED) > 0:

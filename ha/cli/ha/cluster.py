@@ -16,7 +16,7 @@ from ha.cib.language.node_names import node_key
 from ha.cib.schema import load as load_schema
 from ha.cli.ha.conventions import Verbs, examples
 from ha.cli.ha.lifecycle import start, stop
-from ha.cli.render.terminal import warn
+from ha.cli.render import json_answer, terminal
 from ha.client import configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -79,8 +79,7 @@ class Group(Verbs):
         try:
             return super().invoke(context)
         except Failed as error:
-            click.echo(f"ha cluster: {error}", err=True)
-            sys.exit(error.code)
+            sys.exit(terminal.error("ha cluster", str(error), error.code))
 
 
 @click.group(cls=Group)
@@ -149,7 +148,7 @@ def init(
     except (PlanError, RootError) as error:
         raise Failed(str(error), Exit.USAGE) from error
     for warning in initial.warnings:
-        warn(warning)
+        terminal.warn(warning)
     keeps_cib = force and cib_file is None and os.path.exists(root.cib_dir / "cib.xml")
     files = [*([] if keeps_cib else _cib_files(root, cib)), *files, *_node_files(root, own.name, ha_cf)]
     _write(root, files, dry_run, force)
@@ -166,7 +165,9 @@ def init(
         configured = view_of(cib, 0)
         if not keeps_cib and configured.fencing_enabled and not fences(configured):
             click.echo("  then configure fencing: until that is done no resource is started")
-        click.echo(f"fingerprint of the invitation: {_invitation(root).fingerprint}")
+        fingerprint = _invitation(root).fingerprint
+        json_answer.add_fields(fingerprint=fingerprint)
+        click.echo(f"fingerprint of the invitation: {fingerprint}")
     if layer == "heartbeat" and profile is None and "deadtime" not in parse(ha_cf, "ha.cf").parameters:
         _suggest_vm_profile(root, dry_run)
 
@@ -176,11 +177,12 @@ def _suggest_vm_profile(root: Root, dry_run: bool) -> None:
     platform = virtual_platform(root.path("/") if root.path("/sys").is_dir() else Path("/"))
     if platform:
         remedy = "add --profile vm" if dry_run else f"write 'profile vm' in {root.ha_cf} before other nodes join"
-        click.echo(
-            f"note: this machine runs on {platform}, which may pause it for several seconds. The default profile "
-            f"fences a node after 1 s of silence. To wait {PROFILES['vm'].deadtime_ms // 1000} s, {remedy}.",
-            err=True,  # scripts take the fingerprint from the end of standard output
+        text = (
+            f"this machine runs on {platform}, which may pause it for several seconds. The default profile "
+            f"fences a node after 1 s of silence. To wait {PROFILES['vm'].deadtime_ms // 1000} s, {remedy}."
         )
+        json_answer.add_warning(text)
+        click.echo(f"note: {text}", err=True)  # scripts take the fingerprint from the end of standard output
 
 
 def _own_node(members: Sequence[Node], name: str) -> Node:
@@ -220,7 +222,9 @@ def invite_command(prefix: str | None, output: Path | None) -> None:
         invitation = _invitation(Root.choose(prefix))
     except RootError as error:
         raise Failed(str(error), Exit.USAGE) from error
+    json_answer.add_fields(fingerprint=invitation.fingerprint)
     if output is None:
+        json_answer.add_fields(invitation=invitation.to_text())
         click.echo(invitation.to_text())
     else:
         try:
@@ -335,7 +339,7 @@ def _join_corosync(root: Root, content: Content, self_name: str | None, dry_run:
     if not dry_run:
         click.echo(f"{name} is a node of cluster {content.cluster}. Next: {START_ON_COROSYNC}")
         if (root.cib_dir / "cib.xml").exists():
-            warn(f"this node keeps its CIB, which replaces the cluster's if it is newer: {root.cib_dir}")
+            terminal.warn(f"this node keeps its CIB, which replaces the cluster's if it is newer: {root.cib_dir}")
 
 
 def _read_invitation_file(file: str) -> str:
@@ -437,6 +441,7 @@ def _write(root: Root, files: list[NewFile], dry_run: bool, force: bool, *, chan
     except OSError as error:
         raise Failed(f"{error.filename}: {error.strerror}: run as root, or give --root a directory of your own",
                      Exit.CANNOT_CREATE) from error  # fmt: skip
+    json_answer.add_fields(files=[str(file.path) for file in files])
     if dry_run:
         for file in files:
             click.echo(f"--- {file.path} (mode {file.mode:04o})")

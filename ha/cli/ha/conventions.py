@@ -9,12 +9,15 @@ from typing import Any
 
 import click
 import msgspec
+from click.core import ParameterSource
 
 from ha.cli.ha.failure import exit_on_error
+from ha.cli.render import terminal
 from ha.client.source.durations import DurationError, parse_duration
 from ha.root import Root
 
 DEFAULT_TIMEOUT = "5min"
+OUTPUT_HELP = "Print text for people, or JSON for programs."
 
 Command = Callable[..., Any]
 
@@ -66,10 +69,10 @@ def root_option(command: Command) -> Command:
 
 
 def output_option(command: Command) -> Command:
-    """Add --output-as. The command receives `as_json: bool`."""
+    """Declare --output-as for a command that has a JSON document of its own. It receives `as_json: bool`."""
     return click.option(
         "--output-as", "as_json", type=click.Choice(["text", "json"]), default="text",
-        callback=lambda _context, _option, value: value == "json", help="Print text for people, or JSON for programs.",
+        callback=lambda _context, _option, value: value == "json", help=OUTPUT_HELP,
     )(command)  # fmt: skip
 
 
@@ -89,6 +92,15 @@ def change_options(command: Command) -> Command:
     ):  # fmt: skip
         decorated = option(decorated)
     return decorated
+
+
+def warn_if_given(*names: str, because: str) -> None:
+    """Warn for each of these options of the running command that the user gave, because it has no effect."""
+    context = click.get_current_context()
+    for option in context.command.params:
+        source = context.get_parameter_source(option.name or "")
+        if source is ParameterSource.COMMANDLINE and (name := next((n for n in names if n in option.opts), None)):
+            terminal.warn(f"{name} has no effect {because}")
 
 
 def examples(*commands: str) -> str:

@@ -15,6 +15,8 @@ from msgspec.structs import asdict
 
 from ha.cib.language.xml_text import as_xml
 from ha.cli.conversion import INCOMPLETE, RESOURCE_D, fail, report, script_names, stonith_parameters, text_of
+from ha.cli.ha.conventions import warn_if_given
+from ha.cli.render import json_answer
 from ha.cli.render.xml_result import XmlResult
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit, words
@@ -178,6 +180,8 @@ def _bytes(path: str) -> bytes:
 
 
 def _run(make: Callable[[], Conversion], directory: str | None, force: bool, output_as: str) -> None:
+    if directory is None:
+        warn_if_given("--force", because="without --to, because no file is written")
     try:
         made = make()
     except ConversionError as error:
@@ -224,7 +228,9 @@ def _emit(form: str, made: Conversion | None, code: int, problems: tuple[str, ..
     if form == "json":
         result = {"status": {"code": int(code), "message": words(code), "errors": list(problems)},
                   "files": files, "remarks": [asdict(remark) for remark in remarks]}  # fmt: skip
-        click.echo(json.dumps(result, indent=2))
+        if made is None:
+            result["error"] = json_answer.error_object("\n".join(problems), code)
+        json_answer.set_document(json.dumps(result, indent=2))
         return
     result_xml = XmlResult(["ha", *sys.argv[1:]])
     for name, text in files.items():

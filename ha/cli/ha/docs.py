@@ -12,6 +12,7 @@ from ha.cli.manuals.completion import for_bash
 from ha.cli.manuals.content import commands, manual
 from ha.cli.manuals.man_page import SECTION, man_page
 from ha.cli.manuals.overview import overview as overview_page
+from ha.cli.render import terminal
 from ha.client.exit_codes import Exit
 
 
@@ -29,8 +30,9 @@ def man(folder: Path) -> None:
         for name in commands():
             (folder / f"{name}.{SECTION}").write_text(man_page(manual(name)))
     except OSError as error:
-        click.echo(f"ha docs: {error.filename}: {error.strerror}", err=True)
-        raise SystemExit(Exit.CANNOT_CREATE) from error
+        raise SystemExit(
+            terminal.error("ha docs", f"{error.filename}: {error.strerror}", Exit.CANNOT_CREATE)
+        ) from error
     click.echo(f"{len(commands())} man pages in {folder}: man {folder}/ha.{SECTION}")
 
 
@@ -38,10 +40,10 @@ def man(folder: Path) -> None:
 @click.argument("shell", type=click.Choice(["bash"]))
 def completion(shell: str) -> None:
     """Print completion for SHELL."""
-    click.echo(for_bash([manual(name) for name in commands()]), nl=False)
+    terminal.print_file(for_bash([manual(name) for name in commands()]))
 
 
 @docs.command(epilog=examples("ha docs overview"))
 def overview() -> None:
     """Print a list of all commands, as Markdown."""
-    click.echo(overview_page([manual(name) for name in commands()]), nl=False)
+    terminal.print_file(overview_page([manual(name) for name in commands()]))

@@ -6,11 +6,9 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-import click
-
+from ha.cli.render import terminal
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.escaping import printable_lines
 from ha.root import RootError
 
 
@@ -20,5 +18,5 @@ def exit_on_error(program: str) -> Iterator[None]:
     try:
         yield
     except (ClientError, RootError) as error:
-        click.echo(f"{program}: {printable_lines(str(error))}", err=True)
-        raise SystemExit(error.code if isinstance(error, ClientError) else Exit.USAGE) from error
+        code = error.code if isinstance(error, ClientError) else Exit.USAGE
+        raise SystemExit(terminal.error(program, str(error), code)) from error

@@ -13,7 +13,7 @@ from ha import __version__
 from ha.cli.ha.changing import carry_out, deleted, show_result, waiting
 from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, key_values, output_option, root_option
 from ha.cli.render import fencing as report
-from ha.cli.render import terminal
+from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Style, Styled
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
@@ -177,7 +177,7 @@ def fence(node: str, action: Literal["reboot", "off"] | None, mode: Mode, root: 
             on_progress=on_progress,
             action=act,
         )
-    show_result(result)
+    show_result(result, has_waited=mode.wait)
 
 
 @fencing.command(epilog=examples("ha fencing confirm n2"))
@@ -209,7 +209,7 @@ def confirm(node: str, mode: Mode, root: Root) -> None:
             on_progress=on_progress,
             action=act,
         )
-    show_result(result)
+    show_result(result, has_waited=mode.wait)
 
 
 def _show_recovery(target: by_hand.Target) -> None:
@@ -291,7 +291,7 @@ def _finish(answer: FencingStatus, form: str, device: str = "") -> None:
     shown = report.narrowed(answer, device)
     code = Exit.ERROR if shown.findings else Exit.OK
     if form == "json":
-        click.echo(report.as_json(shown))
+        json_answer.set_document(report.as_json(shown))
     elif form == "xml":
         click.echo(report.result_as_xml(shown, [PROGRAM, *sys.argv[2:]], code, words(code)), nl=False)
     else:

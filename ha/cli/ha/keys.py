@@ -7,9 +7,9 @@ from pathlib import Path
 
 import click
 
-from ha.cli.ha.conventions import Verbs, examples, output_option, root_option
+from ha.cli.ha.conventions import Verbs, examples, output_option, root_option, warn_if_given
 from ha.cli.ha.remote_node import show_new_key
-from ha.cli.render import terminal
+from ha.cli.render import json_answer, terminal
 from ha.client import keys as key_file
 from ha.client import remote_nodes
 from ha.client.cluster_layer import CHANGING_KEYS, refuse_on_corosync
@@ -51,7 +51,8 @@ def keys() -> None:
 def generate(method: Method, output: str | None, force: bool, dry_run: bool, root: Root) -> None:
     """Write an authkeys file with one new random key, mode 0600."""
     if output == "-":
-        click.echo(HEADER + render(new_keys(method)), nl=False)
+        warn_if_given("--force", "--dry-run", because="with --output -, which writes no file")
+        terminal.print_file(HEADER + render(new_keys(method)))
         return
     # A node on corosync is being set up for the built-in layer unless its ha.cf says otherwise.
     if not output and root.ha_cf.exists() and configured_layer(root) == "corosync":
@@ -102,6 +103,7 @@ def list_keys(as_json: bool, root: Root) -> None:
 def add(method: Method, dry_run: bool, root: Root) -> None:
     """Add a new random key, which is accepted but does not sign yet."""
     number = key_file.add(root, method, dry_run=dry_run)
+    json_answer.add_fields(number=number)
     if dry_run:
         terminal.line(f"key {number} ({method}) would be added to {root.authkeys}")
     else:

@@ -11,6 +11,7 @@ from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.cli.ha.changing import show_actions, show_result, waiting
 from ha.cli.ha.conventions import Mode, change_options, examples, root_option
 from ha.cli.render import terminal
+from ha.cli.render.change_fields import record_plan
 from ha.client import lifecycle
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -90,7 +91,9 @@ def stop(everywhere: bool, mode: Mode, root: Root) -> None:
     if mode.dry_run:
         terminal.line(f"The cluster would be stopped on {'all nodes' if everywhere else own}.")
         if has_crm:
-            show_actions(lifecycle.propose_emptying(root, everywhere=everywhere).plan)
+            plan = lifecycle.propose_emptying(root, everywhere=everywhere).plan
+            record_plan(plan)
+            show_actions(plan)
         return
     if everywhere:
         _stop_others(root, mode, has_crm)

@@ -12,7 +12,7 @@ import click
 import msgspec
 
 from ha.cli.ha.conventions import Duration, examples, output_option, root_option
-from ha.cli.render import terminal
+from ha.cli.render import json_answer, terminal
 from ha.client import log as client
 from ha.client.timeline.log_lines import LogLine
 from ha.ipc.links import WORKERS
@@ -51,6 +51,7 @@ def show(root: Root, follow: bool, all_nodes: bool, since: float | None, count: 
             terminal.print_json({"lines": [_as_builtins(line) for line in lines], "unasked": logs.unasked})
         _print(() if as_json else lines, logs, as_json=False)
         return
+    json_answer.begin_stream()
     with contextlib.suppress(KeyboardInterrupt):
         for number, logs in enumerate(client.follow(root, all_nodes=all_nodes)):
             _print(logs.merged() if number else _last(logs.merged(), since, count), logs, as_json=as_json)
@@ -68,7 +69,7 @@ def _last(lines: list[LogLine], since_s: float | None, count: int | None) -> lis
 def _print(lines: Sequence[LogLine], logs: client.Logs, *, as_json: bool) -> None:
     for line in lines:
         if as_json:
-            click.echo(msgspec.json.encode(_as_builtins(line)).decode())
+            json_answer.write_line(msgspec.json.encode(_as_builtins(line)).decode())
             continue
         level = terminal.Styled(line.level, _STYLES.get(line.level, "plain"))
         source = f" {line.node} {line.module}[{line.pid}]: "

@@ -10,6 +10,7 @@ import click
 
 from ha import whole_file
 from ha.cli.ha.conventions import examples
+from ha.cli.render import json_answer, terminal
 from ha.client.exit_codes import Exit
 from ha.client.metrics.exposition import FORMATS, render
 from ha.client.metrics.reading import read_metrics
@@ -43,10 +44,11 @@ def metrics(prefix: str | None, target: Path | None, text_format: str | None) ->
         text_format = "prometheus" if target is not None and target.suffix == ".prom" else "openmetrics"
     found = read_metrics(root, keep_stale=True)
     for warning in found.warnings:
+        json_answer.add_warning(warning)
         click.echo(f"ha metrics: {warning}", err=True)
     text = render(found.families, text_format)
     if target is None:
-        click.echo(text, nl=False)
+        terminal.print_file(text)
         return
     try:
         whole_file.replace(target, text.encode(), mode=FILE_MODE, durable=False)
@@ -55,5 +57,4 @@ def metrics(prefix: str | None, target: Path | None, text_format: str | None) ->
 
 
 def _fail(text: str, status: int) -> NoReturn:
-    click.echo(f"ha metrics: {text}", err=True)
-    raise SystemExit(status)
+    raise SystemExit(terminal.error("ha metrics", text, status))

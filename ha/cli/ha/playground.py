@@ -11,7 +11,7 @@ import click
 
 from ha.cli.ha import demo
 from ha.cli.ha.conventions import examples, output_option
-from ha.cli.render import terminal
+from ha.cli.render import json_answer, terminal
 from ha.client import configuration
 from ha.client.errors import ClientError
 from ha.escaping import printable_lines
@@ -40,8 +40,7 @@ class Group(click.Group):
         try:
             return super().invoke(context)
         except PlaygroundError as error:
-            click.echo(f"ha playground: {error}", err=True)
-            sys.exit(EXIT_FAILED)
+            sys.exit(terminal.error("ha playground", str(error), EXIT_FAILED))
 
 
 @click.group(cls=Group)
@@ -118,6 +117,7 @@ def status(folder: Path, as_json: bool) -> None:
 def execute(folder: Path, node: str, command: tuple[str, ...]) -> None:
     """Run a command as if on NODE."""
     place = layout.load(folder)
+    json_answer.restore_output()
     try:
         os.execvpe(command[0], command, control.environment(place, node))
     except OSError as error:
@@ -129,7 +129,9 @@ def execute(folder: Path, node: str, command: tuple[str, ...]) -> None:
 def print_link(folder: Path) -> None:
     """Print a link to the web console, which is started if necessary. The link contains an admin token."""
     require_libraries()
-    click.echo(web.link(layout.load(folder)))
+    link = web.link(layout.load(folder))
+    json_answer.add_fields(url=link)
+    click.echo(link)
 
 
 def _order_command(name: str, verb: str, text: str) -> None:

@@ -261,7 +261,7 @@ def cleanup(name: str | None, node: str | None, mode: Mode, root: Root) -> None:
     with waiting() as on_progress:
         result = resources.cleanup(root, name, node, wait=mode.wait, timeout_s=mode.timeout_s, on_progress=on_progress)
     terminal.line(f"cleaned up {what}")
-    show_result(result)
+    show_result(result, has_waited=mode.wait)
 
 
 @resource.command(epilog=examples("ha resource delete nginx", "ha resource delete web --dry-run"))

@@ -3,12 +3,32 @@
 
 from __future__ import annotations
 
+import contextlib
 import importlib
+import sys
+from collections.abc import Iterator, Sequence
+from typing import Any
 
 import click
 
 from ha import __version__
+from ha.cli.ha import command_line
 from ha.cli.ha.failure import exit_on_error
+from ha.cli.render import json_answer
+from ha.client.exit_codes import Exit
+
+
+@contextlib.contextmanager
+def _errors_recorded() -> Iterator[None]:
+    """Record the errors that click turns into a message and an exit code."""
+    try:
+        yield
+    except click.ClickException as error:
+        json_answer.set_error(error.format_message(), error.exit_code)
+        raise
+    except (click.Abort, EOFError, KeyboardInterrupt):
+        json_answer.set_error(json_answer.INTERRUPTED, Exit.ERROR)
+        raise
 
 
 class LazyGroup(click.Group):
@@ -42,8 +62,16 @@ class LazyGroup(click.Group):
         "web": ("ha.cli.ha.web", "web", "Serve the web console and the HTTP API."),
     }
 
+    def main(self, args: Sequence[str] | None = None, *more: Any, **options: Any) -> Any:  # type: ignore[override, unused-ignore]
+        with json_answer.answering(sys.argv[1:] if args is None else args):
+            return super().main(args, *more, **options)
+
+    def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
+        with _errors_recorded():
+            return super().parse_args(context, command_line.normalized(context, args))
+
     def invoke(self, context: click.Context) -> object:
-        with exit_on_error("ha"):
+        with _errors_recorded(), exit_on_error("ha"):
             return super().invoke(context)
 
     def list_commands(self, context: click.Context) -> list[str]:
@@ -55,6 +83,7 @@ class LazyGroup(click.Group):
         module, attribute, _ = self.COMMANDS[name]
         command = getattr(importlib.import_module(module), attribute)
         assert isinstance(command, click.Command), command
+        command_line.add_output_option(command, (name,))
         return command
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Sequence
 
 from ha.cli.ha.status import show
+from ha.cli.render import terminal
 from ha.client.exit_codes import Exit
 from ha.root import Root, RootError
 
@@ -29,8 +30,7 @@ def main() -> int | None:
         try:
             return show(Root.choose(), **options)
         except RootError as error:
-            print(f"ha: {error}", file=sys.stderr)
-            return Exit.USAGE
+            return terminal.error("ha", str(error), Exit.USAGE)
     # Imported here to keep click out of rmd's image, which contains this module.
     from ha.cli.ha.root_group import main as by_click
 

@@ -3,15 +3,12 @@
 
 from __future__ import annotations
 
-import sys
-
+from ha.cli.render import terminal
 from ha.cli.render.screen import standard_output
 from ha.cli.render.status import status_lines
-from ha.cli.render.terminal import print_json
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.status.reading import read_status
-from ha.escaping import printable_lines
 from ha.root import Root
 
 
@@ -20,10 +17,9 @@ def show(root: Root, *, as_json: bool = False, check: bool = False, full: bool =
     try:
         status = read_status(root)
     except ClientError as error:
-        print(f"ha status: {printable_lines(str(error))}", file=sys.stderr)
-        return error.code
+        return terminal.error("ha status", str(error), error.code)
     if as_json:
-        print_json(status)
+        terminal.print_json(status)
     else:
         print("\n".join(status_lines(status, standard_output(), full=full)))
     return Exit.ERROR if check and not status.passes_check else Exit.OK

@@ -12,6 +12,7 @@ import msgspec
 
 from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.ha.status import show
+from ha.cli.render import json_answer
 from ha.cli.render.screen import standard_output
 from ha.cli.render.status import status_lines
 from ha.client.errors import ClientError
@@ -41,12 +42,13 @@ def status(root: Root, as_json: bool, watch: bool, check: bool, full: bool) -> N
         raise SystemExit(show(root, as_json=as_json, check=check, full=full))
     if check:
         raise click.UsageError("--check cannot be combined with --watch, which does not exit")
+    json_answer.begin_stream()
     shown = None
     try:
         while True:
             frame = _frame(_status_or_error(root), as_json, full)
             if frame != shown:
-                print(frame, flush=True)
+                json_answer.write_line(frame)
                 shown = frame
             time.sleep(WATCH_INTERVAL_S)
     except KeyboardInterrupt:

@@ -10,7 +10,7 @@ import click
 from ha.cli.ha.conventions import Verbs, examples, output_option, root_option
 from ha.cli.ha.web_certificate import certificate
 from ha.cli.ha.web_token import token
-from ha.cli.render import terminal
+from ha.cli.render import json_answer, terminal
 from ha.mgmtd import service
 from ha.rmd.io import mgmtd
 from ha.root import Root
@@ -44,7 +44,9 @@ def enable(root: Root, listen: str | None) -> None:
     --listen is saved in mgmtd.cf. Run this again after editing that file, or after creating the first certificate:
     mgmtd then restarts, and nothing else does.
     """
-    _print_status(service.enable(root, listen))
+    found = service.enable(root, listen)
+    json_answer.add_fields(service=found)
+    _print_status(found)
 
 
 @web.command(epilog=examples("ha web disable"))

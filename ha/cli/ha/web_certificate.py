@@ -6,7 +6,7 @@ from __future__ import annotations
 import click
 
 from ha.cli.ha.conventions import examples, root_option
-from ha.cli.render import terminal
+from ha.cli.render import json_answer, terminal
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.directives import ConfigError
@@ -31,6 +31,7 @@ def certificate(names: tuple[str, ...], days: int, force: bool, root: Root) -> N
         made = create_certificate(root, read_settings(root), names, days=days, force=force)
     except ConfigError as error:
         raise ClientError(Exit.CONFIGURATION, str(error)) from error
+    json_answer.add_fields(certificate=str(made.files.certificate), fingerprint=made.fingerprint)
     terminal.line(f"Certificate: {made.files.certificate}")
     terminal.line(f"Key: {made.files.key}")
     terminal.line(f"Valid until {made.expires:%Y-%m-%d} for: {', '.join(made.names)}")

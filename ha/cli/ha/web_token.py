@@ -8,7 +8,7 @@ import time
 import click
 
 from ha.cli.ha.conventions import Duration, Verbs, examples, output_option, root_option
-from ha.cli.render import terminal
+from ha.cli.render import json_answer, terminal
 from ha.client import tokens
 from ha.client.roles import Role
 from ha.root import Root
@@ -32,7 +32,9 @@ def token() -> None:
 @root_option
 def create(name: str, role: str, expires: float | None, root: Root) -> None:
     """Create a token and print it, which happens only this once."""
-    click.echo(tokens.create_token(root, name, role, expires_in_s=expires))
+    secret = tokens.create_token(root, name, role, expires_in_s=expires)
+    json_answer.add_fields(token=secret)
+    click.echo(secret)
 
 
 @token.command(name="list", epilog=examples("ha web token list"))

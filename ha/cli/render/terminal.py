@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING, Literal, TextIO
 
 import msgspec
 
-from ha.escaping import printable
+from ha.cli.render import json_answer
+from ha.escaping import printable, printable_lines
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -71,7 +72,15 @@ def heading(text: str) -> None:
 
 def warn(text: str) -> None:
     """Print a warning to standard error."""
+    json_answer.add_warning(text)
     line(Styled("warning: ", "warning"), text, err=True)
+
+
+def error(program: str, text: str, code: int) -> int:
+    """Print why `program` fails to standard error, and return the exit code `code`."""
+    json_answer.set_error(text, code)
+    print(f"{program}: {printable_lines(text)}", file=sys.stderr, flush=True)
+    return code
 
 
 def table(headers: Sequence[str], rows: Iterable[Sequence[Cell]], *, indent: int = 0) -> None:
@@ -95,9 +104,17 @@ def table(headers: Sequence[str], rows: Iterable[Sequence[Cell]], *, indent: int
     print("\n".join((" " * indent + _GAP.join(row)).rstrip() for row in padded), flush=True)
 
 
+def print_file(text: str) -> None:
+    """Print the content of a file, such as a script, exactly as it is. In JSON it is the field `text`."""
+    if json_answer.is_wanted():
+        json_answer.add_fields(text=text)
+    else:
+        print(text, end="", flush=True)
+
+
 def print_json(value: object) -> None:
     """Print `value` as indented JSON. It may hold msgspec Structs, enums, sets and tuples."""
-    print(msgspec.json.format(msgspec.json.encode(value), indent=2).decode(), flush=True)
+    json_answer.set_document(msgspec.json.format(msgspec.json.encode(value), indent=2).decode())
 
 
 @contextlib.contextmanager

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The rules that hold for the command line of every verb. The root group applies them before click parses it.
+
+* Every verb takes --output-as, in any position.
+* An empty argument, as an unset shell variable leaves it, is refused. `ha resource ban web "$NODE"` would otherwise
+  ban the resource from the node on which it runs.
+* An option that is given twice with different values gets a warning, because only the last one counts.
+* A negative score, such as -100 or -INFINITY, is an operand and not an option.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+import click
+
+from ha.cli.ha.conventions import OUTPUT_HELP
+from ha.cli.render import json_answer, terminal
+from ha.cli.render.json_answer import OPTION
+
+_NEGATIVE = re.compile(r"-(\d.*|inf|infinity)", re.IGNORECASE)
+_OTHER_COMMAND = "command"
+"""The name of an operand that is another program's command line. It is passed on as it is."""
+_REPLACED = (("playground", "exec"), ("web", "serve"))
+"""The verbs that another program replaces, so that they cannot write a document."""
+
+
+def add_output_option(command: click.Command, path: tuple[str, ...]) -> None:
+    """Give --output-as to every verb below `command` that does not declare it. `json_answer` makes their JSON."""
+    if isinstance(command, click.Group):
+        for name, each in command.commands.items():
+            add_output_option(each, (*path, name))
+    elif path not in _REPLACED and OPTION not in _options(command):
+        forms = click.Choice(["text", "json"])
+        command.params.append(click.Option([OPTION], type=forms, expose_value=False, help=OUTPUT_HELP))
+
+
+def normalized(root: click.Context, arguments: Sequence[str]) -> list[str]:
+    """Return the arguments of `ha` as click must see them. Raises click.UsageError."""
+    form, words = json_answer.split_option(arguments)
+    context, path = _find_verb(root, words)
+    rest = words[len(path) :]
+    json_answer.set_command(" ".join(("ha", *path)))
+    if isinstance(context.command, click.Group):
+        return words if rest or form is None else [*words, "--"]  # a short error instead of the whole help
+    if path in _REPLACED:
+        if tuple(arguments[: len(path)]) != path:
+            raise click.UsageError(f"{OPTION} does not apply: the output is that of another program", context)
+        return list(arguments)
+    options, operands = _split(context.command, rest)
+    _check_options(context, options)
+    _check_operands(context, operands)
+    if "--dry-run" in _options(context.command):
+        json_answer.add_fields(dry_run=("--dry-run", None) in options)
+    is_passed_on = any(each.name == _OTHER_COMMAND for each in context.command.params)
+    if any(map(_NEGATIVE.fullmatch, operands)) and not is_passed_on and not _lacks_value(context.command, options):
+        rest = [*(word for option in options for word in option if word is not None), "--", *operands]
+    return [*path, *([] if form is None else [f"{OPTION}={form}"]), *rest]
+
+
+def _find_verb(context: click.Context, words: Sequence[str]) -> tuple[click.Context, tuple[str, ...]]:
+    """Return a context for the innermost command that the first words name, and those words."""
+    path: tuple[str, ...] = ()
+    for word in words:
+        group = context.command
+        if not isinstance(group, click.Group) or (command := group.get_command(context, word)) is None:
+            break
+        context, path = click.Context(command, parent=context, info_name=word), (*path, word)
+    return context, path
+
+
+def _options(command: click.Command) -> dict[str, click.Option]:
+    return {name: each for each in command.params if isinstance(each, click.Option) for name in each.opts}
+
+
+def _split(command: click.Command, words: Sequence[str]) -> tuple[list[tuple[str, str | None]], list[str]]:
+    """Return the options as (name, value or None), and the operands."""
+    takers = {name for name, option in _options(command).items() if not option.is_flag}
+    options: list[tuple[str, str | None]] = []
+    operands: list[str] = []
+    remaining = iter(words)
+    for word in remaining:
+        name, equals, value = word.partition("=")
+        if word == "--":
+            operands += remaining
+        elif name in takers:
+            options.append((name, value if equals else next(remaining, None)))
+        elif word.startswith("-") and word != "-" and not _NEGATIVE.fullmatch(word):
+            options.append((word, None))
+        else:
+            operands.append(word)
+    return options, operands
+
+
+def _lacks_value(command: click.Command, options: Sequence[tuple[str, str | None]]) -> bool:
+    known = _options(command)
+    return any(value is None and name in known and not known[name].is_flag for name, value in options)
+
+
+def _check_options(context: click.Context, options: Sequence[tuple[str, str | None]]) -> None:
+    known = _options(context.command)
+    last = {known[name]: value for name, value in options if value is not None}
+    for name, value in options:
+        if value is None:
+            continue
+        if not value.strip():
+            _reject_empty(context, known[name], f"the value of {name}", value)
+        if not known[name].multiple and value != last[known[name]]:
+            terminal.warn(f"{name} {value} has no effect: the option is given again, and only its last value counts")
+
+
+def _check_operands(context: click.Context, operands: Sequence[str]) -> None:
+    declared = [each for each in context.command.params if isinstance(each, click.Argument)]
+    for number, word in enumerate(operands, 1):
+        if not declared or declared[0].name == _OTHER_COMMAND:
+            return
+        argument = declared[0] if declared[0].nargs < 0 else declared.pop(0)
+        if not word.strip():
+            _reject_empty(context, argument, f"argument {number} ({argument.human_readable_name.strip('[].')})", word)
+
+
+def _reject_empty(context: click.Context, parameter: click.Parameter, what: str, value: str) -> None:
+    """Raise click.UsageError, or only warn where the empty text has a meaning that scripts may rely on."""
+    if not value and "--root" in parameter.opts:
+        terminal.warn(f"{what} is empty, so the command uses this machine's own root directory")
+    elif not value and parameter.default == "":
+        terminal.warn(f"{what} is empty, and counts as not given")
+    else:
+        raise click.UsageError(f"{what} is empty, as from an unset shell variable; give a value", context)
