@@ -91,6 +91,7 @@ class Calls:
         if self._agents.get(new.agent.id) != new.agent:
             self._link.send(protocol.RegisterResource(new.agent))
             self._agents[new.agent.id] = new.agent
+        self._context.secrets.prepare(new.agent, new.request.parameters)
         if new.request.interval_ms:
             self._link.send(new.cancellation)  # the daemon would merge a duplicate, and keep its old parameters
         new.message_id = self._link.send(new.request)
@@ -169,11 +170,12 @@ class Calls:
 
     def _outcome_of(self, known: Call, message: protocol.Executed) -> AgentResult:
         started_ms = max(known.sent_ms, self._context.now - message.exec_ms)
+        reason, output = self._context.secrets.masked(known.agent, known.request.parameters, message)
         return AgentResult(
             rc=message.rc if 0 <= message.rc <= MAX_EXIT_CODE else codes.ERR_GENERIC,
             status=message.status,
-            exit_reason=clean(message.exit_reason, MAX_EXIT_REASON_LENGTH),
-            output=clean(message.output[-MAX_OUTPUT_LENGTH:], MAX_OUTPUT_LENGTH),
+            exit_reason=clean(reason, MAX_EXIT_REASON_LENGTH),
+            output=clean(output[-MAX_OUTPUT_LENGTH:], MAX_OUTPUT_LENGTH),
             started_ms=started_ms,
             exec_ms=self._context.now - started_ms,
         )

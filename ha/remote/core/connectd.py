@@ -10,7 +10,7 @@ from ha.ccm.msg import ViewId
 from ha.lrm.model.account import account_of
 from ha.lrm.model.admission import check_view
 from ha.lrm.model.results import refused_result
-from ha.lrm.msg import Account, CancelOperation, ForgetResource, GetAccount, RunOperation
+from ha.lrm.msg import Account, CancelOperation, ForgetResource, GetAccount, Metadata, RunOperation
 from ha.machine import Connected, Effect, Event, Execute, Finished, Fired, Instant, Received, Started, Wall
 from ha.remote.core.connection import NOT_STARTED, Connection
 from ha.remote.core.context import CRMD, LRMD, Context
@@ -71,6 +71,8 @@ class Connectd:
                 self._restart_idle_timer()
             case RunOperation() | CancelOperation() | ForgetResource() if event.sender == CRMD:
                 self._on_request(message)
+            case Metadata() if event.sender == LRMD:
+                self._context.secrets.on_metadata(message)
             case GetRemoteHistories() if event.sender == CRMD:
                 self._send_histories()
             case GetAccount() if event.sender == CRMD:

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What all parts of connectd's core share: the outbox, timers, clocks and identifiers."""
+"""What all parts of connectd's core share: the outbox, timers, clocks, identifiers and the agents' secrets."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
 from ha.machine import Local, Outbox
+from ha.remote.core.agent_secrets import AgentSecrets
 
 CRMD = Local("crmd")
 LRMD = Local("lrmd")
@@ -16,6 +17,7 @@ class Context:
         self.host = host
         """The name of this cluster node."""
         self.outbox = Outbox()
+        self.secrets = AgentSecrets(self.outbox, LRMD)
         self.incarnation = ""
         self.wall_offset_ms = 0
         self._serial = 0
