@@ -18,7 +18,7 @@ from ha.client.editing import references
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
-from ha.client.proposals import Proposal, Proposer
+from ha.client.proposals import Proposal, Proposer, proposes
 from ha.root import Root
 
 _RESOURCE_ATTRIBUTES = ("rsc", "with-rsc", "first", "then")
@@ -49,6 +49,7 @@ def configured(root: Root, resource: str | None = None) -> list[Constraint]:
     return [each for each in found if not names.isdisjoint(each.resources)]
 
 
+@proposes
 def location(
     root: Root, resource: str, node: str, *, score: str = "INFINITY", role: str | None = None, id: str | None = None
 ) -> Proposal:
@@ -59,6 +60,7 @@ def location(
     return _add(proposer, "location", [resource], given(id=id, resource=resource, node=name, score=score, role=role))
 
 
+@proposes
 def colocation(
     root: Root, resource: str, other: str, *, score: str = "INFINITY", role: str | None = None,
     with_role: str | None = None, id: str | None = None,
@@ -68,6 +70,7 @@ def colocation(
     return _add(Proposer(root), "colocation", [resource, other], keys)
 
 
+@proposes
 def order(
     root: Root, first: str, then: str, *, first_action: str | None = None, then_action: str | None = None,
     kind: str | None = None, id: str | None = None,
@@ -101,6 +104,7 @@ def _subject(constraint: Element) -> tuple[object, ...]:
     return constraint.tag, len(constraint), {k: v for k, v in constraint.items() if k not in ("id", "score")}
 
 
+@proposes
 def delete(root: Root, ids: Sequence[str]) -> Proposal:
     """Delete constraints by their ids."""
     proposer = Proposer(root)

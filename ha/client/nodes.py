@@ -18,7 +18,7 @@ from ha.client import cluster_layer
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
-from ha.client.proposals import Goal, Proposal, Proposer, TransientValue
+from ha.client.proposals import Goal, Proposal, Proposer, TransientValue, proposes
 from ha.client.source.pairs import Pairs
 from ha.client.workers import ASK_TIMEOUT_MS, ask
 from ha.crm.msg import AddNode, Done, RemoveNode
@@ -56,6 +56,7 @@ class Attribute(Struct, frozen=True):
     transient: bool
 
 
+@proposes
 def standby(root: Root, names: Sequence[str]) -> Proposal:
     """Move all resources off the nodes, and keep them off until `online`."""
     proposer = Proposer(root)
@@ -64,6 +65,7 @@ def standby(root: Root, names: Sequence[str]) -> Proposal:
     return proposer.propose(*(Goal("stopped", node=node) for node in nodes), transient=transient)
 
 
+@proposes
 def maintenance(root: Root, names: Sequence[str], *, on: bool = True) -> Proposal:
     """Leave the nodes' resources as they are, without monitoring or recovery; or end that."""
     proposer = Proposer(root)
@@ -73,6 +75,7 @@ def maintenance(root: Root, names: Sequence[str], *, on: bool = True) -> Proposa
     return proposer.propose(transient=[each for node in nodes for each in _unset(proposer, node, "maintenance")])
 
 
+@proposes
 def online(root: Root, names: Sequence[str]) -> Proposal:
     """End the standby and the maintenance of the nodes, permanent or transient."""
     proposer = Proposer(root)
@@ -118,6 +121,7 @@ def attributes(root: Root, name: str | None = None) -> list[Attribute]:
     ]
 
 
+@proposes
 def set_attributes(root: Root, name: str, values: Mapping[str, str | None], *, transient: bool = False) -> Proposal:
     """Set attributes of a node. The value None removes both the permanent and the transient one."""
     proposer = Proposer(root)

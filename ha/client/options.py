@@ -18,7 +18,7 @@ from ha.client import changes
 from ha.client.editing.draft import Draft
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.proposals import Proposal, Proposer
+from ha.client.proposals import Proposal, Proposer, proposes
 from ha.client.source.option_pairs import OptionPairs
 from ha.config.cluster_options import BY_ANY_NAME, CLUSTER_OPTIONS, ClusterOption
 from ha.config.spelling import nearest, with_suggestion
@@ -56,6 +56,7 @@ def get(root: Root, name: str) -> OptionValue:
     return _value(name, configured)
 
 
+@proposes
 def set_options(root: Root, values: Mapping[str, str], *, force: bool = False) -> Proposal:
     """Propose to set options. Without `force`, an unknown name or an invalid value is refused."""
     proposer = Proposer(root)
@@ -68,6 +69,7 @@ def set_options(root: Root, values: Mapping[str, str], *, force: bool = False) -
     return proposer.propose(configuration=_configuration(draft.root), check=not force)
 
 
+@proposes
 def unset_options(root: Root, names: Iterable[str]) -> Proposal:
     """Propose to remove options, so that their defaults apply."""
     proposer = Proposer(root)

@@ -23,7 +23,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
 from ha.client.plan.outcome import Progress
-from ha.client.proposals import Goal, Proposal, Proposer, Result, commit
+from ha.client.proposals import Goal, Proposal, Proposer, Result, commit, proposes
 from ha.client.source.cib import open_cib
 from ha.client.source.durations import DurationError
 from ha.client.status.model import ResourceStatus
@@ -78,6 +78,7 @@ def details(root: Root, name: str) -> Details:
     return Details(name, resource_data(proposer.before, name), states, configured(root, name), failed)
 
 
+@proposes
 def create(
     root: Root, name: str, agent: str, parameters: Mapping[str, str] | None = None, *, group: str | None = None,
     clone: bool = False, promotable: bool = False, monitor: str | None = None, meta: Mapping[str, str] | None = None,
@@ -110,6 +111,7 @@ def _group(configuration: Element | None, name: str) -> Element | None:
     return next((each for each in groups if each.get("id") == name), None)
 
 
+@proposes
 def start(root: Root, names: Sequence[str]) -> Proposal:
     """Let resources run. A stopped group or clone around one of them is started too."""
     proposer = Proposer(root)
@@ -128,6 +130,7 @@ def start(root: Root, names: Sequence[str]) -> Proposal:
     return proposer.propose(*(Goal("running", each.id) for each in resources))
 
 
+@proposes
 def stop(root: Root, names: Sequence[str]) -> Proposal:
     """Stop resources and keep them stopped, by the meta attribute target-role."""
     proposer = Proposer(root)
@@ -139,6 +142,7 @@ def stop(root: Root, names: Sequence[str]) -> Proposal:
     return proposer.propose(*(Goal("stopped", each.id) for each in resources))
 
 
+@proposes
 def set_values(
     root: Root, name: str, parameters: Mapping[str, str | None], meta: Mapping[str, str | None] | None = None
 ) -> Proposal:
@@ -165,6 +169,7 @@ def set_values(
     return proposer.propose(check=True)
 
 
+@proposes
 def move(root: Root, name: str, node: str | None = None, *, lifetime: str | None = None) -> Proposal:
     """Move a resource to `node`, or else away from its node, until `clear` or for `lifetime` (such as "1h").
 
@@ -207,6 +212,7 @@ def _why_no_move(editor: Editor, name: str, target: str) -> str:
     return f"cannot move {name} to {target}; for the reason, run: ha explain {name} --node {target}"
 
 
+@proposes
 def ban(
     root: Root, name: str, node: str | None = None, *, lifetime: str | None = None, promoted: bool = False
 ) -> Proposal:
@@ -221,6 +227,7 @@ def ban(
     return proposer.propose(Goal("not promoted" if promoted else "stopped", resource.id, target))
 
 
+@proposes
 def clear(root: Root, name: str, node: str | None = None) -> Proposal:
     """Remove the moves and bans of a resource, or only those that concern `node`."""
     proposer = Proposer(root)
@@ -262,6 +269,7 @@ def _end(lifetime: str | None) -> str | None:
         raise ClientError(Exit.USAGE, f"invalid duration {lifetime!r}: {error}") from error
 
 
+@proposes
 def delete(root: Root, names: Iterable[str]) -> Proposal:
     """Delete resources with everything that refers to them. Committing stops them first."""
     proposer = Proposer(root)

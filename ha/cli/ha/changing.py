@@ -36,7 +36,7 @@ def carry_out(root: Root, proposal: Proposal, mode: Mode, done: str, *, unchange
     if mode.dry_run:
         show_plan(proposal)
         return
-    if not proposal.plan.stop_first:
+    if not proposal.plan.awaits_stop:
         warn_of_idle_timeout(mode)
     record_plan(proposal.plan, proposal.transient)
 
@@ -49,6 +49,8 @@ def carry_out(root: Root, proposal: Proposal, mode: Mode, done: str, *, unchange
         result = commit(
             root, proposal, wait=mode.wait, timeout_s=mode.timeout_s, on_progress=on_progress, action=report_written
         )
+    if result.plan is not None:
+        record_plan(result.plan, proposal.transient)
     show_result(result, has_waited=mode.wait)
 
 
@@ -121,6 +123,8 @@ def show_result(result: Result, *, has_waited: bool = True) -> None:
     if result.stopped:
         names = enumerate_names(result.stopped)
         terminal.warn(f"not running: {names}; for the reason, run: ha explain {result.stopped[0]}")
+    for note in result.notes[:MAX_LISTED]:
+        terminal.warn(note)
     if result.failures:
         raise ClientError(Exit.ERROR, "\n".join(result.failures))
 

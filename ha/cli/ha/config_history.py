@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import functools
 from datetime import datetime
 
 import click
@@ -72,4 +73,5 @@ def restore(root: Root, number: str, yes: bool, mode: Mode) -> None:
 
     The list of nodes, standby, maintenance and secrets stay as they are now.
     """
-    applying.carry_out(root, stored.plan_restore(root, number), mode, approved=yes)
+    make_plan = functools.partial(stored.plan_restore, root, number)
+    applying.carry_out(root, make_plan(), mode, approved=yes, again=make_plan)

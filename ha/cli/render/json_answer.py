@@ -163,17 +163,15 @@ def set_document(text: str) -> None:
 
 
 def add_fields(**fields: object) -> None:
-    """Add fields to the report of a command. If a field is given twice, as for each of two nodes, its lists join."""
+    """Add fields to the report of a command, or replace them."""
     for answer in _answers:
-        answer.fields = _joined(answer.fields, msgspec.to_builtins(fields))
+        answer.fields |= msgspec.to_builtins(fields)
 
 
-def _joined(old: Any, new: Any) -> Any:
-    if isinstance(old, dict) and isinstance(new, dict):
-        return old | {key: _joined(old.get(key), value) for key, value in new.items()}
-    if isinstance(old, list | tuple) and isinstance(new, list | tuple):
-        return [*old, *new]
-    return old if new is None else new
+def add_defaults(**fields: object) -> None:
+    """Add those of the fields that the report does not have yet."""
+    for answer in _answers:
+        add_fields(**{name: value for name, value in fields.items() if name not in answer.fields})
 
 
 def add_warning(text: str) -> None:
