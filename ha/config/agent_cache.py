@@ -40,6 +40,9 @@ class CachedAgentFiles:
     def script(self, agent: Agent) -> str:
         return self._files.script(agent)
 
+    def command_to_disable(self, agent: Agent) -> str:
+        return self._files.command_to_disable(agent)
+
     def metadata_xml(self, agent: Agent) -> str:
         if agent.agent_class not in ("ocf", "stonith"):
             return self._files.metadata_xml(agent)  # generated without running anything

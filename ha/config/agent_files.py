@@ -6,7 +6,10 @@ It needs no running cluster. systemd units are found by their files, so it needs
 
 from __future__ import annotations
 
+import glob
+import os
 import re
+import shlex
 import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -87,6 +90,19 @@ class AgentFiles:
             raise AgentError(f"agent {agent} is not installed on this node")
         return self._generated_metadata(agent)
 
+    def command_to_disable(self, agent: Agent) -> str:
+        """Return the command that keeps a unit or init script from starting at boot, or "" if it does not start then.
+
+        Only the links that `systemctl enable` and `update-rc.d` make count, since only those can be removed.
+        """
+        if agent.agent_class in ("systemd", "service", "lsb") and self._has_unit(agent.type):
+            unit = self._enabled_unit(unit_name(agent.type))
+            return f"systemctl disable {shlex.quote(unit)}" if unit else ""
+        if agent.agent_class in ("service", "lsb") and "/" not in agent.type:
+            scripts = self._root.path("/etc").glob(f"rc[2-5].d/S[0-9][0-9]{glob.escape(agent.type)}")
+            return f"update-rc.d {shlex.quote(agent.type)} disable" if any(scripts) else ""
+        return ""
+
     def _generated_metadata(self, agent: Agent) -> str:
         if agent.agent_class == "stonith":
             return self._plugin_metadata(agent.type)
@@ -130,6 +146,15 @@ class AgentFiles:
     def _units(self) -> list[str]:
         names = {path.name for directory in self._unit_directories() for path in directory.glob("*.*")}
         return sorted(resource_name(name) for name in names if name.endswith(LISTED_SUFFIXES))
+
+    def _enabled_unit(self, name: str) -> str | None:
+        """Return the unit's own name if a target pulls it in. `name` may be an alias, such as sshd.service."""
+        for folder in (self._root.path(UNIT_DIRECTORIES[0]), Path(UNIT_DIRECTORIES[0])):
+            unit = Path(os.readlink(folder / name)).name if (folder / name).is_symlink() else name
+            targets = (each for kind in ("wants", "requires") for each in folder.glob(f"*.target.{kind}"))
+            if any(os.path.lexists(each / unit) for each in targets):
+                return unit
+        return None
 
     def _has_unit(self, name: str) -> bool:
         try:

@@ -38,6 +38,7 @@ class AgentSource(Protocol):
     def has(self, agent: Agent) -> bool: ...
     def script(self, agent: Agent) -> str: ...
     def metadata_xml(self, agent: Agent) -> str: ...
+    def command_to_disable(self, agent: Agent) -> str: ...
 
 
 class Catalog:
@@ -94,9 +95,17 @@ class Catalog:
 
     def advised_actions(self, agent: Agent) -> tuple[Action, ...]:
         """Return the actions of the agent's metadata, or none if there is no metadata: validation reports why."""
+        return self.known_metadata(agent).actions
+
+    def known_metadata(self, agent: Agent) -> Metadata:
+        """Return the agent's metadata, or empty metadata if there is none: validation reports why."""
         self.load([agent])
         found = self._metadata[agent]
-        return found.actions if isinstance(found, Metadata) else ()
+        return found if isinstance(found, Metadata) else Metadata()
+
+    def command_to_disable(self, agent: Agent) -> str:
+        """Return the command that keeps the agent's service from starting at boot, or "" if it does not start then."""
+        return self._source.command_to_disable(agent)
 
     def load(self, agents: Iterable[Agent]) -> None:
         """Read the metadata of several agents in parallel, which is faster than asking for one after the other."""

@@ -31,9 +31,13 @@ FENCE_DEVICE: Mapping[str, str] = {
 
 ONLY_FOR_CLONES = frozenset((
     "clone-max", "clone-min", "clone-node-max", "globally-unique", "interleave", "master-max", "master-node-max",
-    "promotable", "promoted-max", "promoted-node-max",
+    "notify", "promotable", "promoted-max", "promoted-node-max",
 ))  # fmt: skip
-"""Meta attributes that have no effect on a resource outside a clone or bundle."""
+"""Meta attributes that have no effect on a primitive or group, because only a clone reads them."""
+ONLY_FOR_GROUPS = frozenset(("collocated", "ordered"))
+"""Meta attributes that have no effect on a primitive. A clone reads `ordered` too."""
+SET_THEIR_UTILIZATION = ("VirtualDomain", "Xen")
+"""Agents that write their resource's utilization themselves, whatever the placement strategy."""
 ONLY_FOR_GUESTS = frozenset(("remote-addr", "remote-allow-migrate", "remote-connect-timeout", "remote-port"))
 """Meta attributes that have no effect without `remote-node`."""
 

@@ -21,6 +21,7 @@ from ha.config.form.fields import POINTERS, Element
 from ha.config.form.mistakes import Mistake, Place, quoted, suggestion
 from ha.config.form.preserved import RESOURCE_TAGS
 
+_MAX_NAMED = 8
 _KEYS = {
     "'rsc'": "'resource'", "'with-rsc'": "'with'", "'rsc-pattern'": "'resource-pattern'", "'rsc-role'": "'role'",
     "'with-rsc-role'": "'with-role'", "<resource_set>": "'sets'", "<resource_ref>": "'resources'",
@@ -36,11 +37,32 @@ def check(root: Element, old_root: Element, origins: Mapping[Element, Draft], so
     yield from _duplicates(root, old_root, elements, origins)
     missing = dangling(root, numbers.__getitem__)
     known = dangling(old_root) if missing else {}
-    for (name, wanted), refusal in missing.items():
-        if (name, wanted) not in known:
-            yield _dangling(root, elements[refusal.line], wanted, origins, source)
+    new = {key: refusal for key, refusal in missing.items() if key not in known}
+    if new:
+        yield from _deletions(root, old_root, {wanted for _, wanted in new}, source)
+    for (_, wanted), refusal in new.items():
+        yield _dangling(root, elements[refusal.line], wanted, origins, source)
     if old_root.get("validate-with") != "none":
         yield from _breach(root, origins, source)
+
+
+def _deletions(root: Element, old_root: Element, missing: set[str], source: str) -> Iterator[Mistake]:
+    """Name all resources that the file deletes if one is still referred to: its author may have meant to add only."""
+    kept = set(_resource_ids(root))
+    deleted = [name for name in _resource_ids(old_root) if name not in kept]
+    if missing.intersection(deleted):
+        more = f" and {len(deleted) - _MAX_NAMED} more" if len(deleted) > _MAX_NAMED else ""
+        yield Mistake(
+            Place(source),
+            f"the file would delete {', '.join(deleted[:_MAX_NAMED])}{more}, because a section of the file replaces "
+            "that of the cluster. To add a resource, add it to the output of 'ha config export', or run "
+            "'ha resource create'",
+        )
+
+
+def _resource_ids(root: Element) -> list[str]:
+    sections = root.iterfind("configuration/resources")
+    return [each.get("id", "") for section in sections for each in section.iter(*RESOURCE_TAGS)]
 
 
 def _duplicates(

@@ -126,10 +126,11 @@ class Item:
                     entry.complain(f"duplicate name {quoted(key)}, first used on line {entries[key].place.line}")
         return entries
 
-    def given_keys(self) -> list[str]:
-        """Return the keys that `entries` would return, and record no mistake."""
+    def given_keys(self, text_keys: Collection[str] = ()) -> list[str]:
+        """Return the keys that `entries` would return, and record no mistake. `text_keys` also need a value."""
         nodes = self.value if isinstance(self.value, dict) else {}
-        return [key for key, node in nodes.items() if node.value is not None or node.blank != "null"]
+        blank = {key: node.blank for key, node in nodes.items() if node.value is None}
+        return [key for key in nodes if blank.get(key) != "null" and not (key in blank and key in text_keys)]
 
     def items(self) -> list[Item]:
         """Return the items of a list, without those that are null or empty. Any other value counts as a list of one."""

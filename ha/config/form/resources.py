@@ -281,13 +281,13 @@ def _named(draft: Draft, name: str) -> Draft:
 
 def read_resource(name: str, item: Item) -> Draft:
     """Return the outermost element for `name: item`."""
-    present = item.given_keys()
+    present = item.given_keys(text_keys=["is-template"])
     kind = next((kind for key, kind in _MARKERS.items() if key in present), _PRIMITIVE)
     extra = {_PRIMITIVE: (*_WRAPPERS, *_MARKERS), _GROUP: _WRAPPERS, _TEMPLATE: ("is-template",), _BUNDLE: ()}[kind]
     count = item.mistake_count
     entries = _resource_entries(item, [*kind.keys, *extra])
     draft = _named(kind.read_entries(entries, item, check_needs=item.mistake_count == count), name)
-    if "is-template" in entries and (entries["is-template"].is_absent or not read_flag(entries["is-template"])):
+    if kind is _TEMPLATE and not read_flag(entries["is-template"]):
         draft.tag = "primitive"
     wrappers = [key for key in _WRAPPERS if key in entries and _is_wanted(entries[key])]
     if len(wrappers) > 1:

@@ -12,16 +12,21 @@ from msgspec.structs import replace
 
 from ha.cib.language.element import Element
 from ha.config.agents import Catalog
+from ha.config.validation.abilities import ability_findings
 from ha.config.validation.attributes import meta_findings, option_findings, value_findings
-from ha.config.validation.constraints import colocated_tags, unused_templates
+from ha.config.validation.characters import character_findings
+from ha.config.validation.conflicts import conflict_findings
+from ha.config.validation.constraints import colocated_tags, cyclic_orders, unused_templates
 from ha.config.validation.effects import effect_findings
 from ha.config.validation.finding import Finding, Kind
 from ha.config.validation.names import known_members, node_findings, resource_findings
+from ha.config.validation.node_attributes import configuration_with, misspelt_node_attributes
+from ha.config.validation.parameter_values import parameter_value_findings
 from ha.config.validation.parameters import agent_findings
 from ha.config.validation.remote_nodes import remote_node_findings
 from ha.config.validation.tree import Tree
 
-__all__ = ["Finding", "Kind", "validate", "validate_agents"]
+__all__ = ["Finding", "Kind", "validate", "validate_agents", "validate_node_attribute"]
 
 DEPENDS_ON_THE_CLUSTER = frozenset({"agent", "parameter", "missing-parameter", "meta", "option", "node"})
 """Kinds of findings that may be wrong for a file that belongs to another cluster."""
@@ -61,6 +66,12 @@ def validate_agents(configuration: Element, catalog: Catalog) -> list[Finding]:
     return list(dict.fromkeys(agent_findings(Tree(configuration), catalog)))
 
 
+def validate_node_attribute(node: str, name: str, value: str) -> list[Finding]:
+    """Return the findings for one node attribute, such as a transient one, which no configuration has."""
+    tree = Tree(configuration_with(node, name, value))
+    return [*value_findings(tree), *misspelt_node_attributes(tree), *character_findings(tree.configuration)]
+
+
 def _findings(
     configuration: Element, catalog: Catalog, nodes: tuple[str, ...], before: Element | None
 ) -> Iterator[Finding]:
@@ -74,6 +85,12 @@ def _findings(
     yield from resource_findings(tree)
     yield from colocated_tags(configuration)
     yield from unused_templates(configuration)
+    yield from cyclic_orders(configuration)
+    yield from character_findings(configuration)
+    yield from parameter_value_findings(tree, catalog)
+    yield from conflict_findings(tree, catalog)
+    yield from ability_findings(tree, catalog)
+    yield from misspelt_node_attributes(tree)
     yield from node_findings(tree, members)
     yield from remote_node_findings(tree, members)
     unknown = {(each.element, each.key) for each in about_agents if each.kind == "parameter"}

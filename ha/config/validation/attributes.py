@@ -18,7 +18,7 @@ from ha.cib.language.invalid_values import InvalidValue, invalid_configuration_v
 from ha.config.agents import AgentError, Catalog
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import VERY_SIMILAR, nearest
-from ha.config.validation.finding import Finding, Kind
+from ha.config.validation.finding import Finding, Kind, Severity
 from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
 from ha.config.without_effect import OPTIONS_OF_AGENTS
 from ha.lrm.model.limits import LIMITS, LimitError, read_limits
@@ -99,7 +99,9 @@ def _is_valid_in_pacemaker(invalid: InvalidValue) -> bool:
 def _unknown(kind: Kind, holder: Element, pair: Pair, text: str, known: Collection[str]) -> Finding:
     is_typo = bool(nearest(pair.name, known, VERY_SIMILAR))
     suggestion = nearest(pair.name, known)
-    return Finding("error" if is_typo else "warning", kind, label(holder), pair.name, text, suggestion, "", pair.id)
+    remedy = "the cluster ignores it: remove it, unless another program reads it"
+    severity: Severity = "error" if is_typo else "warning"
+    return Finding(severity, kind, label(holder), pair.name, text, suggestion, "", pair.id, remedy=remedy)
 
 
 def _agent_reads(name: str, holder: Element, tree: Tree, catalog: Catalog) -> bool:
@@ -120,5 +122,12 @@ def place_of(holder: Element) -> str:
     """Return the holder of an attribute set as a message names it."""
     if holder.tag in RESOURCE_TAGS:
         return f"resource {label(holder)}"
-    names = {"op": "operation", "rsc_defaults": "resource defaults", "op_defaults": "operation defaults"}
+    if holder.tag == "node":
+        return f"node {holder.get('uname')}"
+    names = {
+        "crm_config": "cluster options",
+        "op": "operation",
+        "rsc_defaults": "resource defaults",
+        "op_defaults": "operation defaults",
+    }
     return f"{names.get(holder.tag, holder.tag)} {holder.get('id', '')}".strip()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Finds the constraints that the scheduler ignores although everything that they name exists."""
+"""Finds the constraints that the scheduler ignores or cannot satisfy, although everything that they name exists."""
 
 from __future__ import annotations
 
@@ -9,6 +9,8 @@ from ha.cib.language.element import Element
 from ha.config.validation.finding import Finding
 from ha.config.validation.names import RESOURCE_ATTRIBUTES
 from ha.config.validation.tree import label
+from ha.pe.explain.order_cycles import order_cycles
+from ha.pe.model.document import CibError
 
 
 def colocated_tags(configuration: Element) -> Iterator[Finding]:
@@ -22,6 +24,18 @@ def colocated_tags(configuration: Element) -> Iterator[Finding]:
                 "which cannot be colocated directly. Put each into a resource set with sequential=false"
             )
             yield Finding("error", "constraint", label(colocation), "with-rsc", text, value=f"{dependent} {primary}")
+
+
+def cyclic_orders(configuration: Element) -> Iterator[Finding]:
+    """Yield an error for each cycle of order constraints."""
+    try:
+        cycles = order_cycles(configuration)
+    except CibError as error:
+        yield Finding("warning", "constraint", "constraints", "", f"the order constraints were not checked: {error}")
+        return
+    for cycle in cycles:
+        members, remedy = " ".join(cycle.resources), "correct or remove one of them"
+        yield Finding("error", "constraint", max(cycle.constraints), "", cycle.text, value=members, remedy=remedy)
 
 
 def unused_templates(configuration: Element) -> Iterator[Finding]:

@@ -3,17 +3,20 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 
 from ha.cib.language.element import Element, attribute_values, within
 from ha.cib.language.option_sets import SET_TAG, overridden_options
-from ha.cib.language.options import BY_NAME
+from ha.cib.language.options import BY_NAME, ClusterOptions
+from ha.cib.language.values import boolean
 from ha.config import without_effect as lists
 from ha.config.validation.attributes import META, place_of
 from ha.config.validation.finding import Finding
 from ha.config.validation.parameters import EVERY_FENCE_DEVICE, PARAMETERS
 from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
 
+_PERCENTAGE = re.compile(r"[0-9]+(\.[0-9]+)? ?%|[1-9][0-9]*")
 _OPERATION_META = {**lists.OPERATION, **lists.OPERATION_META}
 _META_BY_HOLDER = {
     **dict.fromkeys((*RESOURCE_TAGS, "rsc_defaults"), lists.RESOURCE_META),
@@ -25,6 +28,7 @@ _META_BY_HOLDER = {
 def effect_findings(tree: Tree) -> Iterator[Finding]:
     """Yield a warning for each option, attribute and fence device parameter that is set and has no effect."""
     yield from _options(tree)
+    yield from _utilization(tree)
     for holder in within(tree.configuration, *_META_BY_HOLDER):
         for pair in tree.pairs(holder, META):
             if not tree.is_used_elsewhere(pair):
@@ -47,11 +51,28 @@ def _options(tree: Tree) -> Iterator[Finding]:
                 continue
             if not BY_NAME[pair.name].has_effect:
                 text += ": it is accepted only for compatibility with Pacemaker"
+                if BY_NAME[pair.name].default.endswith("%") and not _PERCENTAGE.fullmatch(pair.value):
+                    text += f", where {pair.value!r} would be invalid: expected a percentage such as 80%"
+                text += ". Remove it"
             elif pair.id in overridden:
                 text += f": it is overridden by its other name, {overridden[pair.id]}. Remove one of them"
             else:
                 continue
-            yield Finding("warning", "no-effect", label(section), pair.name, text, source_id=pair.id)
+            yield Finding("warning", "no-effect", label(section), pair.name, text, value=pair.value, source_id=pair.id)
+
+
+def _utilization(tree: Tree) -> Iterator[Finding]:
+    """Yield one warning if resources have a utilization that no placement strategy reads."""
+    options = (pair for section in tree.configuration.findall("crm_config") for pair in tree.pairs(section, SET_TAG))
+    strategy = ClusterOptions.placement_strategy
+    if any(pair.name in strategy.names and pair.value.lower() != strategy.default for pair in options):
+        return
+    for resource in (each for each in tree.resources if each.get("type") not in lists.SET_THEIR_UTILIZATION):
+        if pair := next(tree.pairs(resource, "utilization"), None):
+            text = f"{place_of(resource)}: utilization has no effect: placement-strategy is default"
+            remedy = "run: ha option set placement-strategy=balanced"
+            yield Finding("warning", "no-effect", "crm_config", "utilization", text, source_id=pair.id, remedy=remedy)
+            return
 
 
 def _misplaced(tree: Tree, resource: Element) -> Iterator[Finding]:
@@ -59,13 +80,26 @@ def _misplaced(tree: Tree, resource: Element) -> Iterator[Finding]:
     pairs = [pair for pair in tree.pairs(resource, META) if not tree.is_used_elsewhere(pair)]
     if not pairs or resource.tag not in ("primitive", "group"):
         return
-    is_cloned = next(resource.iterancestors("clone", "master", "bundle"), None) is not None
+    clone = next(resource.iterancestors("clone", "master", "bundle"), None)
     is_guest = any(pair.name == "remote-node" for pair in tree.inherited_pairs(resource, META))
     for pair in pairs:
-        if pair.name in lists.ONLY_FOR_CLONES and not is_cloned:
-            yield _finding(resource, pair, "the resource is not a clone")
+        if pair.name in lists.ONLY_FOR_CLONES and clone is None:
+            yield _finding(resource, pair, "the resource is not a clone", "remove it, or set it on a clone")
+        elif pair.name in lists.ONLY_FOR_CLONES and clone is not None and not _clone_agrees(tree, clone, pair):
+            yield _finding(resource, pair, "only the clone reads it", f"set it on {label(clone)}")
+        elif pair.name in lists.ONLY_FOR_GROUPS and resource.tag == "primitive":
+            yield _finding(resource, pair, "the resource is not a group", "remove it, or set it on the group or clone")
         elif pair.name in lists.ONLY_FOR_GUESTS and not is_guest:
-            yield _finding(resource, pair, "the resource has no remote-node")
+            yield _finding(resource, pair, "the resource has no remote-node", "remove it, or set remote-node")
+
+
+def _clone_agrees(tree: Tree, clone: Element, pair: Pair) -> bool:
+    """Return True if a clone option on the resource inside `clone` only repeats what holds for the clone."""
+    if clone.tag == "bundle":
+        return True
+    defaults = {"globally-unique": "false", "notify": "false", "promotable": str(clone.tag == "master").lower()}
+    own = tree.values(clone, META).get(pair.name, defaults.get(pair.name))
+    return own == pair.value or (boolean(own) is not None and boolean(own) == boolean(pair.value))
 
 
 def _device_parameters(tree: Tree, device: Element) -> Iterator[Finding]:
@@ -81,6 +115,6 @@ def _listed(holder: Element, pair: Pair, reasons: Mapping[str, str]) -> Iterator
         yield _finding(holder, pair, reasons[pair.name])
 
 
-def _finding(holder: Element, pair: Pair, reason: str) -> Finding:
+def _finding(holder: Element, pair: Pair, reason: str, remedy: str = "") -> Finding:
     text = f"{place_of(holder)}: {pair.name} has no effect: {reason}"
-    return Finding("warning", "no-effect", label(holder), pair.name, text, source_id=pair.id)
+    return Finding("warning", "no-effect", label(holder), pair.name, text, "", pair.value, pair.id, remedy=remedy)

@@ -22,6 +22,10 @@ Kind = Literal[
     "value",
     "constraint",
     "no-effect",
+    "parameter-value",
+    "character",
+    "conflict",
+    "enabled-at-boot",
 ]
 
 
@@ -33,7 +37,7 @@ class Finding(Struct, frozen=True):
     key: str
     """The name of the parameter, meta attribute, option or XML attribute."""
     text: str
-    """What is wrong, with the name of the element. `str()` adds the suggestion."""
+    """What is wrong, with the name of the element. `str()` adds the suggestion, or else the remedy."""
     suggestion: str = ""
     """The nearest valid word."""
     value: str = ""
@@ -42,8 +46,14 @@ class Finding(Struct, frozen=True):
     """The id of the innermost element with the mistake, such as an nvpair, if that is not `element`."""
     existing: bool = False
     """The previous configuration had the same mistake."""
+    remedy: str = ""
 
     def __str__(self) -> str:
+        return f"{self.text}; {self.remedy}" if self.remedy and not self.suggestion else self.problem
+
+    @property
+    def problem(self) -> str:
+        """Return the message without the remedy."""
         return with_suggestion(self.text, self.suggestion)
 
     @property

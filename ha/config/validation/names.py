@@ -58,8 +58,21 @@ def node_findings(tree: Tree, members: Sequence[str]) -> Iterator[Finding]:
     )  # fmt: skip
     for number, each in enumerate(unknown):
         suggestion = nearest(each.name, known) if number < MAX_SUGGESTIONS else ""
+        if re.sub(r"\d", "", suggestion) == re.sub(r"\d", "", node_key(each.name)):
+            suggestion = ""  # n3 is another node than n1, and no misspelling
         text = f"{each.place}: unknown node {each.name!r}"
-        yield Finding(each.severity, "node", label(each.holder), each.key, text, suggestion, each.name, each.source_id)
+        remedy = f"if that node was deleted, remove the reference; to add it, run: ha node add {each.name}"
+        yield Finding(
+            each.severity,
+            "node",
+            label(each.holder),
+            each.key,
+            text,
+            suggestion,
+            each.name,
+            each.source_id,
+            remedy=remedy,
+        )
 
 
 def _resource_references(tree: Tree) -> Iterator[Reference]:

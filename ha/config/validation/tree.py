@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from ha.cib.language.attribute_sets import unconditional_values
 from ha.cib.language.element import Element, children, within
 from ha.cib.language.references import References
 from ha.config.agent_metadata import Agent
@@ -57,6 +58,15 @@ class Tree:
         yield from self.pairs(resource, tag)
         if (definition := self.definition_of(resource)) is not resource:
             yield from self.pairs(definition, tag)
+
+    def values(self, resource: Element, tag: str) -> dict[str, str]:
+        """Return the values that hold for a resource whatever the rules say: its own, its template's, its parents'."""
+        values: dict[str, str] = {}
+        by_rule: set[str | None] = set()
+        for holder in (resource, self.definition_of(resource), *resource.iterancestors(*RESOURCE_TAGS)):
+            values = unconditional_values(holder, tag, self._resolve) | values
+            by_rule.update(pair.get("name") for pair in holder.iterfind(f"{tag}[rule]/nvpair"))
+        return {name: value for name, value in values.items() if name not in by_rule}
 
     def is_used_elsewhere(self, pair: Pair) -> bool:
         """Return True if a rule or an id-ref reads the pair, so that its name may be the operator's own."""

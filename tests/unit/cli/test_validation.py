@@ -45,6 +45,9 @@ class FakeAgents:
     def script(self, agent):
         return "$OCF_RESKEY_hidden $OCF_RESKEY_CRM_meta_web_flavour $OCF_RESKEY_CRM_meta_clone_max"
 
+    def command_to_disable(self, agent):
+        return ""
+
     def metadata_xml(self, agent):
         self.reads.append(agent)
         return INSTALLED[agent]

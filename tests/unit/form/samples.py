@@ -35,6 +35,9 @@ class _Agents:
     def script(self, agent):
         return ""
 
+    def command_to_disable(self, agent):
+        return ""
+
     def metadata_xml(self, agent):
         return f"<resource-agent><actions>{ACTIONS[agent]}</actions></resource-agent>"
 

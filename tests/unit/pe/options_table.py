@@ -81,7 +81,8 @@ def attributes() -> str:
         for reason in dict.fromkeys(reasons.values())
     )
     return (
-        f"{table}| Resource outside a clone or bundle | {listed(lists.ONLY_FOR_CLONES)} | Only clones read them |\n"
+        f"{table}| Primitive or group | {listed(lists.ONLY_FOR_CLONES)} | Only clones read them |\n"
+        f"| Primitive | {listed(lists.ONLY_FOR_GROUPS)} | Groups read them, and clones read `ordered` |\n"
         f"| Resource without `remote-node` | {listed(lists.ONLY_FOR_GUESTS)} | Only guest nodes read them |\n\n"
         f"There is no warning for `{REFRESH_STAMP}`, or for the "
         f"options that agents write:\n{listed(lists.OPTIONS_OF_AGENTS)}.\n"

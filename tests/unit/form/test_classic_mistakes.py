@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Mistakes that the CIB accepts get a warning with a remedy, and their correct neighbours get none."""
+
+import pytest
+
+from ha.config.agents import Catalog, installed_catalog
+from ha.config.validation import validate, validate_node_attribute
+from ha.root import Root
+from tests.unit.form.samples import applied
+
+METADATA = """<resource-agent><parameters>
+  <parameter name="ip"/><parameter name="cidr_netmask"/><parameter name="nic"/><parameter name="directory"/>
+  <parameter name="state" unique="1"/><parameter name="password" unique-group="secret"/>
+  <parameter name="host" unique-group="peer"/><parameter name="port" unique-group="peer"><content type="integer"/>
+  </parameter><parameter name="wait"><content type="integer" default="20s"/></parameter>
+  <parameter name="force"><longdesc>true, false or "safe"</longdesc><content type="boolean"/></parameter>
+  <parameter name="mode"><content type="select"><option value="sync"/><option value="async"/></content></parameter>
+  </parameters><actions><action name="monitor"/>{}</actions></resource-agent>"""
+
+
+class AnyAgent:
+    def has(self, agent):
+        return True
+
+    def script(self, agent):
+        return ""
+
+    def command_to_disable(self, agent):
+        return ""
+
+    def metadata_xml(self, agent):
+        return METADATA.format('<action name="promote"/>' if agent.type == "pg" else "")
+
+
+def messages(text, before=None):
+    old = None if before is None else applied(before)[0]
+    findings = [each for each in validate(applied(text)[0], Catalog(AnyAgent()), old) if not each.existing]
+    return [f"{each.severity}: {each}" for each in findings]
+
+
+def one(settings, agent="app"):
+    return f"resources: {{a: {{agent: {agent}, {settings}}}}}"
+
+
+def two(agent, first, second, constraint=""):
+    a, b = (f"{{agent: {agent}, params: {{{each}}}}}" for each in (first, second))
+    return f"resources: {{a: {a}, g: {{group: [b: {b}]}}}}\nconstraints: [{constraint}]"
+
+
+def constrained(constraint):
+    return f"resources: {{a: {{agent: app}}, db: {{agent: pg, promotable: true}}}}\nconstraints: [{constraint}]"
+
+
+NOT_PROMOTABLE = "cannot apply, because a is not promotable; correct or remove"
+WARNINGS = [
+    (one("params: {ip: 192.0.2.101/24}", "IPaddr2"), "write ip=192.0.2.101 and cidr_netmask=24"),
+    (one("params: {ip: '2001:db8::1/64'}", "IPaddr2"), "write ip=2001:db8::1 and cidr_netmask=64"),
+    (one("params: {ip: 192.0.2.300}", "IPaddr"), "ip=192.0.2.300 is not an IP address"),
+    (one("params: {ip: 192.0.2.1, cidr_netmask: /24}", "IPaddr2"), "write a number from 1 to 32"),
+    (one("params: {port: http}"), "the value of port is not a number"),
+    (one("params: {force: maybe}"), "the value of force is not true or false"),
+    (one("params: {mode: snyc}"), "did you mean 'sync'?"),
+    (two("IPaddr2", "ip: '2001:db8::1'", "ip: '2001:DB8:0::1'"), "a and b both have the address 2001:db8::1"),
+    (two("Filesystem", "directory: /srv", "directory: /srv/"), "both have the mount point /srv"),
+    (two("app", "state: /s", "state: /s"), "both have state=/s"),
+    (two("app", "host: h, port: 1", "host: h, port: 1"), "both have host=h, port=1"),
+    ("resources: {a: {agent: 'systemd:web'}, b: {agent: web.service}}", "both have the service web"),
+    (one('params: {ip: "192.0.2.1\\u200b"}', "IPaddr2"), "ip contains the invisible character U+200B (ZERO WIDTH"),
+    (one('params: {state: "/a\\u00a0b"}'), "U+00A0 (NO-BREAK SPACE)"),
+    (one('params: {state: "/a\\r"}'), "U+000D"),
+    (one('params: {state: "/a "}'), "ends with a space"),
+    (one("params: {state: \u201c/a\u201d}"), "typographic quote U+201C"),
+    ('nodes: {n1: {attributes: {"rack\\ufeff": a}}}', "node n1: the name 'rack\\ufeff' contains"),
+    ('alerts: {a: {path: /a, recipients: ["me\\u2060"]}}', "U+2060"),
+    ("options: {load-threshold: '0,8'}", "'0,8' would be invalid: expected a percentage such as 80%"),
+    ("nodes: {n1: {attributes: {stanby: on}}}", "did you mean 'standby'?"),
+    (one("meta: {notify: true}"), "notify has no effect: the resource is not a clone"),
+    (one("meta: {ordered: false}"), "ordered has no effect: the resource is not a group"),
+    (one("clone: true, meta: {clone-max: 2}"), "only the clone reads it; set it on a-clone"),
+    (one("clone: {promoted-max: 2}"), "a-clone is not promotable"),
+    (one("meta: {target-role: Promoted}"), NOT_PROMOTABLE),
+    (one("monitor: {interval: 5s, role: Promoted}"), NOT_PROMOTABLE),
+    (one("monitor: {interval: 5s, on-fail: demote}"), NOT_PROMOTABLE),
+    (one("promotable: true"), "has no action 'promote'"),
+    (one("meta: {allow-migrate: true}"), "has no action 'migrate_to'"),
+    (one("operations: {monitr: {interval: 5s}}"), "did you mean 'monitor'?"),
+    (one("utilization: {cpu: 1}"), "ha option set placement-strategy"),
+    (constrained("location: {resource: a, node: n1, role: Promoted}"), NOT_PROMOTABLE),
+    (constrained("colocation: {resource: db, with: a, with-role: Master}"), NOT_PROMOTABLE),
+    (constrained("colocation: {sets: [{resources: [a, db], role: Promoted}]}"), NOT_PROMOTABLE),
+    (constrained("order: {first: db, first-action: promote, then: a, then-action: same}"), NOT_PROMOTABLE),
+]
+
+
+@pytest.mark.parametrize(("text", "words"), WARNINGS)
+def test_a_mistake_gets_one_warning_when_it_is_new(text, words):
+    [message] = messages(text)
+    assert message.startswith("warning: ")
+    assert words in message
+    assert messages(text, before=text) == []
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        one("params: {ip: '::1', cidr_netmask: 128}", "IPaddr2"),
+        one("params: {ip: 192.0.2.1, cidr_netmask: 255.255.255.0}", "IPaddr"),
+        one("params: {force: safe, wait: 30s, port: 'lrm://', mode: SYNC}"),
+        one('description: "a\\u00a0b ", params: {state: "M\u00fcller \u6570\u636e", host: "a\\n  b\\n"}'),
+        one("clone: {notify: true}, meta: {notify: yes}"),
+        one("promotable: {promoted-max: 2}, meta: {target-role: Promoted}", "pg"),
+        one("utilization: {cpu: 1}") + "\noptions: {placement-strategy: balanced}",
+        two("IPaddr2", "ip: 'fe80::1', nic: eth0", "ip: 'fe80::1', nic: eth1"),
+        two("portblock", "ip: 192.0.2.1", "ip: 192.0.2.1"),
+        two("app", "host: h, port: 1", "host: h, port: 2"),
+        two("Filesystem", "directory: /s", "directory: /s", "colocation: {resource: a, with: g, score: -INFINITY}"),
+        constrained("colocation: {resource: a, with: db, with-role: Promoted}"),
+        constrained("order: {first: db, first-action: promote, then: a}"),
+        "resources: {b: {meta: {promotable: true}, bundle: {podman: {image: i}, network: {control-port: 3121}, "
+        "resource: [db: {agent: pg, monitor: {interval: 5s, role: Promoted}}]}}}",
+        "nodes: {n1: {attributes: {standby: off, site: a, maintainer: me}}}",
+    ],
+)
+def test_a_correct_configuration_gets_no_warning(text):
+    assert messages(text) == []
+
+
+@pytest.mark.parametrize("parameter", ["password: guess", "state: 'https://me:guess@host'"])
+def test_no_warning_confirms_the_guess_of_a_secret(parameter):
+    assert messages(two("app", parameter, parameter)) == []
+
+
+def test_a_warning_about_a_secret_does_not_show_it():
+    [message] = messages(one('params: {password: "hunter2\\u200b"}'))
+    assert "U+200B" in message
+    assert "hunter2" not in message
+
+
+def test_a_new_order_cycle_is_refused():
+    text = two("app", "", "", "order: {first: a, then: g}, order: {first: g, then: a}")
+    [message] = messages(text)
+    assert message.startswith("error: the order constraints order-a-g, order-g-a form a cycle")
+    assert messages(text, before=text) == []
+
+
+def test_a_deleted_node_is_not_taken_for_a_misspelt_one():
+    nodes = "nodes: {n1: {}, n2: {}}\n"
+    [message] = messages(nodes + constrained("location: {resource: a, node: n3}"), before=nodes)
+    assert "unknown node 'n3'; if that node was deleted, remove the reference" in message
+
+
+def test_a_transient_attribute_gets_the_same_checks():
+    [finding] = validate_node_attribute("n1", "standby", "maybe")
+    assert str(finding) == "invalid standby 'maybe' in node n1: expected true or false"
+    assert validate_node_attribute("n1", "standby", "on") == []
+
+
+@pytest.mark.parametrize(
+    ("agent", "link", "remedy"),
+    [
+        ("systemd:shop", "systemd/system/multi-user.target.wants/shop.service", "systemctl disable shop.service"),
+        ("service:store", "systemd/system/multi-user.target.wants/shop.service", "systemctl disable shop.service"),
+        ("lsb:till", "rc2.d/S01till", "update-rc.d till disable"),
+        ("lsb:till", "rc2.d/K01till", None),
+        ("systemd:shop", "systemd/system/other.service.wants/shop.service", None),
+    ],
+)
+def test_a_service_that_starts_at_boot_gets_a_warning(short_path, agent, link, remedy):
+    units = short_path / "etc/systemd/system"
+    units.mkdir(parents=True)
+    (units / "shop.service").touch()
+    (units / "store.service").symlink_to("shop.service")
+    (short_path / "etc" / link).parent.mkdir(exist_ok=True)
+    (short_path / "etc" / link).symlink_to(units / "shop.service")
+    findings = validate(applied(one("", f"'{agent}'"))[0], installed_catalog(Root.choose(str(short_path))))
+    remedies = [each.remedy for each in findings if each.kind == "enabled-at-boot"]
+    assert remedies == ([f"on every node, run: {remedy}"] if remedy else [])
