@@ -42,6 +42,12 @@ _STRENGTH: dict[str, int] = {"": 0, "read": 1, "write": 2, "deny": 3}
 _PLACES = {*SECTIONS, "cluster_property_set", "instance_attributes", "meta_attributes", "utilization"} - {"acls"}
 _COUNTED = ("epoch", "num_updates")
 """The attributes of <cib> that every change raises, and that therefore need no permission."""
+_SELECTORS = ("xpath", "reference", "ref", "object-type", "tag", "attribute")
+_ROOT_SELECTORS = (
+    *({"xpath": path} for path in ("/cib", "//cib", "/*", "//*")),
+    {"object-type": "cib"},
+    {"tag": "cib"},
+)
 
 
 class User(Struct, frozen=True):
@@ -201,23 +207,56 @@ def _chosen(root: etree._Element, permissions: Iterable[etree._Element]) -> dict
     return chosen
 
 
+def entries_that_read_the_root(root: etree._Element) -> tuple[frozenset[str], frozenset[str]]:
+    """Return the users and the groups with a permission that grants access to <cib> without any condition."""
+
+    def grants_root(permission: etree._Element) -> bool:
+        conditions = {key: value for key, value in attributes_of(permission).items() if key in _SELECTORS}
+        return _right_of(permission) != "deny" and conditions in _ROOT_SELECTORS
+
+    return _entries_with(root, grants_root)
+
+
+def entries_that_deny(root: etree._Element) -> tuple[frozenset[str], frozenset[str]]:
+    """Return the users and the groups that have a deny permission, even if it selects nothing at present."""
+    return _entries_with(root, lambda permission: _right_of(permission) == "deny")
+
+
+def _entries_with(
+    root: etree._Element, is_wanted: Callable[[etree._Element], bool]
+) -> tuple[frozenset[str], frozenset[str]]:
+    found = [(is_group, name) for is_group, name, permissions in _entries(root) if any(map(is_wanted, permissions))]
+    return (
+        frozenset(name for is_group, name in found if not is_group),
+        frozenset(name for is_group, name in found if is_group),
+    )
+
+
 def _permissions_of(root: etree._Element, user: User) -> Iterator[etree._Element]:
-    """Yield the permissions of the user and the user's groups, both direct ones and those of their roles."""
+    """Yield the permissions of the user and the user's groups."""
+    for is_group, name, permissions in _entries(root):
+        if name in (user.groups if is_group else (user.name,)):
+            yield from permissions
+
+
+def _entries(root: etree._Element) -> Iterator[tuple[bool, str, Iterator[etree._Element]]]:
+    """Yield for each user or group whether it is a group, its name, and its permissions, direct or from roles."""
     acls = root.find("configuration/acls")
     if acls is None:
         return
     roles = {str(role.get("id")): role for role in acls.iterchildren("acl_role")}
-    for entry in acls.iterchildren(etree.Element):
-        name = entry.get("name", entry.get("id", "")) if entry.tag != "acl_user" else entry.get("id", "")
-        who = user.groups if entry.tag == "acl_group" else (user.name,)
-        if entry.tag not in ("acl_target", "acl_group", "acl_user") or name not in who:
-            continue
+
+    def permissions_in(entry: etree._Element) -> Iterator[etree._Element]:
         for item in entry.iterchildren(etree.Element):
             if item.tag in ("role", "role_ref"):
                 role = roles.get(item.get("id", ""))
                 yield from role.iterchildren(etree.Element) if role is not None else ()
             else:
                 yield item
+
+    for entry in acls.iterchildren("acl_target", "acl_group", "acl_user"):
+        name = entry.get("name", entry.get("id", "")) if entry.tag != "acl_user" else entry.get("id", "")
+        yield entry.tag == "acl_group", name, permissions_in(entry)
 
 
 def _right_of(permission: etree._Element) -> Right:

@@ -1,20 +1,51 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`cibadmin --show-access`: a CIB marked with what one user may read and write."""
+"""What a user may see of a CIB: whether that is all of it, and the marked CIB of `cibadmin --show-access`."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 
 from lxml import etree
 
+from ha.cib.io.users import named_user, whole_cib_readers
 from ha.cib.language.xml_text import quoteattr
 from ha.cib.model.acl import Permissions, User, acls_apply_to
 from ha.cib.model.document import attributes_of
+from ha.client.source.cib import chosen_file
+from ha.ipc import restrictions
+from ha.ipc.accounts import groups_of, name_of
+from ha.root import Root
 
 _ACCESS = {"write": "writable", "read": "readable", "deny": "denied", "": "denied"}
 _COLOURS = {"writable": 32, "readable": 34, "denied": 31}
 _BANNERS = {"writable": "WRITABLE", "readable": "READABLE", "denied": "~DENIED~"}
 _NAMESPACE = "http://clusterlabs.org/ns/pacemaker/access/"
+
+
+def sees_whole_cib(root: Root, cib: etree._Element) -> bool:
+    """Return True if ACLs hide nothing from this process. `cib` is the <cib> element as the process has read it."""
+    is_file = chosen_file() is not None
+    if is_file or _runs_the_node(root):
+        user = named_user(os.environ.get("CIB_user", ""))
+    else:
+        name = name_of(os.geteuid())
+        user = User(name, groups_of(name, os.getegid()))
+    if user.privileged:
+        return True
+    if not cib.attrib:  # a hidden element has lost its attributes
+        return False
+    # The ACLs may hide the option that enables them.
+    is_enabled = acls_apply_to(cib, user) or (not is_file and restrictions.load(root) is not None)
+    return not is_enabled or whole_cib_readers(cib).include(user.name, user.groups)
+
+
+def _runs_the_node(root: Root) -> bool:
+    """Return True for root and for the user of the node's workers, which is normally hacluster."""
+    try:
+        return os.geteuid() in (0, root.run_dir.stat().st_uid)
+    except OSError:
+        return os.geteuid() == 0
 
 
 def marked_lines(cib: etree._Element, shown: etree._Element, user: User, form: str) -> list[str]:
