@@ -28,7 +28,7 @@ from lxml.etree import _Element as Element
 from ha.cib.io import history
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Rc, Refusal
-from ha.cib.language.values import is_true
+from ha.cib.model.acl import User, acls_apply_to
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
@@ -130,8 +130,7 @@ def _may_be_filtered(cib: Element) -> bool:
     """Return True if ACLs may hide a part of the CIB from this user, who then cannot predict the cluster's choices."""
     if os.geteuid() == 0 and not os.environ.get("CIB_user"):
         return False
-    options = {each.get("name"): each.get("value") for each in cib.iterfind("configuration/crm_config/*/nvpair")}
-    return not options or is_true(options.get("enable-acl"))
+    return cib.find("configuration/crm_config/*/nvpair") is None or acls_apply_to(cib, User("", privileged=False))
 
 
 def refresh(root: Root, plan: Plan) -> Plan:

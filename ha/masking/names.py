@@ -30,7 +30,6 @@ _OTHER_SUBJECT = re.compile(
 )
 _TARGETS = ("plug", "port")
 """The parameters that name a fence agent's target. For fence_mpath, that is a reservation "key"."""
-_TRUE = ("1", "true", "yes", "on")
 
 
 def is_secret_name(name: str, declared: Collection[str] = ()) -> bool:
@@ -63,7 +62,7 @@ def _is_credential(name: str) -> bool:
 def _is_declared(parameter: Element) -> bool:
     content = parameter.find("content")
     kind = "string" if content is None else content.get("type", "string")
-    if parameter.get("private", "").lower() in _TRUE or kind in ("password", "secret"):
+    if parameter.get("private", "").lower() not in ("", "0", "false") or kind in ("password", "secret"):
         return True
     if kind != "string" or parameter.get("name") in _TARGETS:
         return False

@@ -33,7 +33,8 @@ def merged_cib(base: Element, mine: Element, theirs: Element) -> Element:
     passing = {name: value for name, value in attributes_of(theirs).items() if name in PASSING_ATTRIBUTES}
     settings = _attributes(base, mine, theirs, skipped=PASSING_ATTRIBUTES)
     cib.attrib.clear()
-    cib.attrib.update({**settings, **passing})
+    for name, value in (settings | passing).items():
+        cib.set(name, value)
     (old,), (wanted,), (present,) = (each.findall("configuration") for each in (base, mine, cib))
     cib.replace(present, _merged(old, wanted, present))
     return cib

@@ -168,23 +168,27 @@ class AgentAdapter:
             case UnwatchProcess(watch=watch):
                 self._processes.unwatch(watch)
                 self._loop.finish(operation, Done())
-            case FindAgents(agent_class="systemd"):
-                self._units.list_units(lambda names: self._loop.finish(operation, AgentsFound(names)))
-            case FindAgents(agent_class="service"):
-                scripts = tuple(list_agents(self._places.lsb))
-                self._units.list_units(
-                    lambda names: self._loop.finish(operation, AgentsFound(tuple(sorted({*scripts, *names}))))
-                )
-            case FindAgents(agent_class=""):
-                self._units.list_units(
-                    lambda names: self._loop.finish(operation, AgentsFound(_standards(with_systemd=bool(names))))
-                )
             case FindAgents():
-                self._loop.in_thread(operation, self._find_agents, request)
+                self._list_agents(operation, request)
             case ReadStopOrder():
                 self._loop.in_thread(operation, self._read_stop_order)
             case _:
                 raise AssertionError(f"no request of the LRM: {request!r}")
+
+    def _list_agents(self, operation: str, request: FindAgents) -> None:
+        def answer(names: tuple[str, ...]) -> None:
+            self._loop.finish(operation, AgentsFound(names))
+
+        match request.agent_class:
+            case "systemd":
+                self._units.list_units(answer)
+            case "service":
+                scripts = tuple(list_agents(self._places.lsb))
+                self._units.list_units(lambda names: answer(tuple(sorted({*scripts, *names}))))
+            case "":
+                self._units.list_units(lambda names: answer(_standards(with_systemd=bool(names))))
+            case _:
+                self._loop.in_thread(operation, self._find_agents, request)
 
     # Operations ------------------------------------------------------------------------------------------------------
 
