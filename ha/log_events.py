@@ -59,6 +59,10 @@ class NodeDead(LogEvent, frozen=True):
     """False for a node that has not been seen since this heartbeat started."""
     shut_down: bool
     """The node sent a leave message."""
+    silent_ms: int | None = None
+    """The time since its last sign of life."""
+    is_estimate: bool = False
+    """Corosync does not report a node's last sign of life, so `silent_ms` is token + consensus."""
 
 
 # lrmd ----------------------------------------------------------------------------------------------------------------
@@ -108,8 +112,10 @@ class FencingRequested(LogEvent, frozen=True):
     node: str
 
 
-class NodeFenced(LogEvent, frozen=True):
+class NodeFenced(LogEvent, frozen=True, omit_defaults=True):
     node: str
+    duration_ms: int | None = None
+    """The run time of the fence agents. Only stonithd logs it."""
 
 
 class FencingFailed(LogEvent, frozen=True):
@@ -156,6 +162,8 @@ class RecoveryResourceFailed(RecoveryPhase, frozen=True):
     resource: str
     operation: str
     node: str
+    silent_ms: int | None = None
+    """For a monitor, the time since the resource's last sign of life. For another operation, its run time."""
 
 
 class RecoveryView(RecoveryPhase, frozen=True):

@@ -175,8 +175,10 @@ class Liveness:
     def _become(self, node: Node, state: NodeState, evidence: str) -> None:
         old = node.become(state)
         level: Level = "warning" if state == "dead" else "notice"
-        is_gone = state in ("dead", "left")
-        event = NodeDead(node.name, was_up=old != "init", shut_down=state == "left") if is_gone else None
+        event = None
+        if state in ("dead", "left"):
+            silent_ms = None if old == "init" else self.context.now - node.silence.last_heard
+            event = NodeDead(node.name, was_up=old != "init", shut_down=state == "left", silent_ms=silent_ms)
         self.context.log(level, f"node {node.name}: {old} => {state}: {evidence}", event)
         self.peers.mark_changed()
         self.notifier.node_changed(node.status(evidence, self._more_within_ms() if state == "dead" else 0))

@@ -28,7 +28,7 @@ class Watch(Struct, eq=False):
     """The watch on one resource's process, for one of its recurring operations."""
 
     resource_id: str
-    key: RecurringKey
+    operation: Recurring
     timer: str
     """The timer that starts the next run of the recurring operation."""
     named: bool
@@ -99,7 +99,7 @@ class Watches:
             self._outbox.log("info", f"{watch.resource_id}: {outcome.reason}; running its monitor now")
             self._outbox.arm_at(watch.timer, self._outbox.now)
             return
-        operation = (watch.resource_id, watch.key)
+        operation = (watch.resource_id, watch.operation.key)
         is_new_reason = watch.named and self._polled.get(operation) != outcome.reason
         self._polled[operation] = outcome.reason
         self._outbox.log(
@@ -119,7 +119,8 @@ class Watches:
             self._triggered_at.get(watch.timer, self._outbox.now - MIN_TRIGGER_GAP_MS) + MIN_TRIGGER_GAP_MS,
         )
         self._triggered_at[watch.timer] = due
-        text = f"{watch.resource_id}: its process {watch.pid} has exited; running {watch.key[0]} now"
+        watch.operation.alive_at = self._outbox.now
+        text = f"{watch.resource_id}: its process {watch.pid} has exited; running {watch.operation.key[0]} now"
         self._outbox.log("warning", text)
         self._outbox.arm_at(watch.timer, due)
 
@@ -127,14 +128,14 @@ class Watches:
         if queue.resource.agent_class == "stonith" or (queue.resource.id, known.key) in self._by_operation:
             return
         self._serial += 1
-        self._watches[self._serial] = Watch(queue.resource.id, known.key, timer, _names_process(known), adopted)
+        self._watches[self._serial] = Watch(queue.resource.id, known, timer, _names_process(known), adopted)
         self._by_operation[queue.resource.id, known.key] = self._serial
         what = FindProcess(resource=queue.resource, pid_file=pid_file(known.request.parameters))
         self._outbox.emit(Execute(f"find {self._serial}", what))
 
     def _remove(self, serial: int) -> None:
         watch = self._watches.pop(serial)
-        del self._by_operation[watch.resource_id, watch.key]
+        del self._by_operation[watch.resource_id, watch.operation.key]
 
 
 def is_healthy(result: OperationResult) -> bool:

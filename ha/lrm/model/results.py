@@ -39,6 +39,9 @@ def result_of(
         last_rc_change_s = previous.last_rc_change_s
     elif previous is not None:
         last_rc_change_s = max(last_rc_change_s, previous.last_rc_change_s + 1)
+    silent_ms = None
+    if task.recurring is not None and task.recurring.alive_at is not None:
+        silent_ms = max(0, started_ms - task.recurring.alive_at) + outcome.exec_ms
     return OperationResult(
         resource=request.resource,
         operation=request.operation,
@@ -55,6 +58,7 @@ def result_of(
         last_rc_change_s=last_rc_change_s,
         queue_ms=max(0, started_ms - task.queued_ms),
         exec_ms=outcome.exec_ms,
+        silent_ms=silent_ms,
         deleted=deleted,
     )
 

@@ -303,7 +303,8 @@ class Coordinator:
             exec_ms=request.exec_ms,
         )  # fmt: skip
         outcome = f"confirmed by {shown_device(devices)} on {executor}" if ok else f"failed: {reason}"
-        logged = None if request.action == "on" else (NodeFenced if ok else FencingFailed)(request.target)
+        ended = NodeFenced(request.target, request.exec_ms) if ok else FencingFailed(request.target)
+        logged = None if request.action == "on" else ended
         self._outbox.log("notice" if ok else "error", f"{request.action} of {request.target} {outcome}", logged)
         if (
             ok

@@ -218,10 +218,10 @@ class DeviceCalls:
         )  # fmt: skip
         event = FenceEvent(
             target=step.target, action=step.action, client="stonithd", origin=coordinator, device=step.device,
-            executor=self._node, state="success", at_s=at_s, cause=step.cause,
+            executor=self._node, state="success", at_s=at_s, exec_ms=result.exec_ms, cause=step.cause,
         )  # fmt: skip
         text = f"{step.action} of {step.target} for {coordinator} confirmed by {step.device} on {self._node}"
-        self._outbox.log("notice", text, None if step.action == "on" else NodeFenced(step.target))
+        self._outbox.log("notice", text, None if step.action == "on" else NodeFenced(step.target, result.exec_ms))
         self._outbox.send(CRMD, fenced)
         self._outbox.send(EVERY_STONITHD, FenceReport(fenced=fenced, event=event))
         self._log.add(event)

@@ -42,6 +42,15 @@ def test_a_process_exit_is_reported_immediately() -> None:
     assert monitors(world) == 2
 
 
+def test_a_watched_process_is_alive_until_its_exit() -> None:
+    world = watched()
+    world.advance(INTERVAL_MS // 2)
+    world.process_dies("web")
+    world.advance(20)
+    failure = world.results()[-1]
+    assert (failure.rc, failure.silent_ms) == (7, failure.exec_ms)
+
+
 def test_a_process_exit_during_a_monitor_triggers_another_monitor() -> None:
     world = watched()
     world.behave = lambda request: Behaviour(duration_ms=100)  # checks before the exit, returns after it

@@ -68,7 +68,7 @@ class Channels:
             if peer.nothing_runs:
                 self._nodes.set_state(peer, "left", "it has shut down cleanly")
             elif reason == "node down":
-                self._nodes.set_state(peer, "dead", "corosync has formed a new ring without it")
+                self._nodes.set_state(peer, "dead", "corosync has formed a new ring without it", self._deadtime_ms)
             else:
                 self._await(peer)
         self._open_channels()
@@ -76,7 +76,7 @@ class Channels:
     def on_ring_changed(self, change: RingChanged) -> None:
         for peer in self._nodes:
             if peer.is_alive and peer.process is None and peer.node_id not in change.node_ids:
-                self._nodes.set_state(peer, "dead", "corosync has formed a new ring without it")
+                self._nodes.set_state(peer, "dead", "corosync has formed a new ring without it", self._deadtime_ms)
         self.announce_state()
 
     def on_disconnected(self) -> None:
@@ -93,7 +93,7 @@ class Channels:
                 self._reset(peer)
         elif peer is not None and peer.process is None and peer.state != "left" and self._session.process is not None:
             evidence = f"its heartbeat worker has not been in corosync's process group for {self._deadtime_ms} ms"
-            self._nodes.set_state(peer, "dead", evidence)
+            self._nodes.set_state(peer, "dead", evidence, self._deadtime_ms)
 
     def peer_of(self, sender: Process) -> Peer | None:
         peer = self._nodes.by_id.get(sender.node_id)

@@ -68,12 +68,16 @@ class Nodes:
     def reachable(self) -> list[Peer]:
         return [peer for peer in self.by_id.values() if peer.process is not None]
 
-    def set_state(self, peer: Peer, state: NodeState, evidence: str) -> None:
+    def set_state(self, peer: Peer, state: NodeState, evidence: str, silent_ms: int | None = None) -> None:
+        """Change a peer's state. `silent_ms` estimates how long a dead peer has been silent."""
         old, peer.state = peer.state, state
         if old == state:
             return
-        is_gone = state in ("dead", "left")
-        event = NodeDead(peer.name, was_up=old != "init", shut_down=state == "left") if is_gone else None
+        event = None
+        if state in ("dead", "left"):
+            event = NodeDead(
+                peer.name, was_up=old != "init", shut_down=state == "left", silent_ms=silent_ms, is_estimate=True
+            )
         text = f"node {peer.name}: {old} => {state}: {evidence}"
         self._outbox.log("warning" if state == "dead" else "notice", text, event)
         if state == "dead":

@@ -69,7 +69,8 @@ class Timeline:
         self._begin()
         name = result.resource.id
         self._affect(name, promoted=result.operation == "promote")
-        event = log_events.RecoveryResourceFailed(self._context.unix_ms(), name, result.operation, node)
+        silent_ms = result.silent_ms if result.interval_ms else result.exec_ms
+        event = log_events.RecoveryResourceFailed(self._context.unix_ms(), name, result.operation, node, silent_ms)
         self._add(
             "loss-seen", f"{result.operation} of {name} failed on {node} (rc {result.rc}, {result.status})", event
         )
