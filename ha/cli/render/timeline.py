@@ -10,7 +10,8 @@ from ha.cli.render import terminal
 from ha.cli.render.terminal import Style, Styled
 from ha.client.timeline.events import Kind
 from ha.client.timeline.incidents import Incident
-from ha.client.timeline.outcome import Outcome, Phases, State
+from ha.client.timeline.outage import Accuracy, Outage
+from ha.client.timeline.outcome import Outcome, State
 from ha.client.timeline.reading import Timeline
 from ha.client.timeline.release_0_1 import WorkerReplaced
 from ha.logd.model import stamp
@@ -25,6 +26,12 @@ WORDS: dict[Kind, str] = {
     "start-ordered": "start sent", "started": "started", "failed": "FAILED", "done": "done",
     "connected": "connected", "disconnected": "connection lost",
 }  # fmt: skip
+_QUALIFIERS: dict[Accuracy, str] = {"measured": "", "estimated": "about ", "at-least": "at least "}
+_BEGINNINGS: dict[Accuracy, str] = {
+    "measured": "the last sign of life",
+    "estimated": "the last sign of life, estimated as token + consensus before corosync's new ring",
+    "at-least": "or earlier: these logs do not show the last sign of life",
+}
 _STYLES: dict[State, Style] = {"recovered": "good", "not-recovered": "bad", "unknown": "warning"}
 
 
@@ -49,17 +56,21 @@ def print_timeline(timeline: Timeline, total: int) -> None:
 
 
 def _print_incident(incident: Incident) -> None:
-    begins_ms, outcome = incident.begins_ms, incident.outcome
+    outage, outcome = incident.outage, incident.outcome
+    begins_ms = incident.begins_ms if outage is None else outage.begins_ms
     headline = Styled(f"{stamp(begins_ms)}  {_shortened(_cause(incident))}", "bold")
-    ending = _ending(outcome, has_recovery=incident.phases is not None)
+    ending = _ending(outcome, outage)
     terminal.line(headline, *(("; ", Styled(ending, _STYLES[outcome.state])) if ending else ()))
     rows = [
         (f"{entry.at_ms - begins_ms:>9} ms", ", ".join(entry.nodes), WORDS[entry.kind], _shortened(entry.detail))
         for entry in incident.entries
     ]
+    if outage is not None:
+        place = next((n for n, entry in enumerate(incident.entries) if entry.at_ms >= begins_ms), 0)
+        rows.insert(place, (f"{0:>9} ms", "", "outage begins", _BEGINNINGS[outage.accuracy]))
     terminal.table((), rows)
-    if (phases := incident.phases) is not None:
-        _print_phases(phases)
+    if outage is not None:
+        _print_parts(outage)
     for skew in incident.skews:
         terminal.line(
             f"The clock of {skew.slow} is at least {skew.ms} ms behind that of {skew.fast}: the order above is right, "
@@ -83,13 +94,18 @@ def _cause(incident: Incident) -> str:
     return "; ".join(causes) or next(entry.detail for entry in incident.entries if entry.is_trouble)
 
 
-def _ending(outcome: Outcome, *, has_recovery: bool) -> str:
+def _ending(outcome: Outcome, outage: Outage | None) -> str:
+    if outage is not None and outage.duration_ms is not None:
+        took = f"{_QUALIFIERS[outage.accuracy]}{outage.duration_ms} ms"
+        if outage.has_starts:
+            return f"recovered after an outage of {took}"
+        return f"recovered after {took}, and no resource had to start"
     if outcome.state == "recovered":
         return "recovered" + ("" if outcome.after_ms is None else f" {outcome.after_ms} ms after it was seen")
     if outcome.state == "unknown":
         if outcome.after_ms is not None:
-            return f"idle after {outcome.after_ms} ms; logs of release 0.1.0 do not show whether the resources run"
-        return "these logs do not show the end of the recovery" if has_recovery else ""
+            return "the DC is idle, but logs of release 0.1.0 do not show whether the resources run"
+        return "these logs do not show the end of the recovery" if outage is not None else ""
     reasons = [f"fencing of {', '.join(outcome.not_fenced)} failed"] if outcome.not_fenced else []
     if count := outcome.not_running_count:
         more = f" and {count - len(outcome.not_running)} more" if count > len(outcome.not_running) else ""
@@ -97,12 +113,13 @@ def _ending(outcome: Outcome, *, has_recovery: bool) -> str:
     return f"NOT RECOVERED: {'; '.join(reasons)}"
 
 
-def _print_phases(phases: Phases) -> None:
-    terminal.line(f"Phases of the recovery, by the clock of {phases.node}:", indent=2)
-    before = 0
-    for kind, since_ms in sorted(phases.since_loss_ms().items(), key=lambda item: item[1]):
-        terminal.line(f"{since_ms:>9} ms  {WORDS[kind]:<14}  {f'+{since_ms - before} ms':>10}")
-        before = since_ms
+def _print_parts(outage: Outage) -> None:
+    totals = outage.totals_ms()
+    terminal.line("Where the time went:", indent=2)
+    for what, ms in totals.items():
+        terminal.line(f"{ms:>9} ms  {what}")
+    until = "in all" if outage.duration_ms is not None else "until the last event"
+    terminal.line(f"{sum(totals.values()):>9} ms  {until}")
 
 
 def _shortened(text: str) -> str:

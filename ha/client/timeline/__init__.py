@@ -2,5 +2,6 @@
 """`ha timeline`: one account of each incident, from the logs of all nodes. The entry point is `reading.read_timeline`.
 
 `log_lines` reads logs, `events` picks the events that matter (`release_0_1` supplies them for logs of that release),
-`causality` orders the events of several nodes, `incidents` groups them, and `outcome` judges each incident.
+`causality` orders the events of several nodes, `incidents` groups them, `outcome` judges each incident, and
+`outage` measures it.
 """

@@ -33,6 +33,7 @@ def _incident_fields(incident: Incident) -> dict[str, object]:
         "lost": incident.lost,
         "failures": [{"resource": f.resource, "operation": f.operation, "node": f.node} for f in incident.failures],
         "outcome": incident.outcome,
+        "outage": incident.outage,
         "phases": {} if phases is None else dict(phases.since_loss_ms()),
         "phases_by": None if phases is None else phases.node,
         "clock_skews": [{"slow": skew.slow, "fast": skew.fast, "at_least_ms": skew.ms} for skew in incident.skews],

@@ -15,6 +15,7 @@ from ha import log_events as logged
 from ha.client.timeline.causality import CALM_MARGIN_MS, CLOCKS_APART_MS, Skew, in_order
 from ha.client.timeline.events import Event, Kind, recognise
 from ha.client.timeline.log_lines import LogLine
+from ha.client.timeline.outage import Outage, outage_of
 from ha.client.timeline.outcome import Outcome, Phases, lost_nodes, outcome_of, phases_of
 
 MAX_EVENTS = 50_000
@@ -79,6 +80,8 @@ class Entry(Struct):
 class Incident(Struct):
     entries: list[Entry] = []
     skews: list[Skew] = []
+    earlier: list[Event] = []
+    """The routine events since the previous incident, such as the stops of a move that then failed."""
 
     @property
     def begins_ms(self) -> int:
@@ -109,6 +112,10 @@ class Incident(Struct):
     @property
     def outcome(self) -> Outcome:
         return outcome_of(self.events())
+
+    @property
+    def outage(self) -> Outage | None:
+        return outage_of(self.events(), self.earlier, self.skews)
 
     def events(self) -> list[Event]:
         return [event for entry in self.entries for event in entry.events]
@@ -154,8 +161,8 @@ def _belongs_to(event: Event, entry: Entry) -> bool:
 class _OpenIncident:
     """An incident while entries are added to it."""
 
-    def __init__(self, prelude: list[Entry]) -> None:
-        self.incident = Incident(prelude)
+    def __init__(self, prelude: list[Entry], earlier: list[Event]) -> None:
+        self.incident = Incident(prelude, earlier=earlier)
         self._latest_ms = 0
         self._lost_by: dict[str, set[str]] = {}
         """For each crmd that has seen a loss or a failure, the nodes that it has lost."""
@@ -192,14 +199,17 @@ class _OpenIncident:
 def _split(entries: list[Entry]) -> list[Incident]:
     found: list[_OpenIncident] = []
     doubts: list[Entry] = []
+    routine: list[Event] = []
     for entry in entries:
         if found and not doubts and found[-1].takes(entry):
             found[-1].add(entry)
         elif entry.is_trouble:
-            found.append(_OpenIncident([each for each in doubts if entry.at_ms - each.at_ms <= CALM_MARGIN_MS]))
+            prelude = [each for each in doubts if entry.at_ms - each.at_ms <= CALM_MARGIN_MS]
+            found.append(_OpenIncident(prelude, routine))
             found[-1].add(entry)
-            doubts = []
+            doubts, routine = [], []
         else:
+            routine += entry.events
             # Alone, a doubt is harmless: a node shuts down cleanly, or the view is confirmed.
             doubts = [*doubts, entry] if entry.kind == "in-doubt" else []
     return [each.incident for each in found]

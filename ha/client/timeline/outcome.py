@@ -44,7 +44,7 @@ class Outcome(Struct, frozen=True):
 
 def lost_nodes(events: Sequence[Event]) -> list[str]:
     """Return the nodes that were lost, each once, in the order of their loss."""
-    other_side = {node for event in _leading_phases(events) for node in _nodes_lost(event)}
+    other_side = {node for event in leading_phases(events) for node in _nodes_lost(event)}
     own_side = (event for event in events if event.node not in other_side)
     return list(dict.fromkeys(node for event in own_side for node in _nodes_lost(event)))
 
@@ -53,7 +53,7 @@ def _nodes_lost(event: Event) -> tuple[str, ...]:
     return event.logged.nodes if isinstance(event.logged, logged.RecoveryNodesLost) else ()
 
 
-def _leading_phases(events: Sequence[Event]) -> list[Event]:
+def leading_phases(events: Sequence[Event]) -> list[Event]:
     """Return the phases of the crmd that led the recovery, from its first loss on; none if no crmd saw a loss."""
     by_node: dict[str, list[Event]] = defaultdict(list)
     for event in sorted(events, key=lambda event: event.serial):
@@ -75,7 +75,7 @@ def _leading_phases(events: Sequence[Event]) -> list[Event]:
 
 def phases_of(events: Sequence[Event]) -> Phases | None:
     """Return the phases as one crmd has logged them, so that one clock measures them. None if no crmd saw a loss."""
-    own = _leading_phases(events)
+    own = leading_phases(events)
     if not own:
         return None
 
@@ -99,7 +99,7 @@ def outcome_of(events: Sequence[Event]) -> Outcome:
     """Return how the incident has ended. `events` are in causal order."""
     last_fencing = {event.subject[0]: event.kind for event in events if event.kind in ("fenced", "not-fenced")}
     not_fenced = tuple(node for node, kind in last_fencing.items() if kind == "not-fenced")
-    own = _leading_phases(events)
+    own = leading_phases(events)
     if not own:
         return Outcome("not-recovered", not_fenced=not_fenced) if not_fenced else _of_workers(events)
     end = _end(events, own)

@@ -47,8 +47,8 @@ FAILURES = [
 @pytest.mark.parametrize(
     ("name", "expected"),
     [
-        ("dc-loss", ["n1 lost; recovered 786 ms"]),
-        ("partition", ["n1 lost; recovered 12672 ms"]),
+        ("dc-loss", ["n1 lost; recovered after an outage of at least 728 ms"]),
+        ("partition", ["n1 lost; recovered after an outage of at least 12659 ms"]),
         ("nowhere-to-run", ["n3 lost; NOT RECOVERED: web is down"]),
         ("failures", FAILURES),
         ("failures-0.1.0", FAILURES),

@@ -243,8 +243,8 @@ def three_logs() -> list[str]:
 def test_text_output(short_path: Path) -> None:
     result = run(short_path, *three_logs())
     assert result.exit_code == 0
-    assert result.output.startswith("2026-11-27T20:06:37.814Z  n1 lost; recovered 794 ms after it was seen\n")
-    assert "Phases of the recovery, by the clock of n2:" in result.output
+    assert result.output.startswith("2026-11-27T20:06:37.814Z  n1 lost; recovered after an outage of at least 792 ms\n")
+    assert "      792 ms  in all\n" in result.output
     *_, whence, unasked = result.output.splitlines()
     assert whence == "1 incident in the logs of n1, n2, n3, which begin at 2026-11-27T20:06:28.695Z"
     assert unasked.startswith("  Other nodes could not be asked: the cluster is not running on this node")
@@ -254,7 +254,8 @@ def test_machine_readable_output(short_path: Path) -> None:
     document = json.loads(run(short_path, *three_logs(), "--output-as=json", "--last").output)
     (incident,) = document["incidents"]
     assert [event["what"] for event in incident["events"]] == STORY
-    assert incident["phases"]["done"] == 794
+    assert incident["phases"]["done"] == incident["outcome"]["after_ms"] == 794
+    assert (incident["outage"]["duration_ms"], incident["outage"]["accuracy"]) == (792, "at-least")
     assert sorted(log["nodes"] for log in document["logs"]) == [["n1"], ["n2"], ["n3"]]
 
 
@@ -267,7 +268,7 @@ def test_the_local_log_and_its_rotated_copy_are_found_through_ha_cf(short_path: 
     (short_path / "var/log/mine").write_bytes(b"".join(raws[50:]))
     result = run(short_path)
     assert result.exit_code == 0
-    assert "n1 lost; recovered 794 ms" in result.output
+    assert "n1 lost; recovered after an outage of at least 792 ms" in result.output
 
 
 def test_old_incidents_are_left_out(short_path: Path) -> None:

@@ -3,7 +3,7 @@
 
 import { h } from "../dom.js";
 import { duration } from "../format.js";
-import { lanesOf, phasesOf } from "./incident_lanes.js";
+import { beginningOf, lanesOf, phasesOf, totalsOf } from "./incident_lanes.js";
 import { shortDuration } from "./parts.js";
 
 /** About the width of the card that the plot does not get. */
@@ -15,7 +15,7 @@ const TICK_PX = 56;
 /** Return the chart for a card that is `width` pixels wide. `showEvent(index)` is called when a mark is pressed. */
 export function incidentChart(incident, width, showEvent) {
   const [phases, lanes] = [phasesOf(incident), lanesOf(incident)];
-  const begins = incident.begins_ms;
+  const begins = beginningOf(incident);
   const span = Math.max(10, incident.ends_ms - begins, ...phases.map(({ to }) => to - begins));
   const plotPx = Math.max(200, width - MARGINS_PX);
   const share = (at) => Math.min(1, Math.max(0, (at - begins) / span));
@@ -47,7 +47,7 @@ export function incidentChart(incident, width, showEvent) {
       h("div", { class: "axis", "aria-hidden": "true" },
         ticks.map((ms) => h("span", { style: between(begins + ms) }, ms ? shortDuration(ms) : "0")))),
     phases.length > 0 && h("ol", { class: "plain legend", "aria-label": "Duration of each phase" },
-      phases.map(({ name, tone, from, to }) => h("li", { class: tone }, `${name} `, h("strong", null, duration(to - from))))),
+      totalsOf(phases).map(({ name, tone, ms }) => h("li", { class: tone }, `${name} `, h("strong", null, duration(ms))))),
     h("p", { class: "muted" }, "A number is an event that the node logged; + means that more follow closely.",
       incident.phases_by && ` Phases are timed by the clock of ${incident.phases_by}.`),
   ];

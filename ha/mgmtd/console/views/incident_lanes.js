@@ -25,30 +25,39 @@ const EVENTS = {
   done: ["neutral", "done"],
 };
 
-/** Name and tone of a phase, by the milestone that ends it. */
+/** Name and tone of each part of an outage. */
 const PHASES = {
-  "view-agreed": ["Membership", "error"],
-  decided: ["Scheduling", "info"],
-  fencing: ["Fencing request", "neutral"],
-  fenced: ["Fencing", "warning"],
-  "start-ordered": ["Preparing starts", "neutral"],
-  started: ["Starting", "ok"],
-  done: ["Finishing", "neutral"],
+  detection: ["Detection", "error"],
+  membership: ["Membership", "neutral"],
+  scheduling: ["Scheduling", "info"],
+  fencing: ["Fencing", "warning"],
+  stopping: ["Stopping", "neutral"],
+  starting: ["Starting", "ok"],
+  waiting: ["Waiting", "neutral"],
 };
 
 export function eventLook({ what }) {
   return EVENTS[what] ?? ["neutral", what];
 }
 
-/** Return the phases of the recovery as {name, tone, from, to}, by the clock of the node that led it. */
-export function phasesOf({ phases, phases_by: leader, events, begins_ms: begins }) {
-  const sightings = events.filter(({ what }) => what === "loss-seen").flatMap((event) => event.told_by);
-  const origin = sightings.find(({ node }) => node === leader)?.at_ms ?? begins;
-  const milestones = Object.entries(phases).filter(([kind]) => kind in PHASES).sort(([, a], [, b]) => a - b);
-  return milestones.map(([kind, ms], index) => {
-    const [name, tone] = PHASES[kind];
-    return { name, tone, from: origin + (milestones[index - 1]?.[1] ?? 0), to: origin + ms };
+/** Return the time from which an incident is shown: the last sign of life, or else its first event. */
+export function beginningOf({ outage, begins_ms: begins }) {
+  return outage?.begins_ms ?? begins;
+}
+
+/** Return the parts of the outage as {name, tone, from, to}, by the clock of the node that led the recovery. */
+export function phasesOf({ outage }) {
+  return (outage?.parts ?? []).map(({ what, begins_ms: from, ends_ms: to }) => {
+    const [name, tone] = PHASES[what] ?? [what, "neutral"];
+    return { name, tone, from, to };
   });
+}
+
+/** Return {name, tone, ms} with the sum of the phases of each name. */
+export function totalsOf(phases) {
+  const totals = new Map();
+  for (const { name, tone, from, to } of phases) totals.set(name, { name, tone, ms: (totals.get(name)?.ms ?? 0) + to - from });
+  return [...totals.values()];
 }
 
 /** Return {node, isLost, marks, bars} for each node, lost nodes first. A mark is an event that the node logged. */

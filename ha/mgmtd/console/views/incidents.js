@@ -5,7 +5,7 @@ import { badge, button, card, empty, notice, pageHeader } from "../components.js
 import { fill, h } from "../dom.js";
 import { duration } from "../format.js";
 import { incidentChart } from "./incident_chart.js";
-import { eventLook } from "./incident_lanes.js";
+import { beginningOf, eventLook } from "./incident_lanes.js";
 import { keepLoaded } from "./loader.js";
 import { Pager } from "./paging.js";
 import { bullets, figures, moment, recordTable, someNames } from "./parts.js";
@@ -15,6 +15,7 @@ const OUTCOMES = {
   "not-recovered": ["error", "not recovered"],
   unknown: ["neutral", "outcome unknown", "unknown"],
 };
+const QUALIFIERS = { estimated: "about ", "at-least": "at least " };
 
 export function mount(container, { params: [number], signal }) {
   const body = h("div", { class: "stack" });
@@ -57,17 +58,19 @@ function damageOf({ not_fenced: notFenced, not_running: down, not_running_count:
   ];
 }
 
-function tookOf({ after_ms: ms }) {
-  return ms === null ? "–" : duration(ms);
+/** Return the length of the outage. A failed worker causes none, and gets the time until it was ready again. */
+function tookOf({ outage, outcome }) {
+  const ms = outage ? outage.duration_ms : outcome.after_ms;
+  return ms === null ? "–" : (QUALIFIERS[outage?.accuracy] ?? "") + duration(ms);
 }
 
 function listView({ incidents, logs, unasked }, pages) {
   const newestFirst = incidents.map((incident, index) => [incident, index + 1]).reverse();
   const rows = pages.slice(newestFirst).map(([incident, number]) => [
     h("a", { href: `#/incidents/${number}` }, h("strong", null, causeOf(incident))),
-    moment(incident.begins_ms),
+    moment(beginningOf(incident)),
     [badge(...OUTCOMES[incident.outcome.state]), damageOf(incident.outcome).map((text) => h("p", null, text))],
-    tookOf(incident.outcome),
+    tookOf(incident),
   ]);
   const nodes = [...new Set(logs.flatMap((log) => log.nodes))].sort();
   const begins = logs.map((log) => log.begins_ms).filter((ms) => ms !== null);
@@ -83,10 +86,11 @@ function listView({ incidents, logs, unasked }, pages) {
 }
 
 function incidentView(incident, pages, chart) {
-  const { outcome, events, begins_ms: begins } = incident;
+  const { outcome, events } = incident;
+  const begins = beginningOf(incident);
   const rows = pages.slice([...events.entries()]).map(([index, event]) => [
     h("span", { class: "event-number", "data-event": index, tabindex: -1 }, String(index + 1)),
-    h("span", { class: "nowrap" }, `+${(event.at_ms - begins).toLocaleString("en")} ms`),
+    h("span", { class: "nowrap" }, `${(event.at_ms - begins).toLocaleString("en", { signDisplay: "always" })} ms`),
     badge(...eventLook(event)),
     someNames([...new Set(event.told_by.map(({ node }) => node))].sort(), 4),
     h("span", { class: "detail" }, event.detail),
@@ -94,7 +98,7 @@ function incidentView(incident, pages, chart) {
   return [
     card(null, figures(
       ["Cause", causeOf(incident)], ["Outcome", badge(...OUTCOMES[outcome.state])],
-      ["Took", tookOf(outcome)], ["Began", moment(begins)])),
+      ["Took", tookOf(incident)], ["Began", moment(begins)])),
     damageOf(outcome).map((text) => notice("error", text)),
     incident.clock_skews.map(({ slow, fast, at_least_ms: ms }) => notice("warning",
       `The clock of ${slow} is at least ${duration(ms)} behind that of ${fast}`,
