@@ -5,7 +5,14 @@
     status = read_status(Root.choose())
 
 model        the records
-reading      collects the status on this node
+reading      asks the workers, and returns the status
+observations their answers, as values
+verdict      the status and its verdict, as a pure function of the CIB and the observations
+outlook      what the scheduler has left to do, and what it cannot do
+fenceability whether every node can be fenced
+monitors     whether the monitors really run
+members      whether the workers of every member are up
+actions      the actions that take long
 from_cib     the part that follows from the CIB alone, made of `cluster`, `nodes` and `resources`
 instances    how many instances of a clone should run
 absent_peer  one of two nodes that waits for the other, and a newer configuration that was discarded

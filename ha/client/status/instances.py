@@ -11,21 +11,21 @@ from __future__ import annotations
 from ha.cib.language.scores import INFINITY, add
 from ha.pe.core.constraints.section import read_constraints
 from ha.pe.core.kinds.clone import Clone
+from ha.pe.core.reading import read
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import is_there, primitives
 
 
 class WantedInstances:
-    """Counts the wanted instances of a cluster's clones. Constraints are read only if an instance is missing."""
+    """Counts the wanted instances of a cluster's clones.
+
+    Constraints are read only if an instance is missing, and into a copy, because the scheduler needs a fresh cluster.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self._usable = [
-            node
-            for node in cluster.nodes
-            if is_there(node) and not (node.standby or node.shutdown or node.unclean or node.is_bundle_node)
-        ]
+        self._usable = _usable_nodes(cluster)
         self._measured: set[str] | None = None
 
     def count(self, clone: Clone, running: int) -> int:
@@ -33,12 +33,16 @@ class WantedInstances:
         most = min(clone.clone_max, max(1, len(self._usable) * clone.clone_node_max))
         if running >= most:
             return most
-        return min(most, max(1, len(self._permitted(clone)) * clone.clone_node_max))
+        return min(most, max(1, len(self._permitted(clone.id)) * clone.clone_node_max))
 
-    def _permitted(self, clone: Clone) -> list[Node]:
+    def _permitted(self, clone_id: str) -> list[Node]:
         if self._measured is None:
+            given = self._cluster
+            self._cluster = read(given.document.root, given.now, histories=given.histories)
             read_constraints(self._cluster)
-            self._measured = _measured_locations(self._cluster)
+            self._usable, self._measured = _usable_nodes(self._cluster), _measured_locations(self._cluster)
+        clone = self._cluster.find(clone_id)
+        assert clone is not None
         scores = dict.fromkeys(self._usable, 0) if self._cluster.symmetric else {}
         inner = clone.children[0]
         for resource in dict.fromkeys((clone, inner, *primitives([inner]))):
@@ -47,6 +51,11 @@ class WantedInstances:
                     is_measured = location.id in self._measured and place.score < 0
                     scores[place.node] = add(scores.get(place.node, 0), 0 if is_measured else place.score)
         return [node for node in self._usable if scores.get(node, -1) >= 0 and _colocations_permit(clone, node)]
+
+
+def _usable_nodes(cluster: Cluster) -> list[Node]:
+    online = (node for node in cluster.nodes if is_there(node))
+    return [node for node in online if not (node.standby or node.shutdown or node.unclean or node.is_bundle_node)]
 
 
 def _measured_locations(cluster: Cluster) -> set[str]:

@@ -3,7 +3,8 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from collections.abc import Iterable
+from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
@@ -11,6 +12,11 @@ Severity = Literal["error", "warning"]
 NodeState = Literal["online", "standby", "maintenance", "pending", "offline", "unclean"]
 NodeKind = Literal["cluster", "remote", "guest"]
 ResourceState = Literal["started", "starting", "stopping", "stopped", "failed", "blocked", "unknown"]
+Check = Literal["scheduler", "fencing", "monitors", "workers"]
+Verdict = Literal["error", "warning", "busy", "unchecked", "well"]
+"""The first that applies: `--check` fails; there is a warning; actions run; something was not checked; all is well."""
+
+MAX_LISTED = 8
 
 
 class Problem(Struct, frozen=True, omit_defaults=True):
@@ -21,6 +27,19 @@ class Problem(Struct, frozen=True, omit_defaults=True):
     remedy: str
     checked_at_s: int | None = None
     """For the kept result of a slow check: when it was made, in seconds since the epoch."""
+    check: Check | None = None
+    """The condition of the verdict that it violates, if it was found by checking one."""
+
+
+Finding: TypeAlias = Problem | str
+"""The result of a check: a problem, or a sentence that says what could not be checked."""
+
+
+def listed(names: Iterable[str]) -> str:
+    """Return each name once for use in a sentence. Those beyond MAX_LISTED are only counted."""
+    unique = list(dict.fromkeys(names))
+    more = f" and {len(unique) - MAX_LISTED} more" if len(unique) > MAX_LISTED else ""
+    return ", ".join(unique[:MAX_LISTED]) + more
 
 
 def error(text: str, remedy: str) -> Problem:
@@ -49,6 +68,8 @@ class NodeStatus(Struct, frozen=True):
     """The cluster node that is connected to a remote or guest node."""
     reason: str = ""
     """Why a remote or guest node is not online."""
+    release: str | None = None
+    """The release that a cluster node runs, such as "0.3.0". None if the node has not answered."""
 
 
 class ResourceStatus(Struct, frozen=True):
@@ -114,6 +135,18 @@ class Restarting(Struct, frozen=True):
     failed_operation: str | None
 
 
+class Action(Struct, frozen=True):
+    """An operation of a resource that has no result yet."""
+
+    resource: str
+    operation: str
+    node: str
+    age_ms: int
+    timeout_ms: int
+    interval_ms: int = 0
+    """More than 0 for a run of a recurring operation."""
+
+
 class Status(Struct, frozen=True):
     """A cluster as one node sees it."""
 
@@ -131,6 +164,18 @@ class Status(Struct, frozen=True):
     """What keeps the DC from being idle."""
     cluster_layer: Literal["heartbeat", "corosync"] = "heartbeat"
     bundles: tuple[BundleStatus, ...] = ()
+    verdict: Verdict = "unchecked"
+    unchecked: tuple[str, ...] = ()
+    """What could not be checked, and why."""
+    planned: int = 0
+    """How many actions the scheduler has left to do."""
+    actions: tuple[Action, ...] = ()
+    """The actions that have been running for more than a few seconds, oldest first."""
+
+    @property
+    def is_busy(self) -> bool:
+        """True if actions are running or due."""
+        return bool(self.planned or self.actions or self.waiting)
 
     @property
     def passes_check(self) -> bool:

@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Checks that every node could be fenced if it were lost now. The rule is that of `ha.client.fencing.prediction`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.client.fencing.arming import disarmed_for_s
+from ha.client.fencing.prediction import Fence, Fencer
+from ha.client.status.members import online_members
+from ha.client.status.model import Finding, error, listed, warning
+from ha.client.status.observations import Observations
+from ha.config.cluster_findings import fences
+from ha.pe.model.cluster import Cluster
+from ha.pe.view import is_there
+from ha.stonith.model.configuration import ConfigurationError
+
+
+def fencing_findings(cluster: Cluster, observed: Observations) -> Iterator[Finding]:
+    """Yield a problem for each node that cannot be fenced, and the nodes for which that is not known.
+
+    Fencing that is disabled, disarmed or without any device has its problem already. A guest node is fenced by stopping
+    its resource, and an offline node need not be fenced.
+    """
+    if not cluster.fencing_enabled or not fences(cluster) or disarmed_for_s(cluster.options, cluster.now):
+        return
+    if observed.node is not None and observed.fencing is None:
+        yield "the fence devices were not checked, because stonithd has not answered"
+    try:
+        fencer = Fencer(cluster.document.root, cluster.now, observed.fencing)
+    except ConfigurationError as failure:
+        yield error(f"stonithd cannot read the fence devices: {failure}", "correct them, then: ha config check")
+        return
+    online, every = online_members(cluster), [node.name for node in cluster.nodes if not node.is_remote_kind]
+    is_tied = len(every) == 2 and _lacks_arbiter(observed)
+    untested = []
+    for node in cluster.nodes:
+        if node.is_guest or not (is_there(node) or node.unclean):
+            continue
+        quorate = node.is_remote_kind or not is_tied
+        result = fencer.after_loss_of(node.name, online, quorate=quorate)
+        if isinstance(result, Fence):
+            untested += [] if result.is_sure else [node.name]
+        elif node.unclean:
+            yield error(result.text, result.remedy)
+        elif node.standby and not node.running:
+            yield warning(result.text, result.remedy)
+        elif online != every and isinstance(fencer.after_loss_of(node.name, every, quorate=quorate), Fence):
+            absent = listed(name for name in every if name not in online)
+            yield warning(f"{node.name} cannot be fenced without {absent}", f"on {absent}: ha cluster start")
+        else:
+            yield error(f"{result.text}. If it is lost, its resources are not recovered", result.remedy)
+    if untested and observed.fencing is not None:
+        yield f"no test has shown yet that a fence device has {listed(untested)}; to test now: ha fencing drill"
+
+
+def _lacks_arbiter(observed: Observations) -> bool:
+    """Return True if it is known that neither a tie-breaker nor a quorum device gives one of two nodes quorum."""
+    if observed.corosync is None:
+        return observed.node is not None and not observed.has_tie_breaker
+    return observed.corosync.ring is not None and observed.corosync.ring.expected_votes == 2

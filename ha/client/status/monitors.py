@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Compares the monitors that must run with lrmd's account of them.
+
+The CIB records only changes of a monitor's result. A monitor that has ceased to run looks like one that succeeds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.client.status.model import Finding, error, listed
+from ha.client.status.observations import Observations
+from ha.client.status.outlook import Monitor, Outlook
+from ha.lrm.msg import RecurringLine
+from ha.pe.core.status.failcounts import base_name
+
+
+def monitor_findings(outlook: Outlook, observed: Observations, *, is_settled: bool) -> Iterator[Finding]:
+    """Yield an error for each monitor that does not run, and what could not be checked.
+
+    A node without an account has its finding from `members`. Unless the DC `is_settled`, a monitor may be missing only
+    because it was cancelled after the CIB had been read.
+    """
+    covered, lines = _accounts(observed)
+    in_doubt, remote, uncovered = [], [], []
+    for monitor in outlook.monitors:
+        line = lines.get(monitor)
+        if monitor.node not in covered:
+            uncovered += [] if monitor.node in observed.reports else [monitor.node]
+        elif line is None and not is_settled:
+            in_doubt.append(monitor.resource)
+        elif line is None:
+            yield error(
+                f"{_name(monitor)} does not run, although the CIB has it: a failure would go unnoticed",
+                f"the DC starts it again within 30 s; if not: ha resource refresh {base_name(monitor.resource)}",
+            )
+        elif line.is_overdue:
+            yield error(
+                f"{_name(monitor)} is overdue: a failure would go unnoticed",
+                f"check the load on {monitor.node}, and run there: ha log show",
+            )
+        elif line.node:
+            remote.append(line.node)
+    if in_doubt:
+        yield f"the monitors of {listed(in_doubt)} could not be checked, because the cluster is changing"
+    if remote:
+        yield f"the monitors on {listed(remote)} are registered, but pacemaker-remoted does not report their last run"
+    if uncovered and observed.node is not None:
+        yield f"no node has reported the monitors on {listed(uncovered)}"
+    if outlook.unmonitored:
+        yield f"no monitor is configured for {listed(outlook.unmonitored)}, so a failure would go unnoticed"
+
+
+def _accounts(observed: Observations) -> tuple[set[str], dict[Monitor, RecurringLine]]:
+    """Return the nodes that have an account, and its lines. A line is also entered without its instance number."""
+    covered: set[str] = set()
+    lines: dict[Monitor, RecurringLine] = {}
+    for name, member in observed.reports.items():
+        if (report := member.report) is None:
+            continue
+        covered.update(report.remote_nodes, () if "lrmd" in report.silent else (name,))
+        for line in report.recurring:
+            for resource in (line.resource_id, base_name(line.resource_id)):
+                lines[Monitor(resource, line.operation, line.interval_ms, line.node or name)] = line
+    return covered, lines
+
+
+def _name(monitor: Monitor) -> str:
+    return f"the {monitor.operation} of {monitor.resource} on {monitor.node} (every {monitor.interval_ms / 1000:g} s)"

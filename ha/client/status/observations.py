@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a node has observed of its cluster in addition to the CIB. The verdict is a function of these values."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec import Struct
+
+from ha.client.source.member_reports import MemberReport
+from ha.client.status.corosync import Corosync
+from ha.client.status.model import Problem
+from ha.crm.msg import State
+from ha.stonith.msg import FenceEvent, FencingStatus
+
+
+class Observations(Struct, frozen=True, kw_only=True):
+    """The answers of the workers. The defaults describe a CIB file, for which there are none."""
+
+    node: str | None = None
+    """The observing node, or None for a CIB file."""
+    dc: State | None = None
+    """The DC's answer, requested after the reports. None if there was none."""
+    fencing: FencingStatus | None = None
+    """The answer of this node's stonithd. None if there was none."""
+    reports: Mapping[str, MemberReport] = {}
+    """By the name of each cluster node that was asked."""
+    down: Mapping[str, str] = {}
+    """The state of each worker of this node that is down. They have their errors among `causes`."""
+    fences: Mapping[str, FenceEvent] = {}
+    """The last confirmed fencing of each offline node."""
+    corosync: Corosync | None = None
+    """None on the built-in cluster layer."""
+    has_tie_breaker: bool = False
+    is_cib_partial: bool = False
+    """ACLs may hide a part of the CIB from the observing user."""
+    causes: tuple[Problem, ...] = ()
+    """This node's problems that can explain those in the CIB, and are listed before them."""
+    other_problems: tuple[Problem, ...] = ()
+    """The remaining problems of this node's links, disk and files."""

@@ -1,0 +1,159 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the scheduler makes of a CIB: the actions that are due, those that it cannot do, and the monitors that must run.
+
+The DC is idle both when all is done and when nothing more can be done, so its state alone proves nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec import Struct
+
+from ha.client.status.model import Problem, Status, error, warning
+from ha.pe.core.engine import decide_on
+from ha.pe.explain.order_cycles import OrderCycle, order_cycles
+from ha.pe.model.action import OPTIONAL, PSEUDO, RUNNABLE
+from ha.pe.model.cluster import Action, Cluster, Resource
+from ha.pe.model.constraint import LossPolicy
+from ha.pe.model.document import CibError
+from ha.pe.view import is_there, primitives
+
+_CHANGES = ("stop", "demote", "start", "promote")
+"""The tasks that change a resource's role, in the order in which they run."""
+_NODE_TASKS = {"stonith": "fencing", "do_shutdown": "shutdown"}
+
+
+class Blocked(Struct, frozen=True):
+    """The first action that a resource needs and that cannot run."""
+
+    resource: str
+    action: str
+    """In words, such as "stop of web on n1"."""
+    reason: str
+
+
+class Monitor(Struct, frozen=True):
+    """A recurring operation that the CIB has as running, and that is to go on."""
+
+    resource: str
+    """The resource's id, with the instance number only for a globally unique clone."""
+    operation: str
+    interval_ms: int
+    node: str
+
+
+class Outlook(Struct, frozen=True, kw_only=True):
+    """The result of one scheduler run, as far as the verdict needs it."""
+
+    failure: str = ""
+    """Why the CIB cannot be scheduled. The other fields are then empty."""
+    work: tuple[str, ...] = ()
+    """The actions of the next transition, in words."""
+    blocked: tuple[Blocked, ...] = ()
+    cycles: tuple[OrderCycle, ...] = ()
+    frozen: tuple[tuple[str, str], ...] = ()
+    """Each resource that loss-policy=freeze has made unmanaged, with its ticket."""
+    monitors: tuple[Monitor, ...] = ()
+    unmonitored: tuple[str, ...] = ()
+    """The running resources that have no monitor for their role. Fence devices are tested by stonithd instead."""
+
+
+def outlook_of(cluster: Cluster) -> Outlook:
+    """Schedule a cluster that has just been read. This modifies it."""
+    configuration = cluster.document.root.find("configuration")
+    assert configuration is not None
+    try:
+        cycles = order_cycles(configuration)
+        graphed = {synapse.action for synapse in decide_on(cluster).synapses}
+    except CibError as failure:
+        return Outlook(failure=str(failure))
+    work = [action for action in cluster.actions if action.id in graphed and _is_work(action)]
+    changing = {action.resource for action in work}
+    parts = list(primitives(cluster.resources))
+    monitors = {part: list(_monitors(part)) for part in parts if part not in changing and _is_monitorable(part)}
+    unmonitored = (part.xml_id for part, own in monitors.items() if not (own or part.fence_device))
+    return Outlook(
+        work=tuple(map(_in_words, work)),
+        blocked=tuple(found for part in parts if (found := _blocked(part)) is not None),
+        cycles=tuple(cycles),
+        frozen=tuple(dict.fromkeys(found for part in parts for found in _freezing_tickets(part))),
+        monitors=tuple(monitor for own in monitors.values() for monitor in own),
+        unmonitored=tuple(dict.fromkeys(unmonitored)),
+    )
+
+
+def scheduler_problems(outlook: Outlook, status: Status, *, is_settled: bool) -> Iterator[Problem]:
+    """Yield what the scheduler cannot do, and the work that an idle DC has left undone.
+
+    A resource that is missing or blocked has its error already. An action may also be blocked only until the others
+    have run, for example until a node is probed, so it counts only if there are none.
+    """
+    if outlook.failure:
+        yield error(f"the scheduler fails, so no resource is recovered: {outlook.failure}", "ha config check")
+    yield from (error(cycle.text, cycle.remedy) for cycle in outlook.cycles)
+    for name, ticket in outlook.frozen:
+        yield error(
+            f"{name} is frozen, because the ticket {ticket} is not granted: the cluster does not stop or recover it",
+            f"grant {ticket} to this site again, or stop {name} by hand before another site gets the ticket",
+        )
+    known = {each.id for each in status.resources if each.is_missing or each.state == "blocked"}
+    is_changing = bool(outlook.work) or any(node.state == "pending" for node in status.nodes)
+    for each in () if is_changing else outlook.blocked:
+        if each.resource not in known:
+            because = f" ({each.reason})" if each.reason else ""
+            yield error(
+                f"{each.action} is wanted but cannot be done{because}", f"to see why: ha explain {each.resource}"
+            )
+    if outlook.work and is_settled:
+        more = f" and {len(outlook.work) - 1} more actions are" if len(outlook.work) > 1 else " is"
+        yield warning(
+            f"the DC is idle, although {outlook.work[0]}{more} due",
+            "it looks again within cluster-recheck-interval, or after any change; to see the actions: crm_simulate -LR",
+        )
+
+
+def _is_work(action: Action) -> bool:
+    return action.task == "stonith" or not action.has(PSEUDO)
+
+
+def _in_words(action: Action) -> str:
+    where = "" if action.node is None else action.node.name
+    if action.resource is None:
+        return f"{_NODE_TASKS.get(action.task, action.task)} of {where}"
+    task = "probe" if action.task == "monitor" and not action.interval_ms else action.task
+    return f"{task} of {action.resource.xml_id}{where and f' on {where}'}"
+
+
+def _blocked(part: Resource) -> Blocked | None:
+    if not part.managed or not part.active:
+        return None
+    for task in _CHANGES:
+        for action in part.actions_by_task.get(task, ()):
+            if action.node is not None and not action.flags & (OPTIONAL | RUNNABLE):
+                return Blocked(part.xml_id, _in_words(action), action.reason or "")
+    return None
+
+
+def _freezing_tickets(part: Resource) -> Iterator[tuple[str, str]]:
+    level: Resource | None = part if part.blocked and part.active and not part.failed else None
+    while level is not None:
+        for each in level.tickets:
+            if each.loss_policy is LossPolicy.FREEZE and not each.ticket.granted:
+                yield level.xml_id, each.ticket.id
+        level = level.parent
+
+
+def _is_monitorable(part: Resource) -> bool:
+    """Return True if the resource runs undisturbed on one node. The other cases are problems of their own."""
+    if len(part.active) != 1 or part.failed or part.blocked or part.removed or part.maintenance or part.pending_action:
+        return False
+    node = part.active[0]
+    is_staying = part.assigned is not None and part.assigned.node is node
+    return is_staying and is_there(node) and not (node.unclean or node.maintenance)
+
+
+def _monitors(part: Resource) -> Iterator[Monitor]:
+    node = part.active[0]
+    recurring = (each for each in part.actions if each.node is node and each.interval_ms and each.task != "cancel")
+    yield from dict.fromkeys(Monitor(part.printable_id, each.task, each.interval_ms, node.name) for each in recurring)

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The one verdict on a cluster's health, for `ha status`, the HTTP API, the metrics, the console and the simulator.
+
+Problem. A list of known symptoms makes an unknown fault look like health.
+
+Rule. The verdict is "well" only if these conditions were checked and hold, and there is no other problem:
+
+    scheduler   it has nothing left to do, and nothing that it cannot do            outlook
+    fencing     every node that may run resources can be fenced                     fenceability
+    monitors    every wanted resource runs, and lrmd has run its monitors lately    resources, monitors
+    workers     the workers of every node are up                                    members
+
+A condition that could not be checked is listed as such. All functions here are pure.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from msgspec.structs import replace
+
+from ha.cib.model.version import version_of
+from ha.client.status import local
+from ha.client.status.actions import slow_actions, slow_stop_problems
+from ha.client.status.fenceability import fencing_findings
+from ha.client.status.from_cib import status_of
+from ha.client.status.members import member_findings
+from ha.client.status.model import Check, Finding, Problem, Restarting, Status, Verdict, warning
+from ha.client.status.monitors import monitor_findings
+from ha.client.status.observations import Observations
+from ha.client.status.outlook import outlook_of, scheduler_problems
+from ha.crm.msg import RestartLoop
+from ha.pe.core.status.failcounts import base_name
+from ha.pe.model.cluster import Cluster
+
+FILE = "a CIB file does not show whether workers and monitors run, and whether fence devices work"
+PARTIAL = "ACLs may hide a part of the CIB from this user, so the scheduler, fencing and monitors cannot be checked"
+
+
+def judge(cluster: Cluster, observed: Observations) -> Status:
+    """Return the status of a cluster with its verdict, as of the time `cluster.now`.
+
+    `cluster` must come fresh from `ha.pe.view.view_of`, and is of no use afterwards, because it is scheduled.
+    """
+    status = status_of(cluster, observed.fences, observed.corosync, has_tie_breaker=observed.has_tie_breaker)
+    status = _with_observations(status, observed)
+    found: list[Finding] = [*observed.causes, *_dc_findings(status, observed)]
+    found += _of_check("workers", member_findings(cluster, observed))
+    found += status.problems
+    if observed.is_cib_partial:
+        found.append(PARTIAL)
+    else:
+        found += _of_check("fencing", fencing_findings(cluster, observed))
+        status = replace(status, actions=slow_actions(observed))
+        found += slow_stop_problems(cluster, status.actions)
+        is_settled = _is_settled(cluster, observed)
+        outlook = outlook_of(cluster)
+        status = replace(status, planned=len(outlook.work))
+        found += _of_check("scheduler", scheduler_problems(outlook, status, is_settled=is_settled))
+        found += _of_check("monitors", monitor_findings(outlook, observed, is_settled=is_settled))
+    found += local.restart_problems(_restart_loops(status, observed))
+    return concluded(status, (*found, *observed.other_problems))
+
+
+def concluded(status: Status, findings: Iterable[Finding]) -> Status:
+    """Return the status with these findings in place of its problems, and with the verdict that follows.
+
+    A problem whose text is there already is dropped, and errors come before warnings.
+    """
+    by_text: dict[str, Problem] = {}
+    unchecked: dict[str, None] = {}
+    for finding in findings:
+        if isinstance(finding, Problem):
+            by_text.setdefault(finding.text, finding)
+        else:
+            unchecked[finding] = None
+    problems = tuple(sorted(by_text.values(), key=lambda each: each.severity != "error"))
+    status = replace(status, problems=problems, unchecked=tuple(unchecked))
+    return replace(status, verdict=_verdict(status))
+
+
+def _verdict(status: Status) -> Verdict:
+    if not status.passes_check:
+        return "error"
+    if status.problems:
+        return "warning"
+    if status.is_busy:
+        return "busy"
+    return "unchecked" if status.unchecked else "well"
+
+
+def _of_check(check: Check, findings: Iterable[Finding]) -> Iterator[Finding]:
+    return (replace(each, check=check) if isinstance(each, Problem) else each for each in findings)
+
+
+def _with_observations(status: Status, observed: Observations) -> Status:
+    releases = {name: member.release for name, member in observed.reports.items()}
+    corosync = observed.corosync
+    is_outside = corosync is not None and corosync.ring is not None and corosync.view is None
+    return replace(
+        status,
+        quorum=status.quorum and not is_outside,  # the CIB is the last one that this node received as a member
+        nodes=tuple(replace(node, release=releases.get(node.name) or None) for node in status.nodes),
+        waiting=observed.dc.waits if observed.dc else (),
+        restarting=tuple(
+            Restarting(loop.resource_id, loop.node, loop.restarts, loop.within_ms, loop.failed_operation or None)
+            for loop in _restart_loops(status, observed)
+        ),
+    )
+
+
+def _restart_loops(status: Status, observed: Observations) -> list[RestartLoop]:
+    """Return the DC's restart loops without those of deleted resources, which a DC of an earlier release keeps."""
+    names = {each.id for each in status.resources}
+    loops = observed.dc.restart_loops if observed.dc else ()
+    return [loop for loop in loops if base_name(loop.resource_id) in names]
+
+
+def _dc_findings(status: Status, observed: Observations) -> Iterator[Finding]:
+    if observed.node is None:
+        yield FILE
+    elif observed.dc is None and status.dc is not None and "crmd" not in observed.down:
+        yield warning(
+            f"the DC {status.dc} does not answer, so this status may be out of date",
+            "try again in a few seconds; if it persists, see: ha membership",
+        )
+    elif observed.dc is not None and observed.dc.is_backing_off:
+        text = "the DC's actions have failed or were refused several times in a row, and it pauses before the next try"
+        yield Problem("warning", text, f"see the log on {observed.dc.node}: ha log show", check="scheduler")
+
+
+def _is_settled(cluster: Cluster, observed: Observations) -> bool:
+    """Return True if the DC is idle with this very CIB, so that nothing has changed while the nodes were asked."""
+    dc = observed.dc
+    return dc is not None and dc.idle and dc.version == version_of(cluster.document.root)
