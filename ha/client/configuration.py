@@ -26,17 +26,20 @@ from lxml.etree import _Element as Element
 from ha.cib.language.saved_xml import compression_of
 from ha.cib.model.document import Document
 from ha.client import changes, secrets
+from ha.client.declared_secrets import declared_secrets
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.masked_cib import merge_remote
-from ha.client.plan import model
+from ha.client.plan import handover, model
 from ha.client.plan.model import Difference, Plan, SecretSource
 from ha.client.source.xml_input import read_stream
 from ha.config.agents import installed_catalog
+from ha.config.form.absent_nodes import skip_absent_nodes
 from ha.config.form.merging import Merged, merge
 from ha.config.form.reading import Form, read_form
 from ha.config.validation import Finding, validate
 from ha.ipc.client import listens
+from ha.masking import MASK
 from ha.pe.io.collector import paused_collector
 from ha.root import Root
 from ha.runner.secrets import MAGIC, SecretError, check
@@ -104,28 +107,38 @@ def parse_form(data: bytes, name: str) -> Form:
 
 
 def merge_form(
-    root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False
+    root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False, for_writing: bool = False
 ) -> tuple[Merged, tuple[str, ...]]:
     """Return the form merged into `cib`, and the warnings. Fails if it has errors. No secret's source is read.
 
     `nodes` names cluster nodes that `cib` does not list yet. With `offline`, what depends on this machine's agents or
-    on the cluster's nodes is only a warning.
+    on the cluster's nodes is only a warning. The secrets that a remote form gives in full are kept only `for_writing`.
     """
     catalog = installed_catalog(root)
     with _mistakes_reported(), paused_collector():
-        merged = merge_remote(form, cib, catalog) if form.is_remote else merge(form, cib, catalog)
+        if form.is_remote:
+            merged = merge_remote(form, cib, catalog, declared_secrets(root, cib), for_writing=for_writing)
+        else:
+            merged = merge(form, cib, catalog)
+        merged, skipped = (merged, []) if offline else skip_absent_nodes(merged, nodes)
+        nodes = (*nodes, *skipped)
         findings = validate(merged.configuration, catalog, cib.find("configuration"), nodes=nodes, offline=offline)
+    if form.is_remote and not for_writing:
+        findings = [each for each in findings if MASK not in each.value]
     errors = [_located(each, merged) for each in findings if each.severity == "error"]
     if len(errors) > MAX_LISTED_ERRORS:
         errors[MAX_LISTED_ERRORS:] = [f"and {len(errors) - MAX_LISTED_ERRORS} more errors"]
     if errors:
         raise ClientError(Exit.CONFIGURATION, "\n".join(errors))
-    return merged, tuple(_located(each, merged) for each in findings if each.severity != "error")
+    warnings = (_located(each, merged) for each in findings if each.severity != "error")
+    return merged, (*map(str, merged.warnings), *warnings)
 
 
-def compile_form(root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False) -> Compiled:
+def compile_form(
+    root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False, for_writing: bool = False
+) -> Compiled:
     """Return the configuration of `merge_form`, with the sources of its secrets, which must be readable."""
-    merged, warnings = merge_form(root, form, cib, nodes=nodes, offline=offline)
+    merged, warnings = merge_form(root, form, cib, nodes=nodes, offline=offline, for_writing=for_writing)
     sources = []
     for secret in merged.secrets:
         file = os.path.abspath(os.path.expanduser(secret.file)) if secret.file else ""
@@ -148,10 +161,14 @@ def read_initial(root: Root, path: Path, nodes: Sequence[str]) -> Initial:
     return Initial(etree.tostring(compiled.configuration, encoding="utf-8"), compiled.secrets, compiled.warnings)
 
 
-def plan_form(root: Root, form: Form) -> Proposal:
-    """Return the plan that replaces the configuration's sections by those in the form."""
+def plan_form(root: Root, form: Form, *, for_writing: bool = False) -> Proposal:
+    """Return the plan that replaces the configuration's sections by those in the form.
+
+    The plan of a remote form may only be shown, unless it is made `for_writing`.
+    """
     cib = changes.current_cib(root)
-    compiled = compile_form(root, form, cib, offline=not changes.is_live())
+    base = handover.released(cib) if "resources" in form.sections else cib
+    compiled = compile_form(root, form, base, offline=not changes.is_live(), for_writing=for_writing)
     warnings = list(compiled.warnings)
     new = [each for each in compiled.secrets if _stored(root, each) != value_of(each)]
     if new and not changes.is_live() and listens(root.socket_address("cib")):

@@ -8,6 +8,7 @@ from typing import Any
 from lxml.etree import _Element as Element
 
 from ha.client.changes import current_cib
+from ha.client.declared_secrets import declared_secrets
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.masked_cib import masked
@@ -22,14 +23,22 @@ def export_data(root: Root) -> dict[str, Any]:
     return _data_of(current_cib(root))
 
 
-def export_yaml(root: Root) -> str:
-    """Return the configuration as YAML. Applying it changes nothing. Raises ClientError."""
-    return to_yaml(export_data(root))
+def export_yaml(root: Root, *, group_lists: bool = False) -> str:
+    """Return the configuration as YAML. Applying it changes nothing. Raises ClientError.
+
+    With `group_lists`, each group is a list, as in `ha config export`.
+    """
+    return _yaml_of(current_cib(root), group_lists)
 
 
-def masked_yaml(cib: Element) -> str:
+def masked_yaml(root: Root, cib: Element, *, group_lists: bool = False) -> str:
     """Return the configuration of a <cib> as YAML, with masks for its secrets. Raises ClientError."""
-    return to_yaml(_data_of(masked(cib)))
+    return _yaml_of(masked(cib, declared_secrets(root, cib)), group_lists)
+
+
+def _yaml_of(cib: Element, group_lists: bool) -> str:
+    data = _data_of(cib)
+    return to_yaml(export.with_lists(data) if group_lists else data)
 
 
 def _data_of(cib: Element) -> dict[str, Any]:

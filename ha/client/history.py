@@ -74,7 +74,7 @@ def revisions(root: Root, limit: int | None = None) -> list[Revision]:
     newer: Element | None = next(cibs)
     while newer is not None and (limit is None or len(found) < limit):
         older = next(cibs, None)
-        changed = None if older is None else differences(older, newer)
+        changed = None if older is None else differences(older, newer, root)
         if changed != ():
             found.append(_revision(newer, changed, current=not found))
         newer = older
@@ -84,7 +84,7 @@ def revisions(root: Root, limit: int | None = None) -> list[Revision]:
 def diff(root: Root, old: str, new: str | None = None) -> tuple[Difference, ...]:
     """Return what turns configuration `old` into `new`, or into the current one."""
     current = changes.current_cib(root)
-    return differences(_find(root, current, old), current if new is None else _find(root, current, new))
+    return differences(_find(root, current, old), current if new is None else _find(root, current, new), root)
 
 
 def plan_restore(root: Root, number: str) -> Plan:

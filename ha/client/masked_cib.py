@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The configuration as a remote user sees it, with masks for its secrets, and the way back.
 
+Each text is masked by its place alone, and never compared with another, so nothing that a user stores confirms a guess.
+
 A remote user's YAML is merged into the masked copy, so that its elements are matched with what the user was shown.
 Then each mask gets the value that the element with the same id has in the real CIB.
 """
@@ -9,128 +11,123 @@ from __future__ import annotations
 
 import copy
 import re
+from collections import Counter
 from collections.abc import Collection, Iterator
 
 from lxml.etree import _Element as Element
 
-from ha.client.masking import (
-    ACCOUNT_NAME,
-    CREDENTIAL_NAME,
-    MASK,
-    assigned_secrets,
-    mask_text,
-    private_names,
-    secrets_in_urls,
-)
 from ha.config.agents import Catalog
 from ha.config.form.merging import Merged, merge
-from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place, shortened
+from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place
 from ha.config.form.reading import Form, Node
-from ha.runner.secrets import MAGIC
+from ha.masking import MASK, RECIPIENT, STORED, mask_value, secrets_in
+
+FREE_TEXTS = ("value", "description", "options", "run-command")
+"""The attributes of a configuration that may hold a secret."""
 
 _YAML_PAIR = re.compile(r"""(?<![\w-])([\w-]+)["']?: +(?=["']?[*!&]?([^\s,}"']+))""")
-_SETTING = re.compile(r"true|false|none|\d{1,5}(ms|s|min|h)?", re.IGNORECASE)
 _NO_SOURCES = "a secret cannot come from a file or the environment over HTTP; run cibsecret or ha apply on a node"
 _NOTHING_STORED = f"the mask {MASK} stands for no stored value here; write the whole value"
+_AMBIGUOUS = f"the mask {MASK} stands for one of several recipients that look alike; write the whole value"
 
 
-def masked(cib: Element) -> Element:
-    """Return a copy of a <cib> in which the secrets of the configuration are masks."""
+def masked(cib: Element, declared: Collection[str]) -> Element:
+    """Return a copy of a <cib> in which the secrets of the configuration are masks.
+
+    `declared` is a result of `declared_secrets`, here and below.
+    """
     shown = copy.deepcopy(cib)
-    private, known = _private(cib), secrets_of(cib)
-    texts: dict[str, str] = {}
     for element, attribute, text in _free_texts(shown):
-        if _is_secret(element, attribute, private):
-            element.set(attribute, MASK)
-        else:
-            if text not in texts:
-                texts[text] = mask_text(text, known)
-            element.set(attribute, texts[text])
+        element.set(attribute, MASK if text == STORED else mask_value(name_of(element, attribute), text, declared))
     return shown
 
 
-def secrets_of(cib: Element) -> set[str]:
-    """Return the secret values of a <cib>, except plain settings such as `true`, and the CIB's ids and names."""
-    private, found = _private(cib), set()
-    for element, attribute, text in _free_texts(cib):
-        found |= {text} if _is_secret(element, attribute, private) else _embedded(text)
-    found = {text for text in found if not _SETTING.fullmatch(text)}
-    named = cib.iterfind("configuration//*")
-    return found - {each.get(name) for each in named for name in ("id", "uname", "type", "provider")} - {MAGIC}
+def name_of(element: Element, attribute: str) -> str:
+    """Return the parameter name that decides how an attribute is masked, or "" if only its text does."""
+    if attribute != "value":
+        return ""
+    return RECIPIENT if element.tag == "recipient" else element.get("name") or element.get("attribute", "")
+
+
+def secrets_of(part: Element, declared: Collection[str]) -> set[str]:
+    """Return the secret values in a <cib> or in a part of it."""
+    named = ((name_of(each, key), text) for each in part.iter("*") for key in FREE_TEXTS if (text := each.get(key)))
+    return secrets_in(named, declared)
 
 
 def secrets_of_yaml(text: str) -> set[str]:
     """Return what looks like a secret in YAML text, which may be malformed, for masking the messages about it."""
-    pairs = (value for name, value in _YAML_PAIR.findall(text) if CREDENTIAL_NAME.search(name))
-    return {*pairs, *_embedded(text)}
+    return secrets_in([*_YAML_PAIR.findall(text), ("", text)])
 
 
-def secrets_of_form(form: Form, cib: Element) -> set[str]:
-    """Return the values in a form that will be secrets of this <cib>."""
-    private = _private(cib)
+def secrets_of_form(form: Form, declared: Collection[str]) -> set[str]:
+    """Return the values in a form that will be secrets, for masking the messages about it."""
 
-    def walk(node: Node, name: str) -> Iterator[str]:
+    def walk(node: Node, name: str) -> Iterator[tuple[str, str]]:
         if isinstance(node.value, str):
-            yield from [node.value] if name in private or CREDENTIAL_NAME.search(name) else _embedded(node.value)
+            yield name, node.value
         elif isinstance(node.value, list):
-            yield from (found for item in node.value for found in walk(item, ""))
+            yield from (found for item in node.value for found in walk(item, RECIPIENT * (name == "recipients")))
         elif node.value is not None:
             given = node.value.get("name", Node(None)).value
             for key, item in node.value.items():
                 yield from walk(item, key if key != "value" else given if isinstance(given, str) else name)
 
-    return set(walk(Node(form.sections), ""))
+    return secrets_in(walk(Node(form.sections), ""), declared)
 
 
-def without_secrets(message: str, secrets: Collection[str]) -> str:
-    """Mask secrets in a message, which may quote only the beginning of a long value."""
-    return mask_text(message, [*secrets, *map(shortened, secrets)])
+def merge_remote(form: Form, cib: Element, catalog: Catalog, declared: Collection[str], *, for_writing: bool) -> Merged:
+    """Like `merge`, but a mask keeps the stored value, and files and variables are refused. Raises FormError.
 
-
-def merge_remote(form: Form, cib: Element, catalog: Catalog) -> Merged:
-    """Like `merge`, but a mask keeps the stored value, and files and variables are refused. Raises FormError."""
-    shown = masked(cib)
+    Unless `for_writing`, a secret that the form gives in full is replaced by a mask. It then differs from the stored
+    value in any case, so a plan is the same for a right guess and for a wrong one.
+    """
+    shown = masked(cib, declared)
     merged = merge(form, shown, catalog)
     mistakes = [Mistake(secret.place, _NO_SOURCES) for secret in merged.secrets]
+    mistakes += (Mistake(_place(merged, each, form), _AMBIGUOUS) for each in _ambiguous(merged.configuration, shown))
     stored = {
         _identity(element, attribute): (text, seen)
         for (element, attribute, text), (_, _, seen) in zip(_free_texts(cib), _free_texts(shown), strict=True)
     }
     for element, attribute, text in _free_texts(merged.configuration):
-        if MASK not in text:
-            continue
         real, seen = stored.get(_identity(element, attribute), (None, None))
-        if real is not None and text in (seen, MASK):
+        if MASK not in text:
+            if not for_writing and text != STORED:
+                element.set(attribute, mask_value(name_of(element, attribute), text, declared))
+        elif real is not None and text in (seen, MASK):
             element.set(attribute, real)
         elif attribute == "value" or real != seen:
-            mistakes.append(Mistake(merged.place(element.get("id", "")) or Place(form.source), _NOTHING_STORED))
+            mistakes.append(Mistake(_place(merged, element, form), _NOTHING_STORED))
     if mistakes:
         raise FormError(*mistakes[:MAX_MISTAKES])
     return merged
+
+
+def _place(merged: Merged, element: Element, form: Form) -> Place:
+    return merged.place(element.get("id", "")) or Place(form.source)
+
+
+def _ambiguous(configuration: Element, shown: Element) -> list[Element]:
+    """Return the masked recipients of which a form keeps only some that look alike. It is unknown which it means."""
+
+    def look(recipient: Element) -> tuple[object, ...]:
+        pairs = tuple((pair.get("name"), pair.get("value")) for pair in recipient.iter("nvpair"))
+        return next(recipient.iterancestors()).get("id"), recipient.get("value"), recipient.get("description"), pairs
+
+    kept = [each for each in configuration.iter("recipient") if MASK in each.get("value", "")]
+    dropped = Counter(map(look, shown.iter("recipient"))) - Counter(map(look, kept))
+    return [each for each in kept if look(each) in dropped]
 
 
 def _free_texts(root: Element) -> Iterator[tuple[Element, str, str]]:
     """Yield element, attribute and value for the texts of a configuration that may hold a secret."""
     for configuration in [root] if root.tag == "configuration" else root.iterchildren("configuration"):
         for element in configuration.iter("*"):
-            for attribute in ("value", "description", "options"):
+            for attribute in FREE_TEXTS:
                 if text := element.get(attribute):
                     yield element, attribute, text
 
 
 def _identity(element: Element, attribute: str) -> tuple[object, ...]:
     return element.tag, element.get("id"), element.get("name"), attribute
-
-
-def _private(cib: Element) -> set[str]:
-    return {name for name in private_names(cib) if not ACCOUNT_NAME.search(name)}
-
-
-def _is_secret(element: Element, attribute: str, private: Collection[str]) -> bool:
-    name = element.get("name", "")
-    is_named = name in private or CREDENTIAL_NAME.search(name) is not None
-    return (element.tag, attribute) == ("nvpair", "value") and (is_named or element.get("value") == MAGIC)
-
-
-def _embedded(text: str) -> set[str]:
-    return secrets_in_urls(text) | assigned_secrets(text, CREDENTIAL_NAME)

@@ -12,6 +12,7 @@ from msgspec import Struct
 from ha.cib.language.parse import parse_metadata
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.values import is_true
+from ha.masking import declared_secret
 
 
 class AgentError(ValueError):
@@ -71,6 +72,8 @@ class Metadata(Struct, frozen=True):
     """Meta attributes that the agent's script mentions, with `_` for `-`."""
     unique_groups: tuple[tuple[str, ...], ...] = ()
     """Sets of parameters whose values, taken together, no two resources of this agent may share."""
+    secret_parameters: frozenset[str] = frozenset()
+    """Parameters that the metadata marks or describes as passwords, tokens or keys."""
 
 
 def read_metadata(document: bytes) -> Metadata:
@@ -92,6 +95,7 @@ def read_metadata(document: bytes) -> Metadata:
     for element in (each for each in elements if each.get("unique-group") or is_true(each.get("unique"))):
         unique.setdefault(element.get("unique-group", ""), []).append(element.get("name", ""))
     return Metadata(
+        secret_parameters=declared_secret(root),
         unique_groups=tuple(map(tuple, unique.values())),
         summary=" ".join(_text(root, "shortdesc").split()),
         description=_text(root, "longdesc"),

@@ -50,8 +50,8 @@ _DSN = re.compile(
     r"""(?<![^\s"'=])\w[\w.-]*(?::(?!//)(?P<value>[^\s@]{1,256})|/(?P<oracle>[^\s@/]+))@(?!sha256:)[\w/(\[]"""
 )
 _HEADER = re.compile(
-    r"""\b(?:(?:Authorization|X-[\w-]*(?:Key|Token|Secret)|Private-Token|Api-?Key): *(?:(?:Basic|Bearer|Token) +)?"""
-    r"""|Bearer +)(?P<value>[^\s"']+)""",
+    r"""(?<![\w.])(?:(?:Authorization|X-[\w-]*(?:Key|Token|Secret)|Private-Token|Api-?Key): *"""
+    r"""(?:(?:Basic|Bearer|Token) +)?|Bearer +)(?P<value>[^\s"'(][^\s"']*)""",
     re.IGNORECASE,
 )
 
@@ -74,11 +74,17 @@ def find(text: str, *, is_webhook: bool = False) -> Iterator[Found]:
 
 def _in_url(rest: str, start: int, is_webhook: bool) -> Iterator[Found]:
     """Yield the user information, the query and a secret path. `rest` follows `://`, at `start` in the text."""
-    users = [user for pattern in (_USER, _UNESCAPED_USER) if (user := pattern.match(rest))]
-    for user in users:
+    users = [pattern.match(rest) for pattern in (_USER, _UNESCAPED_USER)]
+    for user in filter(None, users):
         name, _, password = user[0].partition(":")
         yield Found(start, start + user.end(), (password, name) if _is_token(name) else (password,))
-    address = _ADDRESS.match(rest, users[0].end() + 1 if users else 0)
+    # An `@` may end the user information or be a part of the query, so both readings count.
+    for host_at in {user.end() + 1 for user in users if user} | (set() if users[0] else {0}):
+        yield from _in_address(rest, host_at, start, is_webhook)
+
+
+def _in_address(rest: str, host_at: int, start: int, is_webhook: bool) -> Iterator[Found]:
+    address = _ADDRESS.match(rest, host_at)
     assert address is not None
     path, query = address["path"], address["query"]
     values = [pair.rpartition("=") for pair in re.split("[&;]", query)]

@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Reads the documents of the GET routes, with their secrets masked. The functions block and raise ClientError.
 
-An agent may repeat a password in its exit reason, which then appears in problems, explanations and logs.
+A document has text that callers chose, such as descriptions, so it is not searched for the configuration's secrets.
+lrmd and stonithd have masked what agents printed, and `OldOutput` does so for an earlier release.
 """
 
 from __future__ import annotations
 
 import contextlib
 import gc
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
+from typing import Any
 
 import msgspec
 
@@ -21,33 +23,41 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import document as fencing_document
 from ha.client.fencing import requests
-from ha.client.masked_cib import secrets_of
-from ha.client.masking import mask_text
+from ha.client.old_output import OldOutput
 from ha.client.source.cib import read_cib
 from ha.client.status.model import Status
 from ha.client.status.reading import read_status
 from ha.client.timeline import document as timeline_document
 from ha.client.timeline.reading import read_timeline
+from ha.masking import mask
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 
-_NAME_FIELDS = frozenset({
-    "id", "name", "node", "nodes", "dc", "resource", "resources", "parent", "promoted", "runs_on", "will_run_on",
-    "from", "to", "target", "device", "levels", "lost", "subject", "agent", "state", "severity", "kind", "mode",
-    "flags", "search", "outcome", "action", "connection_host", "container",
-})  # fmt: skip
-"""Fields with names or fixed words. They are not masked, even if a weak password is a part of them."""
+_COMMAND_FIELDS = ("remedy", "commands")
+"""Fields with commands for the operator. They have placeholders, such as `password=VALUE`, and no secrets."""
 
 
-def masked(value: object, secrets: Collection[str], field: str = "") -> object:
+def masked(value: object, old: OldOutput, field: str = "") -> object:
     """Return a value made of JSON's types, with the secrets in its texts replaced."""
     if isinstance(value, str):
-        return value if field in _NAME_FIELDS else mask_text(value, secrets)
+        return value if field in _COMMAND_FIELDS else mask(value if field == "description" else old.in_sentence(value))
     if isinstance(value, dict):
-        return {key: masked(item, secrets, key) for key, item in value.items()}
+        return {key: masked(item, old, key) for key, item in _without_old_output(value, old).items()}
     if isinstance(value, list | tuple):
-        return [masked(item, secrets, field) for item in value]
+        return [masked(item, old, field) for item in value]
     return value
+
+
+def _without_old_output(record: dict[str, Any], old: OldOutput) -> dict[str, Any]:
+    """Mask the agent's words in a failure of the time line, and in a result of a fence device."""
+    if record.get("what") in ("failed", "not-fenced") and "detail" in record:
+        head, colon, words = record["detail"].partition(": ")
+        is_fence = record["what"] == "not-fenced"
+        words = old.of_fence_device(words) if is_fence else old.of_resource(record["subject"][0], words)
+        return record | {"detail": head + colon + words}
+    if record.get("reason") and "target" in record:
+        return record | {"reason": old.of_fence_device(record["reason"])}
+    return record
 
 
 def status(root: Root) -> tuple[Status, bytes]:
@@ -88,8 +98,8 @@ def _require_crm(root: Root) -> None:
 
 def _encoded(root: Root, document: object) -> bytes:
     gc.collect()  # the scheduler's model of the CIB is large and cyclic
-    secrets = set() if haresources_mode(root) else secrets_of(parse_own(_cib(root)))
-    return msgspec.json.encode(masked(msgspec.to_builtins(document), secrets) if secrets else document)
+    old = OldOutput(parse_own(b"<cib/>" if haresources_mode(root) else _cib(root)))
+    return msgspec.json.encode(masked(msgspec.to_builtins(document), old))
 
 
 def _cib(root: Root) -> bytes:

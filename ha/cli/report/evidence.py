@@ -12,8 +12,10 @@ import platform
 import re
 import time
 from collections.abc import Callable, Iterator, Sequence
+from itertools import chain
 from pathlib import Path
 
+from lxml.etree import _Element as Element
 from msgspec.structs import asdict
 
 from ha import __version__
@@ -22,23 +24,18 @@ from ha.cli.render.monitor.text_report import report
 from ha.cli.render.screen import Screen
 from ha.cli.render.status import status_lines
 from ha.cli.render.status_style import Style
-from ha.cli.report.masking import (
-    mask_cib,
-    masked_corosync_conf,
-    masked_ha_cf,
-    masked_keys,
-    secrets_of,
-    secrets_of_stanza,
-)
+from ha.cli.report.cibs import Cibs, parsed
+from ha.cli.report.settings_files import masked_corosync_conf, masked_ha_cf, masked_keys, secrets_of_stanza
 from ha.client.check import examine
 from ha.client.cluster_layer import is_corosync, read_ring
+from ha.client.declared_secrets import DeclaredSecrets, declared_secrets
 from ha.client.errors import ClientError, SourceError
-from ha.client.masking import MASK, mask_text
 from ha.client.source.cib import connect
 from ha.client.source.report_archive import Evidence
 from ha.client.status.reading import live_status
 from ha.client.timeline.log_lines import own_logs
 from ha.directives import ConfigError, decoded_with_raw_bytes
+from ha.masking import mask
 from ha.pe.io.saved_inputs import folder_of, newest_first
 from ha.pe.model.document import CibError
 from ha.pe.view import view_of
@@ -54,6 +51,7 @@ MAX_FILE_BYTES = 64 * 1024 * 1024
 CONFIGURATION = ("nodeinfo", "apphbd.cf", "rmd.cf", "logd.cf", "recoverymgrd.conf")
 RING_TIMEOUT_MS = 500
 COROSYNC_LOG = "/var/log/corosync/corosync.log"
+_MGMTD_LINE = re.compile(r"""^((?:\S+ \S+ mgmtd\[\d+\]: |\{.{0,200}?"module": ?"mgmtd").*\n)""", re.MULTILINE)
 
 
 def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: Sequence[Path] = ()) -> Evidence:
@@ -73,8 +71,14 @@ def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: S
         _masked_file(root.ha_cf, masked_ha_cf, found) if not on_corosync or os.path.lexists(root.ha_cf) else set()
     )
     secrets |= _masked_file(root.corosync_conf, masked_corosync_conf, found) if on_corosync else set()
-    secrets |= _cib(root, found, shown=not logs_only)
     secrets |= _cibsecret_values(root, found) | _secrets_of_stanzas(root, found)
+    cibs, metadata = Cibs(secrets), DeclaredSecrets(root)
+    for file, cib in chain(_cibs(root, found), () if logs_only else _inputs(root, found, since_s)):
+        if logs_only:
+            cibs.learn(cib, declared_secrets(None, cib))
+        else:
+            found.add(file, cibs.masked(cib, metadata.of(cib)))
+    secrets = cibs.secrets
     if logs_only:
         found.files = {}  # they were read for their secrets
     _logs(root, found, since_s, secrets, own_only=logs_only)
@@ -86,7 +90,6 @@ def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: S
         _configuration_file(found, root.config_dir / file, f"configuration/{file}", secrets)
     for stanza in sorted(root.supervisor_dir.glob("*.conf")):
         _configuration_file(found, stanza, f"configuration/supervisor.d/{stanza.name}", secrets)
-    _inputs(root, found, since_s)
     for file, produce in (("status.txt", _status), ("crm_mon.txt", _crm_mon), ("config-check.txt", _check),
                        ("machine.txt", _machine)):  # fmt: skip
         _add_output(found, file, root, produce, secrets)
@@ -99,12 +102,21 @@ def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: S
 
 def mask_parameters(evidence: Sequence[Evidence], names: re.Pattern[str]) -> None:
     """Mask the values of the additional parameters that match `names`, in all files already collected."""
-    cibs = [(each, name) for each in evidence for name in each.files if name.startswith(("cib", "pengine/"))]
-    secrets = {secret for each, name in cibs for secret in secrets_of(each.files[name], names)} - {MASK}
+    cibs = Cibs(set(), names)
     for each in evidence:
         for name, data in each.files.items():
-            as_cib = mask_cib(data, names) if name.startswith(("cib", "pengine/")) else None
-            each.files[name] = as_cib or mask_text(data.decode(errors="replace"), secrets).encode()
+            if name.startswith(("cib", "pengine/")) and (cib := parsed(data)) is not None:
+                each.files[name] = cibs.masked(cib)
+    for each in evidence:
+        for name, data in each.files.items():
+            if not name.startswith(("cib", "pengine/")):
+                each.files[name] = _masked_log(data, cibs.secrets)
+
+
+def _masked_log(data: bytes, secrets: set[str]) -> bytes:
+    """Mask a log. The lines of mgmtd quote its callers, so they are not searched for the secrets."""
+    pieces = _MGMTD_LINE.split(data.decode(errors="replace"))
+    return "".join(mask(piece, () if n % 2 else secrets) for n, piece in enumerate(pieces)).encode()
 
 
 def _logs(root: Root, found: Evidence, since_s: float, secrets: set[str], *, own_only: bool) -> None:
@@ -169,27 +181,22 @@ def _cibsecret_values(root: Root, found: Evidence) -> set[str]:
         return set()
 
 
-def _cib(root: Root, found: Evidence, *, shown: bool) -> set[str]:
-    """Add the live CIB and the one on disk, masked, and return their secrets. Unless `shown`, only secrets are
-    collected.
-    """
-    secrets: set[str] = set()
+def _cibs(root: Root, found: Evidence) -> Iterator[tuple[str, Element]]:
+    """Yield the live CIB and the one on disk, each with its name in the report."""
     for name in ("cib.xml", "cib-on-disk.xml"):
         try:
             data = connect(root, "report", 500).read() if name == "cib.xml" else _bytes(root.cib_dir / "cib.xml")
         except (SourceError, OSError) as error:
             found.remarks.append(f"{name}: {error}")
             continue
-        masked = mask_cib(data) if shown else b""
-        if masked is None:
+        if (cib := parsed(data)) is None:
             found.remarks.append(f"{name} is left out: it is not valid XML, so its secrets cannot be masked")
-            continue
-        secrets |= secrets_of(data)
-        found.add(name, masked)
-    return secrets
+        else:
+            yield name, cib
 
 
-def _inputs(root: Root, found: Evidence, since_s: float) -> None:
+def _inputs(root: Root, found: Evidence, since_s: float) -> Iterator[tuple[str, Element]]:
+    """Yield the newest scheduler inputs, each with its name in the report."""
     try:
         saved = newest_first(folder_of(root))
     except OSError as error:
@@ -197,12 +204,12 @@ def _inputs(root: Root, found: Evidence, since_s: float) -> None:
         return
     for path in [path for path in saved[:MAX_INPUTS] if _written_since(path, since_s)]:
         try:
-            masked = mask_cib(path.read_bytes())
+            cib = parsed(path.read_bytes())
         except OSError as error:
             found.remarks.append(f"pengine/{path.name}: {error.strerror}")
             continue
-        if masked is not None:
-            found.add(f"pengine/{path.name}", masked)
+        if cib is not None:
+            yield f"pengine/{path.name}", cib
     if len(saved) > MAX_INPUTS:
         found.remarks.append(f"only the newest {MAX_INPUTS} of {len(saved)} scheduler inputs are included")
 
@@ -225,7 +232,7 @@ def _reason(error: Exception) -> str:
 def _configuration_file(found: Evidence, path: Path, name: str, secrets: set[str]) -> None:
     try:
         if exists(path):
-            found.add(name, mask_text(_decoded(path), secrets).encode())
+            found.add(name, mask(_decoded(path), secrets).encode())
     except (OSError, ConfigError) as error:
         found.remarks.append(f"{name}: {_reason(error)}")
 
@@ -243,7 +250,7 @@ def _text(found: Evidence, path: Path, name: str, secrets: set[str]) -> None:
     except OSError as error:
         found.remarks.append(f"{name}: {error.strerror}")
         return
-    found.add(name, mask_text(data.decode(errors="replace"), secrets).encode())
+    found.add(name, _masked_log(data, secrets))
 
 
 def _add_output(
@@ -254,7 +261,7 @@ def _add_output(
     except (ClientError, CibError, RootError, OSError) as error:
         found.remarks.append(f"{name}: {error}")
         return
-    found.add(name, (mask_text("\n".join(lines), secrets) + "\n").encode())
+    found.add(name, (mask("\n".join(lines), secrets) + "\n").encode())
 
 
 def _status(root: Root) -> Iterator[str]:

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
 from lxml import etree
@@ -12,8 +12,10 @@ from lxml.etree import _Element as Element
 from ha.cib.model.diff import same
 from ha.cib.model.document import attributes_of
 from ha.cib.model.edit import PASSING_ATTRIBUTES
-from ha.client.masking import CREDENTIAL_NAME
+from ha.client.declared_secrets import declared_secrets
 from ha.client.plan.model import Difference
+from ha.masking import MASK, RECIPIENT, STORED, mask_value
+from ha.root import Root
 
 RESOURCE_KINDS = {
     "primitive": "resource", "group": "group", "clone": "clone", "master": "clone", "bundle": "bundle",
@@ -35,15 +37,18 @@ class _Object(NamedTuple):
     element: Element
 
 
-def differences(before: Element, after: Element) -> tuple[Difference, ...]:
-    """Return the objects and options that are added, changed or deleted between two <cib> elements."""
+def differences(before: Element, after: Element, root: Root | None = None) -> tuple[Difference, ...]:
+    """Return the objects and options that are added, changed or deleted between two <cib> elements.
+
+    Secrets are masked. With `root`, that includes those that the metadata of that node's agents declares.
+    """
     found = list(_of_root(before, after))
     old_sections, new_sections = _sections(before), _sections(after)
     for tag in {**new_sections, **old_sections}:
         old, new = old_sections.get(tag, etree.Element(tag)), new_sections.get(tag, etree.Element(tag))
-        if etree.tostring(old, with_tail=False) == etree.tostring(new, with_tail=False):
+        if not _differ(old, new):
             continue
-        described = list(_of_pairs(old, new) if tag in _PAIR_SECTIONS else _of_objects(old, new))
+        described = list(_of_pairs(old, new) if tag in _PAIR_SECTIONS else _of_objects(old, new, root))
         if not described and not same(old, new):
             described = [Difference("change", "section", tag, ("only ids, comments or the order differ",))]
         found += described
@@ -72,16 +77,25 @@ def _of_pairs(old: Element, new: Element) -> Iterator[Difference]:
             yield Difference("change", kind, name, (f"{_shown(name, was[name])} -> {_shown(name, now[name])}",))
 
 
-def _of_objects(old: Element, new: Element) -> Iterator[Difference]:
+def _of_objects(old: Element, new: Element, root: Root | None) -> Iterator[Difference]:
     was, now = ({(each.element.tag, each.name): each for each in _objects(section)} for section in (old, new))
-    for key, (kind, name, element) in now.items():
+    changed = {key: each for key, each in now.items() if key not in was or _differ(was[key].element, each.element)}
+    elements = [side[key].element for key in changed for side in (was, now) if key in side]
+    histories = (status for section in (old, new) for status in section.getroottree().iterfind("status"))
+    declared = declared_secrets(root, *elements, *histories) if old.tag == "resources" else ()
+    for key, (kind, name, element) in changed.items():
         if key not in was:
-            yield Difference("add", kind, name, tuple(_line(*pair) for pair in _settings_of(element).items()))
-        elif etree.tostring(was[key].element, with_tail=False) != etree.tostring(element, with_tail=False):
+            lines = (f"{label}: {_shown(label, value, declared)}" for label, value in _settings_of(element).items())
+            yield Difference("add", kind, name, tuple(lines))
+        else:
             before, after = _settings_of(was[key].element), _settings_of(element)
-            if details := tuple(_changed_settings(before, after)):
+            if details := tuple(_changed_settings(before, after, declared)):
                 yield Difference("change", kind, name, details, tuple(each for each in before if each not in after))
     yield from (Difference("delete", gone.kind, gone.name) for key, gone in was.items() if key not in now)
+
+
+def _differ(old: Element, new: Element) -> bool:
+    return etree.tostring(old, with_tail=False) != etree.tostring(new, with_tail=False)
 
 
 def _objects(parent: Element) -> Iterator[_Object]:
@@ -141,19 +155,17 @@ def _numbered(pairs: Iterable[tuple[str, str]]) -> dict[str, str]:
     return found
 
 
-def _changed_settings(old: dict[str, str], new: dict[str, str]) -> Iterator[str]:
+def _changed_settings(old: dict[str, str], new: dict[str, str], declared: Collection[str] = ()) -> Iterator[str]:
     for name in {**new, **old}:
         if old.get(name) != new.get(name):
-            was, now = (_shown(name, side[name]) if name in side else "(not set)" for side in (old, new))
+            was, now = (_shown(name, side[name], declared) if name in side else "(not set)" for side in (old, new))
             yield f"{name}: {was} -> {now}"
 
 
-def _line(name: str, value: str) -> str:
-    return f"{name}: {_shown(name, value)}"
-
-
-def _shown(name: str, value: str) -> str:
+def _shown(label: str, value: str, declared: Collection[str] = ()) -> str:
     """Return a value for display, with secrets and passwords hidden."""
-    if value == "lrm://":
+    if value == STORED:
         return "(secret)"
-    return "(hidden)" if CREDENTIAL_NAME.search(name.partition(" (")[0]) else value or '""'
+    label = label.partition(" (")[0]
+    shown = mask_value(RECIPIENT if label == "recipient value" else label.rpartition(" ")[2], value, declared)
+    return "(hidden)" if shown == MASK else shown or '""'

@@ -27,12 +27,12 @@ class Intent(NamedTuple):
     awaits_stop: bool = False
 
 
-def propose(root: Root, subject: Operation | Form) -> Intent:
-    """Plan a verb or a configuration. Raises ClientError."""
+def propose(root: Root, subject: Operation | Form, *, for_writing: bool) -> Intent:
+    """Plan a verb or a configuration. Unless `for_writing`, the plan may only be shown. Raises ClientError."""
     if isinstance(subject, Form):
-        plan, warnings = configuration.plan_form(root, subject)
+        plan, warnings = configuration.plan_form(root, subject, for_writing=for_writing)
         assert not plan.secrets, "a remote form has no sources of secrets"
-        return Intent(Proposal(plan, warnings), awaits_stop=bool(plan.stop_first))
+        return Intent(Proposal(plan, warnings), awaits_stop=plan.awaits_stop)
     name, node = subject.name, subject.node
     if subject.verb == "restart":
         return _restart(root, name, node)
@@ -53,6 +53,7 @@ def propose(root: Root, subject: Operation | Form) -> Intent:
 
 def _restart(root: Root, name: str, node: str | None) -> Intent:
     proposal = replace(resources.propose_restart(root, name, node), goals=(Goal("running", name),))
+    proposal = replace(proposal, plan=replace(proposal.plan, forecast=None))
     note = "Then this change is undone, and the stopped resources start again."
     return Intent(proposal, (note,), lambda: resources.restart(root, name, node, wait=False), awaits_stop=True)
 

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Does one job in a process of its own. Every text that it sends to mgmtd has its secrets masked."""
+"""Does one job in a process of its own. Every text that it sends to mgmtd has its secrets masked.
+
+An answer may quote the request, so it is searched only for the secrets that the request itself contains.
+"""
 
 from __future__ import annotations
 
@@ -17,21 +20,25 @@ from msgspec.structs import replace
 
 from ha.client import changes, masked_cib
 from ha.client.configuration import parse_form
+from ha.client.declared_secrets import declared_secrets
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.exporting import masked_yaml
 from ha.client.idle import Stalled
+from ha.client.old_output import OldOutput
+from ha.client.plan.model import Plan
 from ha.client.proposals import commit
 from ha.client.rehearsal.run import rehearse
 from ha.client.signals import unwound_by_signals
 from ha.config.form.reading import Form
+from ha.masking import mask, mask_output
 from ha.mgmtd.jobs import model
 from ha.mgmtd.jobs.model import Answer, Change, ChangeJob, Job, Message, Operation, PlanJob, Tags, Yaml
 from ha.mgmtd.jobs.proposing import Intent, propose
 from ha.root import Root
 
 MAX_ATTEMPTS = 3
-"""How often a change without If-Match is planned while others change the configuration."""
+"""How often a plan with an entity tag is made while others change the configuration."""
 SOURCE = "request"
 
 
@@ -55,12 +62,13 @@ def etag_of(cib: Element) -> str:
 
 
 class Work:
-    """One job, and the secrets that it has seen."""
+    """One job, and the secrets in its request."""
 
     def __init__(self, root: Root, link: socket.socket) -> None:
         self._root = root
         self._link = link
         self._secrets: set[str] = set()
+        self._old_output: OldOutput | None = None
         self._is_written = False
 
     def do(self, job: Job) -> None:
@@ -74,9 +82,9 @@ class Work:
         self._end_with_mgmtd()
         cib = self._current(job.tags if isinstance(job, PlanJob) else None)
         if isinstance(job, model.ExportJob):
-            return model.Exported(masked_yaml(cib), etag_of(cib))
+            return model.Exported(masked_yaml(self._root, cib, group_lists=job.group_lists), etag_of(cib))
         if isinstance(job, PlanJob):
-            intent, cib = self._plan(self._subject(job.subject, cib), job.tags)
+            intent, cib = self._plan(self._subject(job.subject, cib), job.tags, for_writing=False)
             return Answer(self._shown(intent), etag_of(cib))
         form = self._form(job.data, cib) if job.data else None
         with unwound_by_signals():  # so that the workers' semaphores are removed
@@ -86,16 +94,23 @@ class Work:
 
     def _change(self, job: ChangeJob) -> Answer:
         subject = self._subject(job.subject, self._current(job.tags))
-        for _ in range(MAX_ATTEMPTS):
-            intent, _ = self._plan(subject, job.tags)
-            try:
-                with changes.written_by(job.author), unwound_by_signals():
-                    change = self._commit(intent, job)
-                return Answer(change, etag_of(changes.current_cib(self._root)))
-            except ClientError as error:
-                if error.code != Exit.OLD or job.tags is not None:
-                    raise
-        raise _keeps_changing()
+        intent = self._propose(subject) if job.tags is None else self._plan(subject, job.tags, for_writing=True)[0]
+
+        def again() -> Plan:
+            nonlocal intent
+            intent = self._propose(subject)
+            return intent.proposal.plan
+
+        def attempt(plan: Plan) -> Change:
+            return self._commit(intent._replace(proposal=replace(intent.proposal, plan=plan)), job)
+
+        with changes.written_by(job.author), unwound_by_signals():
+            plan = intent.proposal.plan
+            change = changes.write_replanned(plan, again, attempt) if job.tags is None else attempt(plan)
+        return Answer(change, etag_of(changes.current_cib(self._root)))
+
+    def _propose(self, subject: Operation | Form) -> Intent:
+        return propose(self._root, subject, for_writing=True)
 
     def _commit(self, intent: Intent, job: ChangeJob) -> Change:
         shown = replace(self._shown(intent), outcome="pending")
@@ -105,21 +120,21 @@ class Work:
         try:
             result = commit(
                 self._root, replace(intent.proposal, plan=replace(plan, patch="")), wait=job.wait,
-                timeout_s=job.timeout_s, before=write, action=self._on_written,
+                timeout_s=job.timeout_s, before=write, action=self._on_written, reviewed=True,
             )  # fmt: skip
         except ClientError as error:
             if not self._is_written:
                 raise
-            texts = self._all_masked(str(error).splitlines())
+            texts = self._about_failures(str(error).splitlines())
             if isinstance(error, Stalled):
                 return replace(shown, outcome="failed", failures=texts)
             return replace(shown, notes=shown.notes + texts)
         if not job.wait:
             return shown
         return replace(
-            shown, outcome="failed" if result.failures else "done", failures=self._all_masked(result.failures),
+            shown, outcome="failed" if result.failures else "done", failures=self._about_failures(result.failures),
             placements=tuple(model.Moved(each.resource, each.before, each.after) for each in result.placements),
-            stopped=result.stopped,
+            stopped=result.stopped, notes=shown.notes + self._about_failures(result.notes),
         )  # fmt: skip
 
     def _on_written(self) -> None:
@@ -127,18 +142,18 @@ class Work:
         self._send(model.Written())
         self._end_with_mgmtd()
 
-    def _plan(self, subject: Operation | Form, tags: Tags) -> tuple[Intent, Element]:
+    def _plan(self, subject: Operation | Form, tags: Tags, *, for_writing: bool) -> tuple[Intent, Element]:
         """Return the plan, and a CIB with the configuration that it was made for."""
         for _ in range(MAX_ATTEMPTS):
             cib = self._current(tags)
-            intent = propose(self._root, subject)
+            intent = propose(self._root, subject, for_writing=for_writing)
             if intent.proposal.plan.configuration == changes.configuration_digest(cib):
                 return intent, cib
         raise _keeps_changing()
 
     def _current(self, tags: Tags) -> Element:
         cib = changes.current_cib(self._root)
-        self._secrets |= masked_cib.secrets_of(cib)
+        self._old_output = OldOutput(cib)
         if tags is not None and etag_of(cib) not in tags:
             text = "the configuration is not the one that If-Match names; nothing was changed. Read or plan it again"
             raise ClientError(Exit.OLD, text)
@@ -153,22 +168,30 @@ class Work:
         except ClientError:
             self._secrets |= masked_cib.secrets_of_yaml(data.decode(errors="replace"))
             raise
-        self._secrets |= masked_cib.secrets_of_form(form, cib)
+        self._secrets |= masked_cib.secrets_of_form(form, declared_secrets(self._root, cib))
         return form
 
     def _shown(self, intent: Intent) -> Change:
         plan = intent.proposal.plan
         return Change(
             changed=not intent.proposal.is_empty, revision=plan.revision, steps=plan.steps, rests=plan.rests,
-            differences=tuple(replace(each, details=self._all_masked(each.details)) for each in plan.differences),
-            warnings=self._all_masked(intent.proposal.warnings), notes=self._all_masked(intent.notes),
+            differences=tuple(
+                replace(each, details=tuple(mask(line, self._secrets) for line in each.details))
+                for each in plan.differences
+            ),
+            warnings=self._all_masked(intent.proposal.warnings), notes=self._about_failures(intent.notes),
         )  # fmt: skip
 
     def _masked(self, text: str) -> str:
-        return masked_cib.without_secrets(text, self._secrets)
+        return mask_output(text, self._secrets) if self._secrets else mask(text)
 
     def _all_masked(self, texts: Iterable[str]) -> tuple[str, ...]:
         return tuple(map(self._masked, texts))
+
+    def _about_failures(self, texts: Iterable[str]) -> tuple[str, ...]:
+        """Mask sentences that may quote an exit reason."""
+        assert self._old_output is not None, "every job begins by reading the CIB"
+        return self._all_masked(map(self._old_output.in_sentence, texts))
 
     def _send(self, message: Message) -> None:
         self._link.sendall(msgspec.json.encode(message) + b"\n")

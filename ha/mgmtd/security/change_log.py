@@ -12,6 +12,7 @@ from http import HTTPStatus
 from ha.client.audit import AuditLog
 from ha.client.tokens import SECRET_PREFIX
 from ha.log_events import ChangeAnswered, ChangeRequested
+from ha.masking import mask
 from ha.mgmtd.security.exchange import Exchange
 from ha.root import Root
 
@@ -61,4 +62,4 @@ class ChangeLog:
 
 
 def _loggable(text: str) -> str:
-    return _SECRET.sub("******", text)[:MAX_TEXT_CHARACTERS]
+    return mask(text, _SECRET.findall(text))[:MAX_TEXT_CHARACTERS]

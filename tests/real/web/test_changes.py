@@ -130,8 +130,8 @@ def test_the_configuration_is_edited_through_its_masks(api, cluster):
     assert 'score="60"' in stored(cluster)
 
 
-def test_a_mistake_names_its_line_and_key_but_no_secret(api):
-    text = f"resources:\n  web:\n    agent: Dummy\n    monitor: {PASSWORD}\n"
+def test_a_mistake_names_its_line_and_key(api):
+    text = "resources:\n  web:\n    agent: Dummy\n    monitor: often\n"
     assert ":4: resources.web.monitor: " in answer(api.post("/v1/plan", content=text), 422)["cause"]
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from ha.ccm.io.credentials import read_credentials
 from ha.ccm.io.race import claim_trouble
-from ha.cli.report.masking import masked_ha_cf
+from ha.cli.report.settings_files import masked_ha_cf
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig, parse
 from tests.real.support.tie_breaker_servers import protected, register
 from tests.unit.ccm.test_register import store  # noqa: F401

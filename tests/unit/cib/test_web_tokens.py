@@ -9,7 +9,7 @@ from ha.cib.model.document import Document
 from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load
-from ha.cli.report.masking import mask_cib
+from ha.cli.report.cibs import Cibs, parsed
 from ha.client.tokens import stored_tokens
 
 ROOT = User("root", privileged=True)
@@ -77,6 +77,6 @@ def test_only_valid_status_entries_are_tokens():
 
 
 def test_a_report_masks_token_hashes():
-    masked = mask_cib(cib(f"<tickets>{entry('kept')}</tickets>").encode())
+    masked = Cibs(set()).masked(parsed(cib(f"<tickets>{entry('kept')}</tickets>").encode()))
     assert b"ha-web-token.kept" in masked
     assert b"hash-of-kept" not in masked

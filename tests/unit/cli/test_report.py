@@ -14,11 +14,15 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from ha.cib.language.digests import operation_digest
 from ha.cli.compat.crm_report import main as crm_report
 from ha.cli.ha.report import report
+from ha.cli.report.cibs import Cibs, parsed
 from ha.cli.report.evidence import collect
-from ha.cli.report.masking import MASK, mask_cib, mask_text, masked_ha_cf, masked_keys, secrets_of
+from ha.cli.report.settings_files import masked_ha_cf, masked_keys
+from ha.client.plan.prediction import predict
 from ha.client.source.report_archive import ArchiveError, Evidence, read_archive, write_archive
+from ha.masking import MASK, mask
 from ha.pe.io.saved_inputs import folder_of
 from ha.remote.io.key import key_path
 from ha.root import Root
@@ -37,6 +41,16 @@ CIB = b"""<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" epoch="1" 
  exit-reason="cannot log in with hunter2&amp;co"/></lrm_resource></lrm_resources></lrm></node_state></status></cib>"""
 SECRETS = (b"hunter2", b"declared-private", KEY.encode(), b"outlet-word", b"kept-aside", b"T0ken", b"signed",
            b"h00k", b"of a stanza")  # fmt: skip
+
+
+def mask_cib(cib):
+    return Cibs(set()).masked(parsed(cib))
+
+
+def secrets_of(cib):
+    cibs = Cibs(set())
+    cibs.learn(parsed(cib))
+    return cibs.secrets
 
 
 @pytest.fixture
@@ -81,6 +95,33 @@ def test_no_secret_is_in_a_report(root: Root, short_path: Path) -> None:
     for file in manifest["nodes"]["n1"]["files"]:
         assert hashlib.sha256(files["n1/" + file["name"]]).hexdigest() == file["sha256"]
     assert any("cib.xml: the cluster is not running" in remark for remark in manifest["nodes"]["n1"]["remarks"])
+
+
+def test_a_guess_in_a_request_is_not_confirmed(root: Root) -> None:
+    line = "2026-01-01T00:00:00.000Z n1 {}[7]: info: POST /v1/resources/kept-aside/start\n"
+    (root.log_dir / "ha-log").write_text(line.format("mgmtd") + line.format("lrmd"))
+    shown = collect(root, 0).files["logs/ha-log"].decode()
+    assert shown == line.format("mgmtd") + line.format("lrmd").replace("kept-aside", MASK)
+
+
+@pytest.mark.parametrize(("ran_with", "restarts"), [("ro,password=hush-now", False), ("ro,password=hush-old", True)])
+def test_a_masked_cib_replays_alike_and_has_no_digest_of_a_secret(ran_with: str, restarts: bool) -> None:
+    digest = operation_digest({"options": ran_with})
+    cib = f"""<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0" have-quorum="1">
+    <configuration><crm_config><cluster_property_set id="c"><nvpair id="s" name="stonith-enabled" value="false"/>
+    </cluster_property_set></crm_config><nodes><node id="n1" uname="n1"/></nodes><resources>
+    <primitive id="fs" class="ocf" provider="heartbeat" type="Filesystem"><instance_attributes id="i">
+    <nvpair id="o" name="options" value="ro,password=hush-now"/></instance_attributes></primitive>
+    </resources><constraints/></configuration><status>
+    <node_state id="n1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="n1">
+    <lrm_resources><lrm_resource id="fs" class="ocf" provider="heartbeat" type="Filesystem">
+    <lrm_rsc_op id="fs_last_0" operation="start" call-id="2" rc-code="0" op-status="0" interval="0"
+     transition-key="1:1:0:{"0" * 36}" op-digest="{digest}"/>
+    </lrm_resource></lrm_resources></lrm></node_state></status></cib>""".encode()
+    shown = mask_cib(cib)
+    assert b"hush" not in shown and digest.encode() not in shown
+    steps = [[step.operation for step in predict(each, 1_800_000_000).steps] for each in (cib, shown)]
+    assert steps == [["stop", "start"] * restarts] * 2
 
 
 def test_the_key_of_remote_nodes_is_not_collected(root: Root) -> None:
@@ -182,7 +223,7 @@ def test_an_input_deleted_meanwhile_does_not_fail_the_report(root: Root, monkeyp
 
 
 def test_the_longest_secret_is_masked_first() -> None:
-    assert mask_text("abcdef abcd", {"abcd", "abcdef", "no"}) == f"{MASK} {MASK}"
+    assert mask("abcdef abcd", {"abcd", "abcdef", "no"}) == f"{MASK} {MASK}"
     text, secrets = masked_keys("# note\nauth 2\n1 crc\n2 sha1 my word\nwhat is this\n")
     assert secrets == {"my", "my word"} and "my word" not in text and "what" not in text and "2 sha1" in text
 

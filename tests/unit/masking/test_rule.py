@@ -43,7 +43,7 @@ def test_a_secret_inside_a_value_is_masked(value, shown):
 
 @pytest.mark.parametrize("value", [
     "password=a,b;c&d", "password='a b,c'", "ro,password=a,,b,rw", "Server=x;Password=a b;Port=1", "Pwd={a;b=c};x=1",
-    r"--password a\ b", "http://me:a#b?c@host/",
+    r"--password a\ b", "http://me:a#b?c@host/", "http://h:x/o?m=i@j&sig=abc",
 ])  # fmt: skip
 def test_a_secret_may_contain_separators(value):
     assert not set("abc") & set(mask(value).lower().replace("password", ""))
@@ -54,7 +54,7 @@ def test_a_secret_may_contain_separators(value):
     "credentials=/etc/cifs.cred", "--password-file /etc/app/pw", "http://localhost:8080/server-status", "bypass=1",
     "https://example.org:8443/users/@me", "admin@example.org", "n1:1;n2:2", "transition-key=3:1:0:abc", "-u 1000:1000",
     "registry.example/app@sha256:0123", "app:1.2@sha256:0123", "/dev/disk/by-id/wwn-0x5000c500a1b2c3d4",
-    "--no-password db",
+    "--no-password db", "api-key: (hidden)", "params.api-key: resource db has no such parameter",
     "cannot read the secret: No such file", "iqn.2001-04.com.example:storage", "a password of 8 characters",
 ])  # fmt: skip
 def test_other_values_stay(value):

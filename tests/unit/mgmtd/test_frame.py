@@ -14,7 +14,6 @@ from ha.client.dependencies import dependencies
 from ha.client.status.model import NodeStatus, ResourceStatus, Status
 from ha.directives import ConfigError
 from ha.mgmtd.blocking import RecentResults, Threads
-from ha.mgmtd.documents import masked
 from ha.mgmtd.errors import ApiError, error_response
 from ha.mgmtd.events import Change, EventLog, changes
 from ha.mgmtd.settings import Address, Settings, parse_settings, read_settings
@@ -104,11 +103,6 @@ def test_a_stream_resumes_only_without_a_gap(last_id, resumed):
     log = EventLog("a", capacity=3)
     log.extend(Change(0, "node", "n1", "online") for _ in range(5))
     assert [event.split(b"\n")[0] for event in log.after(log.position(last_id))] == [b"id: a-%d" % n for n in resumed]
-
-
-def test_a_secret_is_masked_in_texts_but_not_in_names():
-    document = {"id": "test-db", "nodes": ("test1",), "problems": [{"text": "bad password test"}]}
-    assert masked(document, {"test"}) == {"id": "test-db", "nodes": ["test1"], "problems": [{"text": "bad password ******"}]}  # fmt: skip  # noqa: E501
 
 
 def sets(kind, *groups):

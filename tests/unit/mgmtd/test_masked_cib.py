@@ -13,7 +13,13 @@ from lxml import etree
 from ha.client.configuration import merge_form, parse_form
 from ha.client.errors import ClientError
 from ha.client.exporting import masked_yaml
-from ha.mgmtd.jobs.model import Message, PlanJob, Refused, Yaml
+from ha.client.masked_cib import masked
+from ha.client.old_output import OldOutput
+from ha.client.plan.differences import differences
+from ha.config.form.export import export_data
+from ha.config.form.writing import to_yaml
+from ha.mgmtd import documents
+from ha.mgmtd.jobs.model import Message, Operation, PlanJob, Refused, Yaml
 from ha.root import Root
 
 CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
@@ -21,7 +27,7 @@ CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_update
 <resources>
   <template id="base" class="ocf" provider="heartbeat" type="Dummy"><instance_attributes id="t">
     <nvpair id="t1" name="secret_access_key" value="hush-template"/></instance_attributes></template>
-  <primitive id="db" class="ocf" provider="heartbeat" type="Dummy" description="log in with hush-password">
+  <primitive id="db" class="ocf" provider="heartbeat" type="Dummy" description="log in with -p hush-password">
     <instance_attributes id="d">
       <nvpair id="d1" name="password" value="hush-password"/>
       <nvpair id="d2" name="pin" value="987"/>
@@ -41,14 +47,15 @@ CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_update
 </configuration><status><node_state id="1" uname="n1"><lrm><lrm_resources><lrm_resource id="db">
 <lrm_rsc_op id="o" op-secure-params=" phrase user "/></lrm_resource></lrm_resources></lrm></node_state></status></cib>
 """
-SHOWN = masked_yaml(etree.fromstring(CIB))
+SHOWN = to_yaml(export_data(masked(etree.fromstring(CIB), {"phrase", "user"})))
 
 
 @pytest.fixture
 def merged(short_path):
-    def merge(text):
+    def merge(text, cib=CIB):
         form = msgspec.structs.replace(parse_form(text.encode(), "request"), is_remote=True)
-        return merge_form(Root.choose(short_path), form, etree.fromstring(CIB), offline=True)[0].configuration
+        root = Root.choose(short_path)
+        return merge_form(root, form, etree.fromstring(cib), offline=True, for_writing=True)[0].configuration
 
     return merge
 
@@ -57,11 +64,12 @@ def merged(short_path):
 def planned(short_path):
     """The message with which a job's process answers a plan for the file CIB."""
 
-    def plan(text):
+    def plan(subject):
+        subject = Yaml(subject.encode()) if isinstance(subject, str) else subject
         (short_path / "cib.xml").write_text(CIB)
         ours, theirs = socket.socketpair()
         with ours, ours.makefile("rb") as messages:
-            ours.sendall(msgspec.json.encode(PlanJob(Yaml(text.encode()), None)) + b"\n")
+            ours.sendall(msgspec.json.encode(PlanJob(subject, None)) + b"\n")
             with theirs:
                 subprocess.run(
                     [sys.executable, "-m", "ha.mgmtd.jobs", short_path, str(theirs.fileno())], check=True, timeout=60,
@@ -87,7 +95,7 @@ def test_masks_keep_the_stored_values(merged):
 
 
 def test_a_mask_follows_its_element_when_another_is_deleted(merged):
-    text = 'alerts: {chat: {path: /bin/true, recipients: ["https://mail.example/hook?******"]}}'
+    text = 'alerts: {chat: {path: /bin/true, recipients: ["https://mail.example/******"]}}'
     assert merged(text).xpath(".//recipient/@value") == ["https://mail.example/hook?key=hush-second"]
 
 
@@ -121,7 +129,9 @@ def test_json_is_read_with_tabs_and_surrogate_pairs(merged):
 
 
 def test_a_plan_shows_neither_old_nor_new_secrets(planned):
-    text = SHOWN.replace('"******"', "hush-new").replace("******", "hush-other").replace("log in with hush-other", "a")
+    text = (
+        SHOWN.replace('"******"', "hush-new").replace("******", "hush-other").replace("log in with -p hush-other", "a")
+    )
     answer = planned(text.replace("state: hush-new", "state: /tmp/db"))
     assert "password: (hidden) -> (hidden)" in answer.change.differences[1].details
     assert "hush" not in repr(answer)
@@ -133,3 +143,56 @@ def test_a_syntax_error_does_not_repeat_a_secret(planned, value):
     assert isinstance(answer, Refused)
     assert answer.text.startswith("request:4: ")
     assert "hush" not in answer.text
+
+
+@pytest.mark.parametrize(
+    "ask",
+    [
+        lambda guess: Operation("move", "db", node=f"a {guess} b"),
+        lambda guess: SHOWN.replace('password: "******"', f"password: {guess}"),
+        lambda guess: SHOWN.replace("log in with -p ******", f"a {guess} b"),
+    ],
+)
+def test_a_right_guess_gets_the_same_answer_as_a_wrong_one(planned, ask):
+    assert ask("one") != ask("another")
+    right, wrong = (repr(planned(ask(guess))) for guess in ("hush-password", "hush-passwork"))
+    assert right == wrong.replace("passwork", "password")
+
+
+def test_a_stored_guess_is_not_confirmed(short_path):
+    cib = etree.fromstring(CIB.replace("-p hush-password", "hush-password"))
+    assert "log in with hush-password" in masked_yaml(Root.choose(short_path), cib)
+
+
+def test_recipients_that_look_alike_are_kept_together_but_not_chosen_from(merged):
+    cib = CIB.replace("mail.example", "chat.example")
+    text = "alerts: {{chat: {{path: /bin/true, recipients: [{}]}}}}".format
+    one = "https://chat.example/******"
+    assert values(merged(text(f"{one}, {one}"), cib)) == values(etree.fromstring(cib)[0])
+    with pytest.raises(ClientError, match="several recipients that look alike"):
+        merged(text(one), cib)
+
+
+def test_the_metadata_of_an_agent_that_never_ran_decides(short_path):
+    root = Root.choose(short_path)
+    agent = root.path("/usr/lib/ocf/resource.d/test/Own")
+    agent.parent.mkdir(parents=True)
+    xml = '<resource-agent><parameters><parameter name="phrase" private="1"/></parameters></resource-agent>'
+    agent.write_text(f"#!/bin/sh\necho '{xml}'\n")
+    agent.chmod(0o755)
+    text = CIB.replace('"heartbeat" type="Dummy"', '"test" type="Own"').replace(" phrase user ", "")
+    before, after = etree.fromstring(text), etree.fromstring(text.replace("hush", "hush-new"))
+    assert "hush" not in masked_yaml(root, before)
+    assert "hush" not in repr(differences(before, after, root))
+    assert "phrase: (hidden) -> (hidden)" in repr(differences(before, after, root))
+
+
+def test_what_an_agent_printed_under_an_earlier_release_is_masked():
+    old = OldOutput(etree.fromstring(CIB.replace('id="o"', 'id="o" exit-reason="hush-private is wrong"')))
+    document = {
+        "problems": [{"text": "db failed: hush-private is wrong", "remedy": "ha resource set db password=VALUE"}],
+        "events": [{"what": "failed", "subject": ["db", "n1"], "detail": "start of db: rc 1 (no hush-password)"}],
+        "description": "a guess: hush-password",
+    }
+    expected = json.dumps(document).replace("hush-private", "******").replace("no hush-password", "no ******")
+    assert documents.masked(document, old) == json.loads(expected)
