@@ -14,6 +14,7 @@ from ha.heartbeat.model.ha_cf import MAX_HA_CF_BYTES, PROFILES, HaCf, HaCfError,
 SAFE_INITDEAD_MS = 10_000  # below this a node that is slow to boot may be taken for dead
 HEARTBEAT_DEADTIME_MS = 30_000  # the default of Heartbeat 3.0.6
 UNSUPPORTED_MEDIA = ("rds", "tipc")
+_SEVERAL_VALUES = "the directive takes one value, and the last one counts"
 
 WITH_SECRETS = ("stonith_host", "tie_breaker")
 """Directives that may contain passwords, and so are hidden from API clients and resource scripts."""
@@ -59,7 +60,8 @@ def parse(text: str, filename: str) -> HaCf:
     problems += _check_times(times, draft, filename, lines)
     problems += (_check_for_corosync if is_corosync else _check_whole)(draft, filename, lines)
     if problems:
-        raise HaCfError(tuple(problems))
+        causes = [each for each in warnings if _SEVERAL_VALUES in each]  # `keepalive 0,5` is refused as 0 or 5 s
+        raise HaCfError((*problems, *causes))
     if times.initdead_ms < SAFE_INITDEAD_MS:
         warnings.append(
             f"{filename}:{lines['initdead']}: initdead under {SAFE_INITDEAD_MS // 1000} s: "
@@ -116,7 +118,8 @@ def _read_line(draft: Draft, name: str, words: list[str], lines: dict[str, int])
     if directive.words in ("each", "text"):
         return _read_each(draft, directive, words)
     if directive.words == "fields" and directive.most is not None and len(words) > directive.most:
-        draft.warnings.append(f"takes {_count(directive.least, directive.most)}; the rest of the line is ignored")
+        count, surplus = _count(directive.least, directive.most), " ".join(words[directive.most :])
+        draft.warnings.append(f"takes {count}; the rest of the line is ignored: {surplus!r}. Remove it")
         words = words[: directive.most]
     if len(words) < directive.least or (directive.most is not None and len(words) > directive.most):
         raise ValueError(f"takes {_count(directive.least, directive.most)}, not {len(words)}")
@@ -125,17 +128,28 @@ def _read_line(draft: Draft, name: str, words: list[str], lines: dict[str, int])
 
 
 def _read_each(draft: Draft, directive: Directive, words: list[str]) -> list[str]:
+    written = " ".join(words)
     if directive.words == "each":
-        words = " ".join(words).replace(",", " ").split()
+        words = written.replace(",", " ").split()
     if directive.is_number:
         words = [_leading_number(draft, word) for word in words]
-    for word in words:
-        directive.read(draft, [word])
     if not words:
         draft.warnings.append("the line has no value and is ignored")
     elif len(words) > 1 and directive.most == 1:
-        draft.warnings.append(f"takes one value; the last one counts: {words[-1]}")
+        remedy = _single_value(written, is_whole=directive.is_number)
+        draft.warnings.append(f"{written!r} is read as {words[-1]}: {_SEVERAL_VALUES}. {remedy}")
+    for word in words:
+        directive.read(draft, [word])
     return words
+
+
+def _single_value(written: str, *, is_whole: bool) -> str:
+    """Return the remedy for a line that has several values, of which the author may have meant one number."""
+    if re.fullmatch(r"[1-9][0-9]{0,2}([, ][0-9]{3})+[a-z]*", written) and (is_whole or written[-1].isalpha()):
+        return f"Write {re.sub('[, ]', '', written)}, without a separator"
+    if re.fullmatch(r"[0-9]+, ?[0-9]+[a-z]*", written) and not is_whole:
+        return f"A comma separates values; for a fraction, write {re.sub(', ?', '.', written)}"
+    return "Write only one"
 
 
 def _leading_number(draft: Draft, word: str) -> str:

@@ -9,6 +9,7 @@ from ha.haresources.model.haresources import HaresourcesError, parse_resource
 from ha.haresources.model.haresources import parse as parse_haresources
 from ha.heartbeat.model import parse
 from ha.heartbeat.model.authkeys import AuthKeysError, parse_file, render
+from ha.heartbeat.model.ha_cf import HaCfError
 from ha.logd.model import Settings, read_ha_cf
 
 LEAST = "node a b\nbcast eth0\n"
@@ -30,11 +31,17 @@ def meaning(text):
         ("env A=1 B=2", "env A=1\nenv B=2", ""),
         ("deadtime 5\ndeadtime 7", "deadtime 7", ""),
         ("deadtime 5 7", "deadtime 7", "the last one counts"),
+        ("deadtime 1,5", "deadtime 5", "'1,5' is read as 5: the directive takes one value, and the last one counts"),
+        ("deadtime 1,5", "deadtime 5", "for a fraction, write 1.5"),
+        ("initdead 60, 50", "initdead 50", "for a fraction, write 60.50"),
+        ("deadtime 1,500ms", "deadtime 0.5", "Write 1500ms, without a separator"),
+        ("max_rexmit_delay 1 200", "max_rexmit_delay 200", "Write 1200, without a separator"),
+        ("rtprio 1,5", "rtprio 5", "Write only one"),
         ("deadtime", "", "no value"),
         ("node A", "", "listed twice"),
         ("bcast eth0", "", "listed twice"),
         ("ping 10.0.0.1\nping 10.0.0.1", "ping 10.0.0.1", "listed twice"),
-        ("ucast eth1 10.0.0.1 10.0.0.2", "ucast eth1 10.0.0.1", "the rest of the line is ignored"),
+        ("ucast eth1 10.0.0.1 10.0.0.2", "ucast eth1 10.0.0.1", "the rest of the line is ignored: '10.0.0.2'"),
         ("ucast eth1 10.0.001.010", "ucast eth1 10.0.1.8", "octal"),
         ("max_rexmit_delay 100ms", "max_rexmit_delay 100", "read as 100"),
         ("keepalive 2", "keepalive 2\ndeadtime 30", "deadtime of 30 s"),
@@ -109,3 +116,9 @@ def test_the_signing_key(text, secret, warnings):
 def test_a_comment_sign_is_not_a_valid_sha256_key():
     with pytest.raises(AuthKeysError, match="f:2: hmac-sha256 takes a key"):
         parse_file("auth 1\n1 sha256 # to do\n", "f")
+
+
+@pytest.mark.parametrize("line", ["keepalive 0,5", "keepalive 1,5\ndeadtime 4"])
+def test_a_refusal_that_a_decimal_comma_causes_names_the_comma(line):
+    with pytest.raises(HaCfError, match=r"for a fraction, write [01]\.5"):
+        parse(LEAST + line, "f")
