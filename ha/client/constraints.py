@@ -7,13 +7,14 @@ All functions raise ClientError.
 from __future__ import annotations
 
 import copy
+import re
 from collections.abc import Sequence
 
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
 from ha.client import changes
-from ha.client.definitions import given, require_unused, with_added
+from ha.client.definitions import as_text, given, require_unused, with_added
 from ha.client.editing import references
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -51,22 +52,30 @@ def configured(root: Root, resource: str | None = None) -> list[Constraint]:
 
 @proposes
 def location(
-    root: Root, resource: str, node: str, *, score: str = "INFINITY", role: str | None = None, id: str | None = None
+    root: Root,
+    resource: str,
+    node: str,
+    *,
+    score: str | int = "INFINITY",
+    role: str | None = None,
+    id: str | None = None,
 ) -> Proposal:
     """Make a resource prefer a node, or with a negative score avoid it."""
     proposer = Proposer(root)
     known = proposer.editor.cluster.node(node)
     name = known.name if known is not None else proposer.editor.node(node) if changes.is_live() else node
-    return _add(proposer, "location", [resource], given(id=id, resource=resource, node=name, score=score, role=role))
+    return _add(
+        proposer, "location", [resource], given(id=id, resource=resource, node=name, score=_score(score), role=role)
+    )
 
 
 @proposes
 def colocation(
-    root: Root, resource: str, other: str, *, score: str = "INFINITY", role: str | None = None,
+    root: Root, resource: str, other: str, *, score: str | int = "INFINITY", role: str | None = None,
     with_role: str | None = None, id: str | None = None,
 ) -> Proposal:  # fmt: skip
     """Place a resource where `other` runs, or with a negative score elsewhere."""
-    keys = given(id=id, resource=resource, with_=other, score=score, role=role, with_role=with_role)
+    keys = given(id=id, resource=resource, with_=other, score=_score(score), role=role, with_role=with_role)
     return _add(Proposer(root), "colocation", [resource, other], keys)
 
 
@@ -78,6 +87,14 @@ def order(
     """Start `first` before `then`, and stop them in reverse."""
     keys = given(id=id, first=first, then=then, first_action=first_action, then_action=then_action, kind=kind)
     return _add(Proposer(root), "order", [first, then], keys)
+
+
+def _score(score: str | int) -> str:
+    """Return a score as the CIB spells it. crmsh's `inf` and `-inf` are accepted in any letter case."""
+    text = as_text(score)
+    if not text.strip():
+        raise ClientError(Exit.USAGE, "the score is empty: expected a number, INFINITY or -INFINITY")
+    return re.sub(r"^([+-]?)inf(inity)?$", r"\1INFINITY", text, flags=re.IGNORECASE)
 
 
 def _add(proposer: Proposer, kind: str, resources: Sequence[str], keys: dict[str, object]) -> Proposal:

@@ -10,17 +10,20 @@ import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.ccm.msg import GetMembership, MembershipEvent, View
 from ha.cib.language.node_names import node_key
 from ha.cib.language.values import is_true
 from ha.client import cluster_layer
+from ha.client.definitions import Value, as_text
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
 from ha.client.proposals import Goal, Proposal, Proposer, TransientValue, proposes
 from ha.client.source.pairs import Pairs
 from ha.client.workers import ASK_TIMEOUT_MS, ask
+from ha.config.validation import validate_node_attribute
 from ha.crm.msg import AddNode, Done, RemoveNode
 from ha.pe.view import is_shown
 from ha.root import Root
@@ -122,12 +125,16 @@ def attributes(root: Root, name: str | None = None) -> list[Attribute]:
 
 
 @proposes
-def set_attributes(root: Root, name: str, values: Mapping[str, str | None], *, transient: bool = False) -> Proposal:
+def set_attributes(root: Root, name: str, values: Mapping[str, Value | None], *, transient: bool = False) -> Proposal:
     """Set attributes of a node. The value None removes both the permanent and the transient one."""
     proposer = Proposer(root)
     node = proposer.editor.node(name)
     pairs, changed = Pairs(proposer.editor.cib, "nodes", node), []
-    for key, value in values.items():
+    warnings: list[str] = []
+    for key, given in values.items():
+        value = None if given is None else as_text(given)
+        if value is not None:
+            warnings += map(str, validate_node_attribute(node, key, value))
         if value is None:
             known = [each.name for each in (*pairs.find(), *Pairs(proposer.editor.cib, "status", node).find())]
             if key not in known:
@@ -137,7 +144,18 @@ def set_attributes(root: Root, name: str, values: Mapping[str, str | None], *, t
             changed.append(TransientValue(node, key, value))
         else:
             pairs.set(key, value)
-    return proposer.propose(transient=changed)
+            warnings += _overridden(proposer, node, key, value)
+    return replace(proposer.propose(transient=changed), warnings=tuple(warnings))
+
+
+def _overridden(proposer: Proposer, node: str, name: str, value: str) -> list[str]:
+    """Return a warning if the node has a transient attribute that hides the permanent one."""
+    return [
+        f"{name}={value} has no effect until {node} leaves the cluster, because the transient value {pair.value!r} "
+        f"overrides it. To remove both, run: ha node attribute {node} --unset {name}"
+        for pair in Pairs(proposer.editor.cib, "status", node).find(name)
+        if pair.value != value
+    ]
 
 
 def current_view(root: Root) -> View | None:

@@ -15,6 +15,7 @@ from msgspec import Struct
 from ha.cib.language.option_sets import cluster_options
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.client import changes
+from ha.client.definitions import Value, as_text
 from ha.client.editing.draft import Draft
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -57,7 +58,7 @@ def get(root: Root, name: str) -> OptionValue:
 
 
 @proposes
-def set_options(root: Root, values: Mapping[str, str], *, force: bool = False) -> Proposal:
+def set_options(root: Root, values: Mapping[str, Value], *, force: bool = False) -> Proposal:
     """Propose to set options. Without `force`, an unknown name or an invalid value is refused."""
     proposer = Proposer(root)
     draft = Draft(proposer.before)
@@ -65,7 +66,7 @@ def set_options(root: Root, values: Mapping[str, str], *, force: bool = False) -
     for name, value in values.items():
         if name not in BY_ANY_NAME and not force and not pairs.find(name):
             raise _unknown(name, ())
-        pairs.set(name, value)
+        pairs.set(name, as_text(value))
     return proposer.propose(configuration=_configuration(draft.root), check=not force)
 
 

@@ -12,9 +12,10 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
+from ha.cib.language.element import Element as Node
 from ha.client import changes
 from ha.client.constraints import Constraint, configured
-from ha.client.definitions import given, require_unused, with_added
+from ha.client.definitions import Value, as_text, given, require_unused, with_added
 from ha.client.editing import failures, moves, references
 from ha.client.editing import restart as restarting
 from ha.client.editing.editor import Editor
@@ -31,11 +32,13 @@ from ha.client.status.remote_nodes import is_implicit
 from ha.client.status.resources import resource_statuses
 from ha.client.workers import require_running_cluster
 from ha.config.form.export import resource_data
+from ha.config.without_effect import ONLY_FOR_CLONES
 from ha.pe import view
 from ha.pe.model.cluster import Resource
 from ha.root import Root
 
 SECRET_MARK = "lrm://"
+_CLONE_OPTIONS = ONLY_FOR_CLONES | {"ordered"}
 
 
 class FailedOperation(Struct, frozen=True):
@@ -80,15 +83,20 @@ def details(root: Root, name: str) -> Details:
 
 @proposes
 def create(
-    root: Root, name: str, agent: str, parameters: Mapping[str, str] | None = None, *, group: str | None = None,
-    clone: bool = False, promotable: bool = False, monitor: str | None = None, meta: Mapping[str, str] | None = None,
+    root: Root, name: str, agent: str, parameters: Mapping[str, Value] | None = None, *, group: str | None = None,
+    clone: bool = False, promotable: bool = False, monitor: str | None = None, meta: Mapping[str, Value] | None = None,
 ) -> Proposal:  # fmt: skip
-    """Add a resource. With a new `group`, `clone` and `promotable` apply to the group."""
+    """Add a resource. With a new `group`, `clone` and `promotable` apply to the group.
+
+    Of `meta`, a clone's options, such as clone-max, are set on the clone.
+    """
     proposer = Proposer(root)
     cib = proposer.before
     require_unused(cib, name)
-    primitive = given(agent=agent, params=dict(parameters or {}), meta=dict(meta or {}), monitor=monitor)
-    wrapper: dict[str, object] = {"promotable": {}} if promotable else {"clone": {}} if clone else {}
+    of_clone = {key: value for key, value in (meta or {}).items() if key in _CLONE_OPTIONS and (clone or promotable)}
+    own = {key: value for key, value in (meta or {}).items() if key not in of_clone}
+    primitive = given(agent=agent, params=dict(parameters or {}), meta=own, monitor=monitor)
+    wrapper: dict[str, object] = {"promotable": of_clone} if promotable else {"clone": of_clone} if clone else {}
     if group is None:
         configuration = with_added(cib, {"resources": {name: primitive | wrapper}}, proposer.catalog)
     elif _group(cib.find("configuration"), group) is None:
@@ -144,7 +152,7 @@ def stop(root: Root, names: Sequence[str]) -> Proposal:
 
 @proposes
 def set_values(
-    root: Root, name: str, parameters: Mapping[str, str | None], meta: Mapping[str, str | None] | None = None
+    root: Root, name: str, parameters: Mapping[str, Value | None], meta: Mapping[str, Value | None] | None = None
 ) -> Proposal:
     """Set parameters and meta attributes of a resource. The value None removes one."""
     proposer = Proposer(root)
@@ -154,6 +162,8 @@ def set_values(
         for key, value in wanted.items():
             resource = _configured(editor.reload(), name)
             holders = values.holders(resource, key)
+            if tag == META and key in ONLY_FOR_CLONES and resource.outermost.is_clone:
+                holders = _with_clone(holders, resource, key)
             pairs = [pair for each in holders if (pair := find_pair(each, tag, key)) is not None]
             if any(pair.get("value") == SECRET_MARK for pair in pairs):
                 verb = "delete" if value is None else "set"
@@ -165,8 +175,14 @@ def set_values(
                 if value is None:
                     values.delete(element, key)
                 else:
-                    values.set(element, key, value)
+                    values.set(element, key, as_text(value))
     return proposer.propose(check=True)
+
+
+def _with_clone(holders: list[Node], resource: Resource, key: str) -> list[Node]:
+    """Return where a clone's option must change: on the clone, which alone reads it, and in copies inside it."""
+    clone = resource.outermost.orig_xml
+    return [*(each for each in holders if each is not clone and find_pair(each, META, key) is not None), clone]
 
 
 @proposes
@@ -222,7 +238,7 @@ def ban(
     resource = _placeable(editor, name)
     if promoted and not moves.can_be_promoted(resource):
         raise ClientError(Exit.USAGE, f"{name} is not promotable")
-    target = editor.node(node) if node else moves.only_node(resource, name, "Name the node to ban it from")
+    target = moves.only_node(resource, name, "Name the node to ban it from") if node is None else editor.node(node)
     moves.ban(editor, _subject(resource, name), target, promoted=promoted, end=_end(lifetime))
     return proposer.propose(Goal("not promoted" if promoted else "stopped", resource.id, target))
 

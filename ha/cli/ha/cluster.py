@@ -14,7 +14,7 @@ import click
 
 from ha.cib.language.node_names import node_key
 from ha.cib.schema import load as load_schema
-from ha.cli.ha.conventions import Verbs, examples
+from ha.cli.ha.conventions import Verbs, examples, warn_if_given
 from ha.cli.ha.lifecycle import start, stop
 from ha.cli.render import json_answer, terminal
 from ha.client import configuration
@@ -147,7 +147,8 @@ def init(
         cib = plan.first_cib(name, initial.xml.decode(), load_schema(), members)
     except (PlanError, RootError) as error:
         raise Failed(str(error), Exit.USAGE) from error
-    for warning in initial.warnings:
+    of_directives = parse(ha_cf, "ha.cf").warnings if directives else ()
+    for warning in (*of_directives, *initial.warnings):
         terminal.warn(warning)
     keeps_cib = force and cib_file is None and os.path.exists(root.cib_dir / "cib.xml")
     files = [*([] if keeps_cib else _cib_files(root, cib)), *files, *_node_files(root, own.name, ha_cf)]
@@ -296,6 +297,8 @@ def join(
             raise PlanError(f"this node is {name!r} and the cluster's nodes are {' '.join(ha_cf.nodes)}: add --self "
                             "NAME, or use --new for an additional node only")  # fmt: skip
         address = plan.read_address(bind) if bind else None
+        if not any(medium.bind_address for medium in ha_cf.media):
+            warn_if_given("--bind", because="on this node's ha.cf: the cluster's has no bindaddr line")
         ha_cf = host_names.with_addresses(ha_cf, host_names.resolve(root, ha_cf))
         text = (adapt_to_newcomer if is_new else adapt)(content.ha_cf, ha_cf, address)
     except InvitationError as error:

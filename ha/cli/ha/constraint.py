@@ -3,15 +3,18 @@
 
 from __future__ import annotations
 
+import re
+
 import click
 
 from ha.cli.ha.changing import carry_out, deleted
-from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, output_option, root_option
+from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, is_given, output_option, root_option
 from ha.cli.render import terminal
 from ha.client import constraints
 from ha.client.proposals import Proposal
 from ha.root import Root
 
+_SCORE = re.compile(r"[+-]?([0-9]+|inf|infinity)", re.IGNORECASE)
 _ROLES = click.Choice(["Started", "Promoted", "Unpromoted"], case_sensitive=False)
 _ACTIONS = click.Choice(["start", "stop", "promote", "demote"], case_sensitive=False)
 _id = click.option("--id", metavar="ID", help="The constraint's id (default: derived from the names).")
@@ -26,17 +29,21 @@ def constraint() -> None:
 
 
 @constraint.command(epilog=examples(
-    "ha constraint location web n1 --score 100", "ha constraint location web n3 --score -INFINITY"
+    "ha constraint location web n1 --score 100", "ha constraint location web n3 -INFINITY"
 ))  # fmt: skip
 @click.argument("resource")
 @click.argument("node")
+@click.argument("operand", metavar="[SCORE]", required=False)
 @_score
 @_role
 @_id
 @change_options
 @root_option
-def location(resource: str, node: str, score: str, role: str | None, id: str | None, mode: Mode, root: Root) -> None:
+def location(
+    resource: str, node: str, operand: str | None, score: str, role: str | None, id: str | None, mode: Mode, root: Root
+) -> None:
     """Make RESOURCE prefer or avoid NODE."""
+    score = _one_score(operand, score)
     _add(root, constraints.location(root, resource, node, score=score, role=role, id=id), mode)
 
 
@@ -44,7 +51,7 @@ def location(resource: str, node: str, score: str, role: str | None, id: str | N
     "ha constraint colocation web with db --with-role Promoted",
     "ha constraint colocation dns1 with dns2 --score -INFINITY",
 ))  # fmt: skip
-@click.argument("words", metavar="RESOURCE [with] OTHER", nargs=-1)
+@click.argument("words", metavar="RESOURCE [with] OTHER [SCORE]", nargs=-1)
 @_score
 @_role
 @click.option("--with-role", type=_ROLES, help="Follow only this role of OTHER.")
@@ -58,7 +65,11 @@ def colocation(
 
     OTHER is placed first. With the score INFINITY, RESOURCE stops when OTHER runs nowhere.
     """
+    if len(words) > 2 and words[1:-1] != ("with",) and _SCORE.fullmatch(words[-1]):
+        words, score = words[:-1], _one_score(words[-1], score)
     resource, other = _two_names(words, "with")
+    if re.fullmatch(r"[+-]?0+", score):
+        terminal.warn("a colocation with the score 0 has no effect; give a positive or a negative score")
     _add(root, constraints.colocation(root, resource, other, score=score, role=role, with_role=with_role, id=id), mode)
 
 
@@ -83,6 +94,17 @@ def order(
         root, first, then, first_action=first_action, then_action=then_action, kind=kind, id=id
     )
     _add(root, proposal, mode)
+
+
+def _one_score(operand: str | None, option: str) -> str:
+    """Return the score, which may be given as the last operand or with --score."""
+    if operand is None:
+        return option
+    if not _SCORE.fullmatch(operand):
+        raise click.UsageError(f"invalid score {operand!r}: expected a number, INFINITY or -INFINITY")
+    if is_given("--score"):
+        raise click.UsageError(f"the score is given twice: leave out {operand} or --score")
+    return operand
 
 
 def _two_names(words: tuple[str, ...], between: str) -> tuple[str, str]:

@@ -94,13 +94,22 @@ def change_options(command: Command) -> Command:
     return decorated
 
 
+def is_given(name: str) -> bool:
+    """Return True if the command line of the running command has this option, such as `--timeout`."""
+    context = click.get_current_context()
+    (option,) = (each for each in context.command.params if name in each.opts)
+    return context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
+
+
 def warn_if_given(*names: str, because: str) -> None:
     """Warn for each of these options of the running command that the user gave, because it has no effect."""
-    context = click.get_current_context()
-    for option in context.command.params:
-        source = context.get_parameter_source(option.name or "")
-        if source is ParameterSource.COMMANDLINE and (name := next((n for n in names if n in option.opts), None)):
-            terminal.warn(f"{name} has no effect {because}")
+    for name in filter(is_given, names):
+        terminal.warn(f"{name} has no effect {because}")
+
+
+def warn_of_change_options(because: str) -> None:
+    """Warn of --dry-run, --no-wait and --timeout where a verb that can change something only shows it."""
+    warn_if_given("--dry-run", "--no-wait", "--timeout", because=because)
 
 
 def examples(*commands: str) -> str:
@@ -117,5 +126,15 @@ def key_values(words: Iterable[str]) -> dict[str, str]:
             raise click.UsageError(f"invalid argument {word!r}: expected KEY=VALUE")
         if key in pairs:
             raise click.UsageError(f"{key!r} is given twice")
+        if not value:
+            terminal.warn(f"the value of {key} is empty, as from an unset shell variable; it is used as it is")
         pairs[key] = value
     return pairs
+
+
+def changed_values(words: Iterable[str], removed: Iterable[str], option: str) -> dict[str, str | None]:
+    """Return the values of KEY=VALUE arguments, and None for each key that `option`, such as --unset, removes."""
+    values, removals = key_values(words), dict.fromkeys(removed)
+    for key in removals.keys() & values.keys():
+        terminal.warn(f"{option} {key} has no effect, because {key} is also set")
+    return {**removals, **values}

@@ -16,7 +16,7 @@ from msgspec.structs import asdict
 from ha.cib.language.xml_text import as_xml
 from ha.cli.conversion import INCOMPLETE, RESOURCE_D, fail, report, script_names, stonith_parameters, text_of
 from ha.cli.ha.conventions import warn_if_given
-from ha.cli.render import json_answer
+from ha.cli.render import json_answer, terminal
 from ha.cli.render.xml_result import XmlResult
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit, words
@@ -95,11 +95,13 @@ def corosync(
     Example:
       ha config convert corosync --interface 0=eth0
     """
-    named = {}
+    named: dict[int, str] = {}
     for pair in interfaces:
         ring, equals, name = pair.partition("=")
         if not equals or not ring.isdecimal() or len(ring) > 1 or not name:
             raise click.UsageError(f"invalid --interface {pair!r}: expected RING=NAME")
+        if named.setdefault(int(ring), name) != name:
+            terminal.warn(f"--interface {ring}={named[int(ring)]} has no effect: the ring is given again")
         named[int(ring)] = name
     source = (corosync_conf, text_of(corosync_conf))
     root = Root.choose(None)
@@ -155,11 +157,13 @@ def pacemaker(cib: str, nodeids: tuple[str, ...], directory: str | None, force: 
     Example:
       cibadmin --query | ha config convert pacemaker - --nodeid n1=1 --nodeid n2=2
     """
-    ids = {}
+    ids: dict[str, str] = {}
     for pair in nodeids:
         name, equals, number = pair.partition("=")
         if not equals or not number.isdecimal():
             raise click.UsageError(f"invalid --nodeid {pair!r}: expected NAME=NUMBER")
+        if ids.setdefault(name, number) != number:
+            terminal.warn(f"--nodeid {name}={ids[name]} has no effect: the node is given again")
         ids[name] = number
     source = (cib, _bytes(cib))
     _run(lambda: from_pacemaker.convert(source, ids), directory, force, output_as)

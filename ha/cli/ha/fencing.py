@@ -10,8 +10,17 @@ from typing import Literal
 import click
 
 from ha import __version__
-from ha.cli.ha.changing import carry_out, deleted, show_result, waiting
-from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, key_values, output_option, root_option
+from ha.cli.ha.changing import carry_out, deleted, show_result, waiting, warn_of_idle_timeout
+from ha.cli.ha.conventions import (
+    Mode,
+    Verbs,
+    change_options,
+    examples,
+    key_values,
+    output_option,
+    root_option,
+    warn_of_change_options,
+)
 from ha.cli.render import fencing as report
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Style, Styled
@@ -117,6 +126,7 @@ def level(
         done = f"level {index} of {node} is {' + '.join(used)}"
         carry_out(root, devices.set_level(root, node, index, used), mode, done)
     else:
+        warn_of_change_options("without DEVICE or --delete")
         found = devices.levels(root, node, index)
         if as_json:
             terminal.print_json({"levels": found})
@@ -195,6 +205,8 @@ def confirm(node: str, mode: Mode, root: Root) -> None:
         terminal.line(f"{target.node} would count as powered off.")
         _show_recovery(target)
         return
+
+    warn_of_idle_timeout(mode)
 
     def act() -> None:
         requests.confirm(root, target.node)
@@ -275,6 +287,7 @@ def arm(mode: Mode, root: Root) -> None:
 def _set_arming(root: Root, until_s: int | None, mode: Mode) -> None:
     if mode.dry_run:
         return
+    warn_of_idle_timeout(mode)
     arming.write(connect(root, PROGRAM), until_s)
     if mode.wait:
         requests.await_arming(root, until_s or 0, mode.timeout_s)

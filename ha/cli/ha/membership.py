@@ -8,7 +8,7 @@ from datetime import datetime
 import click
 
 from ha.cib.language.node_names import node_key
-from ha.cli.ha.changing import await_recovery, waiting
+from ha.cli.ha.changing import await_recovery, waiting, warn_of_idle_timeout
 from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, output_option, root_option
 from ha.cli.render import terminal
 from ha.client import membership as members
@@ -68,6 +68,7 @@ def go_on_without(names: tuple[str, ...], mode: Mode, root: Root) -> None:
         present = ", ".join(each.name for each in nodes.node_list(root).nodes if each.member)
         terminal.line(f"{named} would be confirmed as off, and {present} would have quorum and recover the resources")
         return
+    warn_of_idle_timeout(mode)
     with waiting():
         remaining = members.go_on_without(root, lost)
     terminal.line(f"{', '.join(remaining.members)}: going on without {named}, with quorum")

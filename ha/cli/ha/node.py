@@ -10,7 +10,17 @@ from click.core import ParameterSource
 
 from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import carry_out
-from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, key_values, output_option, root_option
+from ha.cli.ha.conventions import (
+    Mode,
+    Verbs,
+    change_options,
+    changed_values,
+    examples,
+    output_option,
+    root_option,
+    warn_if_given,
+    warn_of_change_options,
+)
 from ha.cli.ha.remote_node import add_remote_node, delete_remote_node
 from ha.cli.render import terminal
 from ha.cli.render.terminal import Styled
@@ -20,6 +30,8 @@ from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
 from ha.crm.msg import MAX_VOTES
 from ha.root import Root
+
+_AGREEMENT = "for a cluster node: the command returns when the members have agreed"
 
 _names = click.argument("names", metavar="NAME...", nargs=-1, required=True)
 _names_or_local = click.argument("names", metavar="[NODE]...", nargs=-1)
@@ -122,12 +134,16 @@ def attribute(
     if unset or any("=" in word for word in (name or "", *words)):
         if name is None or "=" in name:
             raise click.UsageError("name the node first, as in: ha node attribute n1 rack=a")
-        values = {**dict.fromkeys(unset), **key_values(words)}
+        values = changed_values(words, unset, "--unset")
+        if not words:
+            warn_if_given("--transient", because="with --unset, which removes the permanent value too")
         proposal = nodes.set_attributes(root, name, values, transient=transient)
         carry_out(
             root, proposal, mode, f"changed {', '.join(values)} of {node_key(name)}", unchanged="nothing to change"
         )
         return
+    warn_if_given("--transient", because="without KEY=VALUE")
+    warn_of_change_options("without KEY=VALUE or --unset")
     found = nodes.attributes(root, name)
     for key in words:
         if all(each.name != key for each in found):
@@ -173,6 +189,7 @@ def add(
         for name in names:
             add_remote_node(root, name, mode, force=force, **connection)
         return
+    warn_if_given("--no-wait", "--timeout", because=_AGREEMENT)
     for name in map(node_key, names):
         if mode.dry_run:
             nodes.check_addition(root, name)
@@ -205,8 +222,11 @@ def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
 
     A remote node's resources are moved or stopped first. Constraints that name it stay.
     """
+    remote = [name for name in map(node_key, names) if remote_nodes.is_remote(root, name)]
+    if not remote:
+        warn_if_given("--no-wait", "--timeout", because=_AGREEMENT)
     for name in map(node_key, names):
-        if remote_nodes.is_remote(root, name):
+        if name in remote:
             delete_remote_node(root, name, mode)
             continue
         if mode.dry_run:

@@ -6,14 +6,24 @@ from __future__ import annotations
 import click
 
 from ha.cib.language.node_names import node_key
-from ha.cli.ha.changing import carry_out, deleted, show_plan, show_result, waiting
-from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, key_values, output_option, root_option
+from ha.cli.ha.changing import carry_out, deleted, show_plan, show_result, waiting, warn_of_idle_timeout
+from ha.cli.ha.conventions import (
+    Mode,
+    Verbs,
+    change_options,
+    changed_values,
+    examples,
+    key_values,
+    output_option,
+    root_option,
+)
 from ha.cli.render import terminal
 from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Style, Styled
 from ha.client import resources
 from ha.client.signals import unwound_by_signals
 from ha.client.status.model import ResourceStatus
+from ha.config.form.export import with_listed_groups
 from ha.config.form.writing import to_yaml
 from ha.root import Root
 
@@ -50,7 +60,8 @@ def create(
 ) -> None:  # fmt: skip
     """Create a resource and start it.
 
-    `ha agent list` shows the agents, and `ha agent describe AGENT` their parameters.
+    `ha agent list` shows the agents, and `ha agent describe AGENT` their parameters. With --clone or --promotable,
+    --meta also takes the clone's options, such as clone-max.
     """
     proposal = resources.create(
         root, name, agent, key_values(words), group=group, clone=clone, promotable=promotable, monitor=monitor,
@@ -100,7 +111,7 @@ def show(name: str, as_json: bool, root: Root) -> None:
     if as_json:
         terminal.print_json(details)
         return
-    for line in to_yaml(dict(details.definition)).splitlines():
+    for line in to_yaml(with_listed_groups(dict(details.definition))).splitlines():
         terminal.line(line.lstrip(), indent=len(line) - len(line.lstrip()))
     terminal.line()
     _table(details.resources)
@@ -136,8 +147,8 @@ def set_values(
 
     A changed parameter usually restarts the resource; --dry-run shows whether it does.
     """
-    parameters = {**dict.fromkeys(unset), **key_values(words)}
-    attributes = {**dict.fromkeys(unset_meta), **key_values(meta)}
+    parameters = changed_values(words, unset, "--unset")
+    attributes = changed_values(meta, unset_meta, "--unset-meta")
     if not parameters and not attributes:
         raise click.UsageError("give KEY=VALUE, --meta, --unset or --unset-meta")
     done = f"changed {', '.join([*parameters, *attributes])} of {name}"
@@ -258,6 +269,7 @@ def cleanup(name: str | None, node: str | None, mode: Mode, root: Root) -> None:
             _failures(found[:MAX_LISTED])
         terminal.line(f"Failures that would be forgotten: {len(found)}")
         return
+    warn_of_idle_timeout(mode)
     with waiting() as on_progress:
         result = resources.cleanup(root, name, node, wait=mode.wait, timeout_s=mode.timeout_s, on_progress=on_progress)
     terminal.line(f"cleaned up {what}")

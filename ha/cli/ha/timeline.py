@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from ha.cli.ha.conventions import examples, output_option, root_option
+from ha.cli.ha.conventions import examples, output_option, root_option, warn_if_given
 from ha.cli.render import terminal
 from ha.cli.render.timeline import print_timeline
 from ha.client.errors import ClientError
@@ -39,6 +39,8 @@ def timeline(
 
     Exit status 0, also when there was no incident; 66 when no log could be read.
     """
+    if folder is not None:
+        warn_if_given("--here", "--root", because="with --playground, which reads all of its nodes")
     try:
         since_s = None if since is None else parse_duration(since)
     except DurationError as error:
