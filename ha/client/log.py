@@ -88,8 +88,8 @@ def _own_paths(root: Root) -> list[Path]:
 
 
 def _cannot_read(path: Path, error: OSError) -> str:
-    remedy = "; run as root or as a member of group haclient" if isinstance(error, PermissionError) else ""
-    return f"cannot read {path}: {error.strerror or error}{remedy}"
+    remedy = "; run as root or, unless enable-acl is set, as a member of group haclient"
+    return f"cannot read {path}: {error.strerror or error}{remedy if isinstance(error, PermissionError) else ''}"
 
 
 def _of_members(root: Root, since_s: float | None) -> tuple[list[LogFile], list[str]]:

@@ -9,6 +9,9 @@ cluster_layer  how a message for other nodes is wrapped            pure
 hello          the handshake                                       pure
 credentials    the peer's user, and whether it is trusted
 admission      accept or reject a Hello
+accounts       a user's name and groups
+restrictions   whether ACLs are enabled, and who may read the whole CIB
+restricted_requests  what workers answer to a user under ACLs
 listener       a listening socket
 stream         a non-blocking connection, for daemons
 client         a blocking connection, for programs

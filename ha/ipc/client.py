@@ -42,6 +42,10 @@ class TimedOut(NotConnected):
     """The worker did not reply in time. Tools exit with 124."""
 
 
+class Rejected(NotConnected):
+    """The worker runs, but does not serve this program or its user."""
+
+
 class Gone(NotConnected):
     """The worker has died. If rmd or apphbd is running, a new worker listens within milliseconds."""
 
@@ -71,8 +75,6 @@ class Connection:
         self._identity = f"{program}-{os.getpid()}-{time.time_ns():x}-{os.urandom(3).hex()}"
         self.send(Hello(protocol=PROTOCOL, kind="program", name=program))
         reply = self.receive(welcome_timeout_ms)
-        if isinstance(reply, Refused):
-            raise NotConnected(f"{worker} rejected the connection: {reply.reason}")
         if not isinstance(reply, Welcome):
             raise NotConnected(
                 f"unexpected reply {type(reply).__name__} from {worker}: it may belong to another release"
@@ -172,7 +174,10 @@ class Connection:
                 raise Gone(f"{self.worker} closed the connection: {error}") from error
             except (FrameError, ValueError) as error:
                 raise NotConnected(f"{self.worker}: {error}") from error
-        return self._arrived.popleft()
+        message = self._arrived.popleft()
+        if isinstance(message, Refused):
+            raise Rejected(f"{self.worker} rejected the connection: {message.reason}")
+        return message
 
     def ask(self, request: Message, timeout_ms: int) -> Message:
         """Send a request and return the reply with the same request_id, or the next message if it has no id.

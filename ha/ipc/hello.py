@@ -32,6 +32,6 @@ class Welcome(Message, frozen=True, kw_only=True):
 
 
 class Refused(Message, frozen=True, kw_only=True):
-    """The listener rejects the connection and then closes it. `reason` gives the cause and the remedy."""
+    """The listener rejects the connection or a request, and closes it. `reason` gives the cause and the remedy."""
 
     reason: str

@@ -9,6 +9,7 @@ import sys
 from msgspec.structs import replace
 
 from ha.directives import ConfigError
+from ha.ipc import restrictions
 from ha.logd.core import build
 from ha.logd.io.collector import Collector
 from ha.logd.io.outlets import File, Outlets, Syslog
@@ -50,13 +51,19 @@ def check(root: Root) -> None:
 def targets(root: Root, settings: Settings) -> dict[Target, File | Syslog]:
     found: dict[Target, File | Syslog] = {}
     if settings.logfile:
-        found["log"] = File(root.path(settings.logfile), settings.mode)
+        found["log"] = _file(root, settings.logfile, settings.mode)
     if settings.debugfile:
-        found["debug"] = File(root.path(settings.debugfile), settings.mode)
+        found["debug"] = _file(root, settings.debugfile, settings.mode)
     if settings.facility:
         path = root.path(JOURNAL_SOCKET if settings.has_journal else SYSLOG_SOCKET)
         found["syslog"] = Syslog(path, may_be_absent=settings.is_facility_default)
     return found
+
+
+def _file(root: Root, name: str, mode: int) -> File:
+    """Return a log file. While ACLs are enabled, the log directory is closed, and a file outside it is private."""
+    path = root.path(name)
+    return File(path, mode, lambda: root.log_dir not in path.parents and restrictions.load(root) is not None)
 
 
 def default_settings(root: Root) -> Settings:

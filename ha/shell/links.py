@@ -13,7 +13,7 @@ from collections import deque
 from msgspec import Struct
 
 from ha.heartbeat.msg import Backlog, Deliver
-from ha.ipc import cluster_layer, codec, credentials
+from ha.ipc import cluster_layer, codec, credentials, restricted_requests, restrictions
 from ha.ipc.admission import refusal
 from ha.ipc.frames import HEADER, frame
 from ha.ipc.hello import PROTOCOL, Hello, Refused, Welcome
@@ -155,12 +155,24 @@ class Switchboard:
     # Receiving -------------------------------------------------------------------------------------------------------
 
     def arrived(self, link: Link, message: Message) -> None:
-        if link.peer is not None:
+        if isinstance(link.peer, Client) and (reason := self._acl_refusal(link.peer, message)):
+            link.send(Refused(reason=reason))
+            link.flush()
+            link.close()
+        elif link.peer is not None:
             self._post_received(link.peer, message)
         elif link.dialled:
             self._on_welcome(link, message)
         else:
             self._on_hello(link, message)
+
+    def _acl_refusal(self, client: Client, request: Message) -> str:
+        if restricted_requests.is_open(self.worker, request):
+            return ""
+        return restricted_requests.refusal(request, self._reach_of(client))
+
+    def _reach_of(self, client: Client) -> restrictions.Reach:
+        return restrictions.reach_of(self.root, credentials.Peer(client.pid, client.uid, client.gid))
 
     def _post_received(self, peer: Local | Client, message: Message) -> None:
         if isinstance(message, Deliver) and peer in cluster_layer.CARRIERS:
@@ -297,5 +309,7 @@ class Switchboard:
 
     def to_program(self, client: Client, message: Message) -> None:
         link = self.programs.get(client.serial)
+        if isinstance(message, restricted_requests.Detailed) and self._reach_of(client) == "part of the CIB":
+            message = restricted_requests.without_details(message)
         if link is not None:
             link.send(message)

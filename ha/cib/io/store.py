@@ -3,12 +3,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 
 from ha.cib.io import history, pacemaker_folder
 from ha.cib.io.copier import Copier
 from ha.cib.io.files import CibFiles
 from ha.cib.io.pacemaker_folder import PacemakerFolder
+from ha.cib.io.private_files import PrivateFiles, acl_text, readers_of
 from ha.cib.io.publisher import Publisher
 from ha.cib.io.users import find_user
 from ha.cib.model.document import Document
@@ -46,6 +48,10 @@ class StoreAdapter:
         self._epoch_in_history: tuple[int, int] | None = None
         self._waiting_configurations = 0
         self._is_history_failing = False
+        self._private_files = PrivateFiles(root)
+        self._acl_text = b""
+        """The sections of the CIB by which the node's files were last closed or opened."""
+        self._is_closing_failing = False
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
@@ -57,7 +63,7 @@ class StoreAdapter:
         finish = partial(self._loop.finish, operation)
         match request:
             case LoadCib():
-                self._disk.run(self._load, finish)
+                self._disk.run(self._load, partial(self._on_loaded, finish))
             case AppendRecords(records, True):
                 self._disk.run(partial(self._files.append, records, True), finish)
             case AppendRecords(records, False):
@@ -65,6 +71,7 @@ class StoreAdapter:
             case CheckpointCib():
                 self._disk.run(partial(self._files.checkpoint, request), finish)
             case PublishCib():
+                self._follow_acls(acl_text(request.parts))
                 self._add_to_history(request)
                 self._copy_for_pacemaker(request)
                 finish(self._try_publish(request))
@@ -98,6 +105,26 @@ class StoreAdapter:
             published=shown.xml if shown is not None else b"", term=shown.term if shown is not None else 0,
             requests=self._publisher.last_requests() if shown is not None else b"", offered=offered,
         )  # fmt: skip
+
+    def _on_loaded(self, finish: Callable[[object], None], outcome: object) -> None:
+        """Apply the ACLs of a CIB that is in shared memory already. An earlier release may have published it."""
+        if isinstance(outcome, LoadedCib) and outcome.published:
+            self._follow_acls(outcome.published)
+        finish(outcome)
+
+    def _follow_acls(self, xml: bytes) -> None:
+        if xml != self._acl_text:
+            self._acl_text = xml
+            self._disk.run(partial(self._private_files.apply, readers_of(xml)), self._on_acls_followed)
+
+    def _on_acls_followed(self, outcome: object) -> None:
+        if isinstance(outcome, OSError):
+            self._acl_text = b""  # the next publication tries again
+            if not self._is_closing_failing:
+                self._loop.note(
+                    "error", f"cannot apply enable-acl to this node's files, which users may still read: {outcome}"
+                )
+        self._is_closing_failing = isinstance(outcome, OSError)
 
     def _discard_if_destroyed(self, publisher: Publisher) -> list[str]:
         """Remove the CIB of a destroyed cluster from shared memory and from the disk. Return a warning if so."""

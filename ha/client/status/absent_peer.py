@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -38,6 +39,8 @@ def _waiting(cluster: Cluster, peer: str, text: str, condition: str) -> Problem:
 
 def newer_configurations(cib_dir: Path) -> Iterator[Problem]:
     """Yield a warning for each newer CIB that this node has saved, until the operator removes its file."""
+    if not os.access(cib_dir, os.R_OK):  # the folder is closed while ACLs are enabled
+        return
     for path in sorted(cib_dir.glob(f"{NEWER}-*.xml")):
         yield warning(
             f"the cluster went on without a node that had a newer configuration, which is saved in {path}",

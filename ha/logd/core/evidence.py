@@ -11,6 +11,7 @@ Rules:
 * Archives are limited in number and size. One is discarded when it is no longer requested, or when it has been sent
   completely and its place is needed.
 * Requests are authenticated before they get here: clients by socket credentials, other nodes by the cluster's keys.
+  Those of users under ACLs do not get here (`ha.ipc.restricted_requests`).
 """
 
 from __future__ import annotations

@@ -11,6 +11,7 @@ import os
 import socket
 import stat
 import threading
+from collections.abc import Callable
 from pathlib import Path
 
 from ha.logd.model import ReopenFiles, Target, Write, Written
@@ -22,11 +23,15 @@ SYSLOG_TIMEOUT_S = 1.0
 
 
 class File:
-    """An append-only log file that is reopened when it has been renamed or removed."""
+    """An append-only log file that is reopened when it has been renamed or removed.
 
-    def __init__(self, path: Path, mode: int) -> None:
+    If `is_private` returns True when the file is opened, only its owner keeps access to it.
+    """
+
+    def __init__(self, path: Path, mode: int, is_private: Callable[[], bool] = lambda: False) -> None:
         self.path = path
         self._mode = mode
+        self._is_private = is_private
         self._descriptor = -1
         self._lock = threading.Lock()
 
@@ -66,6 +71,9 @@ class File:
             self.path.parent.mkdir(parents=True, exist_ok=True)
             flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC
             self._descriptor = os.open(self.path, flags, self._mode)
+            found = os.fstat(self._descriptor)
+            if stat.S_ISREG(found.st_mode) and found.st_uid == os.geteuid() and self._is_private():
+                os.fchmod(self._descriptor, found.st_mode & stat.S_IRWXU)
 
     def _is_current(self) -> bool:
         try:

@@ -6,39 +6,19 @@ The node lives in namespaces of its own, with overlays on what it changes. `pyth
 
 import contextlib
 import json
-import os
 import pwd
-import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import httpx
 import pytest
 
 from ha.ipc.credentials import CLUSTER_USER
-from tests.real.supervision.test_privileges import exists, may_overlay
-from tests.real.support.rmd_node import REPOSITORY
+from tests.real.support.real_root import run_on_real_root
 from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.real
 
-FENCE_AGENT = "/usr/sbin/fence_dummy"
-ENTER = """
-set -e
-scratch=$1 python=$2
-shift 2
-ip link set lo up
-mount -t tmpfs tmpfs "$scratch"
-for place in /etc /var /run "$@"; do
-    mkdir -p "$scratch$place/upper" "$scratch$place/work"
-    mount -t overlay overlay -o "lowerdir=$place,upperdir=$scratch$place/upper,workdir=$scratch$place/work" "$place"
-    chmod 755 "$place"
-done
-mount -t tmpfs -o mode=1777 tmpfs /dev/shm
-rm -rf /etc/ha.d /var/lib/heartbeat /var/log/heartbeat /run/heartbeat
-"$python" -m tests.real.web.test_unprivileged
-"""
 CONFIGURATION = """
 fencing:
   devices:
@@ -49,17 +29,7 @@ resources:
 
 
 def test_all_main_routes_work_as_the_cluster_user(tmp_path):
-    programs = all(map(shutil.which, ("unshare", "ip", FENCE_AGENT)))
-    if os.geteuid() != 0 or not exists(CLUSTER_USER) or not programs or not may_overlay(tmp_path):
-        pytest.skip(f"needs root, the user {CLUSTER_USER}, unshare(1), ip(8), {FENCE_AGENT} and overlay mounts")
-    # An installation is readable by all. A Python or a checkout in root's home is made so, in the overlay alone.
-    needed = (Path(sys.base_prefix), Path(sys.prefix), REPOSITORY)
-    closed = {str(folder) for path in needed for folder in (path, *path.parents) if not folder.stat().st_mode & 1}
-    namespaces = ["unshare", "--mount", "--net", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    subprocess.run(
-        [*namespaces, "sh", "-c", ENTER, "sh", tmp_path, sys.executable, *sorted(closed)], cwd=REPOSITORY,
-        env={"PATH": f"{Path(sys.executable).parent}:/usr/sbin:/usr/bin:/sbin:/bin"}, check=True, timeout=300,
-    )  # fmt: skip
+    run_on_real_root(__name__, tmp_path)
 
 
 def ha(*arguments):
