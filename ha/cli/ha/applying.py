@@ -9,8 +9,10 @@ from collections.abc import Callable, Iterator, Sequence
 
 import click
 
+from ha.cli.ha.changing import warn_of_idle_timeout
 from ha.cli.ha.conventions import Mode
 from ha.cli.render import terminal
+from ha.cli.render.change_fields import record_outcome, record_plan, record_written
 from ha.cli.render.outcome import progress_shown, show_outcome
 from ha.cli.render.plan import show_plan
 from ha.client import changes, configuration
@@ -43,6 +45,7 @@ def write(
 
     def attempt(plan: Plan) -> Plan | None:
         nonlocal shown, was_asked
+        record_plan(plan)
         if plan.is_empty:
             terminal.line("Nothing to change.")
             return None
@@ -52,10 +55,13 @@ def write(
             show_plan(shown := plan)
             if mode.dry_run:
                 return None
+            if not plan.awaits_stop:
+                warn_of_idle_timeout(mode)
             terminal.line()
             was_asked = not approved and _confirm(root, plan)
         with progress_and_signals(plan):
             applied = configuration.apply(root, plan, timeout_s=mode.timeout_s)
+        record_written()
         terminal.line(f"Applied as revision {applied.revision}.")
         for warning in applied.warnings:
             terminal.warn(warning)
@@ -83,6 +89,7 @@ def wait(root: Root, plan: Plan, mode: Mode) -> None:
         return
     with progress_shown() as on_progress:
         outcome = changes.wait(root, plan, timeout_s=mode.timeout_s, on_progress=on_progress)
+    record_outcome(outcome)
     show_outcome(plan, outcome)
     if outcome.failures:
         causes = "".join(f"\n  {failure.text}" for failure in outcome.failures)

@@ -13,7 +13,7 @@ from lxml.etree import _Element as Element
 
 from ha.cli.ha import applying
 from ha.cli.ha.conventions import Mode, change_options, examples, root_option
-from ha.cli.render import terminal
+from ha.cli.render import json_answer, terminal
 from ha.client import changes, configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -42,6 +42,7 @@ def edit(root: Root, yes: bool, mode: Mode) -> None:
             stream.write(exported)
         plan = _edited_plan(root, cib, file, exported)
         if plan is None:
+            json_answer.add_fields(changed=False)
             terminal.line("Nothing to change.")
         elif applying.write(root, plan, mode, approved=yes) is not None:
             is_needed = False

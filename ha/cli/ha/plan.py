@@ -11,6 +11,7 @@ import click
 from ha.cli.ha import applying
 from ha.cli.ha.conventions import Mode, examples, output_option, root_option
 from ha.cli.render import terminal
+from ha.cli.render.change_fields import record_plan, record_written
 from ha.cli.render.plan import show_plan
 from ha.client import changes, configuration
 from ha.client.errors import ClientError
@@ -141,6 +142,7 @@ def apply(root: Root, yes: bool, dry_run: bool, no_wait: bool, timeout: str, fil
 
 def _apply_exactly(root: Root, made: Plan, mode: Mode) -> None:
     """Apply a saved plan that was made from a command, rather than from a YAML file."""
+    record_plan(made)
     if mode.dry_run:
         show_plan(made)
     elif made.is_empty:
@@ -148,5 +150,6 @@ def _apply_exactly(root: Root, made: Plan, mode: Mode) -> None:
     else:
         with applying.progress_and_signals(made):
             revision = changes.write(root, made, timeout_s=mode.timeout_s)
+        record_written()
         terminal.line(f"applied as revision {revision}")
         applying.wait(root, made, mode)

@@ -141,3 +141,34 @@ def test_the_commands_on_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     assert run(main, ["plan", "--edit", "true"]).exit_code == 2
     assert run(main, ["plan", "--cib", str(tmp_path / "none")]).exit_code == 66
     assert run(main, ["apply", str(tmp_path / "none")]).exit_code == 66
+
+
+def test_a_tool_does_not_report_its_change_as_a_fact(tmp_path, monkeypatch, capfd) -> None:
+    (tmp_path / "cib.xml").write_bytes(standby(two_nodes()))
+    monkeypatch.setenv("CIB_file", str(tmp_path / "cib.xml"))
+    script = "crm_attribute --node n1 --name standby --delete; echo Deleting >&2; echo 'Warning: mind this' >&2"
+    result = CliRunner().invoke(main, ["plan", "--", "sh", "-c", script])
+    assert result.stdout.startswith("Planned for")
+    assert "mind this" in result.stderr
+    assert "Delet" not in result.output + "".join(capfd.readouterr())
+    assert "the reason" in CliRunner().invoke(main, ["plan", "--", "sh", "-c", "printf 'the %s' reason; false"]).stderr
+
+
+def test_the_refusal_of_a_file_with_one_new_resource_names_what_it_would_delete(tmp_path, monkeypatch) -> None:
+    order = '<rsc_order id="order" first="A" then="B"/>'
+    (tmp_path / "cib.xml").write_bytes(cib(resources=primitive("A") + primitive("B"), constraints=order))
+    (tmp_path / "new.yaml").write_text("resources:\n  new: {agent: Dummy}\n")
+    monkeypatch.setenv("CIB_file", str(tmp_path / "cib.xml"))
+    result = CliRunner().invoke(main, ["apply", str(tmp_path / "new.yaml")])
+    assert result.exit_code != 0
+    assert "would delete A, B" in result.stderr
+
+
+def test_the_json_of_apply_has_the_plan_and_says_whether_it_was_written(tmp_path, monkeypatch) -> None:
+    (tmp_path / "cib.xml").write_bytes(cib(resources=primitive("A")))
+    (tmp_path / "new.yaml").write_text("defaults: {resource: {resource-stickiness: 5}}\n")
+    monkeypatch.setenv("CIB_file", str(tmp_path / "cib.xml"))
+    command = ["apply", str(tmp_path / "new.yaml"), "--output-as", "json"]
+    answers = [msgspec.json.decode(CliRunner().invoke(main, command + more).stdout) for more in (["--dry-run"], [], [])]
+    found = [(each["changed"], bool(each["plan"]["differences"])) for each in answers]
+    assert found == [(False, True), (True, True), (False, False)]
