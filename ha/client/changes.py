@@ -18,6 +18,7 @@ import socket
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextvars import ContextVar
+from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
@@ -115,7 +116,7 @@ def plan_between(before: bytes, after: bytes, now_s: int, root: Root | None = No
 
 
 def _planned(root: Root | None, before: Element, after: Element, now_s: int, *, stops_deleted: bool) -> Plan:
-    planner = Planner(before, now_s, differences)
+    planner = Planner(before, now_s, partial(differences, root=root))
     is_running = root is not None and is_live()
     is_idle = root is not None and is_running and is_idle_at(root, version_of(before).epoch)
     with paused_collector():  # a prediction collects between its transitions
@@ -161,7 +162,12 @@ def carried_over(root: Root, plan: Plan) -> Plan:
     cib = current_cib(root)
     after = _patched(cib, plan.patch)
     deletion.remove(after, plan.stop_first)
-    return msgspec.structs.replace(_plan_to(root, cib, after), secrets=plan.secrets)
+    try:
+        return msgspec.structs.replace(_plan_to(root, cib, after), secrets=plan.secrets)
+    except PlanError as error:
+        if error.code not in _MISFITS:
+            raise
+        raise PlanError(Exit.OLD, f"the change no longer fits the configuration ({error})") from error
 
 
 def _plan_to(root: Root, cib: Element, after: Element) -> Plan:
