@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The configuration as a remote user sees it, with masks for its secrets, and the way back.
 
-Each text is masked by its place alone, and never compared with another, so nothing that a user stores confirms a guess.
+A copy of a secret in another stored text, such as a description, is masked too. The text of a request is never compared
+with a stored secret, because the result would confirm a guess.
 
 A remote user's YAML is merged into the masked copy, so that its elements are matched with what the user was shown.
 Then each mask gets the value that the element with the same id has in the real CIB.
@@ -20,7 +21,7 @@ from ha.config.agents import Catalog
 from ha.config.form.merging import Merged, merge
 from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place
 from ha.config.form.reading import Form, Node
-from ha.masking import MASK, RECIPIENT, STORED, mask_value, secrets_in
+from ha.masking import MASK, RECIPIENT, STORED, is_secret_name, mask_value, occurring, secrets_in
 
 FREE_TEXTS = ("value", "description", "options", "run-command")
 """The attributes of a configuration that may hold a secret."""
@@ -37,8 +38,11 @@ def masked(cib: Element, declared: Collection[str]) -> Element:
     `declared` is a result of `declared_secrets`, here and below.
     """
     shown = copy.deepcopy(cib)
-    for element, attribute, text in _free_texts(shown):
-        element.set(attribute, MASK if text == STORED else mask_value(name_of(element, attribute), text, declared))
+    texts = [(element, key, name_of(element, key), text) for element, key, text in _free_texts(shown)]
+    public = (text for _, _, name, text in texts if not is_secret_name(name, declared))
+    copied = occurring(secrets_of(cib, declared), public)
+    for element, attribute, name, text in texts:
+        element.set(attribute, MASK if text == STORED else mask_value(name, text, declared, copied))
     return shown
 
 
@@ -49,10 +53,15 @@ def name_of(element: Element, attribute: str) -> str:
     return RECIPIENT if element.tag == "recipient" else element.get("name") or element.get("attribute", "")
 
 
-def secrets_of(part: Element, declared: Collection[str]) -> set[str]:
-    """Return the secret values in a <cib> or in a part of it."""
-    named = ((name_of(each, key), text) for each in part.iter("*") for key in FREE_TEXTS if (text := each.get(key)))
-    return secrets_in(named, declared)
+def secrets_of(cib: Element, declared: Collection[str]) -> set[str]:
+    """Return the secret values of a <cib>'s configuration, to be searched for in other text."""
+    found = secrets_in(((name_of(element, key), text) for element, key, text in _free_texts(cib)), declared)
+    return found - object_names(cib) if found else found
+
+
+def object_names(cib: Element) -> set[str | None]:
+    """Return the names of nodes, resources and agents. They stay readable, even if a weak password is the same word."""
+    return {each.get(key) for each in cib.iterfind("configuration//*") for key in ("id", "uname", "type", "provider")}
 
 
 def secrets_of_yaml(text: str) -> set[str]:
@@ -94,7 +103,9 @@ def merge_remote(form: Form, cib: Element, catalog: Catalog, declared: Collectio
         real, seen = stored.get(_identity(element, attribute), (None, None))
         if MASK not in text:
             if not for_writing and text != STORED:
-                element.set(attribute, mask_value(name_of(element, attribute), text, declared))
+                name = name_of(element, attribute)
+                had_copy = real is not None and seen != mask_value(name, real, declared) and real != STORED
+                element.set(attribute, MASK if had_copy else mask_value(name, text, declared))
         elif real is not None and text in (seen, MASK):
             element.set(attribute, real)
         elif attribute == "value" or real != seen:

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ha.masking.names import is_location, is_secret_name
+from ha.masking.names import STEMS, is_location, is_secret_name
 
 
 class Found(NamedTuple):
@@ -54,15 +54,26 @@ _HEADER = re.compile(
     r"""(?:(?:Basic|Bearer|Token) +)?|Bearer +)(?P<value>[^\s"'(][^\s"']*)""",
     re.IGNORECASE,
 )
+_SIGNS = (*STEMS, "://", "@", "-p", "-u", "user", "bearer")
+"""A line without any of these matches no pattern above. Most lines of a log are skipped in this way."""
 
 
 def find(text: str, *, is_webhook: bool = False) -> Iterator[Found]:
     """Yield the secret parts of a text, which may overlap. `is_webhook` makes the path of every URL a secret."""
+    if is_webhook and _is_token(text) and re.fullmatch(r"[\w:-]+", text):
+        yield Found(0, len(text), (text,))
+    offset = 0
+    for line in text.split("\n"):
+        if any(map(line.lower().__contains__, _SIGNS)):
+            for found in _in_line(line, is_webhook):
+                yield Found(offset + found.start, offset + found.end, found.secrets)
+        offset += len(line) + 1
+
+
+def _in_line(text: str, is_webhook: bool) -> Iterator[Found]:
     if "://" in text:
         for url in _URL.finditer(text):
             yield from _in_url(url["rest"].rstrip(",;)'"), url.start("rest"), is_webhook)
-    elif is_webhook and _is_token(text) and re.fullmatch(r"[\w:-]+", text):
-        yield Found(0, len(text), (text,))
     if "=" in text or '":' in text or "':" in text:
         yield from _in_assignments(text)
     if "-" in text:

@@ -20,8 +20,11 @@ _CREDENTIAL = re.compile(
     r"|(^|[_ .-])((?<!transition.)(?<!operation.)key|pin|psk|kg)$",
     re.IGNORECASE,
 )
+STEMS = ("pass", "pw", "secret", "token", "credential", "community", "auth", "key", "pin", "psk", "kg")
+"""Each name that `_CREDENTIAL` matches contains one of these."""
 _LOCATION = re.compile(r"(file|path|dir|script|credentials)$", re.IGNORECASE)
 _PATH = re.compile(r"/[\w./@+-]*")
+_COUNTER = re.compile(r"(fail-count|last-failure|master)-.*=[+-]?(\d+|INFINITY)")
 _SECRET_WORD = re.compile(r"\b(pass(word|phrase|code)|secret|token|key|pin|credentials?)\b", re.IGNORECASE)
 _OTHER_SUBJECT = re.compile(
     r"\b(file(name)?|path|script|command|directory|location|url|name|id|type|method|protocol|algorithm|length|size"
@@ -40,6 +43,14 @@ def is_secret_name(name: str, declared: Collection[str] = ()) -> bool:
 def is_location(name: str, value: str) -> bool:
     """Return True if the value only says where a secret is kept, as in `password_file=/etc/app/password`."""
     return _LOCATION.search(name) is not None and _PATH.fullmatch(value) is not None
+
+
+def is_counter(attribute: str, value: str) -> bool:
+    """Return True if a node attribute is a resource's fail count, time of failure or promotion score.
+
+    Its name contains the resource's id, which may look like the name of a secret.
+    """
+    return _COUNTER.fullmatch(f"{attribute}={value}") is not None
 
 
 def declared_secret(metadata: Element) -> frozenset[str]:

@@ -38,11 +38,12 @@ def mask(text: str, secrets: Iterable[str] = ()) -> str:
     return _replaced(text, [*_embedded(text), *_occurrences(text, secrets)])
 
 
-def mask_value(name: str, value: str, declared: Collection[str] = ()) -> str:
-    """Return what may be shown of a parameter's value. `declared` has the names that its agent declares secret."""
+def mask_value(name: str, value: str, declared: Collection[str] = (), secrets: Iterable[str] = ()) -> str:
+    """Like `mask`, for a parameter's value. `declared` has the names that its agent declares secret."""
     if value and is_secret_name(name, declared):
         return MASK
-    return _replaced(value, _embedded(value, is_webhook=_WEBHOOK_NAME.search(name) is not None))
+    spans = _embedded(value, is_webhook=_WEBHOOK_NAME.search(name) is not None)
+    return _replaced(value, [*spans, *_occurrences(value, secrets)])
 
 
 def mask_output(text: str, secrets: Collection[str], *, lacks_start: bool = False, lacks_end: bool = False) -> str:
@@ -67,6 +68,12 @@ def secrets_in(parameters: Iterable[tuple[str, str]], declared: Collection[str] 
     for name, value in parameters:
         found.update(_secrets_of(name, value, is_secret_name(name, declared)))
     return found
+
+
+def occurring(secrets: Iterable[str], texts: Iterable[str]) -> set[str]:
+    """Return the secrets that occur in these texts. Few do, so many texts are masked faster with this result."""
+    joined = "\n".join(set(texts))
+    return {secret for secret in secrets if any(_occurrences(joined, [secret]))}
 
 
 @lru_cache(maxsize=4096)

@@ -1,16 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Reads the documents of the GET routes, with their secrets masked. The functions block and raise ClientError.
 
-A document has text that callers chose, such as descriptions, so it is not searched for the configuration's secrets.
-lrmd and stonithd have masked what agents printed, and `OldOutput` does so for an earlier release.
+A document is searched for the configuration's secrets: a description may have a copy of one, and so may what an agent
+printed under an earlier release. A document must therefore never quote a request, which would confirm a guess.
 """
 
 from __future__ import annotations
 
 import contextlib
 import gc
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Collection, Sequence
 
 import msgspec
 
@@ -18,46 +17,48 @@ from ha.cib.io.layout import SharedMemoryError
 from ha.cib.io.read_once import newest_xml
 from ha.cib.language.parse import parse_own
 from ha.client import explanation
+from ha.client.declared_secrets import declared_secrets
 from ha.client.dependencies import dependencies
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import document as fencing_document
 from ha.client.fencing import requests
-from ha.client.old_output import OldOutput
+from ha.client.masked_cib import secrets_of
 from ha.client.source.cib import read_cib
 from ha.client.status.model import Status
 from ha.client.status.reading import read_status
 from ha.client.timeline import document as timeline_document
 from ha.client.timeline.reading import read_timeline
-from ha.masking import mask
+from ha.masking import mask, occurring
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 
-_COMMAND_FIELDS = ("remedy", "commands")
+_NAME_FIELDS = frozenset({
+    "id", "name", "node", "nodes", "dc", "resource", "resources", "parent", "promoted", "runs_on", "will_run_on",
+    "from", "to", "target", "device", "levels", "lost", "subject", "agent", "state", "severity", "kind", "mode",
+    "flags", "search", "outcome", "action", "connection_host", "container", "what", "module",
+})  # fmt: skip
+"""Fields with names or fixed words. They are not masked, even if a weak password is a part of them."""
+_COMMAND_FIELDS = frozenset({"remedy", "commands"})
 """Fields with commands for the operator. They have placeholders, such as `password=VALUE`, and no secrets."""
 
 
-def masked(value: object, old: OldOutput, field: str = "") -> object:
+def masked(document: object, secrets: Collection[str]) -> object:
     """Return a value made of JSON's types, with the secrets in its texts replaced."""
+    texts: set[str] = set()
+    _with_texts(document, texts.add)
+    found = occurring(secrets, texts)
+    return _with_texts(document, {text: mask(text, found) for text in texts}.get)
+
+
+def _with_texts(value: object, convert: Callable[[str], object], field: str = "") -> object:
     if isinstance(value, str):
-        return value if field in _COMMAND_FIELDS else mask(value if field == "description" else old.in_sentence(value))
+        return value if field in _NAME_FIELDS or field in _COMMAND_FIELDS else convert(value)
     if isinstance(value, dict):
-        return {key: masked(item, old, key) for key, item in _without_old_output(value, old).items()}
+        return {key: _with_texts(item, convert, key) for key, item in value.items()}
     if isinstance(value, list | tuple):
-        return [masked(item, old, field) for item in value]
+        return [_with_texts(item, convert, field) for item in value]
     return value
-
-
-def _without_old_output(record: dict[str, Any], old: OldOutput) -> dict[str, Any]:
-    """Mask the agent's words in a failure of the time line, and in a result of a fence device."""
-    if record.get("what") in ("failed", "not-fenced") and "detail" in record:
-        head, colon, words = record["detail"].partition(": ")
-        is_fence = record["what"] == "not-fenced"
-        words = old.of_fence_device(words) if is_fence else old.of_resource(record["subject"][0], words)
-        return record | {"detail": head + colon + words}
-    if record.get("reason") and "target" in record:
-        return record | {"reason": old.of_fence_device(record["reason"])}
-    return record
 
 
 def status(root: Root) -> tuple[Status, bytes]:
@@ -98,8 +99,8 @@ def _require_crm(root: Root) -> None:
 
 def _encoded(root: Root, document: object) -> bytes:
     gc.collect()  # the scheduler's model of the CIB is large and cyclic
-    old = OldOutput(parse_own(b"<cib/>" if haresources_mode(root) else _cib(root)))
-    return msgspec.json.encode(masked(msgspec.to_builtins(document), old))
+    cib = parse_own(b"<cib/>" if haresources_mode(root) else _cib(root))
+    return msgspec.json.encode(masked(msgspec.to_builtins(document), secrets_of(cib, declared_secrets(None, cib))))
 
 
 def _cib(root: Root) -> bytes:

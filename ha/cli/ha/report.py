@@ -7,6 +7,7 @@ from pathlib import Path
 
 import click
 
+from ha.cli.ha.conventions import warn_if_given
 from ha.cli.report.making import Wanted, fail, make
 from ha.client.exit_codes import Exit
 from ha.client.source.durations import DurationError, parse_duration
@@ -32,8 +33,8 @@ def report(
 ) -> None:  # fmt: skip
     """Collect the configuration, logs, CIB and scheduler inputs of all nodes into FILE.tar.gz (-: standard output).
 
-    Keys are never included. Parameters that are named like passwords, or that their agent marks as private, are masked
-    everywhere. The archive begins with a manifest of what it contains and what could not be collected.
+    Keys are never included. Passwords, tokens and account names are masked everywhere, also inside URLs and options.
+    The archive begins with a manifest of what it contains and what could not be collected.
 
     The exit status is 0 even if a node could not be reached; the manifest and standard error name that node.
 
@@ -41,6 +42,8 @@ def report(
     Example:
       ha report incident.tar.gz --since 2h
     """
+    if playground is not None:
+        warn_if_given("--here", "--root", because="with --playground, which collects from all of its nodes")
     try:
         seconds = parse_duration(since)
         roots = _playground(playground) if playground is not None else [Root.choose(prefix)]

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator
+from functools import cache
 
 from lxml import etree
 from lxml.etree import _Element as Element
@@ -19,10 +20,8 @@ from ha.cib.language.refusal import Refusal
 from ha.cib.language.saved_xml import to_utf8
 from ha.cib.language.web_tokens import token_entries
 from ha.cli.report.digests import Digests
-from ha.client.masked_cib import FREE_TEXTS, name_of, secrets_of
-from ha.masking import ACCOUNT_NAME, MASK, STORED, mask, mask_value
-
-_SEPARATOR = "\n\0\n"
+from ha.client.masked_cib import FREE_TEXTS, name_of, object_names
+from ha.masking import ACCOUNT_NAME, MASK, STORED, is_counter, is_secret_name, mask, mask_value, occurring, secrets_in
 
 
 def parsed(cib: bytes) -> Element | None:
@@ -44,26 +43,30 @@ class Cibs:
 
     def learn(self, cib: Element, declared: Collection[str] = ()) -> None:
         """Add the secrets of a CIB to `secrets`. `declared` is a result of `declared_secrets`."""
-        found = secrets_of(cib, declared) | {pair.get("value", "") for pair in self._further_pairs(cib)}
-        named = cib.iterfind("configuration//*")
-        names = {element.get(name) for element in named for name in ("id", "uname", "type", "provider")}
-        self.secrets |= found - names - {"", MASK, STORED}
+        named = ((name_of(element, key), text) for element, key, text in _texts(cib) if key != "exit-reason")
+        found = secrets_in(named, declared) | {pair.get("value", "") for pair in self._further_pairs(cib)}
+        self.secrets |= found - object_names(cib) - {"", MASK, STORED}
 
     def masked(self, cib: Element, declared: Collection[str] = ()) -> bytes:
         """Learn the secrets of a CIB, mask them in place, and return its text."""
         self.learn(cib, declared)
         texts = list(_texts(cib))
-        # A large CIB has many duplicates. Search each distinct text once, in one joined text.
-        distinct = list({text for _, _, text in texts})
-        searched = dict(zip(distinct, self._searched(distinct), strict=True))
+        public = (text for element, key, text in texts if not is_secret_name(name_of(element, key), declared))
+        copied = occurring(self.secrets, public)
+
+        @cache  # a large CIB has many duplicates
+        def without_secrets(name: str, text: str, is_searched: bool) -> str:
+            return mask_value(name, text, declared, copied if is_searched else ())
+
         further = set(self._further_pairs(cib))
         changes = []
         for element, attribute, text in texts:
             name = name_of(element, attribute)
-            shown = MASK if element in further and attribute == "value" else mask_value(name, text, declared)
-            if searched[text] != text and shown != MASK and not _is_word_for_the_cluster(element, name, text):
-                shown = mask_value(name, searched[text], declared)
-            if shown != text != STORED:
+            if element in further and attribute == "value":
+                shown = MASK
+            else:
+                shown = without_secrets(name, text, not _is_word_for_the_cluster(element, name, text))
+            if MASK in shown and text != STORED:  # the digests of an earlier release cover what it masked
                 changes.append((element, attribute, shown))
         self._digests.replace(cib, [(element, shown) for element, key, shown in changes if key == "value"])
         for element, attribute, shown in changes:
@@ -74,18 +77,22 @@ class Cibs:
             token.set("sha256", MASK)
         return etree.tostring(cib, pretty_print=True)
 
-    def _searched(self, texts: list[str]) -> list[str]:
-        return mask(_SEPARATOR.join(texts), self.secrets).split(_SEPARATOR) if texts else []
-
     def _further_pairs(self, cib: Element) -> Iterator[Element]:
         return (pair for pair in cib.iter("nvpair") if self._names.search(pair.get("name", "")))
 
 
 def _texts(cib: Element) -> Iterator[tuple[Element, str, str]]:
     for element in cib.iter("*"):
+        if element.tag == "nvpair" and _is_counter(element):
+            continue
         for attribute in ("exit-reason",) if element.tag == "lrm_rsc_op" else FREE_TEXTS:
             if text := element.get(attribute):
                 yield element, attribute, text
+
+
+def _is_counter(pair: Element) -> bool:
+    is_node_attribute = next(pair.iterancestors("status", "nodes"), None) is not None
+    return is_node_attribute and is_counter(pair.get("name", ""), pair.get("value", ""))
 
 
 def _is_word_for_the_cluster(element: Element, name: str, text: str) -> bool:

@@ -51,6 +51,7 @@ MAX_FILE_BYTES = 64 * 1024 * 1024
 CONFIGURATION = ("nodeinfo", "apphbd.cf", "rmd.cf", "logd.cf", "recoverymgrd.conf")
 RING_TIMEOUT_MS = 500
 COROSYNC_LOG = "/var/log/corosync/corosync.log"
+_RELEASE = f"Heartbeat {__version__},"
 _MGMTD_LINE = re.compile(r"""^((?:\S+ \S+ mgmtd\[\d+\]: |\{.{0,200}?"module": ?"mgmtd").*\n)""", re.MULTILINE)
 
 
@@ -102,11 +103,21 @@ def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: S
 
 def mask_parameters(evidence: Sequence[Evidence], names: re.Pattern[str]) -> None:
     """Mask the values of the additional parameters that match `names`, in all files already collected."""
-    cibs = Cibs(set(), names)
+    _mask_again(evidence, Cibs(set(), names), DeclaredSecrets(None))
+
+
+def mask_other_releases(evidence: Sequence[Evidence], root: Root) -> None:
+    """Mask the files from nodes of another release again, since an earlier one recognized fewer secrets."""
+    ours = _RELEASE.encode()
+    others = [each for each in evidence if not each.files.get("machine.txt", ours).startswith(ours)]
+    _mask_again(others, Cibs(set()), DeclaredSecrets(root))
+
+
+def _mask_again(evidence: Sequence[Evidence], cibs: Cibs, metadata: DeclaredSecrets) -> None:
     for each in evidence:
         for name, data in each.files.items():
             if name.startswith(("cib", "pengine/")) and (cib := parsed(data)) is not None:
-                each.files[name] = cibs.masked(cib)
+                each.files[name] = cibs.masked(cib, metadata.of(cib))
     for each in evidence:
         for name, data in each.files.items():
             if not name.startswith(("cib", "pengine/")):
@@ -283,7 +294,7 @@ def _check(root: Root) -> Iterator[str]:
 
 
 def _machine(root: Root) -> Iterator[str]:
-    yield f"Heartbeat {__version__}, Python {platform.python_version()}, {platform.platform()}"
+    yield f"{_RELEASE} Python {platform.python_version()}, {platform.platform()}"
     yield f"root {root.prefix or '/'}, load {os.getloadavg()}, {os.cpu_count()} processors"
     yield Path("/proc/uptime").read_text().split()[0] + " s since boot"
     yield from Path("/proc/meminfo").read_text().splitlines()[:3]

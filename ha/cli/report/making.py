@@ -16,7 +16,8 @@ from typing import NoReturn
 import click
 from msgspec import Struct
 
-from ha.cli.report.evidence import collect, mask_parameters
+from ha.cli.render import json_answer, terminal
+from ha.cli.report.evidence import collect, mask_other_releases, mask_parameters
 from ha.client.exit_codes import Exit
 from ha.client.source.member_evidence import evidence_of_members
 from ha.client.source.report_archive import ArchiveError, Evidence, read_archive, write_archive, write_folder
@@ -50,9 +51,12 @@ class Wanted(Struct, frozen=True):
 
 
 def make(target: str, roots: list[Root], wanted: Wanted) -> None:
+    if target == "-" and json_answer.is_wanted():
+        fail("the archive and the JSON cannot both go to standard output: name a file", Exit.USAGE)
     now_s = int(time.time())
     name = time.strftime("ha-report-%Y%m%d-%H%M%S", time.gmtime(now_s))
     evidence = _gather(roots, wanted, now_s)
+    mask_other_releases(evidence, roots[0])
     if wanted.secret_names is not None:
         mask_parameters(evidence, wanted.secret_names)
     if target == "-":
@@ -129,5 +133,4 @@ def _read(name: str, data: bytes) -> list[Evidence]:
 
 
 def fail(text: str, code: int) -> NoReturn:
-    click.echo(f"ha report: {text}", err=True)
-    raise SystemExit(code)
+    raise SystemExit(terminal.error("ha report", text, code))

@@ -14,7 +14,7 @@ from ha.cib.model.document import attributes_of
 from ha.cib.model.edit import PASSING_ATTRIBUTES
 from ha.client.declared_secrets import declared_secrets
 from ha.client.plan.model import Difference
-from ha.masking import MASK, RECIPIENT, STORED, mask_value
+from ha.masking import MASK, RECIPIENT, STORED, mask_value, secrets_in
 from ha.root import Root
 
 RESOURCE_KINDS = {
@@ -85,7 +85,7 @@ def _of_objects(old: Element, new: Element, root: Root | None) -> Iterator[Diffe
     declared = declared_secrets(root, *elements, *histories) if old.tag == "resources" else ()
     for key, (kind, name, element) in changed.items():
         if key not in was:
-            lines = (f"{label}: {_shown(label, value, declared)}" for label, value in _settings_of(element).items())
+            lines = (f"{label}: {value}" for label, value in _all_shown(_settings_of(element), declared).items())
             yield Difference("add", kind, name, tuple(lines))
         else:
             before, after = _settings_of(was[key].element), _settings_of(element)
@@ -156,16 +156,29 @@ def _numbered(pairs: Iterable[tuple[str, str]]) -> dict[str, str]:
 
 
 def _changed_settings(old: dict[str, str], new: dict[str, str], declared: Collection[str] = ()) -> Iterator[str]:
-    for name in {**new, **old}:
-        if old.get(name) != new.get(name):
-            was, now = (_shown(name, side[name], declared) if name in side else "(not set)" for side in (old, new))
-            yield f"{name}: {was} -> {now}"
+    changed = [name for name in {**new, **old} if old.get(name) != new.get(name)]
+    was, now = (_all_shown({name: side[name] for name in changed if name in side}, declared) for side in (old, new))
+    for name in changed:
+        yield f"{name}: {was.get(name, '(not set)')} -> {now.get(name, '(not set)')}"
 
 
-def _shown(label: str, value: str, declared: Collection[str] = ()) -> str:
+def _all_shown(settings: dict[str, str], declared: Collection[str]) -> dict[str, str]:
+    """Return settings for display. A secret among them is also masked where another of them repeats it.
+
+    Secrets from elsewhere are not searched for: the plan of a remote user would confirm a guess.
+    """
+    secrets = secrets_in(((_name_in(label), value) for label, value in settings.items()), declared)
+    return {label: _shown(label, value, declared, secrets) for label, value in settings.items()}
+
+
+def _name_in(label: str) -> str:
+    label = label.partition(" (")[0]
+    return RECIPIENT if label == "recipient value" else label.rpartition(" ")[2]
+
+
+def _shown(label: str, value: str, declared: Collection[str] = (), secrets: Collection[str] = ()) -> str:
     """Return a value for display, with secrets and passwords hidden."""
     if value == STORED:
         return "(secret)"
-    label = label.partition(" (")[0]
-    shown = mask_value(RECIPIENT if label == "recipient value" else label.rpartition(" ")[2], value, declared)
+    shown = mask_value(_name_in(label), value, declared, secrets)
     return "(hidden)" if shown == MASK else shown or '""'

@@ -69,14 +69,14 @@ def _claims(agent: Agent, values: Mapping[str, str], metadata: Metadata) -> Iter
     elif agent.agent_class == "ocf" and agent.type not in _NOT_UNIQUE:
         for group in metadata.unique_groups:
             given = {name: values[name] for name in group if values.get(name)}
-            if given and not any(_is_secret(*each) for each in given.items()):
+            if given and not any(_is_secret(name, value, metadata) for name, value in given.items()):
                 text = ", ".join(f"{name}={value}" for name, value in given.items())
                 yield Claim((agent, *given.items()), next(iter(given)), f"{text}, which {agent} wants unique", True)
 
 
-def _is_secret(name: str, value: str) -> bool:
+def _is_secret(name: str, value: str, metadata: Metadata) -> bool:
     """Return True for a value that must not be compared: a warning would confirm a guess."""
-    return value == MAGIC or mask_value(name, value) != value
+    return value == MAGIC or mask_value(name, value, metadata.secret_parameters) != value
 
 
 def _kept_apart(configuration: Element) -> set[frozenset[str]]:

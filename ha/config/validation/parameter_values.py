@@ -53,7 +53,7 @@ def parameter_value_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
             elif address is not None and pair.name == "cidr_netmask":
                 ip = parse_address(tree.values(resource, PARAMETERS).get(address, ""))
                 yield from _netmask(label(resource), pair, 128 if ip is None else ip.max_prefixlen)
-            elif pair.name in declared and not is_secret_name(pair.name):
+            elif pair.name in declared and not is_secret_name(pair.name, metadata.secret_parameters):
                 yield from _typed(label(resource), pair, agent, declared[pair.name])
 
 

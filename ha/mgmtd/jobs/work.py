@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Does one job in a process of its own. Every text that it sends to mgmtd has its secrets masked.
 
-An answer may quote the request, so it is searched only for the secrets that the request itself contains.
+A text that may quote the request is searched only for the request's own secrets, or else it would confirm a guess.
 """
 
 from __future__ import annotations
@@ -25,8 +25,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.exporting import masked_yaml
 from ha.client.idle import Stalled
-from ha.client.old_output import OldOutput
-from ha.client.plan.model import Plan
+from ha.client.plan.model import Difference, Plan
 from ha.client.proposals import commit
 from ha.client.rehearsal.run import rehearse
 from ha.client.signals import unwound_by_signals
@@ -62,13 +61,14 @@ def etag_of(cib: Element) -> str:
 
 
 class Work:
-    """One job, and the secrets in its request."""
+    """One job, and the secrets that it has seen."""
 
     def __init__(self, root: Root, link: socket.socket) -> None:
         self._root = root
         self._link = link
         self._secrets: set[str] = set()
-        self._old_output: OldOutput | None = None
+        """The secrets in the request."""
+        self._stored_secrets: set[str] = set()
         self._is_written = False
 
     def do(self, job: Job) -> None:
@@ -153,7 +153,7 @@ class Work:
 
     def _current(self, tags: Tags) -> Element:
         cib = changes.current_cib(self._root)
-        self._old_output = OldOutput(cib)
+        self._stored_secrets |= masked_cib.secrets_of(cib, declared_secrets(None, cib))
         if tags is not None and etag_of(cib) not in tags:
             text = "the configuration is not the one that If-Match names; nothing was changed. Read or plan it again"
             raise ClientError(Exit.OLD, text)
@@ -175,12 +175,19 @@ class Work:
         plan = intent.proposal.plan
         return Change(
             changed=not intent.proposal.is_empty, revision=plan.revision, steps=plan.steps, rests=plan.rests,
-            differences=tuple(
-                replace(each, details=tuple(mask(line, self._secrets) for line in each.details))
-                for each in plan.differences
-            ),
+            differences=tuple(map(self._masked_difference, plan.differences)),
             warnings=self._all_masked(intent.proposal.warnings), notes=self._about_failures(intent.notes),
         )  # fmt: skip
+
+    def _masked_difference(self, difference: Difference) -> Difference:
+        """Mask copies of secrets: those of the CIB in the old values, and those of the request in the new ones."""
+        details = []
+        for line in difference.details:
+            old, arrow, new = line.partition(" -> ")
+            is_stored = difference.action == "change" and arrow and not old.endswith("(not set)")
+            old = mask(old, self._stored_secrets if is_stored else self._secrets)
+            details.append(old + arrow + mask(new, self._secrets))
+        return replace(difference, details=tuple(details))
 
     def _masked(self, text: str) -> str:
         return mask_output(text, self._secrets) if self._secrets else mask(text)
@@ -189,9 +196,8 @@ class Work:
         return tuple(map(self._masked, texts))
 
     def _about_failures(self, texts: Iterable[str]) -> tuple[str, ...]:
-        """Mask sentences that may quote an exit reason."""
-        assert self._old_output is not None, "every job begins by reading the CIB"
-        return self._all_masked(map(self._old_output.in_sentence, texts))
+        """Mask sentences that never quote the request, but may quote an exit reason from an earlier release."""
+        return tuple(mask(text, self._secrets | self._stored_secrets) for text in texts)
 
     def _send(self, message: Message) -> None:
         self._link.sendall(msgspec.json.encode(message) + b"\n")

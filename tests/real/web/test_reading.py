@@ -19,7 +19,7 @@ pytestmark = pytest.mark.real
 
 PASSWORD = "hunter2-of-the-test"
 CONFIGURATION = f"""<configuration><resources>
-  <primitive id="vip" class="ocf" provider="heartbeat" type="Dummy" description="log in with -p {PASSWORD}"/>
+  <primitive id="vip" class="ocf" provider="heartbeat" type="Dummy" description="log in with {PASSWORD}"/>
   <primitive id="site" class="ocf" provider="heartbeat" type="Dummy">
     <meta_attributes id="m"><nvpair id="m-p" name="password" value="{PASSWORD}"/></meta_attributes></primitive>
 </resources><constraints><rsc_order id="o" first="vip" then="site"/></constraints></configuration>"""
@@ -82,7 +82,7 @@ def test_the_reports_have_their_content_and_no_secret(client):
     answers = [client.get(f"/v1/{path}") for path in paths]
     links, explained, graph, fencing, timeline = (answer.json() for answer in answers)
     assert {peer["node"]: peer["links"] for peer in links["peers"]}["n2"] == {"lo": True}
-    assert (explained["description"], len(explained["nodes"])) == ("log in with -p ******", 3)
+    assert (explained["description"], len(explained["nodes"])) == ("log in with ******", 3)
     assert graph["edges"] == [{"from": "site", "to": "vip", "kind": "order", "constraint": "o", "score": "Mandatory"}]
     assert (fencing["nodes"][0]["levels"], fencing["history"]) == ([["power-switch"]], [])
     assert len(timeline["logs"]) >= 3

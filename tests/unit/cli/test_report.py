@@ -18,7 +18,7 @@ from ha.cib.language.digests import operation_digest
 from ha.cli.compat.crm_report import main as crm_report
 from ha.cli.ha.report import report
 from ha.cli.report.cibs import Cibs, parsed
-from ha.cli.report.evidence import collect
+from ha.cli.report.evidence import collect, mask_other_releases
 from ha.cli.report.settings_files import masked_ha_cf, masked_keys
 from ha.client.plan.prediction import predict
 from ha.client.source.report_archive import ArchiveError, Evidence, read_archive, write_archive
@@ -122,6 +122,25 @@ def test_a_masked_cib_replays_alike_and_has_no_digest_of_a_secret(ran_with: str,
     assert b"hush" not in shown and digest.encode() not in shown
     steps = [[step.operation for step in predict(each, 1_800_000_000).steps] for each in (cib, shown)]
     assert steps == [["stop", "start"] * restarts] * 2
+
+
+def test_a_fail_count_is_no_secret_whatever_its_resource_is_called() -> None:
+    pair = b'<nvpair id="f" name="fail-count-passbolt#start_0" value="INFINITY"/>'
+    assert pair in mask_cib(b"<cib><status><node_state>" + pair + b"</node_state></status></cib>")
+
+
+def test_what_a_node_of_an_earlier_release_sends_is_masked_again(root: Root) -> None:
+    digest = operation_digest({"password": "hush-masked"}).encode()
+    cib = b"""<cib><configuration><resources><primitive id="a"><instance_attributes id="i">
+    <nvpair id="p" name="password" value="******"/></instance_attributes></primitive>
+    <primitive id="b"><instance_attributes id="j"><nvpair id="u" name="url" value="db://me:hush-url@host/"/>
+    </instance_attributes></primitive></resources></configuration><status><node_state uname="n2"><lrm_resource id="a">
+    <lrm_rsc_op op-digest="%s"/></lrm_resource></node_state></status></cib>"""
+    files = {"machine.txt": b"Heartbeat 0.2.0, Python", "cib.xml": cib % digest, "logs/ha-log": b"b: no hush-url\n"}
+    old = Evidence("n2", files)
+    mask_other_releases([old], root)
+    assert old.files["logs/ha-log"] == b"b: no ******\n"
+    assert b"hush" not in old.files["cib.xml"] and digest not in old.files["cib.xml"]
 
 
 def test_the_key_of_remote_nodes_is_not_collected(root: Root) -> None:

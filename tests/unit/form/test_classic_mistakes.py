@@ -11,6 +11,7 @@ from tests.unit.form.samples import applied
 METADATA = """<resource-agent><parameters>
   <parameter name="ip"/><parameter name="cidr_netmask"/><parameter name="nic"/><parameter name="directory"/>
   <parameter name="state" unique="1"/><parameter name="password" unique-group="secret"/>
+  <parameter name="phrase" unique-group="private" private="1"/>
   <parameter name="host" unique-group="peer"/><parameter name="port" unique-group="peer"><content type="integer"/>
   </parameter><parameter name="wait"><content type="integer" default="20s"/></parameter>
   <parameter name="force"><longdesc>true, false or "safe"</longdesc><content type="boolean"/></parameter>
@@ -125,7 +126,7 @@ def test_a_correct_configuration_gets_no_warning(text):
     assert messages(text) == []
 
 
-@pytest.mark.parametrize("parameter", ["password: guess", "state: 'https://me:guess@host'"])
+@pytest.mark.parametrize("parameter", ["password: guess", "phrase: guess", "state: 'https://me:guess@host'"])
 def test_no_warning_confirms_the_guess_of_a_secret(parameter):
     assert messages(two("app", parameter, parameter)) == []
 

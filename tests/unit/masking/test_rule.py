@@ -72,7 +72,9 @@ def test_recipients(recipient, shown):
 
 def test_names():
     secret = "passwd snmp_priv_passwd API_TOKEN secret_key community hexadecimal_kg apikey bindpw api-key pin"
+    secret += " pwd credential Authorization masterauth psk"
     assert [name for name in secret.split() if not is_secret_name(name)] == []
+    assert [name for name in secret.split() if mask(f"first line\n{name}=x") != f"first line\n{name}={MASK}"] == []
     other = "passthrough passive ip keepalive pcmk_host_map login username monkey keyfile pinned"
     assert [name for name in other.split() if is_secret_name(name)] == []
 

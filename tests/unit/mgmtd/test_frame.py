@@ -2,6 +2,7 @@
 """Settings, errors, the event log, shared reads and the dependency graph."""
 
 import asyncio
+import json
 import threading
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from ha.client.dependencies import dependencies
 from ha.client.status.model import NodeStatus, ResourceStatus, Status
 from ha.directives import ConfigError
 from ha.mgmtd.blocking import RecentResults, Threads
+from ha.mgmtd.documents import masked
 from ha.mgmtd.errors import ApiError, error_response
 from ha.mgmtd.events import Change, EventLog, changes
 from ha.mgmtd.settings import Address, Settings, parse_settings, read_settings
@@ -103,6 +105,15 @@ def test_a_stream_resumes_only_without_a_gap(last_id, resumed):
     log = EventLog("a", capacity=3)
     log.extend(Change(0, "node", "n1", "online") for _ in range(5))
     assert [event.split(b"\n")[0] for event in log.after(log.position(last_id))] == [b"id: a-%d" % n for n in resumed]
+
+
+def test_a_secret_is_masked_in_texts_but_not_in_names_and_commands():
+    def document(known, embedded):
+        problem = {"text": f"bad login {known} at db://me:{embedded}/", "remedy": "ha resource set db password=VALUE"}
+        return {"id": "test-db", "nodes": ["test1"], "problems": [problem]}
+
+    shown = masked(document("test", "x@host"), {"test"})
+    assert json.dumps(shown) == json.dumps(document("******", "x@host")).replace("me:x", "******")
 
 
 def sets(kind, *groups):

@@ -14,11 +14,9 @@ from ha.client.configuration import merge_form, parse_form
 from ha.client.errors import ClientError
 from ha.client.exporting import masked_yaml
 from ha.client.masked_cib import masked
-from ha.client.old_output import OldOutput
 from ha.client.plan.differences import differences
 from ha.config.form.export import export_data
 from ha.config.form.writing import to_yaml
-from ha.mgmtd import documents
 from ha.mgmtd.jobs.model import Message, Operation, PlanJob, Refused, Yaml
 from ha.root import Root
 
@@ -27,7 +25,7 @@ CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_update
 <resources>
   <template id="base" class="ocf" provider="heartbeat" type="Dummy"><instance_attributes id="t">
     <nvpair id="t1" name="secret_access_key" value="hush-template"/></instance_attributes></template>
-  <primitive id="db" class="ocf" provider="heartbeat" type="Dummy" description="log in with -p hush-password">
+  <primitive id="db" class="ocf" provider="heartbeat" type="Dummy" description="log in with hush-password">
     <instance_attributes id="d">
       <nvpair id="d1" name="password" value="hush-password"/>
       <nvpair id="d2" name="pin" value="987"/>
@@ -129,9 +127,7 @@ def test_json_is_read_with_tabs_and_surrogate_pairs(merged):
 
 
 def test_a_plan_shows_neither_old_nor_new_secrets(planned):
-    text = (
-        SHOWN.replace('"******"', "hush-new").replace("******", "hush-other").replace("log in with -p hush-other", "a")
-    )
+    text = SHOWN.replace('"******"', "hush-new").replace("******", "hush-other").replace("log in with hush-other", "a")
     answer = planned(text.replace("state: hush-new", "state: /tmp/db"))
     assert "password: (hidden) -> (hidden)" in answer.change.differences[1].details
     assert "hush" not in repr(answer)
@@ -150,18 +146,14 @@ def test_a_syntax_error_does_not_repeat_a_secret(planned, value):
     [
         lambda guess: Operation("move", "db", node=f"a {guess} b"),
         lambda guess: SHOWN.replace('password: "******"', f"password: {guess}"),
-        lambda guess: SHOWN.replace("log in with -p ******", f"a {guess} b"),
+        lambda guess: SHOWN.replace("log in with ******", f"log in with {guess}"),
+        lambda guess: SHOWN.replace("user: ", f"state: a {guess} b\n      user: "),
     ],
 )
 def test_a_right_guess_gets_the_same_answer_as_a_wrong_one(planned, ask):
     assert ask("one") != ask("another")
     right, wrong = (repr(planned(ask(guess))) for guess in ("hush-password", "hush-passwork"))
     assert right == wrong.replace("passwork", "password")
-
-
-def test_a_stored_guess_is_not_confirmed(short_path):
-    cib = etree.fromstring(CIB.replace("-p hush-password", "hush-password"))
-    assert "log in with hush-password" in masked_yaml(Root.choose(short_path), cib)
 
 
 def test_recipients_that_look_alike_are_kept_together_but_not_chosen_from(merged):
@@ -185,14 +177,3 @@ def test_the_metadata_of_an_agent_that_never_ran_decides(short_path):
     assert "hush" not in masked_yaml(root, before)
     assert "hush" not in repr(differences(before, after, root))
     assert "phrase: (hidden) -> (hidden)" in repr(differences(before, after, root))
-
-
-def test_what_an_agent_printed_under_an_earlier_release_is_masked():
-    old = OldOutput(etree.fromstring(CIB.replace('id="o"', 'id="o" exit-reason="hush-private is wrong"')))
-    document = {
-        "problems": [{"text": "db failed: hush-private is wrong", "remedy": "ha resource set db password=VALUE"}],
-        "events": [{"what": "failed", "subject": ["db", "n1"], "detail": "start of db: rc 1 (no hush-password)"}],
-        "description": "a guess: hush-password",
-    }
-    expected = json.dumps(document).replace("hush-private", "******").replace("no hush-password", "no ******")
-    assert documents.masked(document, old) == json.loads(expected)

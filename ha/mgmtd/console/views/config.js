@@ -31,7 +31,7 @@ export async function mount(container, { signal }) {
     const edit = new Edit(base, draft?.text ?? base.text, signal);
     fill(actions, edit.controls);
     fill(body, edit.messages, edit.editor.element,
-      h("p", { class: "muted" }, "Secrets are shown as ", h("code", null, "********"), ". A mask that is left in place keeps the stored value."));
+      h("p", { class: "muted" }, "Secrets are shown as ", h("code", null, "******"), ". A mask that is left in place keeps the stored value."));
   } catch (error) {
     if (!signal.aborted) fill(body, errorNotice(error, "Cannot load the configuration"), h("div", null, button("Try again", () => mount(container, { signal }))));
   }
