@@ -37,7 +37,7 @@ def rehearse(root: Root, file: Path | None, lose: int, everything: bool, as_json
     \b
     Exit codes:
         1  an `expect` line fails or, without any, the loss of one node
-           leaves a resource stopped
+           leaves a resource stopped, or a node cannot be fenced
        64  there are too many cases
        65  the file is malformed
        78  the file names an unknown node, resource or the like

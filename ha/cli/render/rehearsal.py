@@ -58,6 +58,9 @@ def _show_case(case: Case, limit: int | None) -> None:
     terminal.line(Styled(f"{case.name}: ", "bold"), verdict)
     for note in case.notes:
         terminal.line(note, indent=2)
+    explained = {reason for outcome in case.outcomes for reason in outcome.reasons}
+    for reason in (each for each in case.unfenceable.values() if each not in explained):
+        terminal.line(Styled(f"remedy: {reason.remedy}", "dim"), indent=4)
     groups: dict[tuple[str, str], list[Outcome]] = {}
     for outcome in sorted(case.outcomes, key=lambda each: not each.is_problem):
         groups.setdefault((outcome.result, _change(outcome)), []).append(outcome)
@@ -130,7 +133,8 @@ def _show_expectation(expectation: ExpectationResult, limit: int | None) -> None
     terminal.line(f"{expectation.place}: lose {', '.join(expectation.lose)}, running {running}{within}: ", verdict)
     shown = expectation.violations[:limit]
     for violation in shown:
-        terminal.line(f"{violation.case or 'always'}: {violation.resource} {violation.text}", indent=2)
+        text = f"{violation.resource} {violation.text}".lstrip()
+        terminal.line(f"{violation.case or 'always'}: {text}", indent=2)
     if len(shown) < len(expectation.violations):
         terminal.line(f"and {len(expectation.violations) - len(shown)} more; --all lists them", indent=2)
 

@@ -13,6 +13,7 @@ from typing import Literal
 from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
 from ha.client.fencing.device_evidence import DeviceEvidence
@@ -31,6 +32,14 @@ ASSUMED_WATCHDOG_TIMEOUT_MS = 60_000
 """The watchdog timeout that is assumed if apphbd.cf sets none. Most Linux drivers default to this or less."""
 
 
+class DeviceUse(Struct, frozen=True):
+    """The longest time for which a step occupies a device that runs only `action_limit` calls at once."""
+
+    device: str
+    action_limit: int
+    busy_ms: int
+
+
 class Fence(Struct, frozen=True):
     """A fencing that succeeds, at the latest by its last level."""
 
@@ -38,6 +47,16 @@ class Fence(Struct, frozen=True):
     devices: tuple[str, ...]
     is_sure: bool = True
     """False if only a device knows whether it has the node, and no test has shown that."""
+    uses: tuple[DeviceUse, ...] = ()
+
+    def queued_ms(self, others: Collection[Fence]) -> int:
+        """Return how much longer it may take while `others` run too, if each device serves them first."""
+        wait_ms = 0
+        for device, limit in {use.device: use.action_limit for use in self.uses}.items():
+            ahead = [sum(use.busy_ms for use in other.uses if use.device == device) for other in others]
+            if sum(map(bool, ahead)) >= limit:
+                wait_ms += sum(ahead) // limit
+        return wait_ms
 
 
 class Unfenceable(Struct, frozen=True):
@@ -53,6 +72,7 @@ class _Trial(Struct, frozen=True):
 
     bound_ms: int
     failure: str = ""
+    uses: tuple[DeviceUse, ...] = ()
 
 
 class _ReportedWatchdogs(Watchdogs):
@@ -143,7 +163,7 @@ class Fencer:
             return next(each for each in results if isinstance(each, Unfenceable))
         slowest = max(fences, key=lambda each: each.bound_ms)
         hold_ms = options.mass_hold_ms if target in lost and options.exceeds_mass_limit(len(lost)) else 0
-        return Fence(hold_ms + slowest.bound_ms, slowest.devices, all(each.is_sure for each in fences))
+        return replace(slowest, bound_ms=hold_ms + slowest.bound_ms, is_sure=all(each.is_sure for each in fences))
 
     @property
     def _has_rules(self) -> bool:
@@ -171,7 +191,8 @@ class Fencer:
         if working:
             devices = dict.fromkeys(name for level in working for name, _, _ in level)
             is_sure = any(all(self._covers(registry, name, key) for name, _, _ in level) for level in working)
-            return Fence(sum(trial.bound_ms for trial in trials), tuple(devices), is_sure)
+            uses = tuple(use for trial in trials for use in trial.uses)
+            return Fence(sum(trial.bound_ms for trial in trials), tuple(devices), is_sure, uses)
         why = "; ".join(dict.fromkeys(trial.failure for trial in trials)) or _why_no_level(registry, key)
         remedy = f"check the devices and their constraints: ha fencing status; by hand: ha fencing confirm {target}"
         return Unfenceable(f"{target} cannot be fenced: {why}", remedy)
@@ -184,13 +205,13 @@ class Fencer:
     def _try_level(
         self, level: tuple[Step, ...], node: str, target: str, members: tuple[str, ...], quorate: bool
     ) -> _Trial:
-        bound_ms = 0
+        total = _Trial(0)
         for step in level:
             trial = self._try_step(step, node, target, members, quorate)
-            bound_ms += trial.bound_ms
+            total = _Trial(total.bound_ms + trial.bound_ms, uses=total.uses + trial.uses)
             if trial.failure and step[2]:
-                return _Trial(bound_ms, trial.failure)
-        return _Trial(bound_ms)
+                return replace(total, failure=trial.failure)
+        return total
 
     def _try_step(self, step: Step, node: str, target: str, members: tuple[str, ...], quorate: bool) -> _Trial:
         """Return the end of a step. Each node on which the device is known to fail may use up a timeout first."""
@@ -209,9 +230,11 @@ class Fencer:
         limit_ms = attempt_limit_ms(registry, name, target, action, timeout_ms)
         results = [self._failure_on(each, name, target, action) for each in candidates]
         failures = [each for each in results if each]
-        if failures and "" not in results:  # a node that has not tried the device would most likely fail too
-            return _Trial(len(candidates) * limit_ms, failures[0])
-        return _Trial((len(failures) + 1) * limit_ms)
+        fails = bool(failures) and "" not in results  # a node that has not tried the device would most likely fail too
+        bound_ms = (len(candidates) if fails else len(failures) + 1) * limit_ms
+        action_limit = registry.configuration.devices[name].action_limit
+        uses = () if action_limit is None else (DeviceUse(name, action_limit, bound_ms),)
+        return _Trial(bound_ms, failures[0] if fails else "", uses)
 
     def _failure_on(self, node: str, name: str, target: str, action: FenceAction) -> str | None:
         registry = self._registry(node)

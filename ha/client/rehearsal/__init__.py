@@ -7,11 +7,14 @@ source        the CIB and the settings to rehearse, from the cluster or a file
 pool          the worker processes
 baseline      the idle cluster from which every case starts
 cases         plays one case
-losses        quorum and takeover-grace after a loss
-fencing       whether a node can be fenced, and how long that may take
+losses        what happens between a loss and the scheduler's first run
+quorum        asks the cluster layer's quorum rules
+takeover      asks the controller's takeover verdict
 excerpts      the part of a large CIB that one resource's failure concerns
 convergence   runs the scheduler until the cluster is idle
 timed_player  plays one transition, and adds up its times
 outcomes      compares the cluster before and after
 expectations  judges the `expect` lines
+
+The rehearsal has no rules of its own. `ha.client.fencing.prediction` asks stonithd's.
 """

@@ -10,8 +10,8 @@ from msgspec import Struct
 
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import integer
+from ha.client.fencing.prediction import Fencer
 from ha.client.rehearsal.convergence import ASSUMED_PROMOTION_SCORE, MAX_TRANSITIONS, Converged, Simulator
-from ha.client.rehearsal.fencing import Fencer
 from ha.client.rehearsal.model import Placement
 from ha.client.rehearsal.outcomes import instances_by_id, reasons_of
 from ha.client.rehearsal.source import Settings
@@ -54,13 +54,18 @@ def configuration_of(cib: EditedCib) -> Element:
     return element
 
 
+def fencer_of(cib: EditedCib, settings: Settings, now_s: int) -> Fencer:
+    """Return the prediction of fencing for this CIB as it is now."""
+    timeout_ms = settings.timing.watchdog_timeout_ms
+    return Fencer(cib.root, now_s, settings.fencing, watchdog_timeout_ms=timeout_ms, metadata=settings.fence_agents)
+
+
 def settle(xml: bytes, settings: Settings, now_s: int) -> Baseline:
     """Let the cluster do all that it has left to do. Raises CibError."""
     cib = EditedCib(xml)
     durations = _durations(cib.status)
-    element = configuration_of(cib)
-    configuration = read_configuration(element, now_s)
-    fencer = Fencer(element, configuration, settings.timing.watchdog_timeout_ms, now_s)
+    configuration = read_configuration(configuration_of(cib), now_s)
+    fencer = fencer_of(cib, settings, now_s)
     if fencer.watchdog_wait_ms:
         cib.set_option(ClusterOptions.have_watchdog.name, "true")
     was_running = cib.status.find("node_state/lrm") is not None

@@ -11,10 +11,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.values import integer
-from ha.client.rehearsal.baseline import Baseline, configuration_of
+from ha.client.fencing.prediction import Fence, Unfenceable
+from ha.client.rehearsal.baseline import Baseline, configuration_of, fencer_of
 from ha.client.rehearsal.convergence import MAX_TRANSITIONS, Converged, Simulator
 from ha.client.rehearsal.excerpts import ConcernsOthers, Excerpts
-from ha.client.rehearsal.fencing import Fence, Fencer
 from ha.client.rehearsal.losses import Loss, Membership
 from ha.client.rehearsal.model import DOWN, Case, Outcome, Reason
 from ha.client.rehearsal.outcomes import Census, compare, instances_by_id, reasons_of, without_nodes
@@ -56,11 +56,10 @@ class Stage:
         self._baseline = baseline
         self._use_excerpts = use_excerpts
         self._idle = EditedCib(baseline.cib)
-        element = configuration_of(self._idle)
-        configuration = read_configuration(element, baseline.now_s)
-        fencer = Fencer(element, configuration, baseline.settings.timing.watchdog_timeout_ms, baseline.now_s)
-        self._membership = Membership(baseline.settings, configuration, fencer)
-        self._simulator = Simulator(fencer, baseline.durations, baseline.now_s)
+        self._configuration = read_configuration(configuration_of(self._idle), baseline.now_s)
+        self._fencer = fencer_of(self._idle, baseline.settings, baseline.now_s)
+        self._membership = Membership(baseline.settings, self._configuration, self._idle.status, self._fencer)
+        self._simulator = Simulator(self._fencer, baseline.durations, baseline.now_s)
 
     def play(self, fault: Fault) -> Case:
         """Return the consequences of the fault. Raises CibError."""
@@ -85,7 +84,14 @@ class Stage:
         if loss.unnoticed:
             end = end._replace(census=without_nodes(end.census, loss.unnoticed))
         case = replace(case, has_quorum=loss.has_quorum, notes=tuple(loss.notes))
-        return self._conclude(case, cib, end, loss.detection_ms, {**end.fences, **loss.fences}, loss.obstacles)
+        fences = {**self._unfenceable(case, survivors), **loss.fences, **end.fences}
+        return self._conclude(case, cib, end, loss.detection_ms, fences, loss.obstacles)
+
+    def _unfenceable(self, case: Case, survivors: Sequence[str]) -> dict[str, Unfenceable]:
+        """Return the lost nodes that no device could fence, even if the scheduler does not ask, as in maintenance."""
+        nodes = case.nodes if self._configuration.stonith_enabled else ()
+        results = {name: self._fencer.fence(name, survivors, nodes, quorate=True) for name in nodes}
+        return {name: each for name, each in results.items() if isinstance(each, Unfenceable)}
 
     def _lose_remote_node(self, cib: EditedCib, name: str, lost_members: Collection[str], loss: Loss) -> None:
         """Let the node's connection fail, unless its connection host is lost too."""
@@ -142,21 +148,24 @@ class Stage:
         return _with_outcomes(case, [replace(outcome, reasons=reasons) for outcome in outcomes])
 
     def _conclude(
-        self, case: Case, cib: EditedCib, end: Converged, detection_ms: int, fences: Mapping[str, Fence | Reason],
-        obstacles: Sequence[Reason],
+        self, case: Case, cib: EditedCib, end: Converged, detection_ms: int,
+        fences: Mapping[str, Fence | Unfenceable], obstacles: Sequence[Reason],
     ) -> Case:  # fmt: skip
         fenced = {name: fence for name, fence in fences.items() if isinstance(fence, Fence)}
-        refusals = [fence for fence in fences.values() if isinstance(fence, Reason)]
+        refusals = {
+            name: Reason(each.text, each.remedy) for name, each in fences.items() if isinstance(each, Unfenceable)
+        }
         lost = {*fenced, *(case.nodes if case.kind == "lose" else ())}
         lost |= {guest for guest, host in self._baseline.guest_hosts.items() if host in lost}
         outcomes = list(compare(self._baseline.resources, end.census, end.performed, lost, detection_ms))
         outcomes = [each for each in outcomes if case.kind == "fail" or each.resource not in case.nodes]  # connections
-        outcomes = self._explained(outcomes, cib, lost, (*refusals, *obstacles))
+        outcomes = self._explained(outcomes, cib, lost, (*refusals.values(), *obstacles))
         notes = [*case.notes, *(f"{name} is fenced by {', '.join(fence.devices)}" for name, fence in fenced.items())]
-        notes += [refusal.text for refusal in refusals]
+        notes += [refusal.text for refusal in refusals.values()]
         if not end.is_idle:
             notes.append(f"the cluster is still busy after {MAX_TRANSITIONS} transitions")
-        case = replace(case, fenced=tuple(fenced), notes=tuple(notes), is_problem=not end.is_idle)
+        is_problem = bool(refusals) or not end.is_idle
+        case = replace(case, fenced=tuple(fenced), unfenceable=refusals, notes=tuple(notes), is_problem=is_problem)
         return _with_outcomes(case, outcomes)
 
     def _explained(

@@ -4,13 +4,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from functools import cache
 from typing import NamedTuple
 
 from lxml import etree
 
 from ha.cib.language.ids import derive_id
-from ha.client.rehearsal.fencing import Fence, Fencer
-from ha.client.rehearsal.model import Reason
+from ha.client.fencing.prediction import Fence, Fencer, Unfenceable
 from ha.client.rehearsal.outcomes import Census, census
 from ha.client.rehearsal.timed_player import Durations, Elapsed, Performed, TimedPlayer, latest
 from ha.pe.core.engine import decide_on
@@ -31,7 +31,7 @@ class Converged(NamedTuple):
     """The last decision."""
     census: Census
     performed: list[Performed]
-    fences: dict[str, Fence | Reason]
+    fences: dict[str, Fence | Unfenceable]
     """The result of fencing, for each node that the scheduler wanted fenced."""
     scored: set[str]
     """The primitives that were given ASSUMED_PROMOTION_SCORE."""
@@ -55,7 +55,7 @@ class Simulator:
         Raises CibError.
         """
         performed: list[Performed] = []
-        fences: dict[str, Fence | Reason] = {}
+        fences: dict[str, Fence | Unfenceable] = {}
         scored: set[str] = set()
         start = Elapsed(wait_ms, wait_ms)
         for _ in range(MAX_TRANSITIONS):
@@ -72,13 +72,20 @@ class Simulator:
 
     def _play(
         self, cib: EditedCib, cluster: Cluster, graph: bytes, start: Elapsed, lost: Collection[str],
-        fences: dict[str, Fence | Reason],
+        fences: dict[str, Fence | Unfenceable],
     ) -> list[Performed]:  # fmt: skip
         members = [node.name for node in cluster.nodes if is_there(node) and not node.is_remote_kind]
 
-        def fencing_ms(target: str) -> int | None:
-            fence = fences[target] = self.fencer.fence(target, members, lost, quorate=cluster.quorate)
-            return fence.bound_ms if isinstance(fence, Fence) else None
+        @cache
+        def predict(target: str) -> Fence | Unfenceable:
+            return self.fencer.fence(target, members, lost, quorate=cluster.quorate)
+
+        def fencing_ms(target: str, targets: Collection[str]) -> int | None:
+            fence = fences[target] = predict(target)
+            if isinstance(fence, Unfenceable):
+                return None
+            others = [predict(name) for name in targets if name != target and cluster.concurrent_fencing]
+            return fence.bound_ms + fence.queued_ms([each for each in others if isinstance(each, Fence)])
 
         futile_starts = {name: len(set(members) - set(lost)) for name in lost}
         player = TimedPlayer(

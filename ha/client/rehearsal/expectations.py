@@ -2,7 +2,7 @@
 """The `expect` lines of a YAML file.
 
 `lose` lists nodes that are lost together; each `any-node` in it stands for every other node in turn. Without `running`,
-a line is about every resource that runs before the loss.
+a line is about every resource that runs before the loss. No line holds if one of its nodes cannot be fenced.
 """
 
 from __future__ import annotations
@@ -64,6 +64,7 @@ def judge_line(
 
 
 def _violations(line: Expectation, meant: Sequence[Placement], case: Case) -> Iterator[Violation]:
+    yield from (Violation(case.name, "", reason.text) for reason in case.unfenceable.values())
     outcomes = {each.resource: each for each in case.outcomes}
     for before in meant:
         outcome = outcomes.get(before.resource)

@@ -71,7 +71,7 @@ class Outcome(Struct, frozen=True, kw_only=True):
     promoted_before: tuple[str, ...] = ()
     promoted_after: tuple[str, ...] = ()
     is_problem: bool = False
-    """True if the resource is down, unless it is only the lost node's own clone instance or fence device."""
+    """True if the resource is down, unless it is a fence device that only a lost node could run."""
     reasons: tuple[Reason, ...] = ()
     recovery: Recovery | None = None
     """None if it does not come back, or needs no action."""
@@ -89,6 +89,8 @@ class Case(Struct, frozen=True, kw_only=True):
     """The primitive that fails."""
     has_quorum: bool = True
     fenced: tuple[str, ...] = ()
+    unfenceable: dict[str, Reason] = {}
+    """The nodes that would have to be fenced, and why each cannot be."""
     notes: tuple[str, ...] = ()
     """Sentences about the whole case: quorum, fencing, the DC."""
     outcomes: tuple[Outcome, ...] = ()
@@ -96,7 +98,7 @@ class Case(Struct, frozen=True, kw_only=True):
     recovery: Recovery | None = None
     """The recovery time of the resource that takes longest."""
     is_problem: bool = False
-    """One of the outcomes is a problem, or the cluster does not converge."""
+    """One of the outcomes is a problem, a node cannot be fenced, or the cluster does not converge."""
 
 
 class Violation(Struct, frozen=True):
@@ -104,6 +106,7 @@ class Violation(Struct, frozen=True):
 
     case: str
     resource: str
+    """Empty if the violation is about a node."""
     text: str
 
 

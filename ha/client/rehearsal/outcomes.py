@@ -112,7 +112,7 @@ def _result(old: Placement, new: Placement, *, is_held: bool, has_actions: bool)
 
 def _is_problem(old: Placement, new: Placement, result: Result, lost: Collection[str]) -> bool:
     surviving = [node for node in old.nodes if node not in lost]
-    if (old.is_cloned or old.is_fence_device or old.is_replica) and not surviving:
+    if old.is_fence_device and not surviving:  # stonithd uses a device whether it is started or not
         return False
     if old.resource in lost:  # the connection to a lost node
         return False

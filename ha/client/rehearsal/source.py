@@ -6,6 +6,7 @@ from __future__ import annotations
 from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha import node_config
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
@@ -14,6 +15,7 @@ from ha.cib.model.document import Document
 from ha.client import changes, configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.rehearsal.fence_devices import fence_agents, fencing_of, fencing_status
 from ha.client.source.cib import read_cib
 from ha.config.form.reading import Form
 from ha.config.form.vocabulary import Expectation
@@ -27,6 +29,8 @@ from ha.pe.model import commitments
 from ha.pe.model.document import CibError, lxml_tree
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.root import Root
+from ha.stonith.model.execution import FenceMetadata
+from ha.stonith.msg import FencingStatus
 
 
 class VoteQuorum(Struct, frozen=True):
@@ -38,7 +42,7 @@ class VoteQuorum(Struct, frozen=True):
 
 
 class Settings(Struct, frozen=True):
-    """What ha.cf or corosync.conf, and apphbd.cf, add to the CIB."""
+    """What ha.cf or corosync.conf, apphbd.cf, stonithd and the fence agents add to the CIB."""
 
     votes: dict[str, int]
     """By `node_key`."""
@@ -46,6 +50,10 @@ class Settings(Struct, frozen=True):
     has_tie_breaker: bool = False
     corosync: VoteQuorum | None = None
     """None on the built-in cluster layer."""
+    fencing: FencingStatus | None = None
+    """stonithd's device tests, watchdogs and sbd daemons. None without a running cluster."""
+    fence_agents: dict[str, FenceMetadata] = {}
+    """The metadata of the fence agents that are installed here."""
 
     @property
     def arbiter(self) -> str:
@@ -71,10 +79,12 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
     is_live = is_running and not isinstance(content, bytes)
     expectations: tuple[Expectation, ...] = ()
     warnings: tuple[str, ...] = ()
+    replaced = None
     if isinstance(content, Form):
         has_base = is_running or not changes.is_live()
         cib = _parsed(read_cib(root, changes.PROGRAM)) if has_base else Document.empty().root
         merged, warnings = configuration.merge_form(root, content, cib, offline=not is_live)
+        replaced = fencing_of(cib)
         cib[:] = [merged.configuration, *cib.iterfind("status")]
         expectations = tuple(merged.expectations)
     else:
@@ -92,11 +102,14 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
         raise ClientError(Exit.CONFIGURATION, f"the configuration has no nodes to rehearse on: {remedy}")
     assumptions = _bring_up(edited, nodes, is_live=is_live, is_form=isinstance(content, Form))
     settings, assumed = read_settings(root if is_live else None, nodes)
+    devices = fencing_of(cib)
+    reported, unknown = fencing_status(root, devices, replaced) if is_live else (None, [])
+    settings = replace(settings, fencing=reported, fence_agents=fence_agents(root, devices))
     kinds = ("primitive", "group", "clone", "master", "bundle")
     ids = tuple(each.get("id", "") for part in cib.iterfind("configuration/resources") for each in part.iter(*kinds))
     defined = (node for part in cib.iterfind("configuration") for node in defined_nodes(part))
     nodes += tuple(node.name for node in defined if node.kind == "remote")
-    return Source(edited.text(), settings, nodes, ids, expectations, (*assumptions, *assumed), warnings)
+    return Source(edited.text(), settings, nodes, ids, expectations, (*assumptions, *assumed, *unknown), warnings)
 
 
 def _parsed(xml: bytes) -> Element:
@@ -144,23 +157,27 @@ def _bring_up(cib: EditedCib, nodes: tuple[str, ...], *, is_live: bool, is_form:
 
 def read_settings(root: Root | None, nodes: tuple[str, ...]) -> tuple[Settings, list[str]]:
     """Return the settings of the node `root`, or the defaults, and the assumptions."""
-    votes = dict.fromkeys(map(node_key, nodes), 1)
     if root is None:
         text = f"ha.cf has its defaults: one vote for each node, no tie-breaker, deadtime {Timing().deadtime_ms} ms"
-        return Settings(votes, Timing()), [text]
+        return Settings(dict.fromkeys(map(node_key, nodes), 1), Timing()), [text]
     try:
         ha_cf, apphbd = node_config.load(root), read_apphbd_settings(root)
         corosync = _vote_quorum(root, ha_cf) if ha_cf.cluster_layer == "corosync" else None
     except (HaCfError, ConfigError) as error:
         raise ClientError(Exit.CONFIGURATION, f"cannot read this node's votes and times: {error}") from error
+    settings = settings_of(ha_cf, apphbd.watchdog_timeout_ms, corosync, nodes)
+    return settings, [f"{settings.arbiter} is reachable"] if settings.has_tie_breaker else []
+
+
+def settings_of(ha_cf: HaCf, watchdog_timeout_ms: int, corosync: VoteQuorum | None, nodes: tuple[str, ...]) -> Settings:
+    """Return the settings of a node with this ha.cf, in a cluster that also has `nodes`."""
     timing = Timing(
         deadtime_ms=ha_cf.deadtime_ms,
         tie_breaker_wait_ms=ha_cf.tie_breaker_wait_ms,
-        watchdog_timeout_ms=apphbd.watchdog_timeout_ms,
+        watchdog_timeout_ms=watchdog_timeout_ms,
     )
-    votes = {name: ha_cf.weights.get(name, 1) for name in (*ha_cf.nodes, *votes)}
-    settings = Settings(votes, timing, ha_cf.has_tie_breaker, corosync)
-    return settings, [f"{settings.arbiter} is reachable"] if settings.has_tie_breaker else []
+    votes = {name: ha_cf.weights.get(name, 1) for name in (*ha_cf.nodes, *map(node_key, nodes))}
+    return Settings(votes, timing, ha_cf.has_tie_breaker, corosync)
 
 
 def _vote_quorum(root: Root, ha_cf: HaCf) -> VoteQuorum:

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from lxml.etree import _Element as Element
@@ -47,7 +47,10 @@ def latest(times: Iterable[Elapsed]) -> Elapsed:
 
 
 class TimedPlayer(ClusterPlayer):
-    """Plays a transition and adds up its times. `fencing_ms` returns the time to fence a node, or None if it cannot.
+    """Plays a transition and adds up its times.
+
+    `fencing_ms` receives a node and all that the transition fences. It returns the time to fence that node, or None if
+    that is impossible.
 
     `futile_starts` has the connections to lost remote nodes, each with the number of nodes that try it in turn. Such a
     start is performed as "connect", and the actions that wait for it are left to the next transition.
@@ -55,16 +58,17 @@ class TimedPlayer(ClusterPlayer):
 
     def __init__(
         self, cib: EditedCib, graph: bytes, is_known: Callable[[str], bool], start: Elapsed, durations: Durations,
-        fencing_ms: Callable[[str], int | None], futile_starts: Mapping[str, int],
+        fencing_ms: Callable[[str, Collection[str]], int | None], futile_starts: Mapping[str, int],
     ) -> None:  # fmt: skip
         super().__init__(cib, graph, (), is_known, lambda _: None, lambda _: None)
         self.performed: list[Performed] = []
         self._start = start
         self._durations = durations
-        self._fencing_ms = fencing_ms
         self._futile_starts = futile_starts
         self._inputs = {action: step.inputs for step in self.left for action in step.actions}
         self._ends: dict[str, Elapsed] = {}
+        targets = {str(action.get("on_node")) for action in self._inputs if _is_fencing(action)}
+        self._fencing_ms: Callable[[str], int | None] = lambda target: fencing_ms(target, targets)
 
     def _is_ready(self, step: Step) -> bool:
         targets = (str(action.get("on_node")) for action in step.actions if _is_fencing(action))

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.apphbd.msg import LEASE_MS
-from ha.crm.model.takeover import HUNG_WORKER_MS, SKEW_DEADTIMES
+from ha.crm.model.takeover import HUNG_WORKER_MS, detection_skew_ms
 
 MARGIN_MS = 500
 """A margin for clock drift between machines, the watchdog's rounding, and the last write to the watchdog."""
@@ -28,5 +28,5 @@ def least_wait_ms(
     HUNG_WORKER_MS after that packet. Its watchdog is last fed LEASE_MS later, and resets it after
     `watchdog_timeout_ms`.
     """
-    last_renewal_ms = SKEW_DEADTIMES * deadtime_ms + tie_breaker_wait_ms + HUNG_WORKER_MS
+    last_renewal_ms = detection_skew_ms(deadtime_ms, tie_breaker_wait_ms) + HUNG_WORKER_MS
     return last_renewal_ms + LEASE_MS + watchdog_timeout_ms + MARGIN_MS - (least_deadtime_ms or deadtime_ms)

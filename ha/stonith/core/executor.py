@@ -16,7 +16,7 @@ from msgspec import Struct
 
 from ha.machine import Execute, Fence, Instant, Outbox
 from ha.stonith.core.registry import Registry
-from ha.stonith.model.device import COUNT, Device
+from ha.stonith.model.device import Device
 from ha.stonith.model.execution import (
     AwaitFenceAgent,
     DropFenceJob,
@@ -177,11 +177,8 @@ class Executor:
             self._call(task)
 
     def _may_begin(self, queue: DeviceQueue) -> bool:
-        text = queue.waiting[0].device.parameters.get("pcmk_action_limit", "1")
-        if text == "-1":
-            return True
-        limit = int(text) if COUNT.fullmatch(text) else 1
-        return len(queue.running) < max(1, limit)
+        limit = queue.waiting[0].device.action_limit
+        return limit is None or len(queue.running) < limit
 
     def _call(self, task: Task) -> None:
         """Start one try of the task, with the time that is left of its timeout."""

@@ -190,6 +190,14 @@ class Device(Struct, frozen=True):
         return self._delay_max_ms or self.delay_base_ms(target)
 
     @property
+    def action_limit(self) -> int | None:
+        """How many calls of its agent one node runs at once, or None for any number."""
+        text = self.parameters.get("pcmk_action_limit", "1")
+        if text == "-1":
+            return None
+        return max(1, int(text)) if COUNT.fullmatch(text) else 1
+
+    @property
     def _delay_max_ms(self) -> int:
         return duration_ms(self.parameters.get("pcmk_delay_max", ""))
 

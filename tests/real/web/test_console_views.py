@@ -134,6 +134,20 @@ def test_the_matrix_of_a_large_cluster_is_paged_and_filtered(console, page):
     expect(page.get_by_role("dialog")).to_contain_text("<b>banned</b>")
 
 
+def test_a_node_that_cannot_be_fenced_fails_the_rehearsal(console, page):
+    reason = Reason("n3 cannot be fenced: no fence device covers it", "check the devices")
+    case = Case(name="lose n3", kind="lose", nodes=("n3",), unfenceable={"n3": reason}, is_problem=True)
+    report = Report(
+        passed=False, nodes=("n3",), resources=(), assumptions=(), warnings=(), cases=(case,), expectations=()
+    )
+    last = {"finished": 1, "by": "ci", "lose": 1, "from_file": False, "result": msgspec.to_builtins(report)}
+    page.route("**/v1/rehearse", lambda route: route.fulfill(json={"running": None, "last": last}))
+    console.log_in(page, "admin", "#/rehearsal")
+    expect(page.get_by_text(f"lose n3: {reason.text}")).to_be_visible()
+    page.get_by_role("table", name="Failures against resources").get_by_role("button").click()
+    expect(page.get_by_role("dialog")).to_contain_text(reason.remedy)
+
+
 def test_a_viewer_neither_edits_nor_rehearses(console, page):
     console.log_in(page, "viewer", "#/config")
     editor = page.get_by_label("Configuration as YAML")

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import pytest
 from lxml import etree
+from msgspec.structs import replace
 
 from ha.client.fencing.prediction import Fence, Fencer, Unfenceable
 from ha.sim.configuration import to_xml
@@ -96,7 +97,7 @@ def test_a_node_that_cannot_be_fenced(cib, reported, text):
     ],
 )
 def test_a_node_that_can_be_fenced(cib, reported, expected):
-    assert loss_of_n3(cib, reported) == expected
+    assert replace(loss_of_n3(cib, reported), uses=()) == expected
 
 
 def test_the_bound_includes_the_host_check_that_the_metadata_implies():

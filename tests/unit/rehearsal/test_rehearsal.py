@@ -21,6 +21,7 @@ from ha.client.rehearsal.expectations import judge_line, losses_of
 from ha.client.rehearsal.model import Recovery
 from ha.client.rehearsal.run import rehearse
 from ha.client.rehearsal.source import read_source
+from ha.pe.simulate.edited_cib import EditedCib, Result
 from ha.root import Root
 from tests.random_forms import random_form
 
@@ -32,6 +33,9 @@ ONLY_ON_N1 = [{"location": {"resource": "web", "node": node, "score": "-INFINITY
 
 def power(hosts="n1 n2 n3", **params):
     return {"agent": "stonith:fence_imaginary", "params": {"pcmk_host_list": hosts, **params}}
+
+
+NOT_N3 = {"devices": {"power": power("n1 n2")}}
 
 
 def sections(nodes=NODES, **given):
@@ -96,6 +100,21 @@ def test_a_short_fencing_timeout_shortens_the_bound(play):
     assert play("n1", options={"fencing-timeout": "5s"}).recovery == Recovery(27_000, 2_000, 5_000, 20_000)
 
 
+@pytest.mark.parametrize(
+    ("devices", "options", "fencing_ms"),
+    [
+        ({"power": power()}, {}, 120_000),
+        ({"power": power(pcmk_action_limit=2)}, {}, 60_000),
+        ({"power": power(pcmk_action_limit=-1)}, {}, 60_000),
+        ({"power": power("n1 n3"), "other": power("n2")}, {}, 60_000),
+        ({"power": power()}, {"concurrent-fencing": False}, 120_000),
+    ],
+)
+def test_two_nodes_wait_for_each_other_at_a_shared_device(play, devices, options, fencing_ms):
+    case = play("n1", "n2", fencing={"devices": devices}, options={"no-quorum-policy": "ignore", **options})
+    assert of(case).recovery.fencing_ms == fencing_ms
+
+
 def test_measured_times_come_from_the_status(source_of):
     source = source_of(sections())
     idle = settle(source.cib, source.settings, NOW_S).cib
@@ -136,6 +155,48 @@ def test_the_lost_node_s_own_instances_and_devices_are_no_problem(play):
     devices = {"power": power("n1 n3"), "second": power("n2")}
     case = play("n2", resources={"web": {**DUMMY, "clone": {}}}, fencing={"devices": devices}, constraints=bans)
     assert (of(case).result, of(case, "power").result, case.is_problem) == ("reduced", "stopped", False)
+
+
+def test_a_clone_that_loses_its_last_instance_is_a_problem(play):
+    case = play("n1", resources={"web": {**DUMMY, "clone": {}}}, constraints=ONLY_ON_N1)
+    assert (of(case).result, case.is_problem) == ("stopped", True)
+
+
+@pytest.mark.parametrize("options", [{}, {"maintenance-mode": True}])
+def test_a_node_that_cannot_be_fenced_is_a_problem_even_if_it_runs_nothing(play, options):
+    case = play("n3", fencing={"devices": {"power": power("n1 n2")}}, options=options)
+    assert (case.outcomes, list(case.unfenceable), case.is_problem) == ((), ["n3"], True)
+
+
+def test_disarmed_fencing_also_blocks_the_fencing_after_a_failure(play):
+    web = {**DUMMY, "monitor": {"interval": "10s", "on-fail": "fence"}}
+    case = play("n1", fail="web", resources={"web": web}, options={"fencing-disarmed-until": 2**39})
+    assert (of(case).result, case.fenced, list(case.unfenceable)) == ("blocked", (), ["n1"])
+
+
+@pytest.mark.parametrize(("grace", "result"), [("auto", "blocked"), ("3s", "blocked"), ("0", "moved")])
+def test_without_fencing_a_blocked_failure_holds_what_is_ordered_before_it(source_of, grace, result):
+    resources = {"web": DUMMY, "app": {**DUMMY, "monitor": {"interval": "10s", "on-fail": "block"}}}
+    constraints = [
+        {"location": {"resource": "app", "node": "n1", "score": 100}},
+        {"order": {"first": "web", "then": "app"}},
+    ]
+    options = {"stonith-enabled": False, "takeover-grace": grace}
+    source = source_of(sections(resources=resources, constraints=constraints, options=options))
+    cib = EditedCib(settle(source.cib, source.settings, NOW_S).cib)
+    history = cib.histories(cib.node_state("n1"))["app"]
+    cib.record(history, Result("app", "monitor", 10_000, "n1", 7, 0, None))
+    case = Stage(settle(cib.text(), source.settings, NOW_S)).play(Fault(("n1",)))
+    assert (of(case).result, case.is_problem) == (result, result == "blocked")
+
+
+def test_the_installed_agent_s_host_check_counts_in_the_bound(play, short_path):
+    agent = Root.choose(str(short_path)).path("/usr/sbin/fence_listing")
+    agent.parent.mkdir(parents=True)
+    parts = '<parameter name="plug"/><action name="reboot"/><action name="list"/>'
+    agent.write_text(f"#!/bin/sh\necho '<resource-agent name=\"fence_listing\">{parts}</resource-agent>'\n")
+    agent.chmod(0o755)
+    assert play("n1", fencing={"devices": {"power": {"agent": "stonith:fence_listing"}}}).recovery.fencing_ms == 120_000
 
 
 def test_another_instance_is_promoted(play):
@@ -262,6 +323,9 @@ def test_expect_lines(source_of, line, violated):
         (sections(), ["--lose", "2"], 0, "lose n1, n2: PROBLEM"),
         (sections(constraints=ONLY_ON_N1), [], 1, "does not recover fully from the loss of n1"),
         (sections(constraints=ONLY_ON_N1, expect=[{"lose": "n2"}]), [], 0, "every expect line holds"),
+        (sections(fencing=NOT_N3), [], 1, "remedy: check the devices"),
+        (sections(fencing=NOT_N3, expect=[{"lose": "any-node", "running": "web"}]), [], 1, "n3: n3 cannot be fenced"),
+        (sections(fencing=NOT_N3, expect=[{"lose": "n1", "running": "web"}]), [], 0, "every expect line holds"),
         (sections(fencing={}), [], 1, "there is no fence device"),
         (sections(expect=[{"lose": "n4"}]), [], 78, "node 'n4' is not configured"),
         (sections(expect=[{"lose": "n1", "running": "wep"}]), [], 78, "did you mean 'web'"),

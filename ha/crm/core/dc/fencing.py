@@ -28,15 +28,13 @@ from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.timeline import Timeline
 from ha.crm.model.priorities import weight_of
 from ha.crm.model.remote_nodes import runs_without_failure
+from ha.crm.model.two_nodes import fences_for_quorum, peer_delays_ms
 from ha.log_events import FencingFailed
 from ha.stonith.msg import FenceAction, Fenced, FenceNode, RemoteTarget
 from ha.te.msg import RequestAction
 
 RETRY_MS = 1_000
 MAX_RETRY_MS = 60_000
-RACE_DELAY_DEADTIMES = 2
-"""In a split of two nodes, the one that was not the DC waits this many deadtimes, so that they do not fence each other.
-stonithd ignores this delay if the devices have different delays for the two nodes."""
 REJOIN_WAIT_MS = 10_000
 """How long the DC still waits for an agent whose target is back from a partition. A working agent ends by then, and no
 resource should be given to a node that is about to be switched off."""
@@ -230,29 +228,27 @@ class Fencing:
         since it booted must not either, because the peer may be running the resources. `absent_peer` lifts both rules.
         """
         nodes, loss = self._membership.nodes, self._losses.by_node[node]
+        view = self._membership.required_view()
         is_survivor = not (self._context.settings.has_tie_breaker or loss.was_clean or loss.is_inferred)
         is_requested = node in self.failed_attempts or any(
             each.message.target == node for each in self.requests.values()
         )
         return (
-            len(nodes) == 2
-            and {self._context.node, node} <= set(nodes)
-            and not self._membership.required_view().quorate
-            and self._configuration.current.stonith_enabled
+            {self._context.node, node} <= set(nodes)
+            and fences_for_quorum(self._configuration.current, len(nodes), is_quorate=view.quorate)
             and (is_survivor or self._membership.is_chosen_by_arbiter)
             and not (is_requested or node in self._confirmations.fenced)
         )
 
     def _delays_ms(self, peer: str) -> tuple[int, int]:
-        """Return the priority delay and the race delay. The race delay applies only if priorities do not decide."""
+        """Return the priority delay and the race delay."""
         configuration, nodes = self._configuration.current, self._status.copy.nodes
         own_weight, peer_weight = (
             weight_of(nodes[each].resources, configuration.priorities) if each in nodes else 0
             for each in (self._context.node, peer)
         )
-        if configuration.priority_fencing_delay_ms and own_weight != peer_weight:
-            return (configuration.priority_fencing_delay_ms if peer_weight > own_weight else 0), 0
-        return 0, (0 if self._membership.was_dc_before else RACE_DELAY_DEADTIMES * self._context.settings.deadtime_ms)
+        deadtime_ms, was_dc = self._context.settings.deadtime_ms, self._membership.was_dc_before
+        return peer_delays_ms(configuration, own_weight, peer_weight, deadtime_ms, was_dc=was_dc)
 
     def on_timer(self, timer: str, *, is_cib_loaded: bool) -> None:
         """Retry the fencing of the peer, or stop waiting for the fencing of nodes that are back."""

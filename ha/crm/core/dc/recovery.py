@@ -28,7 +28,7 @@ from ha.crm.core.takeover.verdict import (
 )
 from ha.crm.model.self_fencing import wait_of
 from ha.crm.model.status import GRACE, NodeRecord
-from ha.crm.model.takeover import SKEW_DEADTIMES
+from ha.crm.model.takeover import detection_skew_ms
 from ha.machine import Instant
 
 
@@ -86,7 +86,7 @@ class Recovery:
 
     def _settings_for(self, loss: Loss) -> RecoverySettings:
         settings = self._context.settings
-        skew_ms = SKEW_DEADTIMES * settings.deadtime_ms + settings.tie_breaker_wait_ms
+        skew_ms = detection_skew_ms(settings.deadtime_ms, settings.tie_breaker_wait_ms)
         watchdog_wait_ms = wait_of(self._configuration.current.watchdog_wait_ms, self._lease.watchdog_timeout_ms)
         return RecoverySettings(self._configuration.in_effect_since(loss.since - skew_ms), skew_ms, watchdog_wait_ms)
 

@@ -38,6 +38,7 @@ export function openCase(failure) {
   const down = failure.outcomes.filter((outcome) => outcome.is_problem).map(({ resource }) => resource);
   show(failure.name,
     down.length > 0 && notice("error", `Left down: ${someNames(down, 12)}`),
+    Object.values(failure.unfenceable ?? {}).map((reason) => notice("error", reason.text, remedy(reason.remedy))),
     figures(
       ["Quorum", failure.has_quorum ? "kept" : "lost"], ["Fenced", someNames(failure.fenced) || "no node"],
       ["Affected", count(failure.outcomes.length, "resource")]),

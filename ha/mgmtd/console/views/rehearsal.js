@@ -100,9 +100,11 @@ function reportView({ result: report, finished, by, from_file: fromFile }) {
 }
 
 function verdict({ passed, expectations }, problems) {
-  const lines = problems.slice(0, MAX_PROBLEMS).map(({ name, outcomes }) => {
+  const lines = problems.slice(0, MAX_PROBLEMS).map(({ name, outcomes, unfenceable }) => {
     const down = outcomes.filter((outcome) => outcome.is_problem).map(({ resource }) => resource);
-    return `${name}: ${down.length ? `leaves ${someNames(down)} down` : "the cluster does not converge"}`;
+    const parts = Object.values(unfenceable ?? {}).map(({ text }) => text);
+    if (down.length) parts.unshift(`leaves ${someNames(down)} down`);
+    return `${name}: ${parts.join("; ") || "the cluster does not converge"}`;
   });
   if (problems.length > MAX_PROBLEMS) lines.push(`and ${problems.length - MAX_PROBLEMS} more`);
   if (!passed) return notice("error", "The cluster fails the rehearsal", bullets(lines));
