@@ -22,8 +22,9 @@ FENCE = re.compile(r"(\s*)```(\S*)\s*$")
 PROMPT = re.compile(r"\s*[$#] (.*)")
 VARYING = re.compile(
     r"(?<![\w.])[+-]?\d[\d:.T-]*Z?(?= ?m?s\b)|\d{4}-\d\d-\d\d|\d\d:\d\d[\d:.]*|(?<=revision )[\d.]+|(?<=DC )n\d"
+    r"|(?<=, release )[\d.]+"
 )
-"""Durations, dates, times, revisions and the DC, which differ from run to run."""
+"""Durations, dates, times, revisions, the DC and the release, which differ from run to run."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,6 +10,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import chosen_file
 from ha.ipc.client import Connection, NotConnected, TimedOut
+from ha.ipc.limits import CONNECT_TIMEOUT_MS
 from ha.machine import Message
 from ha.root import Root
 
@@ -27,7 +28,7 @@ def ask(
     Raises ClientError: 102 if the worker does not run, 124 if it does not answer, 76 for another answer.
     """
     try:
-        with Connection.open(root, worker, program=program) as link:
+        with Connection.open(root, worker, program=program, timeout_ms=min(timeout_ms, CONNECT_TIMEOUT_MS)) as link:
             answer = link.ask(request(link.new_request_id()), timeout_ms)
     except NotConnected as error:
         raise ClientError(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED, str(error)) from error

@@ -2,8 +2,9 @@
 """Follows the cluster's state for all clients together.
 
 It watches the CIB's generation in shared memory, and takes a cheap pulse of the workers once a second. The status is
-read only when one of them changes. It subscribes to nothing, so a frozen mgmtd fills no worker's queue. While no
-client is interested, it does nothing at all.
+read when one of them changes. Neither shows the workers and monitors of other nodes, so the status is also read when
+it is too old for a client. It subscribes to nothing, so a frozen mgmtd fills no worker's queue. While no client is
+interested, it does nothing at all.
 """
 
 from __future__ import annotations
@@ -30,8 +31,13 @@ from ha.root import Root
 
 POLL_S = 0.05
 PULSE_S = 1.0
-REREAD_S = 30.0
-"""For what neither the CIB nor the pulse shows, such as a date rule or an edited ha.cf."""
+REQUEST_AGE_S = 1.0
+"""The age up to which a status answers a request, if the CIB and the pulse are unchanged."""
+STREAM_AGE_S = 5.0
+"""The same for a stream."""
+CHEAP_READ_S = 0.05
+"""If a read takes more processor time, as in a large cluster, both ages grow in proportion, up to MAX_AGE_S."""
+MAX_AGE_S = 30.0
 LINGER_S = 30.0
 """For how long the state is followed after the last client, which may reconnect."""
 KEEPALIVE_S = 2.0
@@ -65,6 +71,9 @@ class Follower:
         self._source: tuple[Root, int] | None = None
         """The node and the CIB generation of the snapshot."""
         self._pulse_s = self._read_s = self._wanted_s = 0.0
+        self._due_s = 0.0
+        """A client needs a status whose read began at this time or later."""
+        self._cost_s = 0.0
         self._published = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         self._is_closed = False
@@ -81,7 +90,7 @@ class Follower:
         await self._fresh()
         position, sent, keepalive_s = self._events.position(last_event_id), Snapshot(), time.monotonic() + KEEPALIVE_S
         while not self._is_closed:
-            self._want()
+            self._want(STREAM_AGE_S)
             published, snapshot = self._published, self._snapshot
             frames, position = self._events.after(position), self._events.newest
             if snapshot.failure is not None and snapshot != sent:
@@ -104,17 +113,19 @@ class Follower:
         self._is_closed = True
         self._publish(Snapshot(failure=Failure("unavailable", "mgmtd is shutting down")))
 
-    def _want(self) -> None:
+    def _want(self, age_s: float) -> None:
         self._wanted_s = time.monotonic()
+        allowed_s = min(MAX_AGE_S, age_s * max(1.0, self._cost_s / CHEAP_READ_S))
+        self._due_s = max(self._due_s, self._wanted_s - allowed_s)
         if self._task is None or self._task.done():
             self._task = asyncio.create_task(self._follow())
 
     async def _fresh(self) -> Snapshot:
-        self._want()
-        asked_s = time.monotonic()
+        self._want(REQUEST_AGE_S)
+        asked_s, due_s = time.monotonic(), self._due_s
         while not self._is_closed and self._read_s < asked_s:
             is_followed = asked_s - max(self._pulse_s, self._read_s) < 2 * PULSE_S
-            if is_followed and self._source == self._newest_source():
+            if is_followed and self._read_s >= due_s and self._source == self._newest_source():
                 break
             await self._published.wait()
         return self._snapshot
@@ -126,7 +137,7 @@ class Follower:
     async def _follow(self) -> None:
         while not self._is_closed and time.monotonic() - self._wanted_s < LINGER_S:
             began_s, source = time.monotonic(), self._newest_source()
-            if source != self._source or began_s - self._pulse_s >= PULSE_S:
+            if source != self._source or began_s - self._pulse_s >= PULSE_S or self._read_s < self._due_s:
                 with contextlib.suppress(_NodeChangedError):
                     self._publish(await self._refreshed(source, began_s))
             await asyncio.sleep(POLL_S)
@@ -155,11 +166,13 @@ class Follower:
             pulse_s = time.monotonic()
         else:
             pulse_s = self._pulse_s
-        is_unchanged = (source, pulse) == (self._source, self._pulse) and began_s - self._read_s < REREAD_S
+        is_unchanged = (source, pulse) == (self._source, self._pulse) and self._read_s >= self._due_s
         if is_unchanged and self._snapshot.status:
             self._pulse_s = pulse_s
             return self._snapshot
+        used_s = time.process_time()
         status, document = await self._call(documents.status, root)
+        self._cost_s = time.process_time() - used_s
         if self._status is not None:
             self._events.extend(changes(self._status, status, int(time.time() * 1000)))
         self._status, self._pulse, self._pulse_s, self._read_s = status, pulse, pulse_s, began_s

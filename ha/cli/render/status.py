@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 
 from ha.cli.render.screen import Screen
 from ha.cli.render.terminal import Part, Style, Styled
-from ha.client.status.model import BundleStatus, NodeStatus, Problem, ReplicaStatus, ResourceStatus, Status
+from ha.client.status.model import BundleStatus, NodeStatus, Problem, ReplicaStatus, ResourceStatus, Status, Verdict
 
 MAX_RESOURCES = 40
 """With more resources than this, healthy ones are only counted, and at most this many others are listed."""
@@ -17,6 +17,15 @@ MAX_REMOTE_NODES = 16
 MAX_PROBLEMS = 15
 MAX_NAMED_NODES = 8
 """In a larger cluster, a resource that runs on every node is shown as "all N nodes"."""
+
+_UP = ("online", "standby", "maintenance")
+_HEADLINES: dict[Verdict, Styled] = {
+    "well": Styled("All is well.", "good"),
+    "unchecked": Styled("No problem was found, but not everything could be checked.", "warning"),
+    "busy": Styled("No problem was found, but the cluster is busy.", "warning"),
+    "error": Styled("A node is lost, or a resource is not running.", "bad"),
+}
+"""The verdict in words, if there is no problem to list."""
 
 
 def status_lines(status: Status, screen: Screen, *, full: bool = False) -> Iterator[str]:
@@ -31,7 +40,27 @@ def status_lines(status: Status, screen: Screen, *, full: bool = False) -> Itera
         yield from _bundles(status.bundles, screen, full)
     yield ""
     yield from _problems(status.problems, screen, full)
-    yield from waiting_lines(status.waiting, screen)
+    if not status.problems:
+        yield from screen.text(_HEADLINES[status.verdict])
+    yield from _activity(status, screen, full)
+    if status.unchecked:
+        yield ""
+        yield from screen.text(Styled("Not checked:", "bold"))
+    for sentence in status.unchecked:
+        yield from screen.text("-", sentence, indent=2)
+
+
+def _activity(status: Status, screen: Screen, full: bool) -> Iterator[str]:
+    """Yield what is in progress. The DC's sentence about a slow action is replaced by one with its age."""
+    names = [f"{each.operation} of {each.resource} on {each.node} " for each in status.actions]
+    if status.planned or status.actions:
+        yield ""
+        left = f"{status.planned} {'action is' if status.planned == 1 else 'actions are'} left to do"
+        yield from screen.text(Styled("In progress:", "bold"), left if status.planned else "")
+    for name, each in list(zip(names, status.actions, strict=True))[: None if full else MAX_PROBLEMS]:
+        times = f"has run for {each.age_ms // 1000} s (timeout {each.timeout_ms / 1000:g} s)"
+        yield from screen.text("-", name + times, indent=2)
+    yield from waiting_lines([wait for wait in status.waiting if not wait.startswith(tuple(names))], screen)
 
 
 def waiting_lines(waits: Sequence[str], screen: Screen) -> Iterator[str]:
@@ -44,7 +73,7 @@ def waiting_lines(waits: Sequence[str], screen: Screen) -> Iterator[str]:
 
 
 def _summary(status: Status) -> Iterator[Part]:
-    online = sum(node.state in ("online", "standby", "maintenance") for node in status.nodes)
+    online = sum(node.state in _UP for node in status.nodes)
     layer = " on corosync" if status.cluster_layer == "corosync" else ""
     yield Styled(f"Cluster {status.cluster}{layer}:" if status.cluster else f"Cluster{layer}:", "bold")
     yield f"{online} of {len(status.nodes)} {'node' if len(status.nodes) == 1 else 'nodes'} online,"
@@ -52,20 +81,32 @@ def _summary(status: Status) -> Iterator[Part]:
         yield "without a CRM (haresources)"
         return
     yield "with quorum," if status.quorum else Styled("WITHOUT quorum,", "bad")
-    yield f"DC {status.dc}" if status.dc else Styled("no DC", "bad")
+    release = _common_release(status.nodes)
+    comma = "," if release else ""
+    yield f"DC {status.dc}{comma}" if status.dc else Styled(f"no DC{comma}", "bad")
+    if release:
+        yield f"release {release}"
+
+
+def _common_release(nodes: Sequence[NodeStatus]) -> str | None:
+    """Return the release of the cluster nodes that are up, if it is known and the same for all."""
+    releases = {node.release for node in nodes if node.kind == "cluster" and node.state in _UP}
+    return releases.pop() if len(releases) == 1 else None
 
 
 def _nodes(nodes: Sequence[NodeStatus], screen: Screen, full: bool) -> Iterator[str]:
     others = [node for node in nodes if node.kind != "cluster"]
+    has_releases = any(node.release for node in nodes) and not _common_release(nodes)
+    heading = ("NODE", "STATE", "RESOURCES", *(("RELEASE",) if has_releases else ()))
     if not others:
-        yield from screen.table(("NODE", "STATE", "RESOURCES"), [_node_row(node) for node in nodes])
+        yield from screen.table(heading, [_node_row(node)[: len(heading)] for node in nodes])
         return
     shown = others
     if not full and len(others) > MAX_REMOTE_NODES:
         shown = [node for node in others if node.state != "online" or node.flags][:MAX_REMOTE_NODES]
     listed = (*(node for node in nodes if node.kind == "cluster"), *shown)
-    rows = [(*_node_row(node), node.kind, node.connection_host or "") for node in listed]
-    yield from screen.table(("NODE", "STATE", "RESOURCES", "KIND", "CONNECTED FROM"), rows)
+    rows = [(*_node_row(node)[: len(heading)], node.kind, node.connection_host or "") for node in listed]
+    yield from screen.table((*heading, "KIND", "CONNECTED FROM"), rows)
     if len(shown) < len(others):
         online = sum(node.state == "online" for node in others)
         yield from screen.text(
@@ -95,7 +136,7 @@ def _replica_state(bundle: BundleStatus, replica: ReplicaStatus) -> Styled:
 
 def _node_row(node: NodeStatus) -> Sequence[Part]:
     style: Style = "bad" if node.lost else "good" if node.state == "online" and not node.flags else "warning"
-    return node.name, Styled(", ".join((node.state, *node.flags)), style), str(len(node.resources))
+    return node.name, Styled(", ".join((node.state, *node.flags)), style), str(len(node.resources)), node.release or "-"
 
 
 def _resources(status: Status, screen: Screen, full: bool) -> Iterator[str]:
@@ -139,7 +180,6 @@ def _places(resource: ResourceStatus, node_count: int) -> str:
 
 def _problems(problems: Sequence[Problem], screen: Screen, full: bool) -> Iterator[str]:
     if not problems:
-        yield from screen.text(Styled("All is well.", "good"))
         return
     yield from screen.text(Styled("Problems:", "bold"))
     shown = problems if full else problems[:MAX_PROBLEMS]

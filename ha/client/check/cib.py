@@ -67,6 +67,8 @@ def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Finding]:
 
 def _is_reported(finding: validation.Finding) -> bool:
     """Return True if `errors` has found this mistake by its own means."""
+    if (finding.kind, finding.key) == ("no-effect", "target-role"):
+        return True
     if finding.kind == "constraint":
         return finding.severity == "error"
     return finding.kind == "value" and finding.key not in NOT_IN_VALUE_ERRORS
@@ -107,4 +109,5 @@ def _finding(found: validation.Finding, *, is_error: bool) -> Finding:
         "agent": "install the agent on every node that may run the resource, or correct its name: ha agent list",
         "missing-parameter": f"ha resource set {found.element} {found.key}=VALUE",
     }
-    return Finding("error" if is_error else "warning", str(found), remedies.get(found.kind, ""), found.kind)
+    remedy = found.remedy or remedies.get(found.kind, "")
+    return Finding("error" if is_error else "warning", found.problem, remedy, found.kind)

@@ -82,9 +82,11 @@ def history(
     return answer.events
 
 
-def status(root: Root) -> FencingStatus:
+def status(root: Root, timeout_ms: int = ASK_TIMEOUT_MS) -> FencingStatus:
     """Return the devices of each node, the last results of their tests, and what would hinder fencing."""
-    return ask(root, "stonithd", FencingStatus, lambda number: GetFencingStatus(request_id=number))
+    return ask(
+        root, "stonithd", FencingStatus, lambda number: GetFencingStatus(request_id=number), timeout_ms=timeout_ms
+    )
 
 
 def drill(root: Root, device: str = "", *, timeout_s: float = FENCE_TIMEOUT_S) -> FencingStatus:

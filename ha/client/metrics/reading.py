@@ -15,11 +15,10 @@ from ha.client.cluster_layer import is_corosync, read_ring
 from ha.client.errors import ClientError
 from ha.client.metrics import cluster_families, failover_families, node_families, status_families
 from ha.client.metrics.family import Family
-from ha.client.status.from_cib import status_of
+from ha.client.status.reading import read_status, status_of_view
 from ha.client.timeline.log_lines import own_logs
 from ha.directives import ConfigError
 from ha.ipc.links import WITHOUT_CRM
-from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
 from ha.pe.view import view_of
 from ha.rmd.io.mode import haresources_mode
@@ -35,7 +34,7 @@ class Metrics(Struct, frozen=True):
 
 
 def read_metrics(root: Root, *, keep_stale: bool = False) -> Metrics:
-    """Return the metrics of every source that can be read. A dead or frozen worker delays this by two seconds.
+    """Return the metrics of every source that can be read. A frozen worker delays this by a few seconds.
 
     The CIB in shared memory outlives the workers that update it. Its families are left out while it may be stale, and
     ha_cluster_state_current is 0. With `keep_stale`, those of ha_cluster_exporter show the last known state instead.
@@ -43,13 +42,13 @@ def read_metrics(root: Root, *, keep_stale: bool = False) -> Metrics:
     build = Family("ha_build", "The release in the label; always 1.")
     build.add(1, version=__version__)
     if haresources_mode(root):  # there is no CIB, and no recovery by phases in the log
-        answers = node_families.ask_all(root, WITHOUT_CRM)
-        return Metrics((build, *node_families.families_of(answers, {}, WITHOUT_CRM)))
+        return _pair_metrics(root, build)
     answers = node_families.ask_all(root)
     warnings = []
-    cluster = recovery = None
+    cib = cluster = recovery = None
     try:
-        cluster = _read_cluster(root)
+        cib = _read_cib(root)
+        cluster = None if cib is None else view_of(cib, int(time.time()))
     except (SharedMemoryError, CibError) as error:
         warnings.append(f"skipping the metrics of the CIB: {error}")
     try:
@@ -65,26 +64,33 @@ def read_metrics(root: Root, *, keep_stale: bool = False) -> Metrics:
             warnings.append(f"skipping the metrics of corosync: {error}")
         sources["corosync"] = ring is not None and not ring.unavailable
     node = node_families.families_of(answers, sources, ring=ring)
-    state = _state_families(cluster, is_current=node_families.is_cib_current(answers), keep_stale=keep_stale)
+    is_current = cluster is not None and node_families.is_cib_current(answers)
+    current = Family("ha_cluster_state_current", "Whether this node knows the current state of nodes and resources.")
+    current.add(is_current)
+    state = [current]
+    if cluster is not None and (is_current or keep_stale):
+        state += cluster_families.families_of(cluster)
+    if cib is not None and cluster is not None and is_current:
+        state += status_families.families_of(status_of_view(root, cib, cluster))
     return Metrics((build, *node, *(recovery or ()), *state), tuple(warnings))
 
 
-def _state_families(cluster: Cluster | None, *, is_current: bool, keep_stale: bool) -> list[Family]:
-    current = Family("ha_cluster_state_current", "Whether this node knows the current state of nodes and resources.")
-    current.add(cluster is not None and is_current)
-    families = [current]
-    if cluster is not None and (is_current or keep_stale):
-        families += cluster_families.families_of(cluster)
-    if cluster is not None and is_current:
-        families += status_families.families_of(status_of(cluster))
-    return families
+def _pair_metrics(root: Root, build: Family) -> Metrics:
+    answers = node_families.ask_all(root, WITHOUT_CRM)
+    families = (build, *node_families.families_of(answers, {}, WITHOUT_CRM))
+    if "haresources" not in answers:
+        return Metrics(families)
+    try:
+        return Metrics((*families, *status_families.verdict_families(read_status(root))))
+    except ClientError as error:
+        return Metrics(families, (f"skipping the metrics of the verdict: {error}",))
 
 
-def _read_cluster(root: Root) -> Cluster | None:
-    """Return None if no CIB is published. Raises SharedMemoryError and CibError."""
+def _read_cib(root: Root) -> bytes | None:
+    """Return None if no CIB is published. Raises SharedMemoryError."""
     with closing(CibReader(root)) as reader:
         copy = reader.read()
-    return view_of(copy.xml, int(time.time())) if isinstance(copy, CibCopy) else None
+    return copy.xml if isinstance(copy, CibCopy) else None
 
 
 def _read_recovery(root: Root) -> list[Family] | None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Lost nodes, missing instances and problems, as `ha status` judges them from the CIB."""
+"""The verdict, lost nodes, missing instances and problems, as `ha status` judges them."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import get_args
 
 from ha.client.metrics.family import Family
-from ha.client.status.model import Severity, Status
+from ha.client.status.model import Severity, Status, Verdict
 
 
 def families_of(status: Status) -> Iterator[Family]:
@@ -20,11 +20,22 @@ def families_of(status: Status) -> Iterator[Family]:
     for resource in status.resources:
         wanted.add(resource.wanted, resource=resource.id)
         running.add(resource.running, resource=resource.id)
-    problems = Family("ha_cluster_problems", "How many problems `ha status` finds in the CIB.")
+    yield from (lost, wanted, running)
+    yield from verdict_families(status)
+    yield from _remote_families(status)
+
+
+def verdict_families(status: Status) -> Iterator[Family]:
+    """Yield the verdict, and the number of problems and of conditions that could not be checked."""
+    verdict = Family("ha_cluster_verdict", "The verdict of `ha status`; one line for each, 1 for the one that holds.")
+    for each in get_args(Verdict):
+        verdict.add(each == status.verdict, verdict=each)
+    problems = Family("ha_cluster_problems", "How many problems `ha status` finds.")
     for severity in get_args(Severity):
         problems.add(sum(problem.severity == severity for problem in status.problems), severity=severity)
-    yield from (lost, wanted, running, problems)
-    yield from _remote_families(status)
+    unchecked = Family("ha_cluster_unchecked", "How many things `ha status` could not check.")
+    unchecked.add(len(status.unchecked))
+    yield from (verdict, problems, unchecked)
 
 
 def _remote_families(status: Status) -> Iterator[Family]:

@@ -15,6 +15,11 @@ SLOW_MS = 3_000
 MAX_ACTIONS = 64
 
 
+def is_slow(age_ms: int) -> bool:
+    """Return True if an action of this age is shown."""
+    return age_ms >= SLOW_MS
+
+
 def slow_actions(observed: Observations) -> tuple[Action, ...]:
     """Return the slow actions, oldest first. lrmd's age replaces the DC's, which includes the wait in lrmd's queue.
 
@@ -37,7 +42,7 @@ def slow_actions(observed: Observations) -> tuple[Action, ...]:
             if each.running_ms is not None and 2 * each.running_ms > each.timeout_ms
         )
     latest = {(each.resource, each.operation, each.node, each.interval_ms): each for each in found}
-    slow = (each for each in latest.values() if each.age_ms >= SLOW_MS)
+    slow = (each for each in latest.values() if is_slow(each.age_ms))
     return tuple(sorted(slow, key=lambda each: -each.age_ms)[:MAX_ACTIONS])
 
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.client.status.model import NodeState, NodeStatus, Problem, ResourceState, ResourceStatus, Status, error, warning
+from ha.client.status.verdict import concluded
 from ha.haresources.msg import GroupLine, Holding
 
 _GROUP_STATES: dict[str, ResourceState] = {
@@ -37,7 +38,7 @@ def status_of_pair(holding: Holding, cluster_name: str) -> Status:
         for name, state in states.items()
     )  # fmt: skip
     problems = (*_peer_problems(holding, is_unfenced), *_group_problems(holding, resources))
-    return Status(cluster_name, True, None, nodes, resources, problems, mode="haresources")
+    return concluded(Status(cluster_name, True, None, nodes, resources, (), mode="haresources"), problems)
 
 
 def _resource(holding: Holding, group: GroupLine) -> ResourceStatus:

@@ -205,7 +205,7 @@ class Links(Struct, frozen=True):
 
 
 class Pulse(Struct, frozen=True):
-    """A cheap sample of a node. While it and the CIB stay equal, the status need not be read again."""
+    """A cheap sample of a node. When it changes, the status must be read again."""
 
     links: Links
     workers: object

@@ -32,7 +32,7 @@ def monitor_findings(outlook: Outlook, observed: Observations, *, is_settled: bo
         elif line is None:
             yield error(
                 f"{_name(monitor)} does not run, although the CIB has it: a failure would go unnoticed",
-                f"the DC starts it again within 30 s; if not: ha resource refresh {base_name(monitor.resource)}",
+                f"the DC starts it again within 30 s; if not: crm_resource --refresh -r {base_name(monitor.resource)}",
             )
         elif line.is_overdue:
             yield error(

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from ha.client.source.member_reports import MemberReport
 from ha.client.status.corosync import Corosync
-from ha.client.status.model import Problem
+from ha.client.status.model import Finding, Problem
 from ha.crm.msg import State
 from ha.stonith.msg import FenceEvent, FencingStatus
 
@@ -36,5 +36,5 @@ class Observations(Struct, frozen=True, kw_only=True):
     """ACLs may hide a part of the CIB from the observing user."""
     causes: tuple[Problem, ...] = ()
     """This node's problems that can explain those in the CIB, and are listed before them."""
-    other_problems: tuple[Problem, ...] = ()
-    """The remaining problems of this node's links, disk and files."""
+    other_findings: tuple[Finding, ...] = ()
+    """The remaining findings about this node's links, disk and files."""

@@ -37,7 +37,7 @@ class Monitor(Struct, frozen=True):
     """A recurring operation that the CIB has as running, and that is to go on."""
 
     resource: str
-    """The resource's id, with the instance number only for a globally unique clone."""
+    """The id in the node's history, with the instance number only for a globally unique clone."""
     operation: str
     interval_ms: int
     node: str
@@ -154,6 +154,6 @@ def _is_monitorable(part: Resource) -> bool:
 
 
 def _monitors(part: Resource) -> Iterator[Monitor]:
-    node = part.active[0]
+    node, name = part.active[0], (part.history_id or part.id) if part.unique else part.xml_id
     recurring = (each for each in part.actions if each.node is node and each.interval_ms and each.task != "cancel")
-    yield from dict.fromkeys(Monitor(part.printable_id, each.task, each.interval_ms, node.name) for each in recurring)
+    yield from dict.fromkeys(Monitor(name, each.task, each.interval_ms, node.name) for each in recurring)

@@ -5,32 +5,40 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
 from msgspec.structs import replace
 
+from ha import __version__
 from ha.apphbd.msg import Clients, GetClients
 from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus
 from ha.client.check import current_findings
 from ha.client.cluster_layer import is_corosync, node_settings
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
-from ha.client.fencing import history
+from ha.client.fencing import history, requests
+from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.disks import disk_findings
+from ha.client.source.member_reports import MemberReport, member_reports
 from ha.client.source.tie_breaker import tie_breaker_findings
 from ha.client.source.unknown_nodes import unknown_node_findings
 from ha.client.status import local
 from ha.client.status.absent_peer import newer_configurations
+from ha.client.status.actions import is_slow
 from ha.client.status.corosync import Corosync, link_problems, membership_problems
-from ha.client.status.from_cib import status_of
 from ha.client.status.haresources import status_of_pair
-from ha.client.status.model import Links, Peer, Problem, Pulse, Restarting, Status, error, warning
+from ha.client.status.members import online_members
+from ha.client.status.model import Finding, Links, Peer, Problem, Pulse, Status, error, warning
+from ha.client.status.observations import Observations
+from ha.client.status.verdict import concluded, judge
 from ha.crm.msg import GetState, State
 from ha.haresources.msg import GetHolding, Holding
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import Connection, NotConnected
+from ha.ipc.restrictions import are_files_closed
 from ha.machine import Message
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
@@ -38,11 +46,13 @@ from ha.pe.view import is_there, view_of
 from ha.rmd.io.mode import ha_cf_directives, haresources_mode
 from ha.rmd.msg import GetWorkers, Workers
 from ha.root import Root
-from ha.stonith.msg import FenceEvent
+from ha.stonith.msg import FenceEvent, FencingStatus
 
 ANSWER_TIMEOUT_MS = 2_000
 DC_TIMEOUT_MS = 500
 """How long to wait for the DC's answer. It is short, because the DC may just have failed."""
+MEMBERS_TIMEOUT_MS = 2_000
+"""The wait for all members together. It is a little longer than a crmd waits for its own workers."""
 PULSE_TIMEOUT_MS = 1_000
 DEFAULT_CLUSTER_NAME = "linux-ha"
 
@@ -55,7 +65,8 @@ def read_status(root: Root) -> Status:
         cib = read_cib(root, "ha")
         cluster = _view(cib)
         corosync = Corosync() if cluster.options.cluster_infrastructure == "corosync" else None
-        return _with_problems(status_of(cluster, None, corosync), [], _check_problems(root, cib, cluster))
+        is_partial, found = not sees_whole_cib(root, cluster.document.root), _check_problems(root, cib, cluster)
+        return judge(cluster, Observations(corosync=corosync, is_cib_partial=is_partial, other_findings=found))
     try:
         return _pair_status(root) if haresources_mode(root) else live_status(root, read_cib(root, "ha"))
     except (SourceError, NotConnected) as failure:
@@ -64,7 +75,7 @@ def read_status(root: Root) -> Status:
 
 
 def read_pulse(root: Root) -> Pulse:
-    """Return the inputs of the status that can change while the CIB does not. It costs a few milliseconds.
+    """Return this node's and the DC's inputs of the status that can change while the CIB does not. It is cheap.
 
     Raises ClientError if neither heartbeat nor rmd answers.
     """
@@ -78,7 +89,9 @@ def read_pulse(root: Root) -> Pulse:
     if haresources_mode(root):
         manager = _ask(root, "haresources", GetHolding(), Holding, PULSE_TIMEOUT_MS)
     elif state := _ask(root, "crmd", GetState(request_id="pulse", node="dc"), State, DC_TIMEOUT_MS):
-        manager = (state.dc, state.waits, [(loop.resource_id, loop.restarts) for loop in state.restart_loops])
+        restarts = [(loop.resource_id, loop.restarts) for loop in state.restart_loops]
+        slow = [(each.resource_id, 2 * each.age_ms > each.timeout_ms) for each in state.running if is_slow(each.age_ms)]
+        manager = (state.dc, state.idle, state.waits, restarts, slow)
     peers = tuple(Peer(line.node, line.kind, line.state, line.links) for line in lines)
     silences = [line.long_silence is None for line in lines]
     return Pulse(Links(root.node_name(), peers), (down, manager, silences, _corosync(root, down, PULSE_TIMEOUT_MS)))
@@ -86,36 +99,72 @@ def read_pulse(root: Root) -> Pulse:
 
 def live_status(root: Root, cib: bytes) -> Status:
     """Return the status of the running cluster whose CIB has been read already. Raises ClientError."""
-    cluster = _view(cib)
-    is_dc = cluster.dc is not None and cluster.dc is cluster.node(root.node_name())
-    down = _down_workers(root, is_dc=is_dc)
-    corosync = _corosync(root, down)
-    fences = {} if "stonithd" in down else _last_fences(root, cluster)
-    has_tie_breaker = not cluster.quorate and any(line.name == "tie_breaker" for line in ha_cf_directives(root))
-    status = status_of(cluster, fences, corosync, has_tie_breaker=has_tie_breaker)
-    if corosync is not None and corosync.ring is not None and corosync.view is None:
-        status = replace(status, quorum=False)  # the CIB is the last one that this node received as a member
-    first = list(local.worker_problems(root, down))
-    last = [] if corosync else [error(*found) for found in tie_breaker_findings(root)]
-    last += newer_configurations(root.cib_dir)
+    return status_of_view(root, cib, _view(cib))
+
+
+def status_of_view(root: Root, cib: bytes, cluster: Cluster) -> Status:
+    """Return the status of the running cluster, given its CIB and a fresh view of that. The view is used up."""
+    status = judge(cluster, _observe(root, cib, cluster))
+    return replace(status, cluster=status.cluster or _cluster_name(root))
+
+
+def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
+    """Ask this node's workers and the members. The requests that can wait for another node run in parallel."""
+    own = cluster.node(root.node_name())
+    down = _down_workers(root, is_dc=own is not None and own is cluster.dc)
+    is_partial = not sees_whole_cib(root, cluster.document.root)
+    members, has_dc = [] if is_partial else online_members(cluster), cluster.dc is not None
+    with ThreadPoolExecutor(2) as pool:
+        of_crmd = None if "crmd" in down else pool.submit(_ask_members, root, members, has_dc=has_dc)
+        of_stonithd = None if "stonithd" in down else pool.submit(_ask_stonithd, root)
+        corosync = _corosync(root, down)
+        findings = (*_node_findings(root, cluster, down, corosync), *_check_problems(root, cib, cluster))
+    reports, dc = of_crmd.result() if of_crmd else ({}, None)
+    fencing = of_stonithd.result() if of_stonithd else None
+    return Observations(
+        node=root.node_name() if own is None else own.name,
+        dc=dc,
+        fencing=fencing,
+        reports=reports,
+        down=down,
+        fences={} if fencing is None else _last_fences(root, cluster),
+        corosync=corosync,
+        has_tie_breaker=any(line.name == "tie_breaker" for line in ha_cf_directives(root)),
+        is_cib_partial=is_partial,
+        causes=tuple(local.worker_problems(root, down)),
+        other_findings=findings,
+    )
+
+
+def _ask_members(root: Root, members: list[str], *, has_dc: bool) -> tuple[dict[str, MemberReport], State | None]:
+    """Return the members' reports, and then the DC's state, which shows whether anything has changed meanwhile."""
+    reports = member_reports(root, members, MEMBERS_TIMEOUT_MS)
+    question = GetState(request_id=f"status-{os.urandom(8).hex()}", node="dc")
+    state = _ask(root, "crmd", question, State, DC_TIMEOUT_MS) if has_dc else None
+    return reports, state if state is not None and state.fsm else None
+
+
+def _ask_stonithd(root: Root) -> FencingStatus | None:
+    try:
+        return requests.status(root, ANSWER_TIMEOUT_MS)
+    except ClientError:
+        return None
+
+
+def _node_findings(root: Root, cluster: Cluster, down: dict[str, str], corosync: Corosync | None) -> Iterator[Finding]:
+    """Yield the problems of this node's tie-breaker, disk and links."""
+    if are_files_closed(root):
+        yield "this node's state files, such as the tie-breaker's, can be read only by root while enable-acl is set"
+    if corosync is None:
+        yield from (error(*found) for found in tie_breaker_findings(root))
+    yield from newer_configurations(root.cib_dir)
     if "cib" not in down:
-        last += (error(*found) for found in disk_findings(root))
+        yield from (error(*found) for found in disk_findings(root))
     if "heartbeat" not in down:
-        last += _peer_problems(root)
+        yield from _peer_problems(root)
         is_whole = cluster.quorate and all(is_there(each) or each.is_remote_kind for each in cluster.nodes)
         if corosync is None and not is_whole:  # otherwise the packets are another cluster's
-            last += (warning(*found) for found in unknown_node_findings(root))
-    if "crmd" not in down and cluster.dc is not None:
-        question = GetState(request_id=f"status-{os.urandom(8).hex()}", node="dc")
-        state = _ask(root, "crmd", question, State, DC_TIMEOUT_MS)
-        if state is None:
-            text = f"the DC {cluster.dc.name} does not answer, so this status may be out of date"
-            first.append(warning(text, "try again in a few seconds; if it persists, see: ha membership"))
-        else:
-            last += local.restart_problems(state.restart_loops)
-            status = _with_dc_state(status, state)
-    status = replace(status, cluster=status.cluster or _cluster_name(root))
-    return _with_problems(status, first, (*last, *_check_problems(root, cib, cluster)))
+            yield from (warning(*found) for found in unknown_node_findings(root))
 
 
 def _pair_status(root: Root) -> Status:
@@ -125,7 +174,12 @@ def _pair_status(root: Root) -> Status:
     assert isinstance(holding, Holding), holding
     down = _down_workers(root, is_dc=False)
     last = (*(() if "heartbeat" in down else _peer_problems(root)), *_check_problems(root, None, None))
-    return _with_problems(status_of_pair(holding, _cluster_name(root)), local.worker_problems(root, down), last)
+    status = status_of_pair(holding, _cluster_name(root))
+    nodes = tuple(replace(each, release=__version__) if each.name == holding.node else each for each in status.nodes)
+    unchecked = f"without a CRM, no resource is monitored, and the workers on {holding.peer} cannot be asked"
+    return concluded(
+        replace(status, nodes=nodes), (*local.worker_problems(root, down), *status.problems, *last, unchecked)
+    )
 
 
 def _view(cib: bytes) -> Cluster:
@@ -135,30 +189,16 @@ def _view(cib: bytes) -> Cluster:
         raise ClientError(Exit.CONFIGURATION, f"the CIB cannot be read: {failure}") from failure
 
 
-def _with_problems(status: Status, first: Iterable[Problem], last: Iterable[Problem]) -> Status:
-    """Add problems, drop those whose text is there already, and put errors before warnings."""
-    by_text: dict[str, Problem] = {}
-    for problem in (*first, *status.problems, *last):
-        by_text.setdefault(problem.text, problem)
-    return replace(status, problems=tuple(sorted(by_text.values(), key=lambda each: each.severity != "error")))
-
-
-def _with_dc_state(status: Status, state: State) -> Status:
-    restarting = tuple(
-        Restarting(loop.resource_id, loop.node, loop.restarts, loop.within_ms, loop.failed_operation or None)
-        for loop in state.restart_loops
-    )
-    return replace(status, restarting=restarting, waiting=state.waits)
-
-
-def _check_problems(root: Root, cib: bytes | None, cluster: Cluster | None) -> Iterator[Problem]:
-    """Yield the errors of `ha config check`, except the missing fence device, which `status_of` reports."""
+def _check_problems(root: Root, cib: bytes | None, cluster: Cluster | None) -> tuple[Problem, ...]:
+    """Return the errors of `ha config check`, except the missing fence device, which `status_of` reports."""
+    problems = []
     for finding in current_findings(root, cib, cluster):
         if finding.code != "no-fence-device":
             remedy = finding.remedy or "correct it, then: ha config check"
             if finding.checked_at and "ha config check" not in remedy:
                 remedy += "; then check again: ha config check"
-            yield Problem(finding.weight, finding.what, remedy, finding.checked_at or None)
+            problems.append(Problem(finding.weight, finding.what, remedy, finding.checked_at or None))
+    return tuple(problems)
 
 
 def _ask(root: Root, worker: str, question: Message, kind: type[M], timeout_ms: int = ANSWER_TIMEOUT_MS) -> M | None:

@@ -37,7 +37,7 @@ def resource_statuses(cluster: Cluster) -> tuple[ResourceStatus, ...]:
         statuses.append(
             ResourceStatus(
                 id=name,
-                state=_state(instances, running),
+                state=_state(instances),
                 nodes=_names(instances, order),
                 promoted=_names([each for each in instances if each.orig_role is Role.PROMOTED], order),
                 agent=agent_name(first),
@@ -74,7 +74,8 @@ def _is_reachable(node: Node) -> bool:
 
 
 def _is_running(instance: Resource) -> bool:
-    has_started = not instance.failed and instance.pending_action not in ("start", "stop")
+    """Return True from the end of the start until the end of the stop, unless the instance has failed or is lost."""
+    has_started = not instance.failed and instance.pending_action != "start"
     return has_started and any(map(_is_reachable, instance.active))
 
 
@@ -83,11 +84,11 @@ def _is_unmanaged(resource: Resource) -> bool:
     return not resource.managed and not any(node.is_unreachable for node in resource.active)
 
 
-def _state(instances: Sequence[Resource], running: int) -> ResourceState:
+def _state(instances: Sequence[Resource]) -> ResourceState:
     active = [each for each in instances if each.active]
     if any(each.blocked and each.failed for each in instances):
         return "blocked"
-    if running:
+    if any(_is_running(each) and each.pending_action != "stop" for each in active):
         return "started"
     if not active:
         return "stopped"

@@ -34,7 +34,10 @@ from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster
 
 FILE = "a CIB file does not show whether workers and monitors run, and whether fence devices work"
-PARTIAL = "ACLs may hide a part of the CIB from this user, so the scheduler, fencing and monitors cannot be checked"
+PARTIAL = (
+    "ACLs may hide a part of the CIB from this user, so the scheduler, fencing, monitors and the workers of other "
+    "nodes cannot be checked"
+)
 
 
 def judge(cluster: Cluster, observed: Observations) -> Status:
@@ -45,7 +48,7 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
     status = status_of(cluster, observed.fences, observed.corosync, has_tie_breaker=observed.has_tie_breaker)
     status = _with_observations(status, observed)
     found: list[Finding] = [*observed.causes, *_dc_findings(status, observed)]
-    found += _of_check("workers", member_findings(cluster, observed))
+    found += () if observed.is_cib_partial else _of_check("workers", member_findings(cluster, observed))
     found += status.problems
     if observed.is_cib_partial:
         found.append(PARTIAL)
@@ -59,7 +62,7 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
         found += _of_check("scheduler", scheduler_problems(outlook, status, is_settled=is_settled))
         found += _of_check("monitors", monitor_findings(outlook, observed, is_settled=is_settled))
     found += local.restart_problems(_restart_loops(status, observed))
-    return concluded(status, (*found, *observed.other_problems))
+    return concluded(status, (*found, *observed.other_findings))
 
 
 def concluded(status: Status, findings: Iterable[Finding]) -> Status:

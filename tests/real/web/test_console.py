@@ -54,7 +54,7 @@ def large_status():
     return {
         "cluster": "large", "quorum": True, "dc": names[0], "mode": "crm", "waiting": [], "resources": resources,
         "nodes": [{"name": name, "state": "online", "flags": [], "lost": False, "kind": "cluster"} for name in names],
-        "bundles": [],
+        "bundles": [], "verdict": "error", "unchecked": [], "planned": 0, "actions": [],
         "problems": [{"severity": "warning", "text": f"problem {n}", "remedy": "`ha status`"} for n in range(9)],
     }  # fmt: skip
 
@@ -115,6 +115,21 @@ def test_a_frozen_server_is_shown_with_the_age_of_the_data(console, mgmtd, page)
         mgmtd.process.send_signal(signal.SIGCONT)
     expect(banner).to_contain_text("Live")
     expect(banner).not_to_contain_text("Connection lost")
+
+
+def test_the_console_is_not_healthy_while_a_stop_hangs(cluster, console, page):
+    cluster.run("n1", "cibadmin", "-C", "-o", "resources", "-X", cluster.recorder("slow", stop_delay=8))
+    cluster.settle()
+    console.log_in(page, "viewer")
+    healthy = page.get_by_text("Healthy", exact=True)
+    expect(healthy).to_be_visible()
+    cluster.run("n1", "crm_resource", "-r", "slow", "--meta", "-p", "target-role", "-v", "Stopped")
+    expect(page.get_by_text(re.compile(r"stop of slow on n\d has run for \d+ s \(timeout 20 s\)"))).to_be_visible()
+    assert healthy.count() == page.locator(".resource.ok", has_text="slow").count() == 0
+    assert page.locator(".vitals .ok", has_text="Resources running").count() == 0
+    expect(healthy).to_be_visible()
+    cluster.run("n1", "cibadmin", "-D", "-X", '<primitive id="slow"/>')
+    cluster.settle()
 
 
 def test_remote_nodes_show_their_connection_and_replicas_stand_on_their_hosts(console, page, short_path):

@@ -56,7 +56,7 @@ def test_each_problem_has_a_remedy() -> None:
     world.standby("alpha")
     world.run(20_000)
     assert [problem.text for problem in status_of_pair(holding(world), "pair").problems] == [
-        "no device can fence beta: if it is lost, its resources wait for an operator", "ip::1 cannot be stopped",
+        "ip::1 cannot be stopped", "no device can fence beta: if it is lost, its resources wait for an operator",
     ]  # fmt: skip
     world.cut_network(True)
     world.run(5_000)

@@ -7,6 +7,8 @@ from msgspec.structs import replace
 
 from ha.cib.language.digests import operation_digest
 from ha.cib.model.version import version_of
+from ha.cli.render.screen import Screen
+from ha.cli.render.status import status_lines
 from ha.client.source.member_reports import MemberReport
 from ha.client.status.observations import Observations
 from ha.client.status.verdict import judge
@@ -148,6 +150,16 @@ def test_a_missing_monitor_is_in_doubt_if_the_cib_has_changed_meanwhile():
     assert (found.verdict, found.passes_check) == ("unchecked", True)
 
 
+@pytest.mark.parametrize("where", ["clone", "primitive"])
+def test_the_monitor_of_a_unique_instance_is_found_by_its_name_in_the_history(where):
+    unique = '<meta_attributes id="u"><nvpair id="u-1" name="globally-unique" value="true"/></meta_attributes>'
+    inner = unique + A if where == "clone" else primitive("a", meta={"globally-unique": "true"})
+    names = {"n1": "a:1", "n2": "a:2", "n3": "a:0"}
+    text = cluster(resources=f'<clone id="as">{inner}</clone>', history=[running(names[n], n) for n in NODES])
+    members = [member(node, recurring=(replace(MONITOR, resource_id=names[node]),)) for node in NODES]
+    assert not [each for each in status(text, *members).problems if each.check == "monitors"]
+
+
 def test_no_monitor_is_expected_in_maintenance():
     found = status(cluster(transient={"n2": {"maintenance": "true"}}), member("n2", recurring=()))
     assert found.passes_check and not any(each.check == "monitors" for each in found.problems)
@@ -203,8 +215,36 @@ def test_a_hanging_stop_is_busy_and_then_warns_of_the_fencing():
     assert texts(late)[0].endswith("if it times out, n2 is fenced")
 
 
+def test_a_resource_runs_until_its_stop_has_ended():
+    pending = operation("a", "stop", "n2", rc=193, call=-1, name="a_stop_0").replace('op-status="0"', 'op-status="-1"')
+    away = '<rsc_location id="away" rsc="a" node="n3" score="INFINITY"/>'
+    history = [on("n2"), {"n2": {"a": pending.replace("0:193", "-1:193")}}]
+    found = status(cluster(history=history, constraints=away), dc={"idle": False})
+    assert (found.resources[1].state, found.verdict) == ("stopping", "busy")
+
+
 @pytest.mark.parametrize(("name", "verdict"), [("a", "warning"), ("switch", "warning"), ("deleted", "well")])
 def test_only_a_configured_resource_keeps_restarting(name, verdict):
     loop = RestartLoop(resource_id=name, node="n2", restarts=9, within_ms=5_000, failed_operation="")
     found = status(dc={"restart_loops": (loop,)})
     assert (found.verdict, len(found.restarting)) == (verdict, verdict == "warning")
+
+
+# The text
+
+
+def shown(found):
+    return " ".join(" ".join(status_lines(found, Screen())).split())
+
+
+def test_the_text_has_one_release_in_its_first_line_and_different_ones_in_a_column():
+    assert "DC n1, release 0.3.0 NODE STATE RESOURCES n1" in shown(status())
+    assert shown(status()).endswith("All is well.")
+    mixed = shown(status(None, MemberReport("n2", gap="earlier release", release="0.2.0")))
+    assert "DC n1 NODE STATE RESOURCES RELEASE n1 online 1 0.3.0 n2 online 1 0.2.0" in mixed
+    assert "All is well" not in mixed and "Not checked: - the workers and monitors on n2" in mixed
+
+
+def test_the_text_has_the_age_and_the_timeout_of_a_slow_action():
+    text = shown(stopping(5_000))
+    assert "All is well" not in text and "stop of a on n2 has run for 5 s (timeout 60 s)" in text

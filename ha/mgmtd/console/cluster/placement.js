@@ -18,8 +18,12 @@ export function urgency({ state, resource }) {
   return STATE_ORDER.length + (resource.running < resource.wanted ? 0 : 1);
 }
 
-function stateOn(node, resource) {
+/** The CIB shows a resource as started while its stop runs, unless that is recorded as pending. `actions` has it. */
+function stateOn(node, resource, actions) {
   if (node.state === "unclean" || node.flags.includes("pending-recovery")) return "unknown";
+  const isOwn = (action) => action.node === node.name && action.resource.split(":")[0] === resource.id;
+  const isStopping = actions.some((action) => action.operation === "stop" && isOwn(action));
+  if (resource.state === "started" && isStopping) return "stopping";
   return resource.state === "started" && resource.promoted.includes(node.name) ? "promoted" : resource.state;
 }
 
@@ -62,7 +66,7 @@ export function arrange(status, filter) {
     const hostOf = (name) => replicas.get(name)?.node ?? name;
     const hosts = [...new Set(resource.nodes.map(hostOf))].map((name) => onNodes.get(name)).filter(Boolean);
     for (const { node, instances } of hosts) {
-      const state = stateOn(node, { ...resource, promoted: resource.promoted.map(hostOf) });
+      const state = stateOn(node, { ...resource, promoted: resource.promoted.map(hostOf) }, status.actions);
       if (matches(id, parent, agent, description, state, node.name)) instances.push({ resource, state });
     }
     const { state } = resource;

@@ -12,17 +12,25 @@ function isMissing(resource) {
   return resource.running < resource.wanted;
 }
 
-/** Return [tone, text]. The tone is "error" exactly when `ha status --check` fails. */
-export function health({ nodes, resources, problems }) {
-  const hasError = problems.some((problem) => problem.severity === "error");
-  if (hasError || nodes.some((node) => node.lost) || resources.some(isMissing)) return ["error", "Needs attention"];
-  return problems.length ? ["warning", count(problems.length, "warning")] : ["ok", "Healthy"];
+function isBusy({ planned, actions, waiting }) {
+  return planned > 0 || actions.length > 0 || waiting.length > 0;
 }
 
-function figure(label, tone, value, remark) {
+/** Return [tone, text, symbol] for the verdict of `ha status`. */
+export function health({ verdict, problems }) {
+  switch (verdict) {
+    case "well": return ["ok", "Healthy"];
+    case "error": return ["error", "Needs attention"];
+    case "warning": return ["warning", count(problems.length, "warning")];
+    case "busy": return ["info", "Busy", "clock"];
+    default: return ["info", "Not fully checked", "unknown"];
+  }
+}
+
+function figure(label, tone, value, remark, symbol = tone) {
   return h("div", { class: tone },
     h("dt", null, label),
-    h("dd", null, icon(tone), h("strong", null, value), remark && h("span", { class: "muted" }, ` ${remark}`)));
+    h("dd", null, icon(symbol), h("strong", null, value), remark && h("span", { class: "muted" }, ` ${remark}`)));
 }
 
 export function figures(status) {
@@ -31,13 +39,14 @@ export function figures(status) {
   const nodeTone = nodes.some((node) => node.lost) ? "error" : online < nodes.length ? "warning" : "ok";
   const wanted = resources.filter((resource) => resource.wanted > 0);
   const running = wanted.filter((resource) => !isMissing(resource)).length;
+  const [tone, symbol] = running < wanted.length ? ["error"] : isBusy(status) ? ["info", "clock"] : ["ok"];
   return h("dl", { class: "vitals" },
     mode === "crm" && [
       figure("Quorum", quorum ? "ok" : "error", quorum ? "Yes" : "No", layer === "corosync" && "on corosync"),
       figure("Coordinator (DC)", dc ? "ok" : "warning", dc ?? "None"),
     ],
     figure("Nodes online", nodeTone, online, `of ${nodes.length}`),
-    figure("Resources running", running < wanted.length ? "error" : "ok", running, `of ${wanted.length}`));
+    figure("Resources running", tone, running, `of ${wanted.length}`, symbol));
 }
 
 function problemList(problems) {
@@ -56,8 +65,19 @@ export function problemsCard({ problems }) {
     rest.length > 0 && h("details", null, h("summary", null, `${rest.length} more`), problemList(rest)));
 }
 
-export function activity({ waiting }) {
-  if (!waiting.length) return null;
-  const more = waiting.length > 1 ? ` (and ${waiting.length - 1} more)` : "";
-  return `In progress: ${waiting[0]}${more}`;
+export function uncheckedCard({ unchecked }) {
+  return unchecked.length > 0 && h("details", { class: "card", "data-key": "unchecked" },
+    h("summary", null, `Not checked: ${count(unchecked.length, "item")}`),
+    h("ul", null, unchecked.map((text) => h("li", null, prose(text)))));
+}
+
+function actionText({ operation, resource, node, age_ms: age, timeout_ms: timeout }) {
+  return `${operation} of ${resource} on ${node} has run for ${Math.floor(age / 1000)} s (timeout ${timeout / 1000} s)`;
+}
+
+export function activity({ actions, waiting, planned }) {
+  const texts = actions.length ? actions.map(actionText) : waiting;
+  if (!texts.length) return planned > 0 ? `In progress: ${count(planned, "action")}` : null;
+  const more = texts.length > 1 ? ` (and ${texts.length - 1} more)` : "";
+  return `In progress: ${texts[0]}${more}`;
 }

@@ -8,7 +8,7 @@ import { may, store, subscribe } from "../store.js";
 import { nodeItem, overview, pingNodes, resourceList } from "./picture.js";
 import { arrange } from "./placement.js";
 import { Playground } from "./playground.js";
-import { activity, figures, health, problemsCard } from "./summary.js";
+import { activity, figures, health, problemsCard, uncheckedCard } from "./summary.js";
 
 const IDLE_PLACE = "";
 const MANY_NODES = 8;
@@ -46,7 +46,8 @@ class ClusterView {
       h("div", { class: "page-header", "data-key": "header" },
         h("div", { class: "row title" }, h("h1", null, "Cluster"), status && this.healthBadge(status)),
         h("p", { class: "muted activity" }, status && activity(status))),
-      status ? [figures(status), problemsCard(status)] : loading("Waiting for the cluster's status…"),
+      status ? [figures(status), problemsCard(status), uncheckedCard(status)]
+        : loading("Waiting for the cluster's status…"),
       this.playground?.bar(),
       status && this.placement(status));
     recoverFocus(focused);
@@ -54,11 +55,11 @@ class ClusterView {
 
   healthBadge(status) {
     if (store.connection.state !== "live") return badge("neutral", "Last known state", "clock");
-    const [tone, text] = health(status);
+    const [tone, text, symbol] = health(status);
     const sentence = `Cluster: ${text}. ${count(status.problems.length, "problem")}.`;
     if (sentence !== this.#spoken) announce(sentence);
     this.#spoken = sentence;
-    return badge(tone, text);
+    return badge(tone, text, symbol);
   }
 
   list(units, place, limit) {
