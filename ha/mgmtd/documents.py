@@ -12,6 +12,7 @@ import gc
 from collections.abc import Callable, Collection, Sequence
 
 import msgspec
+from msgspec.structs import replace
 
 from ha.cib.io.layout import SharedMemoryError
 from ha.cib.io.read_once import newest_xml
@@ -82,7 +83,10 @@ def dependency_graph(root: Root, resource: str) -> bytes:
 def fencing(root: Root) -> bytes:
     """Return the JSON of `ha fencing status`, with the history."""
     _require_crm(root)
-    readiness = fencing_document.as_document(requests.status(root))
+    found = requests.status(root)
+    # The digest of a device's definition covers its password, so a viewer could test guesses with it.
+    drills = [replace(drill, definition="") for drill in found.drills]
+    readiness = fencing_document.as_document(replace(found, drills=drills))
     return _encoded(root, {**readiness, "history": requests.history(root, program="mgmtd")})
 
 

@@ -16,6 +16,7 @@ from ha.cib.language.element import children
 from ha.cib.language.scores import INFINITY
 from ha.client.metrics.family import Family
 from ha.client.source.operation_history import histories_of, resource_entries, states_online
+from ha.masking import is_counter, mask_value
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.view import agent_name, is_in_maintenance, is_shown, is_there, primitives, role_text
 
@@ -73,7 +74,8 @@ def _node_attributes(cluster: Cluster) -> Family:
     for node in cluster.nodes:
         for name, value in sorted(node.attributes.items()):
             if node.online and is_shown(name):
-                family.add(1, node=node.name, name=name, value=value)
+                shown = value if is_counter(name, value) else mask_value(name, value)
+                family.add(1, node=node.name, name=name, value=shown)
     return family
 
 

@@ -133,6 +133,15 @@ def test_the_exporters_families_are_there() -> None:
     assert value_of(families, f"{PREFIX}_config_last_change") == 1795824951
 
 
+@pytest.mark.parametrize(("name", "value", "shown"), [
+    ("ipmi_password", "hush", "******"), ("feed", "https://me:hush@host/", "https://******@host/"),
+    ("master-passbolt", "1000", "1000"), ("master-password", "hush", "******"),
+])  # fmt: skip
+def test_a_node_attribute_shows_no_secret(name: str, value: str, shown: str) -> None:
+    families = of_cluster(cib(transient={"n1": {name: value}}))
+    assert value_of(families, f"{PREFIX}_node_attributes", name=name, value=shown) == 1
+
+
 def test_resources_have_the_exporters_labels() -> None:
     families = of_cluster(CLUSTER)
     a = {"node": "n1", "resource": "A", "agent": "ocf:heartbeat:Dummy", "group": "G", "role": "started",
