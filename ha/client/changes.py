@@ -29,7 +29,6 @@ from lxml.etree import _Element as Element
 from ha.cib.io import history
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Rc, Refusal
-from ha.cib.model.acl import User, acls_apply_to
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
@@ -44,6 +43,7 @@ from ha.client.plan.outcome import Outcome, Progress, outcome_of, progress_of
 from ha.client.plan.planning import Planner
 from ha.client.plan.planning import configuration_digest as configuration_digest
 from ha.client.plan.three_way import Conflict, merged_cib
+from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import CibSource, LiveCib, chosen_file, open_cib, read_cib
 from ha.ipc.admission import MAX_NAME_LENGTH
 from ha.ipc.client import NotConnected
@@ -121,17 +121,10 @@ def _planned(root: Root | None, before: Element, after: Element, now_s: int, *, 
     is_idle = root is not None and is_running and is_idle_at(root, version_of(before).epoch)
     with paused_collector():  # a prediction collects between its transitions
         plan = planner.plan(after, stops_deleted=stops_deleted, hands_over=is_running)
-        if not is_running or plan.forecast is None or not plan.forecast.is_firm:
+        if root is None or not is_running or plan.forecast is None or not plan.forecast.is_firm:
             return plan
-        is_firm = not _may_be_filtered(before) and (is_idle or planner.is_settled())
+        is_firm = sees_whole_cib(root, before) and (is_idle or planner.is_settled())
     return msgspec.structs.replace(plan, forecast=msgspec.structs.replace(plan.forecast, is_firm=is_firm))
-
-
-def _may_be_filtered(cib: Element) -> bool:
-    """Return True if ACLs may hide a part of the CIB from this user, who then cannot predict the cluster's choices."""
-    if os.geteuid() == 0 and not os.environ.get("CIB_user"):
-        return False
-    return cib.find("configuration/crm_config/*/nvpair") is None or acls_apply_to(cib, User("", privileged=False))
 
 
 def refresh(root: Root, plan: Plan) -> Plan:

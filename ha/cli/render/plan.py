@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from ha.cli.render import terminal
-from ha.client.plan.model import Difference, Plan, Step
+from ha.client.plan.model import Difference, Plan, Step, configured_name
 
 MAX_LISTED = 40
 """Longer lists are cut unless everything is asked for. Deletions and stops are always listed."""
@@ -55,8 +55,16 @@ def describe(plan: Plan, *, everything: bool = False) -> Iterator[str]:
         yield f"The change is written only after the stop of {', '.join(names[:MAX_LISTED])}{more}."
     later = [step for step in plan.steps if step.transition > 1 and (everything or not step.is_minor)]
     yield from _listed(later, "Later actions (after an event, or cluster-recheck-interval):", everything)
+    if names := _awaiting_scores(plan):
+        yield f"Not shown: any promotion of {', '.join(names)} and what depends on it. The agent sets its scores later."
     if not plan.rests:
         yield "The cluster would not become idle after this: see 'crm_simulate -SL' and 'ha explain'."
+
+
+def _awaiting_scores(plan: Plan) -> tuple[str, ...]:
+    """Return the promotable resources that the plan starts, but does not promote."""
+    started = {configured_name(step.resource) for step in plan.steps if step.operation == "start"}
+    return tuple(name for name in plan.forecast.end.unpromoted if name in started) if plan.forecast else ()
 
 
 def describe_differences(differences: Sequence[Difference], *, everything: bool = True) -> Iterator[str]:

@@ -59,7 +59,11 @@ def snapshot(cluster: Cluster) -> Snapshot:
         *((ticket.id, ticket.granted, ticket.standby) for ticket in cluster.tickets.values()),
     ]
     running = {name: nodes for name, nodes in placements(cluster).items() if nodes}
-    return Snapshot(placements=running, scores=_digest(scores), events=_digest(events))
+    promotable = {each.xml_id for each in view.primitives(cluster.resources) if each.top.promotable}
+    unpromoted = tuple(
+        name for name, nodes in running.items() if name in promotable and not any(_PROMOTED in node for node in nodes)
+    )
+    return Snapshot(placements=running, scores=_digest(scores), events=_digest(events), unpromoted=unpromoted)
 
 
 def _digest(facts: Iterable[object]) -> str:

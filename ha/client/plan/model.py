@@ -102,6 +102,8 @@ class Snapshot(msgspec.Struct, frozen=True, kw_only=True):
     """A digest of the node attributes that placement depends on. Agents set many of them."""
     events: str
     """A digest of quorum, tickets, failures and the states of the nodes."""
+    unpromoted: tuple[str, ...] = ()
+    """The promotable primitives that run and have no promoted instance."""
 
 
 class Forecast(msgspec.Struct, frozen=True, kw_only=True):

@@ -7,6 +7,7 @@ import pytest
 from lxml import etree
 from msgspec.structs import replace
 
+from ha.cli.render.plan import describe
 from ha.client.exit_codes import Exit
 from ha.client.plan import handover
 from ha.client.plan.differences import differences
@@ -96,6 +97,12 @@ def test_what_is_ordered_after_a_renamed_resource_stops_before_it():
 def test_other_resources_do_not_move_into_the_gap_and_back():
     others = r("y", "y") + r("z", "z")
     assert actions(planned(r("a", "x") + others, r("b", "x") + others, nodes=("n1", "n2"))) == "stop a | start b"
+
+
+@pytest.mark.parametrize(("meta", "is_said"), [({"promotable": True}, True), ({}, False)])
+def test_a_plan_says_that_it_cannot_show_the_promotion_of_a_new_resource(meta, is_said):
+    text = "\n".join(describe(planned("", clone(r("a", "x"), **meta))))
+    assert ("Not shown: any promotion of a " in text) == is_said
 
 
 def test_a_rename_in_maintenance_is_refused():
