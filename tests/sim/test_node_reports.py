@@ -5,6 +5,7 @@ import pytest
 from msgspec.structs import replace
 
 import ha
+from ha.cib.msg import Write
 from ha.client.source.member_reports import reports_from
 from ha.crm.msg import GetState, Relay, State
 from ha.lrm.msg import GetAccount
@@ -153,3 +154,19 @@ def test_without_the_own_crmd_nothing_is_claimed_about_the_others():
     assert [each.gap for each in reports_from("n1", ["n1", "n2"], {}).values()] == ["crmd silent", "not asked"]
     found = reports_from("n1", ["n1", "n2"], {}, is_own_crmd_down=True)
     assert [each.gap for each in found.values()] == ["crmd down", "not asked"]
+
+
+def test_the_dc_forgets_the_restarts_of_a_deleted_resource():
+    lines = ["primitive web ocf:heartbeat:Dummy op monitor interval=1s", WEB[1]]
+    cluster = cluster_with(lines)
+    dc = cluster.state("n1").dc
+    for _ in range(12):
+        cluster.node("n2").agents.break_resource("web")
+        cluster.world.run_for(1_500)
+    assert [loop.resource_id for loop in cluster.state(dc).restart_loops] == ["web"]
+    for xpath in ("//rsc_location[@id='home']", "//primitive[@id='web']"):
+        cluster.write("n1", Write(request_id=cluster.request_id(), operation="delete", xpath=xpath))
+    cluster.run_until_idle()
+    cluster.configure("n1", to_xml(lines))
+    cluster.world.run_for(1_000)
+    assert (cluster.places(), cluster.state(dc).restart_loops) == ({"web": ["n2"]}, ())

@@ -6,6 +6,7 @@ Sources: OCF resource agent API 1.1 (exit codes); Pacemaker's published executio
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from enum import IntEnum
 from functools import lru_cache
 from typing import NamedTuple
@@ -74,7 +75,7 @@ RESULT = "crmd"
 OUR_ORIGINS = frozenset((RESULT, UNDER_WAY, SHOWN, ARRIVAL, ANNOUNCED))
 
 CANCELLED = "cancelled"
-"""The attribute of a recurring operation's failure that has its transition key once the operation no longer runs."""
+"""The attribute of a recurring operation's result that has its transition key once the operation no longer runs."""
 DIGESTS_OF = "digests-of"
 """The attribute of a demotion that names the earlier operation whose digests it has kept."""
 
@@ -96,10 +97,10 @@ def records_pending(value: str | None) -> bool:
     return value is None or is_true(value)
 
 
-def is_cancelled(entry: Element) -> bool:
-    """Return True if the entry is the failure of a recurring operation that no longer runs.
+def is_cancelled(entry: Element | Mapping[str, str]) -> bool:
+    """Return True if the entry is a result of a recurring operation that no longer runs.
 
-    A later failure overwrites the entry and cannot delete the mark, so the mark counts only for its own transition key.
+    A later result overwrites the entry and cannot delete the mark, so the mark counts only for its own transition key.
     """
     mark = entry.get(CANCELLED)
     return mark is not None and mark == entry.get("transition-key")

@@ -7,7 +7,7 @@ The formats of keys and digests are in `ha.cib.language`, which the scheduler al
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from ha.cib.language.characters import NOT_XML
 from ha.cib.language.digests import (
@@ -31,6 +31,7 @@ from ha.cib.language.history import (
     UNKNOWN_RESULT,
     WITHOUT_DEGRADATION,
     Execution,
+    is_cancelled,
     operation_key,
     parse_transition_key,
     transition_magic,
@@ -147,6 +148,18 @@ def last_operation(operations: Iterable[Mapping[str, str]]) -> Mapping[str, str]
     """
     once = (entry for entry in operations if entry.get("interval", "0") == "0" and not is_ending(entry))
     return max(once, key=lambda entry: (call_id(entry), entry.get("id", "").endswith(LAST)), default={})
+
+
+def running_recurring(operations: Collection[Mapping[str, str]]) -> set[tuple[str, int]]:
+    """Return the name and interval of each recurring operation that the entries show as running.
+
+    Every later operation but a probe has ended it. A failure that the DC has made up can share that one's call id.
+    """
+    recurring = [each for each in operations if _number(each, "interval") and each.get("op-status") != "-1"]
+    last = last_operation(operations) if recurring else {}
+    since = 0 if last.get("operation") == "monitor" else call_id(last)
+    current = (each for each in recurring if call_id(each) > since and not is_cancelled(each))
+    return {(each.get("operation", ""), _number(each, "interval")) for each in current}
 
 
 def _outcome(entry: Mapping[str, str]) -> tuple[str, int]:

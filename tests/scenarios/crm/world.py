@@ -40,7 +40,7 @@ from ha.machine import (
 )
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.pe.msg import Schedule, Scheduled
-from ha.rmd.msg import LeaveCluster, LeftCluster, StartWorker, StopWorker
+from ha.rmd.msg import GetWorkers, LeaveCluster, LeftCluster, StartWorker, StopWorker, Workers
 from ha.stonith.msg import Fenced, FenceNode
 from ha.te.core import build as build_te
 from tests.harness import Simulation, Worker
@@ -113,6 +113,15 @@ class Node:
 
     def history(self) -> lrm.History:
         return lrm.History(results=[r for t in self.lrm.values() for r in t.values()], running=[*self.running.values()])
+
+    def account(self, serial: int) -> lrm.Account:
+        lines = [
+            lrm.RecurringLine(resource_id=name, operation=operation, interval_ms=interval_ms, timeout_ms=0)
+            for name, known in self.lrm.items()
+            for operation, interval_ms in known
+            if interval_ms
+        ]
+        return lrm.Account(serial=serial, recurring=lines, operations=[])
 
 
 class World(Simulation):
@@ -328,6 +337,8 @@ class World(Simulation):
             if message.worker == "tengine":
                 node.daemons["te"].kill()
             self.step(node.name, "crmd", Lost(Local(message.worker)))
+        elif isinstance(message, GetWorkers):
+            self.give(node.name, "rmd", Workers(workers=[]))
         else:
             assert isinstance(message, LeftCluster)
             node.left = True
@@ -550,6 +561,8 @@ class World(Simulation):
                 pass  # nothing waits here
             case lrm.GetHistory():
                 self.give(node.name, "lrmd", node.history())
+            case lrm.GetAccount():
+                self.give(node.name, "lrmd", node.account(message.serial))
             case lrm.RunOperation():
                 self._run(node, message)
             case lrm.CancelOperation():

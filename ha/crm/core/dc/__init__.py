@@ -30,6 +30,7 @@ Resources
     results             processes the members' reports
     migrations          live migrations
     cleanups            deletions of history outside a transition
+    monitor_audit       starts a monitor again that the status has and lrmd lacks
 
 Operators
     operator_requests   cleanup, simulated failures and the removal of nodes

@@ -49,6 +49,9 @@ class Cleanups:
     def delays_scheduling(self) -> bool:
         return bool(self._unacknowledged)
 
+    def is_pending_on(self, member: str) -> bool:
+        return bool(self._on_node(member))
+
     def request(self, node: str, resource_id: str, remote_node: str = "") -> None:
         """Delete a history of the member `node`, or of a remote node to which it is connected."""
         assert len(self._pending) < MAX_PENDING, "too many pending cleanups"

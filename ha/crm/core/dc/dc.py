@@ -25,6 +25,7 @@ from ha.crm.core.dc.graph_actions import GraphActions
 from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.joins import Joins
 from ha.crm.core.dc.migrations import Migrations
+from ha.crm.core.dc.monitor_audit import MonitorAudit
 from ha.crm.core.dc.node_states import NodeStates
 from ha.crm.core.dc.operator_requests import NodeRequests, ResourceRequests
 from ha.crm.core.dc.pending_actions import PendingActions
@@ -50,7 +51,7 @@ from ha.stonith.msg import Fenced
 from ha.te.msg import GuestFenced, MaintenanceChanged, TransitionDone
 
 TIMERS = (
-    "actions", "alerts", "cib", "courier", "fail-counts", "fencing", "grace", "join", "peer", "schedule",
+    "actions", "alerts", "audit", "cib", "courier", "fail-counts", "fencing", "grace", "join", "peer", "schedule",
     "status", "transition",
 )  # fmt: skip
 """The first words of the names of the DC's timers."""
@@ -169,6 +170,10 @@ class Dc:
             m.membership, m.cold_start, self.status, self.joins, self.recovery, self.fencing, self.triggers, guard,
             self.actions,
         )  # fmt: skip
+        self.audit = MonitorAudit(
+            m.context, m.router, m.node_reports, self.cib, self.status, self.history, self.joins, self.dispatcher,
+            self.actions, self.cleanups, self.triggers,
+        )  # fmt: skip
 
     # The role --------------------------------------------------------------------------------------------------------
 
@@ -177,13 +182,14 @@ class Dc:
         self.joins.on_elected()
         self.courier.on_elected()
         self.cib.on_elected()
+        self.audit.postpone()
 
     def close(self, reason: str) -> None:
         """Abort the transition and cancel the timers, before this object is dropped."""
         self.transition.abort(reason)
         for part in (
             self.scheduler, self.dispatcher, self.aborts, self.joins, self.fail_counts, self.fencing, self.recovery,
-            self.courier, self.alerts, self.status, self.cib, self.fenced_peer,
+            self.courier, self.alerts, self.status, self.cib, self.fenced_peer, self.audit,
         ):  # fmt: skip
             part.close()
 
@@ -415,6 +421,7 @@ class Dc:
         if message.transition_id != self.transition.id:
             return
         self.aborts.on_transition_ended()
+        self.audit.postpone()
         self._member.shutdown.leave_if_allowed()
         if self._member.shutdown.has_left or not self._member.role.is_dc:
             return  # the next DC schedules
@@ -451,6 +458,7 @@ class Dc:
             self.scheduler.on_pengine_lost()
         elif worker == "tengine":
             self.aborts.on_tengine_lost()
+            self.audit.postpone()
         elif worker == "cib":
             self.follower.on_unlinked()
 
@@ -474,6 +482,8 @@ class Dc:
             return  # winning the election restarts the work of the remaining timers
         elif owner == "schedule":
             self.scheduler.on_timer(timer)
+        elif owner == "audit":
+            self.audit.on_timer()
         elif owner == "fencing":
             self.fencing.on_timer(timer, is_cib_loaded=self.cib.is_loaded)
         elif timer == "join/ack":

@@ -147,6 +147,12 @@ class HistoryRecorder:
         if record is not None and failure.get("interval", "0") != "0" and key in ("", failure.get("operation_key")):
             self._copy.put(node, record.resource, [{**failure, CANCELLED: failure.get("transition-key", "")}])
 
+    def mark_cancelled(self, node: str, resource_id: str, operation: str, interval_ms: int) -> None:
+        """Mark the entries of a recurring operation that no longer runs, and keep their results."""
+        record, wanted = self._copy.nodes[node].resources[resource_id], (operation, str(interval_ms))
+        found = (each for each in record.operations.values() if (each.get("operation"), each.get("interval")) == wanted)
+        self._copy.put(node, record.resource, [{**each, CANCELLED: each.get("transition-key", "")} for each in found])
+
     def has_missing_monitor(self) -> bool:
         """Return True if, since the last call, a change of role has left an active resource without a monitor.
 

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TypeAlias
 
 from msgspec import Struct
@@ -19,6 +20,7 @@ from ha.crm.msg import (
     Done,
     FailResource,
     GetState,
+    NodeReport,
     Relay,
     Relayed,
     RemoveNode,
@@ -47,10 +49,16 @@ class RemoteCaller(Struct, frozen=True):
     serial: int
 
 
+class OwnCaller(Struct, frozen=True):
+    """A part of this crmd that waits for a peer's report."""
+
+    deliver: Callable[[NodeReport], None]
+
+
 class Call(Struct, frozen=True):
     """A request, with the caller that waits for its answer."""
 
-    caller: Client | Local | RemoteCaller
+    caller: Client | Local | RemoteCaller | OwnCaller
     """A Local is connectd, which asks on behalf of a tool on a remote node."""
     request: Request
 
@@ -74,11 +82,18 @@ class RequestRouter:
         elif len(self.forwarded) >= MAX_RELAYED:
             self._refuse(call, "too many pending requests; try again", "busy")
         else:
-            serial = self._context.next_serial()
-            self.forwarded[serial] = call
-            self._context.send_to_peer(target, Relay(serial=serial, request=request))
-            self._context.arm_in(f"requests/{serial}", RELAY_WAIT_MS)
+            self._forward(call, target)
         return None
+
+    def ask_for_report(self, peer: str, deliver: Callable[[NodeReport], None]) -> None:
+        """Have a peer's report delivered. Nothing is, if the peer is silent or runs an earlier release."""
+        self._forward(Call(OwnCaller(deliver), GetState(request_id="", node=peer, with_report=True)), peer)
+
+    def _forward(self, call: Call, target: str) -> None:
+        serial = self._context.next_serial()
+        self.forwarded[serial] = call
+        self._context.send_to_peer(target, Relay(serial=serial, request=call.request))
+        self._context.arm_in(f"requests/{serial}", RELAY_WAIT_MS)
 
     def on_relay(self, sender: str, message: Relay) -> Call | None:
         """Return the call that a peer has forwarded. If it needs the DC and this node is not, refuse it instead."""
@@ -93,8 +108,10 @@ class RequestRouter:
             self._context.reply(call.caller, answer)
         elif isinstance(call.caller, Local):
             self._context.send_to_worker(call.caller.module, answer)
-        else:
+        elif isinstance(call.caller, RemoteCaller):
             self._context.send_to_peer(call.caller.node, Relayed(serial=call.caller.serial, answer=answer))
+        elif isinstance(answer, State) and answer.report is not None:
+            call.caller.deliver(answer.report)
 
     def on_relayed_answer(self, message: Relayed) -> None:
         if (call := self.forwarded.pop(message.serial, None)) is not None:
