@@ -51,7 +51,7 @@ Every worker's package has the same five parts, each a file or a folder:
 Imports point down and form no cycle. There are two exceptions to the order: rmd reads corosync.conf, and connectd
 uses lrmd's model.
 
-    toolsd > cli > mgmtd > playground > client > config > sim
+    toolsd > cli > mgmtd > playground > sim > client > config
         > crm > pe | te | lrm | stonith | attrd | remote > cib > corosync, node_config > ccm > heartbeat | logd
         > shell > rmd > apphbd > runner > ipc > every worker's msg > whole_file > sbd > environment
         > directives | machine | root > escaping | log_events | reachability | saved_text | system_calls

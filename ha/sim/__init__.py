@@ -17,6 +17,7 @@ What runs in it:
   remote                 remote hosts and guests with a simulated pacemaker-remoted, and their swarm runs
   guarantees             checkers of the guarantees; `corosync_guarantees` adds those for corosync
   constraints            checkers of ordering and colocation constraints
+  observing, truth, verdicts    what `ha status` would learn, what is really wrong, and the checker that compares them
 
 What drives it:
 

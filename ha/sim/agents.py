@@ -129,6 +129,8 @@ class Agents:
         """Live migrations towards this node, by resource."""
         self.monitor_calls: Counter[tuple[str, int]] = Counter()
         """How often each monitor has begun, by resource and interval."""
+        self.monitored_us: dict[tuple[str, int], int] = {}
+        """When each monitor has last ended, by resource and interval."""
         self._serial = 0
 
     def state(self, resource_id: str) -> State:
@@ -248,6 +250,8 @@ class Agents:
             outcome = AgentOutcome(self._effect(call), False, exec_ms)
         if call.operation == "stop" and self.state(call.resource_id) == "stopping":
             self.states[call.resource_id] = "started"  # the stop has failed
+        if call.operation == "monitor":
+            self.monitored_us[call.resource_id, call.interval_ms] = self._env.agenda.now_us
         if timed_out or kind == "fails":
             self._hooks.agent_failed(call.resource_id)
         self._log_end(call, outcome)

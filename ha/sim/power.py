@@ -47,6 +47,8 @@ class PowerSwitch:
         self.faults: list[SwitchFault] = []
         self.checks = 0
         """How often an agent has asked whether the switch responds."""
+        self.tested: set[str] = set()
+        """The machines whose power state an agent has read, as a fence device test does."""
 
     def fence(
         self, executor: Host, target: str, action: str, timeout_ms: int, finish: Callable[[SwitchOutcome], None]

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 from ha.heartbeat.msg import Deliver
 from ha.ipc import cluster_layer, codec, links
@@ -33,6 +33,7 @@ from ha.machine import (
     Keep,
     Local,
     Machine,
+    Message,
     Note,
     Packet,
     Persist,
@@ -56,6 +57,8 @@ MAX_UNSENT = 10_000
 
 MAX_INBOX = 200_000
 """A worker with this many waiting events indicates a message storm, which fails the run."""
+
+M = TypeVar("M", bound=Message)
 
 
 class ProcessHooks(Protocol):
@@ -213,6 +216,22 @@ class Process:
         self._outbox.extend(effects)
         self.ending = self.ending or isinstance(event, Stopping)
         self.carry_out()
+
+    def peek(self, sender: Local | Client, question: Message, kind: type[M]) -> M | None:
+        """Return the core's answer to a question that changes nothing, or None if it gives none at once.
+
+        No time passes and no packet is sent, so that asking does not alter the run of a seed.
+        """
+        if self.frozen or self.host.paused or self.ending:
+            return None
+        answer = None
+        for effect in self.machine.step(Received(sender, question), self.host.clock.instant(self.env.agenda.now_us)):
+            if isinstance(effect, Send | Reply) and effect.to == sender and isinstance(effect.message, kind):
+                answer = effect.message
+            else:
+                self._outbox.append(effect)
+        self.carry_out()
+        return answer
 
     # Effects ---------------------------------------------------------------------------------------------------------
 

@@ -28,6 +28,7 @@ from ha.sim.plan import plan
 from ha.sim.process import Process
 from ha.sim.remote.swarm import RemoteSwarm
 from ha.sim.swarm import Swarm
+from ha.sim.verdicts import FAILURES
 from ha.sim.world import Violation, Watcher, World
 
 COMMANDS = (3, 8)
@@ -47,7 +48,6 @@ LEFTOVERS = "|".join(f"/cib/configuration//{path}/@id" for path in (
     "rsc_location[starts-with(@id, 'ban-')]",
 ))  # fmt: skip
 """The ids of the changes that a round may leave behind, because the command that reverts them can be lost."""
-FAILURES = "//nvpair[starts-with(@name, 'fail-count-')]|//lrm_rsc_op[contains(@id, '_last_failure_')]"
 
 
 class Observer(Watcher):
@@ -156,6 +156,7 @@ class Rounds(Swarm):
             self.world.log(first, "operator", f"clean up: {self.cluster.clean_up('', first, only_failed=True)}")
         self._settle()
         self._check_monitors()
+        self._check_health()
 
     def _unmonitored(self) -> list[str]:
         return []

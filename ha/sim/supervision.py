@@ -93,13 +93,15 @@ class SimulatedRmd:
         return []
 
     def workers(self) -> Workers:
-        restarts = self.supervisor.restarts
-        return Workers(
-            workers=[
-                WorkerLine(worker=name, pid=1, state="RUNNING", restarts=len(restarts.get(name, [])), ready_ms=0)
-                for name in self.supervisor.table.running
-            ]
-        )
+        restarts, running = self.supervisor.restarts, self.supervisor.table.running
+        lines = [
+            WorkerLine(
+                worker=name, pid=1, state="RUNNING" if name in running else "STOPPED",
+                restarts=len(restarts.get(name, [])), ready_ms=0, on_demand=name == "connectd",
+            )
+            for name in self.supervisor.installation.kinds
+        ]  # fmt: skip
+        return Workers(workers=lines)
 
 
 class Supervisor:
@@ -112,7 +114,7 @@ class Supervisor:
         self.env = env
         self.host = host
         self.table = table
-        self._installation = installation
+        self.installation = installation
         self._power_cycle = power_cycle
         self.wanted: list[str] = []
         self._lifecycle = Lifecycle(Settings().leave_timeout_ms)
@@ -130,7 +132,7 @@ class Supervisor:
         self._lifecycle = Lifecycle(Settings().leave_timeout_ms)
         self.has_given_up = False
         delay_us = 0
-        for kind in self._installation.kinds.values():
+        for kind in self.installation.kinds.values():
             if kind.on_demand:
                 continue
             self.wanted.append(kind.name)
@@ -196,7 +198,7 @@ class Supervisor:
         if not self.wanted and not isinstance(event, ResetNode):
             return []  # the workers are being ended already, which a test can force with `left`
         now, due = self.host.clock.instant(self.env.agenda.now_us), self._lifecycle.due
-        has_lrmd = "lrmd" in self._installation.kinds
+        has_lrmd = "lrmd" in self.installation.kinds
         managers = Managers(crmd="crmd" in self.wanted, lrmd="lrmd" in self.wanted if has_lrmd else None)
         effects = self._lifecycle.step(event, managers, now)
         if self._lifecycle.due != due or isinstance(event, TimePassed):
@@ -273,13 +275,13 @@ class Supervisor:
     def froze(self, process: Process) -> None:
         """Handle SIGSTOP of a worker: kill and restart it when its heartbeat deadline passes."""
         early_us = self.env.chance("supervision").randrange(BEAT_US)
-        deadline_us = self._installation.deadline_ms(process.name) * MS
+        deadline_us = self.installation.deadline_ms(process.name) * MS
         ticket = self.env.agenda.after(max(deadline_us - early_us, MS), lambda: self._hung(process))
         self._hang[process] = ticket
 
     def on_busy(self, process: Process, duration_us: int) -> None:
         """Kill and restart a worker if the step that it has just begun outlasts its heartbeat deadline."""
-        deadline_us = self._installation.deadline_ms(process.name) * MS
+        deadline_us = self.installation.deadline_ms(process.name) * MS
         if duration_us > deadline_us:
             self.env.agenda.after(deadline_us, lambda: self._kill_as_hung(process))
 
@@ -304,4 +306,4 @@ class Supervisor:
 
     def _spawn(self, name: str, boot: int) -> None:
         if self.host.is_up_since(boot) and name in self.wanted and name not in self.table.running:
-            self.table.spawn(name, self._installation.build(self.host, name), self)
+            self.table.spawn(name, self.installation.build(self.host, name), self)

@@ -3,7 +3,7 @@
 
 In the safety phase, faults are injected, and the guarantees are checked at every step. Then all faults are healed, and
 the cluster must converge: all nodes in one quorate view, one DC, every resource running exactly once and monitored, no
-pending work, and every acknowledged write present.
+pending work, and every acknowledged write present. In both phases, `ha.sim.verdicts` checks the verdict of `ha status`.
 
 Prior art: TigerBeetle's VOPR, FoundationDB's simulation.
 """
@@ -40,6 +40,7 @@ from ha.sim.monitoring import Monitor, agent_monitors, await_monitors
 from ha.sim.plan import REPLICA, Plan, plan
 from ha.sim.programs import Program
 from ha.sim.rings.service import corosync_of
+from ha.sim.verdicts import Verdicts
 from ha.sim.world import Violation, World
 from ha.stonith.msg import ConfirmFenced, Fenced
 
@@ -92,6 +93,7 @@ class Swarm:
         primitives = [line.split() for line in self.configuration if line.startswith("primitive ")]
         self.resources = tuple(words[1] for words in primitives if not words[2].startswith(WITHOUT_AGENT))
         self.context = FaultContext(self.cluster, self.world.chance("faults"), self.resources)
+        self.verdicts = Verdicts(self.world)
         self.acknowledged: dict[str, str] = {}
         self._marks = 0
         self._lost: list[str] = []
@@ -101,6 +103,9 @@ class Swarm:
     def run(self) -> Result:
         try:
             self._begin()
+            if self.configuration:
+                self.verdicts.watch()
+            self._check_health()
             self._exercise()
             self._check_replicas()
             self._check_writes()
@@ -144,6 +149,7 @@ class Swarm:
         if self._await_agents():
             self._settle()
         self._check_monitors()
+        self._check_health()
 
     def _inject_faults(self) -> None:
         chance = self.context.chance
@@ -410,6 +416,10 @@ class Swarm:
     def _check_monitors(self) -> None:
         if self.configuration:
             await_monitors(self.world, self._monitors(self._cib()))
+
+    def _check_health(self) -> None:
+        if self.configuration:
+            self.verdicts.expect_health(self.counted())
 
     def _monitors(self, cib: etree._Element) -> list[Monitor]:
         return agent_monitors(cib, self.world.nodes.values())

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A fake of `ha.client.status.reading`: collects from the production cores what `ha status` asks them on a node.
+
+The cores answer in one instant, so that the run of a seed stays as it is. A peer answers if it is in the node's view
+and no cut is between them. Left out: apphbd, the fencing history, links, disks and `ha config check`.
+"""
+
+from __future__ import annotations
+
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus
+from ha.client.source.member_reports import reports_from
+from ha.client.status.corosync import Corosync
+from ha.client.status.observations import Observations
+from ha.crm.core.member.node_reports import report_of
+from ha.crm.msg import GetState, State
+from ha.lrm.msg import Account, GetAccount
+from ha.machine import Client, Local, Message
+from ha.rmd.msg import GetWorkers, Workers
+from ha.sim.node import Node
+from ha.sim.programs import ROOT_UID
+from ha.sim.world import World
+from ha.stonith.msg import FencingStatus, GetFencingStatus
+
+PROGRAM = Client(program="ha", serial=0, uid=ROOT_UID, gid=0, pid=1)
+CRMD = Local("crmd")
+
+M = TypeVar("M", bound=Message)
+
+
+def observe(world: World, node: Node, members: list[str]) -> Observations:
+    """Return what a program on this node learns from its workers and from these members."""
+    membership = _ask(node, "ccm", GetMembership(), MembershipEvent)
+    view = None if membership is None else membership.view
+    peers = [name for name in (view.names() if view else ()) if world.are_connected(node.name, name)]
+    states = {name: state for name in {node.name, *peers} if (state := _state_with_report(world.nodes[name]))}
+    if node.name not in states:
+        states = {}  # this node's crmd forwards the requests
+    is_on_corosync = world.options.get("ground", "heartbeat") != "heartbeat"
+    return Observations(
+        node=node.name,
+        dc=states.get(states[node.name].dc) if states else None,
+        fencing=_ask(node, "stonithd", GetFencingStatus(request_id=""), FencingStatus),
+        reports=reports_from(node.name, members, states, is_own_crmd_down="crmd" not in node.processes),
+        corosync=Corosync(_ask(node, "ccm", GetRing(), RingStatus), view) if is_on_corosync else None,
+        has_tie_breaker=bool(world.options.get("tie_breaker")),
+    )
+
+
+def _state_with_report(node: Node) -> State | None:
+    state = _ask(node, "crmd", GetState(request_id=""), State)
+    if state is None:
+        return None
+    answers: dict[str, Workers | Account | None] = {"rmd": _ask(node, "rmd", GetWorkers(), Workers, CRMD)}
+    for worker in ("lrmd", "connectd") if "connectd" in node.processes else ("lrmd",):
+        answers[worker] = _ask(node, worker, GetAccount(serial=0), Account, CRMD)
+    return replace(state, report=report_of(answers, {name: each for name, each in answers.items() if each is not None}))
+
+
+def _ask(node: Node, worker: str, question: Message, kind: type[M], sender: Client | Local = PROGRAM) -> M | None:
+    process = node.processes.get(worker)
+    return None if process is None else process.peek(sender, question, kind)
