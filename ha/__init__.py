@@ -35,6 +35,7 @@ The other packages:
     client      the Python API that commands and mgmtd call
     config      the YAML form, validation and conversion
     environment the files that set variables for agents, such as /etc/default/heartbeat
+    masking     the one rule for what is secret, and the function that masks it
     node_config a node's members and timings, on either cluster layer
     playground  real nodes on one machine
     sim         whole clusters under virtual time
@@ -54,7 +55,7 @@ uses lrmd's model.
     toolsd > cli > mgmtd > playground > sim > client > config
         > crm > pe | te | lrm | stonith | attrd | remote > cib > corosync, node_config > ccm > heartbeat | logd
         > shell > rmd > apphbd > runner > ipc > every worker's msg > whole_file > sbd > environment
-        > directives | machine | root > escaping | log_events | reachability | saved_text | system_calls
+        > directives | machine | root > escaping | log_events | masking | reachability | saved_text | system_calls
 """
 
 __version__ = "0.3.0"

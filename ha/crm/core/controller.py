@@ -188,7 +188,7 @@ class Controller:
             _PEER_TO_DC[kind](self.dc, node, message)
 
     def _on_program_message(self, client: Client, message: Message) -> None:
-        """Serve a program. The socket admits only root, hacluster and group haclient, who may make any request."""
+        """Serve a program of root, hacluster or group haclient. The shell has applied `ha.ipc.restricted_requests`."""
         if isinstance(message, Request):
             self._serve(self.member.router.on_request(client, message))
         else:
