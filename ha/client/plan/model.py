@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import os
+import stat
 from pathlib import Path
 from typing import Literal
 
@@ -171,9 +173,16 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
         return tuple(step for step in self.steps if step.is_interruption)
 
     def save(self, path: Path) -> None:
-        """Write the plan to a JSON file. Raises PlanError."""
+        """Write the plan to a JSON file that only its owner can read, since it may hold passwords. Raises PlanError.
+
+        A pipe, a device or a file whose mode this user may not change keeps its mode.
+        """
         try:
-            path.write_bytes(msgspec.json.format(msgspec.json.encode(self), indent=1) + b"\n")
+            with open(path, "wb", opener=lambda name, flags: os.open(name, flags, 0o600)) as stream:
+                found = os.fstat(stream.fileno())
+                if stat.S_ISREG(found.st_mode) and os.geteuid() in (0, found.st_uid):
+                    os.fchmod(stream.fileno(), 0o600)
+                stream.write(msgspec.json.format(msgspec.json.encode(self), indent=1) + b"\n")
         except OSError as error:
             raise PlanError(Exit.CANNOT_CREATE, f"{path} cannot be written: {error.strerror}") from error
 

@@ -102,6 +102,16 @@ def test_a_saved_plan_survives_a_round_trip(tmp_path: Path) -> None:
     assert load(tmp_path / "plan") == made
 
 
+@pytest.mark.parametrize("exists", [False, True])
+def test_only_its_owner_can_read_a_saved_plan(tmp_path: Path, exists: bool) -> None:
+    if exists:
+        (tmp_path / "plan").write_text("x" * 100_000)
+        (tmp_path / "plan").chmod(0o644)
+    plan_between(two_nodes(), standby(two_nodes()), NOW).save(tmp_path / "plan")
+    assert (tmp_path / "plan").stat().st_mode & 0o777 == 0o600
+    assert load(tmp_path / "plan").patch
+
+
 @pytest.mark.parametrize("text", [b"", b"{}", b"[1]", b"\xff", b'{"format": 2}', b'{"format": 1, "steps": [{"x": 1}]}'])
 def test_a_file_that_is_not_a_plan_is_refused(tmp_path: Path, text: bytes) -> None:
     (tmp_path / "plan").write_bytes(text)
