@@ -9,13 +9,15 @@ from ha.cli.render.status import status_lines
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.status.reading import read_status
+from ha.pe.io.collector import paused_collector
 from ha.root import Root
 
 
 def show(root: Root, *, as_json: bool = False, check: bool = False, full: bool = False) -> int:
     """Print the status, and return the exit code."""
     try:
-        status = read_status(root)
+        with paused_collector():
+            status = read_status(root)
     except ClientError as error:
         return terminal.error("ha status", str(error), error.code)
     if as_json:
