@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which device fences a node, which node calls it, and what a node finds when it starts again without a reboot."""
+"""Who may fence a node, with which device and from where, and what a node finds when it starts without a reboot."""
 
 from tests.lab.hosts import wait_until
 from tests.machines import services
@@ -37,10 +37,17 @@ def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the
         cluster.settle()
         assert cluster.run(other, f"stonith_admin --quiet --list {dc}").split() == ["power"]
 
+        # As in Pacemaker, ACLs do not apply to fencing (tests/twins/scenarios/acls/fencing.yaml).
+        cluster.run(other, "useradd -G haclient bob && useradd eve && crm_attribute --name enable-acl --update true")
+        cluster.run(other, f"! runuser -u bob -- cibadmin --query && ! runuser -u eve -- stonith_admin --reboot {dc}")
+        report = cluster.run(other, "runuser -u bob -- ha report - | gunzip | tr -cd '[:print:]\\n'")
+        assert "only root and hacluster may read logs and reports" in report
+        assert "pcmk_host_map" not in report
+
         with cluster.disturbing(*cluster.nodes):  # the devices move
             boots = cluster[dc].boots
             cluster.to_be_fenced.append(dc)
-            cluster.run(other, f"stonith_admin --reboot {dc}")
+            cluster.run(other, f"runuser -u bob -- stonith_admin --reboot {dc}")
             cluster[dc].await_boot(after=boots)
         cluster.check_services()
         cluster.run(other, f"grep -q 'the device does not list {dc}' /var/log/heartbeat/ha-log")

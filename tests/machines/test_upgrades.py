@@ -5,6 +5,8 @@ import ha
 from tests.lab.machines import images
 from tests.machines.cluster import INSTALL, deliver_package, image_for, running
 
+FILES_THAT_BOB_READS = "runuser -u bob -- grep -rlsa -D skip power /var/lib/heartbeat /var/log/heartbeat || true"
+
 
 def reload_one_at_a_time(cluster):
     for name in cluster.nodes:
@@ -19,12 +21,16 @@ def reload_one_at_a_time(cluster):
 def test_from_the_package_of_0_2_0(layer):
     with running(layer, image_for(layer, "0.2.0")) as cluster:
         assert "0.2.0" in cluster.run("n1", "ha --version")
+        cluster.run_on_all("useradd -G haclient bob")
+        cluster.run("n1", "crm_attribute --name enable-acl --update true")
+        assert all(cluster.run_on_all(FILES_THAT_BOB_READS))
         for machine in cluster.machines:
             deliver_package(machine)
         with cluster.disturbing():
             cluster.run_on_all(INSTALL)
         assert cluster.run("n1", "dpkg --verify heartbeat-ha") == ""
         reload_one_at_a_time(cluster)
+        assert not any(cluster.run_on_all(FILES_THAT_BOB_READS)), "ACLs also cover the files of the earlier release"
 
         # Release 0.2.0 has started these resources, and systemd has started the node from that release's unit.
         node = cluster.group_node()

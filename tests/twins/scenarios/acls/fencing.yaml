@@ -4,7 +4,7 @@ steps: |
   n1$ useradd -G haclient bob && crm_attribute -n enable-acl -v true
 
   n1$ runuser -u bob -- cibadmin -Q
-  n1? runuser -u bob -- stonith_admin --list-registered --quiet
+  n1? runuser -u bob -- stonith_admin --list-registered --quiet | grep -w power
   n1$ runuser -u bob -- stonith_admin --query power
   n1$ ! runuser -u bob -- stonith_admin --register spare --agent fence_twin
   n1$ ! runuser -u bob -- stonith_admin --deregister power
