@@ -12,6 +12,9 @@ from pathlib import Path
 
 import pytest
 
+from ha.client.metrics.exposition import render
+from ha.client.metrics.reading import read_metrics
+from ha.client.status.reading import read_status
 from tests.real.support.heartbeat_node import free_ports
 from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for
@@ -101,6 +104,10 @@ def test_the_life_cycle_of_a_two_node_cluster(pair: Pair) -> None:
     assert pair.command("alpha", "cl_status", "rscstatus").stdout == "local\n"
     assert sorted(pair.nodes["alpha"].infos()) == ["apphbd", "haresources", "heartbeat", "logd"]
     assert [line for line in pair.log() if line.startswith("alpha")] == ["alpha start alpha1", "alpha start alpha2"]
+    root = pair.nodes["alpha"].root
+    status = read_status(root)
+    assert status.unchecked == ("without a CRM, no resource is monitored, and the workers on beta cannot be asked",)
+    assert f'ha_cluster_verdict{{verdict="{status.verdict}"}} 1' in render(read_metrics(root).families)
 
     assert pair.command("alpha", "hb_standby").returncode == 0
     pair.runs(alpha="beta", beta="beta")

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 import subprocess
 
@@ -74,6 +75,13 @@ def upgrade(c, node):
     c.settle()
 
 
+def check_status(c, node, earlier):
+    """The status passes its check, and names the nodes that still run the earlier release."""
+    status = json.loads(c.run(node, "ha", "status", "--check", "--output-as", "json").stdout)
+    assert [each["name"] for each in status["nodes"] if each["release"] == "0.1.0"] == earlier
+    assert any(f"on {', '.join(earlier)} cannot be checked" in text for text in status["unchecked"]) is bool(earlier)
+
+
 def set_managed(c, names, value):
     """Update all the resources in one change, so that none of them is managed when the DC schedules again."""
     meta = '<meta_attributes id="{0}-meta"><nvpair id="{0}-managed" name="is-managed" value="{1}"/></meta_attributes>'
@@ -105,9 +113,11 @@ def test_no_resource_is_restarted(installation, monkeypatch, dc_first):
         assert {line.split()[-3] for line in before} == set(resources), before
 
         installation.switch_to(installation.release("new"))
-        dc = leader(c, "n1")
+        dc, earlier = leader(c, "n1"), list(c.layout.nodes)
         for node in sorted(c.layout.nodes, key=lambda node: node == dc, reverse=dc_first):
             upgrade(c, node)
+            earlier.remove(node)
+            check_status(c, node, earlier)
         if not dc_first:
             set_managed(c, RESTARTED_BY_0_1_0, "true")
         for recheck in range(3):

@@ -4,6 +4,7 @@
 Every test begins with `service` and the promoted `db` on r1, and ends with a check that no two instances overlapped.
 """
 
+import json
 import re
 import signal
 import socket
@@ -98,6 +99,9 @@ def test_a_primitive_and_a_promotable_clone_run_on_remote_nodes(c):
     assert (role(c.lab["r1"]), role(c.lab["r2"])) == ("promoted", "unpromoted")
     assert c.location("service") == "r1"
     assert c.status().find("resources//resource[@id='db'][@role='Promoted']/node").get("name") == "r1"
+    status = json.loads(c.run("ha status --output-as json").stdout)
+    assert [each for each in status["problems"] if "check" in each] == []
+    assert any("on r1, r2 are registered" in text for text in status["unchecked"]), status["unchecked"]
     assert_undisturbed(c)
 
 
