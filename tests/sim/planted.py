@@ -514,7 +514,7 @@ PLANTS: tuple[Plant, ...] = (
     Plant("stops that outlast the grace", PloddingLrmd, "single instance", likely=9000237),
     Plant("stops left out for a change that nobody else knows", HeedlessCrmd, "single instance", likely=12000006),
     Plant("an lrmd that stops everything when it restarts", TidyLrmd, "worker recovery", likely=8),
-    Plant("an unreported failure", DeafLrmd, "liveness", likely=9),
+    Plant("an unreported failure", DeafLrmd, "verdict", likely=9),
     Plant("a monitor that ends after a cleanup", DrowsyLrmd, "monitoring", likely=15000000),
     Plant("a refresh that restarts dependents", HidesRefreshes, "needless restart", likely=15000005),
 )
