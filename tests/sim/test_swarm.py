@@ -61,6 +61,7 @@ FOUND = (
     7009597,  # stonithd sent a result during an election, and the former DC wrote to the CIB
     7009949,  # by its node's late clock every failure had expired already, and nothing was recovered
     7021569,  # a probe found that a guest had not arrived, as it was expected to: the scheduler did not run again
+    8000007,  # a leaving node rejected the probe after a refresh, and the DC requested it again without a pause
     8000676,  # a node without a ccm was partitioned, and made itself DC of the view that it had
     8001529,  # a node rejoined before it had done a refresh: the status kept a monitor that had ended
     8003334,  # a new DC went on without a member whose crmd was gone, and started what that had just begun

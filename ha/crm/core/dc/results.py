@@ -91,7 +91,8 @@ class Results:
         if is_new and has_failed:
             self._timeline.on_failure(node, result)
             self._fail_counts.count(node, result, is_first_run=was_expected)
+        is_rejected = (result.status, result.call_id) == ("cancelled", 0)  # its transition fails, and the DC backs off
         if has_failed and (is_new or (was_expected and not result.node)):
             self._triggers.request_run(f"{name} {result.operation} on {node} returned {result.rc}")
-        elif is_new and (result.deleted or not was_expected):
+        elif is_new and ((result.deleted and not is_rejected) or not was_expected):
             self._triggers.request_run(f"unexpected result of {name} {result.operation} on {node}")
