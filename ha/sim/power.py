@@ -47,6 +47,7 @@ class PowerSwitch:
         self.faults: list[SwitchFault] = []
         self.checks = 0
         """How often an agent has asked whether the switch responds."""
+        self.has_failed_check = False
         self.tested: set[str] = set()
         """The machines whose power state an agent has read, as a fence device test does."""
 
@@ -90,10 +91,12 @@ class PowerSwitch:
         boot = executor.boot
         hangs = fault is not None and fault.kind == "hangs"
         duration_ms = timeout_ms if hangs else MONITOR_MS
+        ok = not hangs and not (fault and fault.kind == "fails")
+        self.has_failed_check |= not ok
 
         def end() -> None:
             if executor.is_up_since(boot):
-                finish(SwitchOutcome(not hangs and not (fault and fault.kind == "fails"), hangs, duration_ms))
+                finish(SwitchOutcome(ok, hangs, duration_ms))
 
         self._env.agenda.after(duration_ms * MS, end)
 

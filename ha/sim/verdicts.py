@@ -4,7 +4,8 @@
 * With a fault, the verdict is never "well". A warning about something else could hide that it has overlooked the fault.
   So it must also raise an alarm, unless an operator has suspended the cluster's work.
 * Without a fault, a converged cluster is "well", or "unchecked" if something cannot be checked. If it lacks fencing or
-  has had failures, it may have warnings, but raises no alarm.
+  has had failures, it may have warnings, but raises no alarm. Only a fence device that has failed may still count as
+  broken, because the cluster learns of its repair at the next test.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 
 from lxml import etree
+from msgspec.structs import replace
 
 from ha.client.status.members import online_members
 from ha.client.status.model import Status
@@ -32,6 +34,7 @@ REPEAT_MS = 10_000
 """The interval of further comparisons while the quiet lasts."""
 
 FAILURES = "//nvpair[starts-with(@name, 'fail-count-')]|//lrm_rsc_op[contains(@id, '_last_failure_')]"
+DEVICE_FAILURES = "//lrm_resource[@class='stonith']/lrm_rsc_op[contains(@id, '_last_failure_')]"
 
 
 class Verdicts:
@@ -85,13 +88,20 @@ class Verdicts:
         if faults:
             is_right = status.verdict != "well" and (truth.has_overrides or _raises_alarm(status))
         else:
-            has_blemish = truth.has_overrides or not truth.has_fencing or status.restarting or cib.xpath(FAILURES)
-            is_as_good = status.verdict == "well" or (status.verdict == "unchecked" and not truth.is_checkable())
-            is_right = is_as_good or (bool(has_blemish) and not _raises_alarm(status))
+            is_right = self._fits_health(status, truth, cib)
         if not is_right:
             shown = [*(each.text for each in status.problems), *status.unchecked, *status.waiting]
             truly = "; ".join(faults) or "all is well"
             raise Violation("verdict", f"{truly}, but the verdict on {node.name} is {status.verdict!r}: {shown}")
+
+    def _fits_health(self, status: Status, truth: Truth, cib: etree._Element) -> bool:
+        if status.verdict == "well" or (status.verdict == "unchecked" and not truth.is_checkable()):
+            return True
+        if self._world.switch.has_failed_check or cib.xpath(DEVICE_FAILURES):
+            others = tuple(each for each in status.problems if each.check != "fencing")
+            return not _raises_alarm(replace(status, problems=others))
+        may_warn = truth.has_overrides or not truth.has_fencing or status.restarting or cib.xpath(FAILURES)
+        return bool(may_warn) and not _raises_alarm(status)
 
 
 def _can_be_asked(node: Node) -> bool:
