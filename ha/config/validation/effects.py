@@ -6,6 +6,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
+from msgspec.structs import replace
+
 from ha.cib.language.element import Element, attribute_values, within
 from ha.cib.language.option_sets import SET_TAG, overridden_options
 from ha.cib.language.options import BY_NAME, ClusterOptions
@@ -86,11 +88,20 @@ def _misplaced(tree: Tree, resource: Element) -> Iterator[Finding]:
         if pair.name in lists.ONLY_FOR_CLONES and clone is None:
             yield _finding(resource, pair, "the resource is not a clone", "remove it, or set it on a clone")
         elif pair.name in lists.ONLY_FOR_CLONES and clone is not None and not _clone_agrees(tree, clone, pair):
-            yield _finding(resource, pair, "only the clone reads it", f"set it on {label(clone)}")
+            yield _inside_clone(resource, pair, clone)
         elif pair.name in lists.ONLY_FOR_GROUPS and resource.tag == "primitive":
             yield _finding(resource, pair, "the resource is not a group", "remove it, or set it on the group or clone")
         elif pair.name in lists.ONLY_FOR_GUESTS and not is_guest:
             yield _finding(resource, pair, "the resource has no remote-node", "remove it, or set remote-node")
+
+
+def _inside_clone(resource: Element, pair: Pair, clone: Element) -> Finding:
+    """Return the warning for a clone's option on the resource inside it. The scheduler reads one of them there too."""
+    finding = _finding(resource, pair, "only the clone reads it", f"set it on {label(clone)}")
+    if pair.name != "globally-unique":
+        return finding
+    text = f"{place_of(resource)}: globally-unique differs from its clone's, so the cluster may lose track of instances"
+    return replace(finding, text=text, remedy=f"remove it here, and set it on {label(clone)}")
 
 
 def _clone_agrees(tree: Tree, clone: Element, pair: Pair) -> bool:

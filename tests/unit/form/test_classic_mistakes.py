@@ -78,6 +78,7 @@ WARNINGS = [
     (one("meta: {notify: true}"), "notify has no effect: the resource is not a clone"),
     (one("meta: {ordered: false}"), "ordered has no effect: the resource is not a group"),
     (one("clone: true, meta: {clone-max: 2}"), "only the clone reads it; set it on a-clone"),
+    (one("clone: true, meta: {globally-unique: true}"), "lose track of instances; remove it here"),
     (one("clone: {promoted-max: 2}"), "a-clone is not promotable"),
     (one("meta: {target-role: Promoted}"), NOT_PROMOTABLE),
     (one("monitor: {interval: 5s, role: Promoted}"), NOT_PROMOTABLE),
