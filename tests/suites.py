@@ -25,6 +25,7 @@ LONG_SEARCHES = (
     "sim/test_cluster_layer.py::test_any_link_failures_in_a_large_cluster",
     "sim/test_multicast.py::test_all_nodes_multicast_while_links_and_workers_fail",
     "sim/test_planted.py",
+    "sim/test_rehearsed_losses.py",
     "sim/test_remote_swarm.py::test_a_seed_passes",
     "sim/test_rings.py",
     "sim/test_swarm.py::test_a_disaster_that_one_node_survives",
