@@ -167,7 +167,7 @@ def test_a_lost_node_is_logged_and_every_witness_explains_it():
     n1, _, n3 = world = World()
     world.kill(n3, "node down")
     world.run()
-    assert events(n1) == [NodeDead("n3", was_up=True, shut_down=False)]
+    assert events(n1) == [NodeDead("n3", was_up=True, shut_down=False, silent_ms=2200, is_estimate=True)]
     assert n1.seen("n3") == ["up", "down"]
     answer = n1.ask(msg.GetAccusations(node="n3"))
     assert [(line.accuser, line.node) for line in answer.lines] == [("n1", "n3"), ("n2", "n3")]

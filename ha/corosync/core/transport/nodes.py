@@ -75,9 +75,8 @@ class Nodes:
             return
         event = None
         if state in ("dead", "left"):
-            event = NodeDead(
-                peer.name, was_up=old != "init", shut_down=state == "left", silent_ms=silent_ms, is_estimate=True
-            )
+            was_up, has_left, is_estimate = old != "init", state == "left", silent_ms is not None
+            event = NodeDead(peer.name, was_up, has_left, silent_ms=silent_ms, is_estimate=is_estimate)
         text = f"node {peer.name}: {old} => {state}: {evidence}"
         self._outbox.log("warning" if state == "dead" else "notice", text, event)
         if state == "dead":
