@@ -8,10 +8,9 @@ import click
 from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.ha.failure import exit_on_error
 from ha.cli.render.terminal import print_json
-from ha.client.exporting import export_data
+from ha.client.exporting import export_data, export_yaml
 from ha.config.form.export import with_lists
 from ha.config.form.json_schema import json_schema
-from ha.config.form.writing import to_yaml
 from ha.root import Root
 
 
@@ -28,13 +27,11 @@ def export(root: Root, as_json: bool, groups: str | None) -> None:
     Applying the export changes nothing. Secrets appear as lrm://, which keeps their stored values.
     """
     with exit_on_error("ha config export"):
-        data = export_data(root)
-        if groups == "list" or (groups is None and not as_json):
-            data = with_lists(data)
         if as_json:
-            print_json(data)
+            data = export_data(root)
+            print_json(with_lists(data) if groups == "list" else data)
         else:
-            click.echo(to_yaml(data).encode(), nl=False)
+            click.echo(export_yaml(root, group_lists=groups != "mapping").encode(), nl=False)
 
 
 @click.command(epilog=examples("ha config schema > cluster.schema.json"))

@@ -6,7 +6,6 @@ from __future__ import annotations
 from typing import Any
 
 import click
-from click.core import ParameterSource
 
 from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import carry_out
@@ -16,6 +15,7 @@ from ha.cli.ha.conventions import (
     change_options,
     changed_values,
     examples,
+    is_given,
     output_option,
     root_option,
     warn_if_given,
@@ -204,7 +204,7 @@ def _check_options(names: tuple[str, ...], remote: bool, remote_options: dict[st
     given = [name.replace("_", "-") for name, value in remote_options.items() if value is not None]
     if given and not remote:
         raise click.UsageError(f"--{given[0]} needs --remote")
-    if remote and click.get_current_context().get_parameter_source("votes") is not ParameterSource.DEFAULT:
+    if remote and is_given("--votes"):
         raise click.UsageError("a remote node has no vote: leave out --votes")
     if "address" in given and len(names) > 1:
         raise click.UsageError("--address is that of one node: add the nodes one by one")
