@@ -79,6 +79,7 @@ def test_a_label_survives_a_round_trip(text: str) -> None:
 def test_a_lone_surrogate_is_escaped() -> None:
     family = Family("ha_any", "Any.")
     family.add(1, label="\udc80")
+    assert list(check(render([family]))["ha_any"].samples) == [(("label", "\\udc80"),)]
     render([family]).encode("utf-8")
 
 
