@@ -16,5 +16,5 @@ timed_player  plays one transition, and adds up its times
 outcomes      compares the cluster before and after
 expectations  judges the `expect` lines
 
-The rehearsal has no rules of its own. `ha.client.fencing.prediction` asks stonithd's.
+The rules for fencing are stonithd's, which `ha.client.fencing.prediction` asks.
 """
