@@ -31,6 +31,7 @@ from ha.client.plan.outcome import Progress
 from ha.client.source.cib import CibSource, open_cib
 from ha.client.source.pairs import Pairs
 from ha.config.agents import Catalog, installed_catalog
+from ha.config.name_lists import listed
 from ha.config.validation import validate
 from ha.pe import view
 from ha.pe.model.cluster import Cluster
@@ -213,9 +214,7 @@ def read_cluster(root: Root) -> Cluster:
 
 def enumerate_names(names: Iterable[str]) -> str:
     """Join names for a sentence, and count those beyond the first few."""
-    unique = list(dict.fromkeys(names))
-    more = len(unique) - MAX_NAMED
-    return ", ".join(unique[:MAX_NAMED]) + (f" and {more} more" if more > 0 else "")
+    return listed(names, MAX_NAMED)
 
 
 def _write_into_status(cib: CibSource, value: TransientValue) -> None:

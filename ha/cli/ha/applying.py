@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 
 import click
 
@@ -20,9 +20,8 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.model import Plan
 from ha.client.signals import unwound_by_signals
+from ha.config.name_lists import listed
 from ha.root import Root
-
-MAX_NAMED = 8
 
 yes_option = click.option("--yes", "-y", is_flag=True, help="Do not ask before deleting or stopping anything.")
 
@@ -110,7 +109,7 @@ def _confirm(root: Root, plan: Plan) -> bool:
         "demotes": [step.resource for step in caused if step.operation == "demote"],
         "fences": [step.node for step in caused if step.operation == "fence"],
     }
-    text = "; it ".join(f"{verb} {_named(names)}" for verb, names in harm.items() if names)
+    text = "; it ".join(f"{verb} {listed(names)}" for verb, names in harm.items() if names)
     if not text:
         return False
     if not sys.stdin.isatty():
@@ -119,9 +118,3 @@ def _confirm(root: Root, plan: Plan) -> bool:
     if not click.confirm("Go ahead?", err=True):
         raise ClientError(Exit.ERROR, "nothing was changed")
     return True
-
-
-def _named(names: Sequence[str]) -> str:
-    unique = list(dict.fromkeys(names))
-    more = f" and {len(unique) - MAX_NAMED} more" if len(unique) > MAX_NAMED else ""
-    return ", ".join(unique[:MAX_NAMED]) + more

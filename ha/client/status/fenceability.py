@@ -8,9 +8,10 @@ from collections.abc import Iterator
 from ha.client.fencing.arming import disarmed_for_s
 from ha.client.fencing.prediction import Fence, Fencer
 from ha.client.status.members import online_members
-from ha.client.status.model import Finding, error, listed, warning
+from ha.client.status.model import Finding, error, warning
 from ha.client.status.observations import Observations
 from ha.config.cluster_findings import fences
+from ha.config.name_lists import listed
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there
 from ha.stonith.model.configuration import ConfigurationError

@@ -7,8 +7,9 @@ from collections.abc import Iterator
 
 from ha.client.source.member_reports import MemberReport
 from ha.client.status.local import down_workers
-from ha.client.status.model import Finding, error, listed, warning
+from ha.client.status.model import Finding, error, warning
 from ha.client.status.observations import Observations
+from ha.config.name_lists import listed
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there
 

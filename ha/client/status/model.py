@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import Literal, TypeAlias
 
 from msgspec import Struct
@@ -15,8 +14,6 @@ ResourceState = Literal["started", "starting", "stopping", "stopped", "failed", 
 Check = Literal["scheduler", "fencing", "monitors", "workers"]
 Verdict = Literal["error", "warning", "busy", "unchecked", "well"]
 """The first that applies: `--check` fails; there is a warning; actions run; something was not checked; all is well."""
-
-MAX_LISTED = 8
 
 
 class Problem(Struct, frozen=True, omit_defaults=True):
@@ -33,13 +30,6 @@ class Problem(Struct, frozen=True, omit_defaults=True):
 
 Finding: TypeAlias = Problem | str
 """The result of a check: a problem, or a sentence that says what could not be checked."""
-
-
-def listed(names: Iterable[str]) -> str:
-    """Return each name once for use in a sentence. Those beyond MAX_LISTED are only counted."""
-    unique = list(dict.fromkeys(names))
-    more = f" and {len(unique) - MAX_LISTED} more" if len(unique) > MAX_LISTED else ""
-    return ", ".join(unique[:MAX_LISTED]) + more
 
 
 def error(text: str, remedy: str) -> Problem:

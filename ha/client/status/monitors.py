@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.client.status.model import Finding, error, listed
+from ha.client.status.model import Finding, error
 from ha.client.status.observations import Observations
 from ha.client.status.outlook import Monitor, Outlook
+from ha.config.name_lists import listed
 from ha.lrm.msg import RecurringLine
 from ha.pe.core.status.failcounts import base_name
 

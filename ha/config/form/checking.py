@@ -20,8 +20,8 @@ from ha.config.form.drafts import Draft
 from ha.config.form.fields import POINTERS, Element
 from ha.config.form.mistakes import Mistake, Place, quoted, suggestion
 from ha.config.form.preserved import RESOURCE_TAGS
+from ha.config.name_lists import listed
 
-_MAX_NAMED = 8
 _KEYS = {
     "'rsc'": "'resource'", "'with-rsc'": "'with'", "'rsc-pattern'": "'resource-pattern'", "'rsc-role'": "'role'",
     "'with-rsc-role'": "'with-role'", "<resource_set>": "'sets'", "<resource_ref>": "'resources'",
@@ -51,10 +51,9 @@ def _deletions(root: Element, old_root: Element, missing: set[str], source: str)
     kept = set(_resource_ids(root))
     deleted = [name for name in _resource_ids(old_root) if name not in kept]
     if missing.intersection(deleted):
-        more = f" and {len(deleted) - _MAX_NAMED} more" if len(deleted) > _MAX_NAMED else ""
         yield Mistake(
             Place(source),
-            f"the file would delete {', '.join(deleted[:_MAX_NAMED])}{more}, because a section of the file replaces "
+            f"the file would delete {listed(deleted)}, because a section of the file replaces "
             "that of the cluster. To add a resource, add it to the output of 'ha config export', or run "
             "'ha resource create'",
         )
