@@ -35,6 +35,7 @@ from ha.client.source.report_archive import Evidence
 from ha.client.status.reading import live_status
 from ha.client.timeline.log_lines import own_logs
 from ha.directives import ConfigError, decoded_with_raw_bytes
+from ha.ipc.restrictions import are_files_closed
 from ha.masking import mask
 from ha.pe.io.saved_inputs import folder_of, newest_first
 from ha.pe.model.document import CibError
@@ -298,10 +299,15 @@ def _machine(root: Root) -> Iterator[str]:
     yield f"root {root.prefix or '/'}, load {os.getloadavg()}, {os.cpu_count()} processors"
     yield Path("/proc/uptime").read_text().split()[0] + " s since boot"
     yield from Path("/proc/meminfo").read_text().splitlines()[:3]
+    yield from _processes(is_under_acls=are_files_closed(root))
+
+
+def _processes(*, is_under_acls: bool) -> Iterator[str]:
+    """Yield the cluster's processes. Under ACLs a title ends after the node, because a runner's names its resource."""
     for entry in sorted(filter(str.isdigit, os.listdir("/proc")), key=int):
         try:
             title = Path(f"/proc/{entry}/cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
         except OSError:
             continue  # the process has exited
         if title.startswith("ha-"):
-            yield f"process {entry}: {title}"
+            yield f"process {entry}: {' '.join(title.split()[:2]) if is_under_acls else title}"

@@ -25,6 +25,8 @@ fencing:
 resources:
   public: {agent: Dummy}
   payroll: {agent: "ocf:pacemaker:Dummy", params: {passwd: Tr0ub4dor, fake: vault-7}, monitor: 1s}
+defaults:
+  operation: {timeout: 300s}
 acls:
   roles:
     most:
@@ -39,6 +41,7 @@ acls:
 PLACES = "/var/lib/heartbeat /var/log/heartbeat /var/log/ha-log* /run/heartbeat /dev/shm"
 SEARCH = f"grep -rlsa -D skip -e payroll -e Tr0ub4dor {PLACES}"
 READERS = ("ha status --full", "ha metrics", "ha timeline", "ha config history", "ha fencing status")
+RUNNER = "ha-runner solo reload-agent payroll"
 
 
 def test_acls_also_cover_files_commands_and_reports(tmp_path):
@@ -86,26 +89,36 @@ def set_acls(value):
     wait_for(lambda: os.stat("/var/log/ha-log").st_mode & 0o777 == wanted, f"the files follow enable-acl={value}")
 
 
+def begin_slow_operation():
+    """Begin a long reload of the hidden resource, so that the DC, lrmd and the process list all have its name."""
+    output("root", "crm_resource --resource payroll --set-parameter op_sleep --parameter-value 280")
+    wait_for(lambda: RUNNER in run("root", "cat /proc/[0-9]*/cmdline").stdout, "the reload begins")
+
+
 def main():
     start_node()
     assert "/var/lib/heartbeat/pengine/" in run("limited", SEARCH).stdout, "without ACLs, haclient reads the files"
 
     set_acls("true")
-    assert "public" in (view := output("limited", "cibadmin --query"))
-    assert hidden_in(view) == []
-    assert run("limited", SEARCH).stdout == ""
-    assert hidden_in(run("limited", f"find {PLACES}").stdout) == []
-    assert {line: hidden for line in READERS if (hidden := hidden_in(run("limited", line).stdout))} == {}
-    assert "public" in (text := report("limited"))
-    assert hidden_in(text) == []
     assert "enable-acl" in run("limited", "ha log show").stdout
     output("limited", "crm_resource --wait && crmadmin --dc_lookup")
 
     # A user who may read the whole CIB sees every problem, but no log: logs also show earlier configurations.
     assert "simulated failure" in output("auditor", "ha status")
     assert run("auditor", SEARCH).stdout == ""
+
+    begin_slow_operation()
+    assert "public" in (view := output("limited", "cibadmin --query"))
+    assert hidden_in(view) == []
+    assert run("limited", SEARCH).stdout == ""
+    assert hidden_in(run("limited", f"find {PLACES}").stdout) == []
+    assert {line: hidden for line in READERS if (hidden := hidden_in(run("limited", line).stdout))} == {}
+    assert "public" in (text := report("limited"))
+    assert not (hidden := hidden_in(text)), hidden
+    assert "ha-lrmd solo" in text
     assert "pengine/" in (text := report("hacluster"))
     assert "start of payroll" in text
+    assert RUNNER in text
 
     set_acls("false")
     assert "payroll" in output("limited", "ha log show")
