@@ -37,6 +37,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--require-programs", action="store_true", help="fail a test that would skip for a missing program"
     )
+    parser.addoption("--append-failures", type=Path, help="append each failed test and its error to this file")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -61,6 +62,16 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
         if not any(limit in reason for limit in MACHINE_LIMITS):
             report.outcome, report.longrepr = "failed", f"{reason}. With --require-programs, this test must run"
     return report
+
+
+def pytest_terminal_summary(terminalreporter, config: pytest.Config) -> None:
+    if (path := config.getoption("append_failures")) is None or hasattr(config, "workerinput"):
+        return
+    with path.open("a") as file:
+        for report in (*terminalreporter.getreports("failed"), *terminalreporter.getreports("error")):
+            crash = str(getattr(report.longrepr, "reprcrash", None) or report.longrepr)
+            lines = [*crash.splitlines()[:10], *report.capstderr.splitlines()[-5:]]  # a child's traceback ends stderr
+            print(f"FAILED {report.nodeid}", *(f"    {line[:200]}" for line in lines), sep="\n", file=file)
 
 
 @pytest.fixture

@@ -2,6 +2,7 @@
 """The lists that divide the suites name existing tests and cover every subject, and the gate allows no skip."""
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -44,3 +45,13 @@ def test_the_gate_selects_each_case_that_its_list_names():
 def test_a_missing_program_fails_the_gate(tmp_path, reason, options, status):
     (tmp_path / "test_it.py").write_text(f"import pytest\n@pytest.mark.skip({reason!r})\ndef test_it(): pass\n")
     assert run_pytest("-p", "tests.conftest", *options, tmp_path).returncode == status
+
+
+def test_the_gate_collects_each_failure_once_with_its_error(tmp_path):
+    tests = "def test_good(): pass\ndef test_bad(): raise OSError('no power')\ndef test_unprepared(absent): pass\n"
+    (tmp_path / "test_it.py").write_text(tests)
+    (failures := tmp_path / "failures").write_text("FAILED earlier\n")
+    run_pytest("-p", "tests.conftest", "-n", "1", f"--append-failures={failures}", tmp_path)
+    text = failures.read_text()
+    assert re.findall(r"^FAILED .*?(\w+)$", text, re.MULTILINE) == ["earlier", "test_bad", "test_unprepared"]
+    assert "OSError: no power" in text and "fixture 'absent' not found" in text
