@@ -39,7 +39,7 @@ def problems(cluster, name):
 
 
 def test_the_node_waits_by_default_and_with_the_option_fences_its_peer_and_saves_its_configuration():
-    image = images.with_product(images.with_packages(images.corosync(), "corosync-qdevice", "corosync-qnetd"))
+    image = images.with_product(images.quorum_device())
     with booted(image) as cluster:
         start_with_device(cluster)
         n2 = cluster["n2"]

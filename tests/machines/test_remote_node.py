@@ -10,7 +10,7 @@ INSTALL_KEY = f"install -D -m 640 -g haclient <(echo lab-key) {KEY_FILE}"
 
 
 def test_a_remote_node_survives_a_failed_move_of_its_connection_and_is_fenced_when_its_daemon_dies():
-    image = images.with_product(images.with_packages(images.debian(), "pacemaker-remote"))
+    image = images.with_product(images.pacemaker_remote())
     with running("heartbeat", image, count=2, spare=1) as cluster:
         remote = cluster["n3"]
         cluster.run_on_all(f"systemctl disable --now pacemaker_remote && rm -f {KEY_FILE}")

@@ -121,6 +121,16 @@ def pacemaker() -> Image:
 
 
 @functools.cache
+def quorum_device() -> Image:
+    return with_packages(corosync(), "corosync-qdevice", "corosync-qnetd")
+
+
+@functools.cache
+def pacemaker_remote() -> Image:
+    return with_packages(debian(), "pacemaker-remote")
+
+
+@functools.cache
 def compiler() -> Image:
     """Return Debian with what the manual lists for `make deb` and `make install`."""
     return with_packages(debian(), "gcc", "libc6-dev", "make", "python3-venv")
@@ -191,6 +201,8 @@ def build_all() -> None:
         lambda: with_packages(debian(), "lintian"),
         lambda: with_product(corosync()),
         lambda: with_product(corosync(), "0.2.0"),
+        lambda: with_product(quorum_device()),
+        lambda: with_product(pacemaker_remote()),
     ]
     with ThreadPoolExecutor(3) as pool:
         for build in [pool.submit(each) for each in builds]:
