@@ -7,6 +7,7 @@ with Connection.open(root, "cib", program="ha") as cib:
 
 from __future__ import annotations
 
+import contextlib
 import os
 import select
 import socket
@@ -156,6 +157,8 @@ class Connection:
         except FrameError:
             raise
         except OSError as error:
+            if isinstance(error, ConnectionError):
+                self._raise_unread_rejection()
             raise Gone(f"{self.worker} closed the connection: {error}") from error
 
     def receive(self, timeout_ms: int) -> Message:
@@ -165,19 +168,34 @@ class Connection:
             left = deadline - time.monotonic()
             if left <= 0 or not select.select([self._socket], [], [], left)[0]:
                 raise TimedOut(f"no answer from {self.worker} within {timeout_ms} ms")
-            try:
-                data = self._socket.recv(CLIENT_READ_BYTES)
-                if not data:
-                    raise Gone(f"{self.worker} closed the connection")
-                self._arrived.extend(codec.decode(body) for body in self._reader.feed(data))
-            except OSError as error:
-                raise Gone(f"{self.worker} closed the connection: {error}") from error
-            except (FrameError, ValueError) as error:
-                raise NotConnected(f"{self.worker}: {error}") from error
+            self._read()
         message = self._arrived.popleft()
+        self._raise_if_rejection(message)
+        return message
+
+    def _read(self) -> None:
+        """Read once from the socket, and queue the complete messages. Raises NotConnected."""
+        try:
+            data = self._socket.recv(CLIENT_READ_BYTES)
+            if not data:
+                raise Gone(f"{self.worker} closed the connection")
+            self._arrived.extend(codec.decode(body) for body in self._reader.feed(data))
+        except OSError as error:
+            raise Gone(f"{self.worker} closed the connection: {error}") from error
+        except (FrameError, ValueError) as error:
+            raise NotConnected(f"{self.worker}: {error}") from error
+
+    def _raise_unread_rejection(self) -> None:
+        """Raise Rejected if the worker has closed the connection because it rejected an earlier request."""
+        with contextlib.suppress(Gone):  # the end of the data; the caller reports the closed connection
+            while select.select([self._socket], [], [], 0)[0]:
+                self._read()
+        for message in self._arrived:
+            self._raise_if_rejection(message)
+
+    def _raise_if_rejection(self, message: Message) -> None:
         if isinstance(message, Refused):
             raise Rejected(f"{self.worker} rejected the connection: {message.reason}")
-        return message
 
     def ask(self, request: Message, timeout_ms: int) -> Message:
         """Send a request and return the reply with the same request_id, or the next message if it has no id.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A request sent while a worker is being restarted reaches the new worker."""
+"""A request sent while a worker is being restarted reaches the new worker, and a rejected one gives the reason."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ import pytest
 from ha.attrd.msg import UpdateAttribute, Updated
 from ha.client.source.attributes import change
 from ha.ipc import codec
-from ha.ipc.client import MAX_RESENDS, Connection, NotConnected
+from ha.ipc.client import MAX_RESENDS, Connection, Gone, NotConnected, Rejected
 from ha.ipc.frames import FrameReader, frame
-from ha.ipc.hello import PROTOCOL, Welcome
+from ha.ipc.hello import PROTOCOL, Refused, Welcome
 from ha.ipc.limits import MAX_FRAME_BYTES
 from ha.machine import Message
 from ha.root import Root
@@ -125,3 +125,28 @@ def test_connecting_fails_at_once_if_no_daemon_runs(short_path: Path) -> None:
     listen(root, "rmd").close()
     with pytest.raises(NotConnected, match="not running"):
         Connection.open(root, "attrd", program="test", timeout_ms=10**9)
+
+
+def closed_after(*last_messages):
+    """Return a connection whose worker has sent these messages and closed it, with a request unread."""
+    ours, theirs = socket.socketpair()
+    with theirs:
+        theirs.sendall(frame(codec.encode(WELCOME), MAX_FRAME_BYTES))
+        link = Connection(ours, 5_000, "test", "attrd")
+        link.send(UpdateAttribute(request_id="1", name="a", value="5"))
+        for message in last_messages:
+            theirs.sendall(frame(codec.encode(message), MAX_FRAME_BYTES))
+    return link
+
+
+@pytest.mark.parametrize("earlier", [(), (Updated(request_id="0"),)])
+def test_a_request_after_a_rejected_one_fails_with_the_reason(earlier):
+    with closed_after(*earlier, Refused(reason="only root")) as link, pytest.raises(Rejected, match="only root"):
+        link.send(UpdateAttribute(request_id="2", name="a", value="5"))
+
+
+def test_a_failed_request_keeps_the_answers_of_a_dead_worker():
+    with closed_after(Updated(request_id="0")) as link:
+        with pytest.raises(Gone):
+            link.send(UpdateAttribute(request_id="2", name="a", value="5"))
+        assert link.receive(5_000) == Updated(request_id="0")
