@@ -14,6 +14,18 @@ stop) exit 1 ;;
 esac
 """
 PAGER = '#!/bin/sh\n[ "$CRM_alert_kind" != fencing ] || echo "$CRM_alert_node $CRM_alert_rc" >>/lab/pages\n'
+SLOW_METADATA = """#!/bin/sh
+options=$(cat)
+case $options in
+action=metadata)
+    touch "/lab/reading-$(uname -n)"
+    [ "$(uname -n)" = n1 ] || sleep 0.5
+    echo '<resource-agent><parameters><parameter name="plug"/></parameters>'
+    echo '<actions><action name="reboot"/></actions></resource-agent>' ;;
+*action=monitor* | *plug=*) echo "$options" | fence_apc ;;
+*) exit 1 ;;
+esac
+"""
 
 
 def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the_alert(layer):
@@ -52,6 +64,26 @@ def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the
         cluster.check_services()
         cluster.run(other, f"grep -q 'the device does not list {dc}' /var/log/heartbeat/ha-log")
         assert f"{dc} 0" in cluster.run(other, "cat /lab/pages").splitlines()
+
+
+def test_a_node_that_still_reads_a_new_agents_metadata_fences_with_the_declared_parameter():
+    with running("heartbeat") as cluster:
+        for machine in cluster.machines:
+            machine.write("/usr/sbin/fence_slow", SLOW_METADATA, 0o755)
+        replace_agent = (
+            "cibadmin --modify --allow-create --xml-text '<configuration><resources>"
+            '<primitive id="power" class="stonith" type="fence_slow"><instance_attributes id="once">'
+            '<nvpair id="tries" name="pcmk_reboot_retries" value="1"/></instance_attributes></primitive></resources>'
+            '<constraints><rsc_location id="ban" rsc="power" node="n1" score="-INFINITY"/></constraints>'
+            "</configuration>'"
+        )
+        await_reading = "until [ -e /lab/reading-n1 ] && [ -e /lab/reading-n2 ]; do sleep 0.02; done"
+        with cluster.disturbing(*cluster.nodes):
+            boots = cluster["n3"].boots
+            cluster.to_be_fenced.append("n3")
+            cluster.run("n1", f"{replace_agent} && {await_reading} && stonith_admin --reboot n3")
+            cluster["n3"].await_boot(after=boots)
+        cluster.check_services()
 
 
 def test_the_last_node_fences_itself_after_a_failed_stop(layer):

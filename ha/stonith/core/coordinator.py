@@ -21,7 +21,7 @@ from ha.stonith.core.confirmations import Confirmations
 from ha.stonith.core.device_calls import DeviceCalls
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.rate_limit import RateLimit
-from ha.stonith.core.registry import Registry
+from ha.stonith.core.registry import METADATA_WAIT_MS, Registry
 from ha.stonith.core.remote_targets import RemoteTargets
 from ha.stonith.core.request import (
     MAX_REPORTED_FAILURES,
@@ -49,8 +49,6 @@ MAX_REQUESTS = 1_000
 """The number of pending requests. A further one is refused."""
 MAX_CAUSE_LENGTH = 200
 """A longer cause is truncated, because it goes into every node's history."""
-METADATA_WAIT_MS = 2_000
-"""How long a request waits for agent metadata that is still being read. An agent may never deliver it."""
 
 
 class Coordinator:

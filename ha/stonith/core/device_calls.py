@@ -4,6 +4,9 @@
 A RunDevice message is answered from an earlier result, joined to an equal pending call, refused, or queued for its
 device. A result is sent, then saved, and only then is its job dropped, so a restart never repeats the call.
 
+A step is held briefly while this node reads its agent's metadata, which decides the host check and the parameter that
+names the target.
+
 If the coordinator is the target or has left the cluster, it cannot announce the fencing. This node then does so.
 """
 
@@ -57,6 +60,8 @@ class DeviceCalls:
         self._outcomes: OrderedDict[str, DeviceRan] = OrderedDict()
         self._adopted: dict[str, RunDevice | None] = {}
         """The keys of the previous stonithd's running jobs, each with its request if that was received again."""
+        self._held: dict[str, tuple[RunDevice, str]] = {}
+        """The steps that wait for their agent's metadata, by key, each with its coordinator."""
         self._joined: dict[tuple[str, str, str, str, bool], dict[str, str]] = {}
         """The requests (key and coordinator) that a pending call also answers, since a new DC repeats its
         predecessor's.
@@ -102,6 +107,7 @@ class DeviceCalls:
 
     def run(self, step: RunDevice, requester: str) -> None:
         """Execute one step for the coordinator `requester`, unless it is done, pending or not allowed."""
+        self._held.pop(step.key, None)
         done = self._outcomes.get(step.key)
         if done is not None:
             self._send_result(requester, done)
@@ -122,7 +128,16 @@ class DeviceCalls:
         if device.agent == FENCE_WATCHDOG:
             self._await_watchdog(step, requester, incarnation)
             return
+        if wait_ms := self._registry.metadata_wait_ms(device.agent):
+            self._held[step.key] = (step, requester)
+            self._outbox.arm_in(f"metadata {device.agent}", wait_ms)
+            return
         self._call_or_join(step, device, requester, incarnation)
+
+    def run_held(self) -> None:
+        """Treat each held step as if it had just arrived, so that it is checked against the present view."""
+        for step, requester in list(self._held.values()):
+            self.run(step, requester)
 
     def _incarnation(self, step: RunDevice) -> str:
         """Return the target's latest known incarnation. For a remote node that is the session that the step names."""

@@ -354,6 +354,7 @@ class FenceManager:
                 self._executor.submit(self._list_task(device))
         self._device_tests.on_configuration()
         self._watch_disarming()
+        self._device_calls.run_held()
         self._coordinator.begin_held()
 
     def _send_watchdog_option(self) -> None:
@@ -408,6 +409,8 @@ class FenceManager:
                 self._coordinator.on_deadline(name)
             case "repeat":
                 self._coordinator.attempts.repeat(name)
+            case "metadata":
+                self._device_calls.run_held()
             case "delay":
                 self._executor.on_delay_passed(timer)
             case "guard":

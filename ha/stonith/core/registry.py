@@ -25,6 +25,8 @@ MAX_QUERY_RETRY_MS = 16_000
 """The delay before an unanswered query is repeated doubles, up to this limit."""
 LIST_VALID_MS = 60_000
 """An older list of targets is read again before a fencing, because a virtual machine may have moved."""
+METADATA_WAIT_MS = 2_000
+"""How long a request waits for agent metadata that is still being read. An agent may never deliver it."""
 UNREADABLE = AgentCapabilities(known=False)
 NO_REMOTE_WATCHDOG = "stonith-watchdog-timeout does not apply to a remote node, which needs a fence device"
 """pacemaker-remoted does not report whether a watchdog would reset its host."""
@@ -47,8 +49,8 @@ class Registry:
         """For each device that has answered the action `list`: the names that it printed."""
         self._listed_at: dict[str, Instant] = {}
         self._metadata: dict[str, AgentCapabilities] = {}
-        self._reading: set[str] = set()
-        """The agents whose metadata is being read."""
+        self._reading: dict[str, Instant] = {}
+        """The agents whose metadata is being read, each with the time at which that began."""
         self._serial = 0
         self._asked = ""
         """The request id of the pending query, or ""."""
@@ -140,12 +142,12 @@ class Registry:
         agents = sorted({device.agent for device in self.configuration.devices.values()})
         # An agent that was missing may have been installed since.
         wanted = [agent for agent in agents if not self.metadata(agent).known and agent not in self._reading]
-        self._reading.update(wanted)
+        self._reading.update(dict.fromkeys(wanted, self._outbox.now))
         for agent in wanted:
             self._outbox.emit(Execute(f"metadata {agent}", ReadFenceMetadata(agent)))
 
     def on_metadata(self, agent: str, found: FenceMetadata) -> None:
-        self._reading.discard(agent)
+        self._reading.pop(agent, None)
         if found.reason:
             self._metadata[agent] = UNREADABLE
             self._outbox.log("warning", f"fence agent {agent}: {found.reason}")
@@ -158,6 +160,14 @@ class Registry:
     @property
     def is_reading(self) -> bool:
         return bool(self._reading)
+
+    def metadata_wait_ms(self, agent: str) -> int:
+        """Return how much longer a call of the agent should wait for its metadata, or 0.
+
+        The time counts from the start of the reading, so an agent that hangs does not delay every step of a fencing.
+        """
+        began = self._reading.get(agent)
+        return 0 if began is None else max(0, began + METADATA_WAIT_MS - self._outbox.now)
 
     def metadata(self, agent: str) -> AgentCapabilities:
         """Return the agent's metadata. Its field `known` is False if it has not been or cannot be read."""
