@@ -152,7 +152,7 @@ class Cluster:
 
 def deliver_package(machine: Machine) -> None:
     """Copy the working tree's package into root's home directory."""
-    shutil.copy(images.package(), machine.path("/root"))
+    shutil.copy(images.package(version=machine.lab.image.debian), machine.path("/root"))
 
 
 def image_for(layer: str, release: str = images.CURRENT) -> Image:

@@ -21,6 +21,7 @@ from tests.lab.machines.layers import Image, cached, run_logged
 
 CODE_NAMES = {"12": "bookworm", "13": "trixie"}
 DEBIAN = os.environ.get("HA_DEBIAN", "12")
+"""The version of Debian for the tests that name none."""
 RELEASES = {"0.1.0": "47458961", "0.2.0": "a562895f"}
 CURRENT = "current"
 """In place of a release: the working tree."""
@@ -90,34 +91,35 @@ def mirror() -> str:
 
 
 @functools.cache
-def debian() -> Image:
+def debian(version: str = DEBIAN) -> Image:
     """Return a minimal Debian with systemd, ssh, nginx, and the resource and fence agents. nginx starts at boot."""
 
     def bootstrap(layer: Path) -> None:
         namespaces = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
         run_logged(
-            [*namespaces, "debootstrap", "--variant=minbase", CODE_NAMES[DEBIAN], layer / "disk", mirror()], layer
+            [*namespaces, "debootstrap", "--variant=minbase", CODE_NAMES[version], layer / "disk", mirror()], layer
         )
 
-    return Image((cached(f"debian{DEBIAN}", [mirror().encode()], bootstrap),)).extended(f"system{DEBIAN}", SYSTEM)
+    minimal = Image((cached(f"debian{version}", [mirror().encode()], bootstrap),), version)
+    return minimal.extended(f"system{version}", SYSTEM)
 
 
 def with_packages(image: Image, *packages: str) -> Image:
     """Return the image with these packages of Debian installed, and their services enabled as Debian does it."""
     script = f"apt-get update && {INSTALL} {' '.join(packages)} && {CLEAN}"
-    return image.extended(f"{packages[0]}{DEBIAN}", script)
+    return image.extended(f"{packages[0]}{image.debian}", script)
 
 
 @functools.cache
-def corosync() -> Image:
-    return with_packages(debian(), "corosync")
+def corosync(version: str = DEBIAN) -> Image:
+    return with_packages(debian(version), "corosync")
 
 
 @functools.cache
-def pacemaker() -> Image:
-    """Return Debian with corosync, Pacemaker and pcs, none of which starts at boot."""
-    installed = with_packages(corosync(), "pacemaker", "pacemaker-cli-utils", "pcs")
-    return installed.extended(f"pacemaker-disabled{DEBIAN}", "systemctl disable corosync pacemaker pcsd pcsd-ruby")
+def pacemaker(version: str = DEBIAN) -> Image:
+    """Return Debian with corosync, Pacemaker, pcs and crmsh, none of which starts at boot."""
+    installed = with_packages(corosync(version), "pacemaker", "pacemaker-cli-utils", "pcs", "crmsh")
+    return installed.extended(f"pacemaker-disabled{version}", "systemctl disable corosync pacemaker pcsd pcsd-ruby")
 
 
 @functools.cache
@@ -126,14 +128,14 @@ def quorum_device() -> Image:
 
 
 @functools.cache
-def pacemaker_remote() -> Image:
-    return with_packages(debian(), "pacemaker-remote")
+def pacemaker_remote(version: str = DEBIAN) -> Image:
+    return with_packages(debian(version), "pacemaker-remote")
 
 
 @functools.cache
-def compiler() -> Image:
+def compiler(version: str = DEBIAN) -> Image:
     """Return Debian with what the manual lists for `make deb` and `make install`."""
-    return with_packages(debian(), "gcc", "libc6-dev", "make", "python3-venv")
+    return with_packages(debian(version), "gcc", "libc6-dev", "make", "python3-venv")
 
 
 @functools.cache
@@ -156,15 +158,16 @@ def source(release: str = CURRENT) -> bytes:
 
 
 @functools.cache
-def package(release: str = CURRENT) -> Path:
-    """Return the package that `make deb` builds from a release for the machines' Debian.
+def package(release: str = CURRENT, version: str = DEBIAN) -> Path:
+    """Return the package that `make deb` builds from a release for a version of Debian.
 
-    HA_DEB may name a file to take in place of the working tree's package.
+    HA_DEB may name a file to take in place of the working tree's package for HA_DEBIAN.
     """
-    if release == CURRENT and (given := os.environ.get("HA_DEB")):
+    if (release, version) == (CURRENT, DEBIAN) and (given := os.environ.get("HA_DEB")):
         return Path(given)
     script = f"{UNPACK} && make deb DIST=/lab"
-    built = compiler().extended(f"deb-{release.replace('.', '')}-{DEBIAN}", script, {"source.tar": source(release)})
+    name = f"deb-{release.replace('.', '')}-{version}"
+    built = compiler(version).extended(name, script, {"source.tar": source(release)})
     (file,) = built.results.glob("*.deb")
     return file
 
@@ -173,7 +176,7 @@ def package(release: str = CURRENT) -> Path:
 def with_product(image: Image, release: str = CURRENT) -> Image:
     """Return the image with the package of a release installed."""
     name = f"{image.layers[0].stem}-with-{release.replace('.', '')}"
-    return image.extended(name, f"{INSTALL} /lab/ha.deb", {"ha.deb": package(release).read_bytes()})
+    return image.extended(name, f"{INSTALL} /lab/ha.deb", {"ha.deb": package(release, image.debian).read_bytes()})
 
 
 @functools.cache
@@ -195,6 +198,7 @@ def build_all() -> None:
     """Fill the cache with the images of tests/machines. The slowest layers are built side by side."""
     builds = [
         lambda: with_product(debian()),
+        lambda: with_product(pacemaker("13")),
         lambda: with_product(pacemaker()),
         lambda: with_product(debian(), "0.2.0"),
         lambda: with_source(first_release()),

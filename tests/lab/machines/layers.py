@@ -35,6 +35,8 @@ class Image:
     """A root file system. `layers` are folders in the cache, from the top down."""
 
     layers: tuple[Path, ...]
+    debian: str
+    """The version of Debian, such as "12"."""
 
     @property
     def lower_dirs(self) -> str:
@@ -60,7 +62,7 @@ class Image:
                 (layer / "lab" / file).unlink()
 
         layer = cached(name, [self.lower_dirs.encode(), script.encode(), *files.values()], build)
-        return Image((layer, *self.layers))
+        return Image((layer, *self.layers), self.debian)
 
 
 def cached(name: str, sources: list[bytes], build: Callable[[Path], None]) -> Path:
