@@ -21,7 +21,7 @@ from ha.cli.render.result import Item, emit
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import open_cib
-from ha.client.source.durations import DurationError, parse_duration
+from ha.client.source.durations import MAX_SECONDS, DurationError, parse_duration
 from ha.client.source.nodes import guest_nodes, node_entries, remote_nodes
 from ha.crm.msg import GetState, State
 from ha.escaping import printable
@@ -33,7 +33,6 @@ Report = tuple[list[str], list[Item]]
 """The lines of the text form, and the elements of the XML form."""
 
 PROGRAM = "crmadmin"
-DEFAULT_TIMEOUT_MS = 30_000
 NODE_KINDS = ("cluster", "ping", "guest", "remote")
 
 
@@ -44,7 +43,7 @@ def parser() -> argparse.ArgumentParser:
     parser.add_argument("-q", "--quiet", action="store_true", help="print only the value that was asked for")
     parser.add_argument("-V", "--verbose", action="count", default=0, help=HIDDEN)
     parser.add_argument(
-        "-t", "--timeout", metavar="MS", default=str(DEFAULT_TIMEOUT_MS), help="how long to wait for an answer, in ms"
+        "-t", "--timeout", metavar="TIME", default="30", help="seconds to wait for an answer (default: 30; 0: no limit)"
     )
     parser.add_argument("-B", "--bash-export", action="store_true", help="print nodes as shell exports (with -N)")
     parser.add_argument("-i", "--ipc-name", help=HIDDEN)
@@ -80,9 +79,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _report(root: Root, options: argparse.Namespace) -> Report:
-    timeout_ms = _milliseconds(options.timeout)
-    if timeout_ms is None:
-        raise SourceError(Exit.USAGE, f"invalid --timeout {options.timeout!r}: expected milliseconds, or a unit (5s)")
+    timeout_ms = _timeout_ms(options.timeout)
     match options.command:
         case "status":
             return _status(root, options.operand, timeout_ms, options.quiet)
@@ -156,11 +153,10 @@ def _running(root: Root, timeout_ms: int, quiet: bool) -> Report:
     return [state if quiet else f"Status of pacemakerd: {text}"], [("pacemakerd", found)]
 
 
-def _milliseconds(text: str) -> int | None:
-    """Parse a timeout into ms, or return None if it is invalid. As in Pacemaker, a number without a unit is in ms."""
-    if text.isdecimal() and len(text) < 10:
-        return int(text)
+def _timeout_ms(text: str) -> int:
+    """Parse --timeout. As in Pacemaker, a number without a unit is in seconds, and 0 means no limit."""
     try:
-        return round(parse_duration(text) * 1000)
-    except DurationError:
-        return None
+        seconds = min(int(text), MAX_SECONDS) if text.isdecimal() and len(text) < 10 else parse_duration(text)
+    except DurationError as error:
+        raise SourceError(Exit.USAGE, f"invalid --timeout {text!r}: {error}") from error
+    return round((seconds or MAX_SECONDS) * 1000)

@@ -22,8 +22,10 @@ from ha.cli.ha.node import node as ha_node
 from ha.client.idle import await_idle
 from ha.client.plan.edits import by_command
 from ha.client.plan.model import PlanError
+from ha.client.source.durations import MAX_SECONDS
 from ha.crm.msg import AddNode, Done, GetState, RemoveNode, State
 from ha.ipc import codec
+from ha.ipc.client import Connection
 from ha.ipc.frames import FrameReader, frame
 from ha.ipc.hello import PROTOCOL, Hello, Welcome
 from ha.ipc.limits import MAX_FRAME_BYTES
@@ -201,3 +203,13 @@ def test_the_commands_report_that_no_cluster_is_running(
     monkeypatch.delenv("CIB_file", raising=False)
     assert main(words) == 102
     assert "not running" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("given", "ms"), [("1", 1000), ("500ms", 500), ("2min", 120_000), ("0", MAX_SECONDS * 1000)])
+def test_the_timeout_of_crmadmin_is_in_seconds(
+    workers: Path, monkeypatch: pytest.MonkeyPatch, given: str, ms: int
+) -> None:
+    waits, ask = [], Connection.ask
+    monkeypatch.setattr(Connection, "ask", lambda self, request, wait: waits.append(wait) or ask(self, request, wait))
+    assert crmadmin.main(["-D", "-t", given]) == 0
+    assert waits[-1] == ms
