@@ -20,6 +20,7 @@ SAME_WORD = {
     "config/without_effect.py": {"stonith-timeout"},
     "cli/render/monitor/xml_report.py": {
         "maintenance-mode", "no-quorum-policy", "stonith-enabled", "stop-all-resources", "symmetric-cluster",
+        "fencing-enabled",
     },
     "crm/core/dc/fencing.py": {"priority-fencing-delay"},
     "crm/model/status.py": {"shutdown-lock", "takeover-grace"},

@@ -14,6 +14,12 @@ class Parameter(Struct, frozen=True):
     default: str
     meaning: str
     words: tuple[str, ...] = ()
+    is_advanced: bool = False
+    """True if few users need it, so that a list for people leaves it out by default."""
+    is_generated: bool = False
+    """True if the cluster sets the value itself."""
+    replaced_with: str = ""
+    """For a deprecated name: the current one."""
 
 
 DEVICE = (

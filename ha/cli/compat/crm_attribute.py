@@ -10,9 +10,10 @@ import argparse
 import sys
 from collections.abc import Sequence
 
+from ha.cli.compat import option_lists
 from ha.cli.compat.attribute_request import LIFETIMES, run, section_of
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
-from ha.cli.render.result import add_version
+from ha.cli.render.result import add_version, emit
 from ha.client.source.pairs import SECTIONS
 
 PROGRAM = "crm_attribute"
@@ -34,6 +35,9 @@ def parser() -> argparse.ArgumentParser:
     p.add_command("update", "-v", "--update", "--attr-value", metavar="VALUE", help="set the value")
     p.add_command("delete", "-D", "--delete", help="remove the option or attribute")
     p.add_command("delete", "--delete-attr", nargs="?", help=HIDDEN)
+    p.add_command("list", "-L", "--list-options", metavar="cluster", choices=("cluster",),
+                  help="describe the cluster options")  # fmt: skip
+    p.add_argument("-a", "--all", action="store_true", help="for --list-options: advanced and deprecated ones too")
     p.add_argument("-n", "--name", "--attr-name", help="the option or attribute; without it, --query prints all")
     p.add_argument("-P", "--pattern", metavar="REGEX", help="instead of --name; changes transient attributes only")
     p.add_argument("-p", "--promotion", nargs="?", const="", metavar="RESOURCE", help="the promotion score")
@@ -70,4 +74,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     except SystemExit as ended:
         return exit_code_of(ended)
     options.request = [PROGRAM, *arguments]
+    if options.command == "list":
+        lines = option_lists.as_lines(options.operand, shows_all=options.all) if options.output_as == "text" else []
+        return emit(options, options.request, lines, [option_lists.as_element(options.operand)])
     return run(options)

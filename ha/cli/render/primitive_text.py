@@ -54,7 +54,7 @@ def primitive_text(resource: Resource, name: str, node: Node | None, style: Styl
     flags = list(_flag_words(resource, node, style.pending))
     if flags:
         text += f" ({', '.join(flags)})"
-    if (several or not style.places) and (description := resource.xml.get("description")):
+    if (several or style.description or not style.places) and (description := resource.xml.get("description")):
         text += f" ({description})"
     if several and style.places:
         text += f" [ {' '.join(node.name for node in resource.active)} ]"
@@ -93,7 +93,7 @@ def _flag_words(resource: Resource, node: Node | None, pending: bool) -> Iterato
     elif is_pending_recovery(resource):
         yield "pending recovery"
     elif resource.maintenance:
-        yield "unmanaged" if _is_held_by_lost_node(resource) else "maintenance"
+        yield "unmanaged" if is_held_by_lost_node(resource) else "maintenance"
     elif not resource.managed:
         yield "unmanaged"
     if resource.ignore_failure:
@@ -103,10 +103,10 @@ def _flag_words(resource: Resource, node: Node | None, pending: bool) -> Iterato
 def is_pending_recovery(resource: Resource) -> bool:
     """Return True if the scheduler leaves a managed resource alone only because its node is unreachable."""
     managed = resource.meta.get("is-managed", "default")
-    return _is_held_by_lost_node(resource) and (managed.lower() == "default" or is_true(managed))
+    return is_held_by_lost_node(resource) and (managed.lower() == "default" or is_true(managed))
 
 
-def _is_held_by_lost_node(resource: Resource) -> bool:
+def is_held_by_lost_node(resource: Resource) -> bool:
     if resource.cluster.in_maintenance or is_true(resource.meta.get("maintenance")):
         return False
     return any(node.awaited for node in resource.active) and not any(map(is_in_maintenance, resource.active))

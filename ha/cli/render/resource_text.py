@@ -27,7 +27,7 @@ def resource_lines(resource: Resource, style: Style = EVERYTHING) -> Iterator[st
         # Stopped members are listed only if the style includes inactive resources.
         members = [c for c in resource.children if style.shows(c) and (style.inactive or c.is_active(False))]
         if members:
-            yield f"* {group_title(resource, style.inactive)}:"
+            yield f"* {group_title(resource, style.inactive)}{_description(resource, style)}:"
         for child in members:
             for line in resource_lines(child, style):
                 yield f"  {line}"
@@ -41,7 +41,7 @@ def _instance_lines(resource: Resource, style: Style) -> Iterator[str]:
     if isinstance(resource, Clone):
         yield from _clone_lines(resource, style)
     elif isinstance(resource, Bundle):
-        yield f"* {_bundle_title(resource)}:"
+        yield f"* {_bundle_title(resource)}{_description(resource, style)}:"
         for replica, parts in shown_replicas(resource, style):
             if not style.detail and (style.resources is None or resource.id in style.resources):
                 yield f"  * {_replica(replica, style)}"
@@ -128,7 +128,7 @@ def _clone_lines(clone: Clone, style: Style) -> Iterator[str]:
     for state in sorted(by_state):
         lines.append(printable(f"* {state}: [ {' '.join(sorted(by_state[state], key=cmp_to_key(compare_names)))} ]"))
     if lines or style.inactive:
-        yield f"* {_clone_title(clone)}:"
+        yield f"* {_clone_title(clone)}{_description(clone, style)}:"
     for line in lines:
         yield f"  {line}"
 
@@ -183,6 +183,11 @@ def _where_stopped(clone: Clone, style: Style) -> dict[str, str]:
 
 def titled(title: str, remarks: list[str]) -> str:
     return printable(f"{title} ({', '.join(remarks)})" if remarks else title)
+
+
+def _description(resource: Resource, style: Style) -> str:
+    description = resource.xml.get("description") if style.description else None
+    return printable(f" ({description})") if description else ""
 
 
 def management(resource: Resource) -> list[str]:

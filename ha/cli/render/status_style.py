@@ -21,6 +21,8 @@ class Style(Struct, kw_only=True):
     """Show operations in flight, as states such as "Starting"."""
     detail: bool = False
     """Show node ids, and each clone instance on its own line."""
+    description: bool = False
+    """Show the description that a resource has in the configuration."""
     places: bool = True
     """Show the node on which a resource runs."""
     nodes: frozenset[str] | None = None

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A command's XML output: a `<pacemaker-result>` that always ends with a `<status>`, even after a failure.
 
-Source: the API schema that pcs validates against. Debian 12's clients know api-version 2.25.
+Source: the API schema that pcs validates against.
 """
 
 from __future__ import annotations
@@ -12,8 +12,7 @@ from collections.abc import Sequence
 from lxml import etree
 
 from ha.cib.language.xml_text import as_xml
-
-API_VERSION = "2.25"
+from ha.cli.render.api_form import installed_form
 
 
 class XmlResult:
@@ -21,7 +20,7 @@ class XmlResult:
 
     def __init__(self, request: Sequence[str]) -> None:
         asked = as_xml(shlex.join(request))
-        self.root = etree.Element("pacemaker-result", {"api-version": API_VERSION, "request": asked})
+        self.root = etree.Element("pacemaker-result", {"api-version": installed_form().version, "request": asked})
 
     def finish(self, code: int, message: str, errors: Sequence[str] = ()) -> str:
         """Append the <status> element, and return the document as text. Call this only once."""

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from ha.cib.language import value_types as types
 from ha.cib.language.element import Element, within
 from ha.cib.language.invalid_values import InvalidValue, invalid_configuration_values
+from ha.cib.language.primitive_meta import MULTIPLE_ACTIVE, REQUIRES, ROLES
 from ha.config.agents import AgentError, Catalog
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import VERY_SIMILAR, nearest
@@ -25,9 +26,9 @@ from ha.lrm.model.limits import LIMITS, LimitError, read_limits
 
 META = "meta_attributes"
 META_WORDS = {
-    "target-role": ("Started", "Stopped", "Promoted", "Unpromoted", "Master", "Slave"),
-    "multiple-active": ("block", "stop_only", "stop_start", "stop_unexpected"),
-    "requires": ("nothing", "quorum", "fencing", "unfencing"),
+    "target-role": (*ROLES, "Master", "Slave"),
+    "multiple-active": MULTIPLE_ACTIVE,
+    "requires": REQUIRES,
 }
 RESOURCE_META = frozenset({
     *types.RESOURCE_META, *META_WORDS, *LIMITS, "container", "container-attribute-target", "description", "external-ip",

@@ -10,7 +10,7 @@ import pytest
 from lxml import etree
 
 from ha.cib.language.scores import MINUS_INFINITY
-from ha.cli.render.monitor.xml_report import append_resources
+from ha.cli.render.monitor.xml_resources import append_resources
 from ha.cli.render.status_text import status_lines
 from ha.pe.core import kinds
 from ha.pe.core.constraints import colocation

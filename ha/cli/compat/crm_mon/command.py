@@ -99,6 +99,7 @@ def parser() -> argparse.ArgumentParser:
         ("-j", "pending", "show pending operations (always on)"),
     ):
         show.add_argument(short, f"--{name}", action="store_true", help=text)
+    show.add_argument("--show-description", action="store_true", help="show the descriptions of resources")
     show.add_argument("--node", metavar="NODE", help="show only this node, or the nodes with this tag")
     show.add_argument("--resource", metavar="ID", help="show only this resource, or the resources with this tag")
     show.add_argument(
@@ -157,7 +158,11 @@ def sections_of(options: argparse.Namespace, form: str) -> Sections:
     parts, bans = chosen(ALL if form == "xml" else DEFAULT, [*implied, *options.changes])
     return Sections(
         parts=parts,
-        style=Style(inactive=options.inactive or form == "xml", detail=options.show_detail),
+        style=Style(
+            inactive=options.inactive or form == "xml",
+            detail=options.show_detail,
+            description=options.show_description or (options.show_detail and form == "xml"),
+        ),
         group_by_node=options.group_by_node,
         brief=options.brief,
         timing=options.timing_details,
@@ -254,10 +259,11 @@ def read_cluster(root: Root, options: argparse.Namespace) -> Cluster:
 def show_once(root: Root, options: argparse.Namespace, form: str, request: list[str]) -> int:
     code, errors, cluster = Exit.OK, [], None
     try:
+        options.origin = root.node_name() if form == "xml" and chosen_file() is None else ""
         cluster = read_cluster(root, options)
     except SourceError as error:
         code, errors = error.code, [str(error)]
-    except CibError as error:
+    except (CibError, RootError) as error:
         code, errors = Exit.DATA_ERROR, [str(error)]
     fences = fences_of(root, options) if cluster is not None else Fences()
     target = options.as_html or options.output_to
@@ -286,7 +292,7 @@ def print_result(
     if form == "xml":
         result = XmlResult([PROGRAM, *request])
         if cluster is not None:
-            xml_report.report(result.root, cluster, sections, fences)
+            xml_report.report(result.root, cluster, sections, fences, options.origin)
         out.write(xml_report.legacy(result.root) if _is_legacy(options) else result.finish(code, words(code), errors))
     elif form == "html" and cluster is not None:
         if options.html_cgi:

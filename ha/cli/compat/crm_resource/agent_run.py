@@ -15,6 +15,8 @@ from msgspec import Struct
 
 from ha.cib.language.xml_text import as_xml
 from ha.cli.compat.crm_resource.session import CommandError
+from ha.cli.render.api_form import installed_form
+from ha.cli.render.operation_words import rc_in_xml, status_in_xml
 from ha.client.exit_codes import Exit
 from ha.escaping import printable, printable_lines
 from ha.lrm.msg import Resource as Agent
@@ -22,7 +24,7 @@ from ha.pe.view import RC_WORDS
 
 MAX_OUTPUT_BYTES = 1_000_000
 EXIT_REASON = "ocf-exit-reason:"
-COMPLETE, TIMED_OUT, KILLED = ("0", "complete"), ("2", "Timed Out"), ("4", "Error")
+COMPLETE, TIMED_OUT, KILLED = 0, 2, 4
 
 
 class Outcome(Struct, frozen=True):
@@ -30,8 +32,8 @@ class Outcome(Struct, frozen=True):
     reason: str
     stdout: str
     stderr: str
-    execution: tuple[str, str] = COMPLETE
-    """Pacemaker's execution status: its number and its text."""
+    execution: int = COMPLETE
+    """Pacemaker's execution status."""
 
 
 def execute(command: Sequence[str], environment: Mapping[str, str], timeout_s: float) -> Outcome:
@@ -85,9 +87,10 @@ def report_element(
     listed = etree.SubElement(element, "overrides")
     for name, value in overrides.items():
         etree.SubElement(listed, "override", {"name": as_xml(name), "value": as_xml(value), **rsc})
+    form = installed_form()
     status = etree.SubElement(element, "agent-status", {
-        "code": str(int(outcome.code)), "message": RC_WORDS.get(outcome.code, "unknown"),
-        "execution_code": outcome.execution[0], "execution_message": outcome.execution[1],
+        "code": str(int(outcome.code)), "message": rc_in_xml(outcome.code, form),
+        "execution_code": str(outcome.execution), "execution_message": status_in_xml(outcome.execution, form),
     })  # fmt: skip
     if outcome.reason:
         status.set("reason", as_xml(outcome.reason))

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
+from ha.cli.compat import option_lists
 from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.client.exit_codes import Exit
 from ha.config.agent_files import CLASSES, AgentFiles
@@ -89,4 +90,10 @@ def agent_path(
 def _print(names: Iterable[str]) -> int:
     for name in names:
         print(name)
+    return Exit.OK
+
+
+def list_options(session: Session) -> int:
+    """Print the options that a resource has whatever its agent."""
+    print(*option_lists.as_lines(session.options.list_options, shows_all=session.options.all), sep="\n")
     return Exit.OK

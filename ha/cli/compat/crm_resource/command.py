@@ -51,6 +51,7 @@ COMMANDS: dict[str, Handler] = {
     "list_ocf_alternatives": agents.list_alternatives,
     "list_agents": agents.list_of_class,
     "show_metadata": agents.show_metadata,
+    "list_options": agents.list_options,
     "get_parameter": parameters.get_parameter,
     "set_parameter": parameters.set_parameter,
     "delete_parameter": parameters.delete_parameter,
@@ -111,6 +112,9 @@ def parser() -> argparse.ArgumentParser:
     look.add_argument("--list-ocf-alternatives", metavar="TYPE", help="the providers that have agent TYPE")
     look.add_argument("--list-agents", metavar="CLASS[:PROVIDER]", help="the agents of a class")
     look.add_argument("--show-metadata", metavar="CLASS[:PROVIDER]:TYPE", help="an agent's meta-data")
+    look.add_argument("--list-options", choices=("primitive", "fencing"),
+                      help="the meta-attributes of primitives, or the parameters of every fence device")  # fmt: skip
+    look.add_argument("--all", action="store_true", help="for --list-options: the advanced ones too")
     _parameter_options(p)
     _command_options(p)
     _check_options(p)

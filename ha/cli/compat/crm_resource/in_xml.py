@@ -8,14 +8,19 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from lxml import etree
 
 from ha.cib.language import scores
+from ha.cib.language.values import integer
 from ha.cib.language.xml_text import yes_no
+from ha.cli.compat import option_lists
 from ha.cli.compat.crm_resource import agents
-from ha.cli.compat.crm_resource.listing import definition_text, entries_of, execution_words, operations_of, places
+from ha.cli.compat.crm_resource.listing import definition_text, entries_of, operations_of, places
 from ha.cli.compat.crm_resource.parameters import definition, value_of
 from ha.cli.compat.crm_resource.relations import subject
 from ha.cli.compat.crm_resource.session import CommandError, Session
-from ha.cli.render.monitor.xml_report import append_resource, append_resources
+from ha.cli.render.api_form import installed_form
+from ha.cli.render.monitor.xml_resources import append_resource, append_resources
+from ha.cli.render.operation_words import status_in_xml
 from ha.cli.render.primitive_text import is_pending_recovery
+from ha.cli.render.status_style import EVERYTHING, Style
 from ha.client.exit_codes import Exit
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.constraints.section import read_constraints
@@ -49,7 +54,7 @@ def _list(name: str, items: Iterable[tuple[dict[str, str], str]]) -> etree._Elem
 
 def _resources(session: Session) -> etree._Element:
     parent = etree.Element("parent")
-    append_resources(parent, session.cluster)
+    append_resources(parent, session.cluster, Style(description=True))
     return parent[0]
 
 
@@ -68,7 +73,7 @@ def _places(session: Session) -> etree._Element:
 def _definition(session: Session) -> etree._Element:
     resource = session.resource()
     element = etree.Element("resource_config")
-    append_resource(element, resource)
+    append_resource(element, resource, EVERYTHING, installed_form())
     source = resource.orig_xml if session.options.query_xml_raw else resource.xml
     etree.SubElement(element, "xml").text = etree.CDATA(definition_text(source))
     return element
@@ -79,12 +84,13 @@ def _operations(session: Session) -> etree._Element:
 
 
 def _each_operation(session: Session) -> Iterator[etree._Element]:
+    form = installed_form()
     for node, entry in entries_of(session):
         known = session.cluster.find(str(entry.get("id")))
         for done in operations_of(session, entry):
             attributes = {
                 "op": done.get("operation_key"), "node": node, "call": done.get("call-id"), "rc": done.get("rc-code"),
-                "status": execution_words(done.get("op-status")), "rsc": entry.get("id"),
+                "status": status_in_xml(integer(done.get("op-status")), form, "UNKNOWN!"), "rsc": entry.get("id"),
                 "agent": _agent(known) if known is not None else None,
                 "last-rc-change": moment(done.get("last-rc-change")) or None, "exec-time": done.get("exec-time"),
             }  # fmt: skip
@@ -193,6 +199,10 @@ def _metadata(session: Session) -> etree._Element:
     return element
 
 
+def _options(session: Session) -> etree._Element:
+    return option_lists.as_element(session.options.list_options)
+
+
 def _property(session: Session) -> etree._Element:
     name = session.options.get_property
     value = definition(session).get(name)
@@ -214,6 +224,6 @@ FORMS: dict[str, Callable[[Session], etree._Element]] = {
     "query_xml_raw": _definition, "list_operations": _operations, "list_all_operations": _operations,
     "constraints": _constraints, "stack": _constraints, "why": _reason, "list_standards": _standards,
     "list_ocf_providers": _providers, "list_ocf_alternatives": _alternatives, "list_agents": _agents,
-    "get_parameter": _parameter, "get_property": _property, "show_metadata": _metadata,
+    "get_parameter": _parameter, "get_property": _property, "show_metadata": _metadata, "list_options": _options,
 }  # fmt: skip
 """Command -> the function that builds its XML result."""

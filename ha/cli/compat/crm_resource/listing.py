@@ -11,7 +11,7 @@ from ha.cib.language.element import Element, attribute_values, children
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer
 from ha.cli.compat.crm_resource.session import Session, print_note
-from ha.cli.render.monitor.text_report import STATUS_WORDS
+from ha.cli.render.operation_words import STATUS_WORDS
 from ha.cli.render.people import echo
 from ha.cli.render.primitive_text import primitive_text
 from ha.cli.render.resource_text import resource_lines

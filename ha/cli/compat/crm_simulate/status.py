@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
-from ha.cli.render.monitor import text_report, xml_report
+from ha.cli.render.monitor import text_report, xml_report, xml_resources
 from ha.cli.render.monitor.history import shown_failures
 from ha.cli.render.status_text import status_lines
 from ha.client.source.operation_history import states_online
@@ -45,7 +45,7 @@ def _more_lines(cluster: Cluster, shown: Shown) -> Iterator[str]:
 def append(parent: Element, cluster: Cluster, shown: Shown) -> None:
     """Append the status as XML elements to `parent`."""
     xml_report.append_nodes(parent, cluster)
-    xml_report.append_resources(parent, cluster)
+    xml_resources.append_resources(parent, cluster)
     if shown.attributes:
         xml_report.append_node_attributes(parent, cluster)
     if shown.failcounts:

@@ -20,6 +20,7 @@ from ha.cli.render.monitor.history import (
     task_of,
 )
 from ha.cli.render.monitor.sections import Sections
+from ha.cli.render.operation_words import STATUS_WORDS
 from ha.cli.render.primitive_text import agent_of, is_internal, primitive_text
 from ha.cli.render.resource_text import group_title, resource_lines
 from ha.cli.render.status_style import is_listed
@@ -322,14 +323,6 @@ def failure_detail(failure: FailedOperation) -> str:
         words += f", last-rc-change='{when}', queued={integer(operation.get('queue-time')) or 0}ms"
         words += f", exec={integer(operation.get('exec-time')) or 0}ms"
     return printable(words)
-
-
-STATUS_WORDS = {
-    -1: "pending", 0: "complete", 1: "Cancelled", 2: "Timed Out", 3: "NOT SUPPORTED", 4: "Error", 5: "Hard error",
-    6: "Fatal error", 7: "Not installed", 8: "Internal communication failure", 9: "Cannot execute now",
-    10: "No fence device", 11: "No secrets",
-}  # fmt: skip
-"""An operation's op-status -> its description."""
 
 
 # Tickets and bans ----------------------------------------------------------------------------------------------------

@@ -7,30 +7,28 @@ from collections.abc import Callable
 
 from lxml import etree
 from lxml.etree import _Element as Element
+from msgspec.structs import replace
 
 from ha import __version__
 from ha.cib.language.element import Element as CibElement
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import integer
 from ha.cib.language.xml_text import yes_no
+from ha.cli.render.api_form import Addition, ApiForm, installed_form
 from ha.cli.render.monitor.bans import bans_of, read_shown_constraints
 from ha.cli.render.monitor.connectivity import expected_values
 from ha.cli.render.monitor.fences import Fences
 from ha.cli.render.monitor.history import failed_histories, histories, shown_failures, task_of
 from ha.cli.render.monitor.sections import SUMMARY, Sections
-from ha.cli.render.monitor.text_report import STATUS_WORDS, has_mixed_versions
-from ha.cli.render.primitive_text import is_pending_recovery
-from ha.cli.render.resource_text import shown_replicas
-from ha.cli.render.status_style import EVERYTHING, Style, is_listed
+from ha.cli.render.monitor.text_report import has_mixed_versions
+from ha.cli.render.monitor.xml_resources import append_resource, append_resources, append_unless_filtered_out
+from ha.cli.render.operation_words import rc_in_xml, status_in_xml
+from ha.cli.render.status_style import EVERYTHING, Style
 from ha.cli.render.status_text import feature_set, resource_counts
 from ha.client.source.operation_history import ResourceHistory
-from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.core.placement.health import health_grade
-from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.model.cluster import Cluster, Node
 from ha.pe.view import (
-    RC_WORDS,
-    agent_name,
-    disabled,
     is_in_maintenance,
     is_in_standby,
     is_joining,
@@ -38,12 +36,17 @@ from ha.pe.view import (
     is_there,
     iso_moment,
     moment,
-    role_text,
 )
 
+_NOT_FROM_TICKET_STATE = frozenset(("id", "status", "standby", "last-granted", "expires", "attribute", "constraints"))
+"""The names that the schema reserves in a <ticket>, and `expires`, which Pacemaker leaves out too."""
 
-def report(parent: Element, cluster: Cluster, sections: Sections, fences: Fences) -> None:
-    """Append the XML elements of the selected sections to `parent`."""
+
+def report(parent: Element, cluster: Cluster, sections: Sections, fences: Fences, origin: str = "") -> None:
+    """Append the XML elements of the selected sections to `parent`.
+
+    `origin` is the node whose running cluster is shown, or "" for a file.
+    """
     read_shown_constraints(cluster, sections)
     style, by_node = sections.style, sections.group_by_node
     parts: dict[str, Callable[[], None]] = {
@@ -58,7 +61,7 @@ def report(parent: Element, cluster: Cluster, sections: Sections, fences: Fences
         "bans": lambda: _bans(parent, cluster, sections),
     }
     if sections.parts & (SUMMARY - {"maint-mode"} | {"options"}):
-        _summary(parent, cluster, sections.parts)
+        _summary(parent, cluster, sections.parts, origin)
     for name, append in parts.items():
         if name in sections.parts or name == "fencing":
             append()
@@ -74,20 +77,25 @@ def legacy(result: Element) -> str:
 # Summary -------------------------------------------------------------------------------------------------------------
 
 
-def _summary(parent: Element, cluster: Cluster, parts: frozenset[str]) -> None:
+def _summary(parent: Element, cluster: Cluster, parts: frozenset[str], origin: str) -> None:
     """Append <summary>, with the children whose section is in `parts`."""
-    root = cluster.document.root
+    root, form = cluster.document.root, installed_form()
+    stack = {"type": cluster.options.given(ClusterOptions.cluster_infrastructure) or "unknown"}
+    if origin and form.has(Addition.DAEMON_STATE):
+        node = cluster.node(origin)
+        stack["pacemakerd-state"] = "shutting_down" if node is not None and node.shutdown else "running"
+    updated = {"time": moment(cluster.now)} | ({"origin": origin} if origin and form.has(Addition.ORIGIN) else {})
     summary = etree.SubElement(parent, "summary")
     changed = {"time": "cib-last-written", "user": "update-user", "client": "update-client", "origin": "update-origin"}
     counts = zip(("number", "disabled", "blocked"), map(str, resource_counts(cluster)), strict=True)
     for part, tag, attributes in (
-        ("stack", "stack", {"type": cluster.options.given(ClusterOptions.cluster_infrastructure) or "unknown"}),
+        ("stack", "stack", stack),
         ("dc", "current_dc", _dc(cluster)),
-        ("times", "last_update", {"time": moment(cluster.now)}),
+        ("times", "last_update", updated),
         ("times", "last_change", {name: str(root.get(source) or "") for name, source in changed.items()}),
         ("counts", "nodes_configured", {"number": str(len(cluster.nodes))}),
         ("counts", "resources_configured", dict(counts)),
-        ("options", "cluster_options", _options(cluster)),
+        ("options", "cluster_options", _options(cluster, form)),
     ):
         if part in parts:
             etree.SubElement(summary, tag, attributes)
@@ -106,27 +114,31 @@ def _dc(cluster: Cluster) -> dict[str, str]:
     }
 
 
-def _options(cluster: Cluster) -> dict[str, str]:
-    return {
+def _options(cluster: Cluster, form: ApiForm) -> dict[str, str]:
+    policy = cluster.no_quorum_policy
+    shown = {
         "stonith-enabled": yes_no(cluster.fencing_enabled),
         "symmetric-cluster": yes_no(cluster.symmetric),
-        "no-quorum-policy": {"fence": "suicide"}.get(cluster.no_quorum_policy, cluster.no_quorum_policy),
+        "no-quorum-policy": "suicide" if policy == "fence" and not form.is_pacemaker_3 else policy,
         "maintenance-mode": yes_no(cluster.in_maintenance),
         "stop-all-resources": yes_no(cluster.stop_all),
         "stonith-timeout-ms": str(cluster.options.fencing_timeout_ms),
         "priority-fencing-delay-ms": str(cluster.priority_fencing_ms),
     }
+    if form.has(Addition.FENCING_NAMES):
+        shown |= {"fencing-enabled": shown["stonith-enabled"], "fencing-timeout-ms": shown["stonith-timeout-ms"]}
+    return shown
 
 
 # Nodes ---------------------------------------------------------------------------------------------------------------
 
 
 def append_nodes(parent: Element, cluster: Cluster, style: Style = EVERYTHING, *, with_resources: bool = False) -> None:
-    listed = etree.SubElement(parent, "nodes")
+    listed, form = etree.SubElement(parent, "nodes"), installed_form()
     for node in filter(style.shows_node, cluster.nodes):
         element = _node(listed, cluster, node)
         for resource in filter(style.is_named, node.running if with_resources else ()):
-            _primitive(element, resource)
+            append_resource(element, resource, replace(style, description=True), form)
 
 
 def _health_word(cluster: Cluster, node: Node) -> str:
@@ -173,142 +185,38 @@ def append_node_attributes(parent: Element, cluster: Cluster, style: Style = EVE
         parent.append(listed)
 
 
-# Resources -----------------------------------------------------------------------------------------------------------
-
-
-def append_resources(
-    parent: Element, cluster: Cluster, style: Style = EVERYTHING, *, only_inactive: bool = False
-) -> None:
-    listed = etree.Element("resources")
-    for resource in cluster.resources:
-        if is_listed(resource, style) and not (only_inactive and resource.is_active(True)):
-            append_resource(listed, resource, style)
-    _append_unless_filtered_out(parent, listed, style)
-
-
-def _append_unless_filtered_out(parent: Element, listed: Element, style: Style) -> None:
-    """Append `listed` to `parent`, unless it is empty and the report is filtered by node."""
-    if len(listed) or style.nodes is None:
-        parent.append(listed)
-
-
-def _target_role(resource: Resource) -> dict[str, str]:
-    """Return the target_role XML attribute, if any. A collection without its own uses that of its first member."""
-    role = resource.meta.get("target-role")
-    if role is None and resource.children:
-        role = resource.children[0].meta.get("target-role")
-    return {} if role is None else {"target_role": role}
-
-
-def append_resource(parent: Element, resource: Resource, style: Style = EVERYTHING) -> None:
-    if resource.is_group:
-        _group(parent, resource, style)
-    elif resource.is_clone:
-        _clone(parent, resource, style)
-    elif isinstance(resource, Bundle):
-        _bundle(parent, resource, style)
-    else:
-        _primitive(parent, resource)
-
-
-def _group(parent: Element, group: Resource, style: Style) -> None:
-    attributes = {
-        "id": group.id,
-        "number_resources": str(len(group.children)),
-        "managed": yes_no(group.managed),
-        "disabled": yes_no(disabled(group)),
-    }
-    element = etree.SubElement(parent, "group", attributes)
-    for child in filter(style.shows, group.children):
-        append_resource(element, child, style)
-
-
-def _clone(parent: Element, clone: Resource, style: Style) -> None:
-    attributes = {
-        "id": clone.id,
-        "multi_state": yes_no(clone.promotable),
-        "unique": yes_no(clone.unique),
-        "managed": yes_no(clone.managed),
-        "disabled": yes_no(disabled(clone)),
-        "failed": yes_no(clone.failed),
-        "failure_ignored": yes_no(clone.ignore_failure),
-    }
-    element = etree.SubElement(parent, "clone", attributes | _target_role(clone))
-    for child in filter(style.shows, clone.children):
-        append_resource(element, child, style)
-
-
-def _bundle(parent: Element, bundle: Bundle, style: Style) -> None:
-    attributes = {
-        "id": bundle.id,
-        "type": next((str(e.tag) for e in bundle.xml if e.get("image")), ""),
-        "image": bundle.definition.image or "",
-        "unique": yes_no(bundle.unique),
-        "managed": yes_no(bundle.managed),
-        "failed": yes_no(bundle.failed),
-    }
-    element = etree.SubElement(parent, "bundle", attributes)
-    for replica, parts in shown_replicas(bundle, style):
-        listed = etree.SubElement(element, "replica", {"id": str(replica.number)})
-        for part in parts:
-            append_resource(listed, part)
-
-
-def _primitive(parent: Element, resource: Resource) -> None:
-    attributes = {
-        "id": resource.printable_id,
-        "resource_agent": agent_name(resource),
-        "role": role_text(resource),
-        **_target_role(resource),
-        "active": yes_no(resource.is_active(True)),
-        "orphaned": yes_no(resource.removed),
-        "blocked": yes_no(resource.blocked),
-        "managed": yes_no(resource.managed or is_pending_recovery(resource)),
-        "failed": yes_no(resource.failed),
-        "failure_ignored": yes_no(resource.ignore_failure),
-        "nodes_running_on": str(len(resource.active)),
-    }
-    if resource.pending_action == "monitor":
-        attributes["pending"] = "Monitoring"
-    if resource.lock_node is not None:
-        attributes["locked_to"] = resource.lock_node.name
-    element = etree.SubElement(parent, "resource", attributes)
-    for node in resource.active:
-        cached = yes_no(node.online)
-        etree.SubElement(element, "node", {"name": node.name, "id": node.id, "cached": cached})
-
-
 # History -------------------------------------------------------------------------------------------------------------
 
 
 def _history(parent: Element, cluster: Cluster, style: Style) -> None:
-    listed = etree.Element("node_history")
+    listed, form = etree.Element("node_history"), installed_form()
     for node, found in histories(cluster, style):
         element = etree.SubElement(listed, "node", {"name": node.name})
         for history in found:
-            _resource_history(element, history)
-    _append_unless_filtered_out(parent, listed, style)
+            _resource_history(element, history, form)
+    append_unless_filtered_out(parent, listed, style)
 
 
 def append_failcounts(parent: Element, cluster: Cluster, style: Style = EVERYTHING) -> None:
     """Append <node_history> with the fail counts of failed resources, but without their operations."""
-    listed = etree.SubElement(parent, "node_history")
+    listed, form = etree.SubElement(parent, "node_history"), installed_form()
     for node, found in failed_histories(cluster, style):
         element = etree.SubElement(listed, "node", {"name": node.name})
         for history in found:
-            etree.SubElement(element, "resource_history", _history_attributes(history))
+            etree.SubElement(element, "resource_history", _history_attributes(history, form))
 
 
-def _resource_history(parent: Element, history: ResourceHistory) -> None:
-    element = etree.SubElement(parent, "resource_history", _history_attributes(history))
+def _resource_history(parent: Element, history: ResourceHistory, form: ApiForm) -> None:
+    element = etree.SubElement(parent, "resource_history", _history_attributes(history, form))
     for operation in history.operations:
-        _operation(element, operation)
+        _operation(element, operation, form)
 
 
-def _history_attributes(history: ResourceHistory) -> dict[str, str]:
+def _history_attributes(history: ResourceHistory, form: ApiForm) -> dict[str, str]:
     attributes = {
         "id": history.id,
         "orphan": yes_no(history.orphan),
+        **({"removed": yes_no(history.orphan)} if form.has(Addition.REMOVED) else {}),
         "migration-threshold": str(history.migration_threshold),
     }
     if history.fail_count:
@@ -318,14 +226,14 @@ def _history_attributes(history: ResourceHistory) -> dict[str, str]:
     return attributes
 
 
-def _operation(parent: Element, operation: CibElement) -> None:
+def _operation(parent: Element, operation: CibElement, form: ApiForm) -> None:
     interval = operation.get("interval") or "0"
     rc = integer(operation.get("rc-code")) or 0
     attributes = {
         "call": str(operation.get("call-id")),
         "task": task_of(operation),
         "rc": str(rc),
-        "rc_text": RC_WORDS.get(rc, "unknown"),
+        "rc_text": rc_in_xml(rc, form),
     }
     if interval != "0":
         attributes["interval"] = f"{interval}ms"
@@ -341,7 +249,7 @@ def append_failures(parent: Element, cluster: Cluster, style: Style = EVERYTHING
     failures = shown_failures(cluster, style)
     if not failures:
         return
-    listed = etree.SubElement(parent, "failures")
+    listed, form = etree.SubElement(parent, "failures"), installed_form()
     for failure in failures:
         operation = failure.element
         rc = integer(operation.get("rc-code")) or 0
@@ -349,11 +257,11 @@ def append_failures(parent: Element, cluster: Cluster, style: Style = EVERYTHING
         attributes = {
             "op_key": failure.key,
             "node": failure.node.name,
-            "exitstatus": RC_WORDS.get(rc, "unknown"),
+            "exitstatus": rc_in_xml(rc, form),
             "exitreason": str(operation.get("exit-reason", "none")),
             "exitcode": str(rc),
             "call": str(operation.get("call-id") or "-1"),
-            "status": STATUS_WORDS.get(status, "unknown"),
+            "status": status_in_xml(status, form),
         }
         if when := iso_moment(operation.get("last-rc-change")):
             attributes["last-rc-change"] = when
@@ -370,7 +278,7 @@ def append_failures(parent: Element, cluster: Cluster, style: Style = EVERYTHING
 def _tickets(parent: Element, cluster: Cluster) -> None:
     if not cluster.tickets:
         return
-    listed = etree.SubElement(parent, "tickets")
+    listed, form = etree.SubElement(parent, "tickets"), installed_form()
     for name, ticket in sorted(cluster.tickets.items()):
         attributes = {
             "id": name,
@@ -379,6 +287,8 @@ def _tickets(parent: Element, cluster: Cluster) -> None:
         }
         if ticket.last_granted > -1:
             attributes["last-granted"] = moment(ticket.last_granted)
+        if form.has(Addition.TICKET_ATTRIBUTES):
+            attributes |= {key: value for key, value in ticket.state.items() if key not in _NOT_FROM_TICKET_STATE}
         etree.SubElement(listed, "ticket", attributes)
 
 
