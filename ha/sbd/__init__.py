@@ -3,6 +3,6 @@
 
 model     the state of the daemon
 settings  sbd's configuration file, and who owns the watchdog
-watchers  which disks a running sbd watches
+watchers  which disks and which watchdog a running sbd uses
 header    the timeouts that are stored on a disk
 """

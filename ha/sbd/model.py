@@ -26,3 +26,16 @@ class Daemon(Struct, frozen=True):
     watchers: int = 0
     """The number of active watchers, also of other disks."""
     feeding: Feeding = "unknown"
+
+
+class Usage(Struct, frozen=True):
+    """What a running sbd uses. Its file may have changed since it started."""
+
+    disks: tuple[str, ...] = ()
+    """The real paths of the disks that it reads."""
+    watchdog: str = ""
+    """The device that it holds open; "" for none."""
+    follows_pacemaker: bool = False
+    follows_corosync: bool = False
+    started_s: float = 0
+    """The Unix time of its start."""

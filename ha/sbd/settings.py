@@ -20,11 +20,12 @@ from ha.saved_text import ConfigError
 PROGRAM = "/usr/sbin/sbd"
 DEFAULT_WATCHDOG = "/dev/watchdog"
 """sbd's default device, which is the kernel's alias for /dev/watchdog0."""
+DEFAULT_TIMEOUT = "5"
 _OPTIONS = "czC:DPRTWZhvw:d:n:p:1:2:3:4:5:t:I:F:S:s:r:"
 
 
 class SbdSettings(Struct, frozen=True):
-    """The settings of an sbd that has at least one disk."""
+    """The settings with which sbd would start."""
 
     source: str
     disks: tuple[str, ...]
@@ -32,10 +33,18 @@ class SbdSettings(Struct, frozen=True):
     """The device that sbd opens; "" if it runs without one."""
     follows_pacemaker: bool
     syncs_startup: bool
+    timeout: str
+    """The watchdog's timeout as it is written, in Pacemaker's syntax. A disk's header overrides it."""
 
 
 def read_sbd_settings(root: Root) -> SbdSettings | None:
     """Return sbd's settings, or None if sbd is not installed or has no disk. Raises ConfigError."""
+    settings = read_settings_file(root)
+    return settings if settings is not None and settings.disks else None
+
+
+def read_settings_file(root: Root) -> SbdSettings | None:
+    """Return sbd's settings with or without a disk, or None if sbd is not installed. Raises ConfigError."""
     if not root.prefix and not os.path.exists(PROGRAM):
         return None  # a removed package leaves its file behind
     path = sbd_file(root)
@@ -44,8 +53,8 @@ def read_sbd_settings(root: Root) -> SbdSettings | None:
     return _settings_of({each.name: each.value.strip() for each in read_file(path).assignments}, str(path))
 
 
-def _settings_of(values: Mapping[str, str], source: str) -> SbdSettings | None:
-    """Interpret the variables of sbd's file. Return None if they name no disk. Raises ConfigError."""
+def _settings_of(values: Mapping[str, str], source: str) -> SbdSettings:
+    """Interpret the variables of sbd's file. Raises ConfigError."""
     try:
         options, _ = getopt.gnu_getopt(values.get("SBD_OPTS", "").split(), _OPTIONS)
     except getopt.GetoptError as error:
@@ -56,8 +65,6 @@ def _settings_of(values: Mapping[str, str], source: str) -> SbdSettings | None:
         return count % 2 == 1 if count else (values.get(variable) or "yes").lower() in TRUE_WORDS
 
     disks = tuple(value for name, value in options if name == "-d") or split_disks(values.get("SBD_DEVICE", ""))
-    if not disks:
-        return None
     watchdog = dict(options).get("-w") or values.get("SBD_WATCHDOG_DEV") or DEFAULT_WATCHDOG
     return SbdSettings(
         source=source,
@@ -65,6 +72,7 @@ def _settings_of(values: Mapping[str, str], source: str) -> SbdSettings | None:
         watchdog=watchdog if watchdog != os.devnull and is_on("SBD_WATCHDOG", "-W") else "",
         follows_pacemaker=is_on("SBD_PACEMAKER", "-P"),
         syncs_startup=is_on("SBD_SYNC_RESOURCE_STARTUP"),
+        timeout=dict(options).get("-1") or values.get("SBD_WATCHDOG_TIMEOUT") or DEFAULT_TIMEOUT,
     )
 
 
@@ -76,7 +84,7 @@ def split_disks(text: str) -> tuple[str, ...]:
 def refuse_shared_watchdog(root: Root, device: str) -> None:
     """Raise ConfigError if sbd is configured to open `device`, the watchdog of apphbd ("" for none)."""
     sbd = read_sbd_settings(root) if device else None
-    if sbd is not None and sbd.watchdog and _canonical(sbd.watchdog) == _canonical(device):
+    if sbd is not None and sbd.watchdog and canonical_watchdog(sbd.watchdog) == canonical_watchdog(device):
         raise ConfigError(
             f"watchdog {device} is claimed twice, by this node and by sbd ({sbd.source}), and only one process can "
             "open it. To fence with sbd, remove watchdog_device from apphbd.cf and watchdog from ha.cf; "
@@ -84,6 +92,7 @@ def refuse_shared_watchdog(root: Root, device: str) -> None:
         )
 
 
-def _canonical(device: str) -> str:
+def canonical_watchdog(device: str) -> str:
+    """Return the one path that stands for all names of a watchdog device."""
     path = os.path.realpath(device)
     return f"{path}0" if path == DEFAULT_WATCHDOG else path

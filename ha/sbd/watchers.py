@@ -10,17 +10,22 @@ from __future__ import annotations
 
 import os
 import re
+import time
 from collections.abc import Iterable
 from pathlib import Path
 
 from msgspec import Struct
 
-from ha.sbd.model import Daemon
+from ha.sbd.model import Daemon, Usage
+from ha.sbd.settings import DEFAULT_WATCHDOG
 
 PROC = Path("/proc")
 _INQUISITOR = "sbd: inquisitor"
 _WATCHER = re.compile(r"sbd: watcher: (.+?) - slot: \d")
-_CLUSTER_WATCHERS = ("sbd: watcher: Pacemaker", "sbd: watcher: Cluster")
+_PACEMAKER_WATCHER = "sbd: watcher: Pacemaker"
+_COROSYNC_WATCHER = "sbd: watcher: Cluster"
+_START_TIME_FIELD = 19
+"""In /proc/PID/stat, counted from the state."""
 _STOPPED_STATES = "Tt"
 _ENDED_STATES = "ZX"
 
@@ -36,10 +41,7 @@ def find_daemon(disks: Iterable[str], proc: Path = PROC) -> Daemon:
 
     Reading another process's title can block, so a worker calls this in a thread. Raises OSError.
     """
-    found = {int(pid): each for pid in os.listdir(proc) if pid.isdigit() and (each := _sbd_process(proc / pid))}
-    # A new watcher has the inquisitor's title until it has opened its disk.
-    inquisitors = {pid for pid, each in found.items() if each.title.startswith(_INQUISITOR)}
-    pid = min((pid for pid in inquisitors if found[pid].parent not in inquisitors), default=0)
+    pid, found = _processes(proc)
     if not pid:
         return Daemon(feeding="ceased" if _active_watchers(found.values()) else "unknown")
     if found[pid].is_stopped:
@@ -47,13 +49,41 @@ def find_daemon(disks: Iterable[str], proc: Path = PROC) -> Daemon:
     children = [each for each in found.values() if each.parent == pid]
     paths = _active_watchers(children)
     is_starting = found[pid].parent in found  # `sbd watch` exits when the watchdog is armed
-    follows_cluster = any(each.title.startswith(_CLUSTER_WATCHERS) for each in children)
+    follows_cluster = any(each.title.startswith((_PACEMAKER_WATCHER, _COROSYNC_WATCHER)) for each in children)
     return Daemon(
         pid=pid,
         watched=frozenset(disk for disk in disks if os.path.realpath(disk) in paths),
         watchers=len(paths),
         feeding="unknown" if is_starting or follows_cluster else "on disks",
     )
+
+
+def find_usage(proc: Path = PROC) -> Usage | None:
+    """Return what the running sbd uses, or None if none runs. Needs root. Raises OSError.
+
+    sbd overwrites its arguments and its environment with its title, so only its watchers and open files show this.
+    """
+    pid, found = _processes(proc)
+    if not pid:
+        return None
+    children = [each for each in found.values() if each.parent == pid]
+    open_files = map(os.path.realpath, (proc / f"{pid}/fd").iterdir())
+    ticks = int((proc / f"{pid}/stat").read_text().rpartition(")")[2].split()[_START_TIME_FIELD])
+    return Usage(
+        disks=tuple(sorted(_active_watchers(children))),
+        watchdog=next((path for path in open_files if path.startswith(DEFAULT_WATCHDOG)), ""),
+        follows_pacemaker=any(each.title.startswith(_PACEMAKER_WATCHER) for each in children),
+        follows_corosync=any(each.title.startswith(_COROSYNC_WATCHER) for each in children),
+        started_s=time.time() - time.clock_gettime(time.CLOCK_BOOTTIME) + ticks / os.sysconf("SC_CLK_TCK"),
+    )
+
+
+def _processes(proc: Path) -> tuple[int, dict[int, _Process]]:
+    """Return the inquisitor's pid, or 0, and all processes of sbd by pid."""
+    found = {int(pid): each for pid in os.listdir(proc) if pid.isdigit() and (each := _sbd_process(proc / pid))}
+    # A new watcher has the inquisitor's title until it has opened its disk.
+    inquisitors = {pid for pid, each in found.items() if each.title.startswith(_INQUISITOR)}
+    return min((pid for pid in inquisitors if found[pid].parent not in inquisitors), default=0), found
 
 
 def _active_watchers(processes: Iterable[_Process]) -> set[str]:

@@ -18,6 +18,15 @@ def wait_of(option_ms: int, watchdog_timeout_ms: int) -> int:
     return AUTO_FACTOR * watchdog_timeout_ms if option_ms < 0 else option_ms
 
 
+def least_corosync_timeout_ms(deadtime_ms: int, device_wait_ms: int) -> int:
+    """Return the shortest watchdog timeout with which a node on corosync outlives the loss of a peer.
+
+    corosync delivers nothing until it has a new ring and the quorum device has voted. Meanwhile the survivors cannot
+    know that they have quorum, and do not renew their leases.
+    """
+    return deadtime_ms + device_wait_ms
+
+
 def least_wait_ms(
     deadtime_ms: int, watchdog_timeout_ms: int, tie_breaker_wait_ms: int = 0, least_deadtime_ms: int = 0
 ) -> int:

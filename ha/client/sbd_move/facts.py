@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Reads what a move has to know about one node's sbd and watchdog. No watchdog or disk is opened."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from msgspec import Struct
+
+from ha.apphbd.daemon import read_settings
+from ha.apphbd.io import sysfs
+from ha.apphbd.model.driver import Driver, Kind
+from ha.corosync.io import active, conf
+from ha.root import Root
+from ha.saved_text import ConfigError
+from ha.sbd.model import Usage
+from ha.sbd.settings import SbdSettings, canonical_watchdog, read_settings_file
+from ha.sbd.watchers import PROC, find_usage
+
+_REQUIRING_UNITS = ("corosync", "pacemaker")
+
+
+class SbdFacts(Struct, frozen=True):
+    """One node's sbd and watchdog. The default stands for a node with neither."""
+
+    settings: SbdSettings | None = None
+    """sbd's file, or None if sbd is not installed."""
+    running: Usage | None = None
+    is_enabled: bool = False
+    """systemd starts sbd together with corosync or Pacemaker."""
+    file_is_newer: bool = False
+    """sbd's file has been written since the running sbd started."""
+    own_watchdog: str = ""
+    """The device that apphbd.cf or ha.cf names; "" for none."""
+    shares_watchdog: bool = False
+    """The running sbd holds that device."""
+    driver: Driver = Driver()
+    """The driver of `own_watchdog`, or else of sbd's watchdog."""
+    deadtime_ms: int = 0
+    """The time that corosync needs to exclude a lost node."""
+    device_wait_ms: int = 0
+    """The time that the quorum device may need to vote; 0 if there is none."""
+    two_node: bool = False
+    error: str = ""
+    """Why the facts could not be read. No other field counts then."""
+
+    @property
+    def is_diskless(self) -> bool:
+        """True if sbd runs, and neither reads a disk nor is meant to."""
+        return self.running is not None and not self.running.disks and not (self.settings and self.settings.disks)
+
+
+def read_sbd_facts(root: Root, proc: Path = PROC) -> SbdFacts:
+    """Return this node's facts. Needs root. A failure is returned in `error`, and becomes a blocking finding."""
+    try:
+        return _read(root, proc)
+    except (ConfigError, OSError) as error:
+        return SbdFacts(error=str(error))
+
+
+def _read(root: Root, proc: Path) -> SbdFacts:
+    settings, running, own = read_settings_file(root), find_usage(proc), read_settings(root).watchdog_device
+    if settings is None and running is None and not own:
+        return SbdFacts()
+    held = running.watchdog if running else ""
+    links = (root.path(f"/etc/systemd/system/{unit}.service.requires/sbd.service") for unit in _REQUIRING_UNITS)
+    corosync = active.settings(root) or conf.load(root)
+    return SbdFacts(
+        settings=settings,
+        running=running,
+        is_enabled=any(map(os.path.lexists, links)),
+        file_is_newer=bool(settings and running and os.stat(settings.source).st_mtime > running.started_s),
+        own_watchdog=own,
+        shares_watchdog=bool(own and held and canonical_watchdog(own) == canonical_watchdog(held)),
+        driver=_driver(own or held),
+        deadtime_ms=corosync.deadtime_ms,
+        device_wait_ms=corosync.device_wait_ms,
+        two_node=corosync.two_node,
+    )
+
+
+def _driver(device: str) -> Driver:
+    if not os.path.exists(device):
+        return Driver()
+    status = os.stat(device)
+    return sysfs.read_driver(status) if sysfs.kind_of(status) is Kind.WATCHDOG else Driver()

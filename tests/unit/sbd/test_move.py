@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What blocks a move between Pacemaker and Heartbeat because of sbd or a watchdog, and the steps that are printed."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from ha.apphbd.daemon import read_settings
+from ha.apphbd.model.driver import Driver
+from ha.client.sbd_move import SbdFacts, adoption_findings, hand_back_findings, read_sbd_facts
+from ha.config.convert import older_cib
+from ha.sbd.model import Usage
+from ha.sbd.settings import SbdSettings
+from tests.unit.sbd.test_local_facts import fill_proc, node_with
+
+NODES = ("n1", "n2", "n3")
+STOCK = SbdSettings("/etc/default/sbd", (), "/dev/watchdog", follows_pacemaker=True, syncs_startup=True, timeout="5")
+FOLLOWING = Usage(watchdog="/dev/watchdog", follows_pacemaker=True, follows_corosync=True)
+DISKLESS = SbdFacts(STOCK, FOLLOWING, is_enabled=True, deadtime_ms=8_030)
+DISK = replace(DISKLESS, settings=replace(STOCK, disks=("/dev/a",)), running=replace(FOLLOWING, disks=("/dev/a",)))
+DISK_ONLY = replace(
+    DISK,
+    settings=replace(DISK.settings, follows_pacemaker=False, syncs_startup=False),
+    running=Usage(("/dev/a",), "/dev/watchdog"),
+)
+SELF_FENCING = SbdFacts(STOCK, own_watchdog="/dev/watchdog", deadtime_ms=8_030)
+WAIT = "stonith-watchdog-timeout=10"
+FENCE_SBD = '<primitive id="disk" class="stonith" type="fence_sbd"/>'
+FENCE_WATCHDOG = '<primitive id="dog" class="stonith" type="fence_watchdog"/>'
+REMOTE = '<primitive id="far" class="ocf" provider="pacemaker" type="remote"/>'
+
+
+def cib(options="", resources=""):
+    pairs = "".join('<nvpair id="{0}" name="{0}" value="{1}"/>'.format(*each.split("=")) for each in options.split())
+    nodes = "".join(f'<node id="{node[1]}" uname="{node}"/>' for node in NODES)
+    return f"""<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0"><configuration>
+    <crm_config><cluster_property_set id="o">{pairs}</cluster_property_set></crm_config><nodes>{nodes}</nodes>
+    <resources>{resources}</resources><constraints/></configuration><status/></cib>""".encode()
+
+
+def everywhere(facts):
+    return dict.fromkeys(NODES, facts)
+
+
+def commands(finding):
+    return "\n".join(command for _, command in finding.steps)
+
+
+@pytest.mark.parametrize(
+    ("facts", "document", "covered", "expected"),
+    [
+        (SbdFacts(), cib(), (), []),
+        (SbdFacts(STOCK), cib("stonith-watchdog-timeout=0"), (), []),
+        (DISKLESS, cib(WAIT), NODES[:2], [(True, "no fence device covers n3,")]),
+        (DISKLESS, cib(), (), [(True, "no fence device covers n1, n2, n3")]),
+        (SbdFacts(), cib("fencing-watchdog-timeout=-1"), (), [(True, "no fence device")]),
+        (SbdFacts(), cib("", FENCE_WATCHDOG), (), [(True, "no fence device")]),
+        (DISKLESS, cib(WAIT), ("N1", "n2", "n3"), [(False, "keeps running")]),
+        (replace(DISKLESS, shares_watchdog=True), cib(), NODES, [(False, "keeps"), (True, "would not start")]),
+        (replace(DISKLESS, running=None), cib(), NODES, [(True, "enabled but does not run")]),
+        (replace(DISKLESS, file_is_newer=True), cib(), NODES, [(False, "keeps running")]),
+        (replace(DISKLESS, file_is_newer=True, settings=replace(STOCK, syncs_startup=False)), cib(), NODES,
+         [(False, "keeps running"), (True, "for a crash")]),
+        (DISK, cib("", FENCE_SBD), NODES, [(True, "can reset every node")]),
+        (replace(DISK_ONLY, running=DISK.running), cib("", FENCE_SBD), NODES, [(True, "integration")]),
+        (replace(DISK_ONLY, settings=DISK.settings), cib("", FENCE_SBD), NODES, [(True, "integration")]),
+        (DISK_ONLY, cib("", FENCE_SBD), NODES, [(False, "can reset every node")]),
+        (SbdFacts(), cib("", FENCE_SBD), NODES, [(True, "disk cannot fence n1, n2, n3")]),
+        (SbdFacts(error="unreadable"), cib(), NODES, [(True, "unreadable")] * 3),
+    ],
+    ids=lambda value: "cib" if isinstance(value, bytes) else None,
+)  # fmt: skip
+def test_what_blocks_an_adoption(facts, document, covered, expected):
+    for finding, (blocks, words) in zip(adoption_findings(everywhere(facts), document, covered), expected, strict=True):
+        assert finding.blocks == blocks and words in finding.text
+
+
+@pytest.mark.parametrize(
+    ("facts", "options", "covered", "expected"),
+    [
+        (SbdFacts(), "", (), []),
+        (DISKLESS, WAIT, NODES, []),
+        (DISK_ONLY, "", NODES, []),
+        (SELF_FENCING, WAIT, NODES[1:], [(True, "no fence device covers n1,")]),
+        (SELF_FENCING, WAIT, NODES, [(True, "would exit")]),
+        (SELF_FENCING, "", NODES, [(False, "not reset")]),
+        (DISK_ONLY, WAIT, NODES, [(True, "still runs")]),
+        (DISKLESS, "stonith-watchdog-timeout=4", NODES, [(True, "shorter")]),
+        (replace(SELF_FENCING, driver=Driver(nowayout=True)), "", NODES, [(True, "nowayout")]),
+        (replace(DISK_ONLY, settings=DISK.settings), "", NODES, [(True, "wait for sbd")]),
+    ],
+)
+def test_what_blocks_a_hand_back(facts, options, covered, expected):
+    found = hand_back_findings(everywhere(facts), cib(options), covered)
+    for finding, (blocks, words) in zip(found, expected, strict=True):
+        assert finding.blocks == blocks and words in finding.text
+
+
+@pytest.mark.parametrize(
+    ("facts", "options", "resources", "reason"),
+    [
+        (DISKLESS, "", REMOTE, "remote nodes (far)"),
+        (DISKLESS, "no-quorum-policy=ignore", "", "no-quorum-policy"),
+        (DISKLESS, "maintenance-mode=true", "", "maintenance-mode"),
+        (DISKLESS, "stonith-enabled=false", "", "stonith-enabled"),
+        (replace(DISKLESS, two_node=True), "", "", "quorum device"),
+        (replace(DISKLESS, driver=Driver(nowayout=True)), "", "", "nowayout"),
+        (replace(DISKLESS, driver=Driver(options=0)), "", "", "magic close"),
+        (replace(DISKLESS, driver=Driver(max_timeout_ms=8_000)), "", "", "timeout of 9 s"),
+        (DISK, "", "", "fence_sbd"),
+    ],
+)
+def test_no_steps_are_printed_that_would_end_without_fencing(facts, options, resources, reason):
+    found = adoption_findings(everywhere(facts), cib(f"{WAIT} {options}", resources), ())
+    assert reason in found[0].remedy and all(each.blocks and not each.steps for each in found)
+
+
+def test_the_outage_fits_the_cluster():
+    facts = everywhere(replace(DISKLESS, device_wait_ms=30_000))
+    (finding,) = adoption_findings(facts, cib("fencing-watchdog-timeout=70 stop-all-resources=true"), ())
+    for words in ("fencing-watchdog-timeout --update 83s", "watchdog_timeout_ms 39000", "corosync-qdevice"):
+        assert words in commands(finding)
+    assert "stop-all-resources" not in commands(finding)
+
+
+def test_each_node_keeps_its_own_watchdog(tmp_path):
+    facts = everywhere(DISKLESS) | {"n2": replace(DISKLESS, running=replace(FOLLOWING, watchdog="/dev/watchdog1"))}
+    (finding,) = adoption_findings(facts, cib(WAIT), ())
+    root = node_with(tmp_path, "", "watchdog_timeout_ms 3000\n# no newline")
+    subprocess.run(dict(finding.steps)["on n2"].replace(">>/", ">>"), shell=True, cwd=tmp_path, check=True)
+    settings = read_settings(root)
+    assert (settings.watchdog_device, settings.watchdog_timeout_ms) == ("/dev/watchdog1", 9_000)
+
+
+def test_the_facts_show_the_running_daemon_beside_its_file(tmp_path):
+    root = node_with(tmp_path, "SBD_PACEMAKER=no\nSBD_WATCHDOG_TIMEOUT=15\n", "watchdog_device /dev/watchdog77\n")
+    root.corosync_conf.parent.mkdir()
+    root.corosync_conf.write_text(
+        "totem {\nversion: 2\ncluster_name: c\ntoken: 5000\n}\nquorum {\nprovider: corosync_votequorum\n}\n"
+        "nodelist {\nnode {\nname: n1\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\n"
+    )
+    proc = tmp_path / "proc"
+    proc.mkdir()
+    fill_proc(proc, [(10, "sbd: inquisitor", "S 1" + " 0" * 20), (11, "sbd: watcher: Pacemaker", "S 10")])
+    (proc / "10/fd").mkdir()
+    (proc / "10/fd/4").symlink_to("/dev/watchdog77")
+    facts = msgspec.json.decode(msgspec.json.encode(read_sbd_facts(root, proc)), type=SbdFacts)
+    assert (facts.error, facts.deadtime_ms, facts.settings.timeout) == ("", 11_000, "15")
+    assert facts.running.follows_pacemaker and not facts.settings.follows_pacemaker
+    assert facts.is_diskless and facts.shares_watchdog and facts.file_is_newer and not facts.is_enabled
+    os.utime(facts.settings.source, (0, 0))
+    assert not read_sbd_facts(root, proc).file_is_newer
+
+
+def test_an_invalid_file_is_a_fact(tmp_path):
+    assert "invalid SBD_OPTS" in read_sbd_facts(node_with(tmp_path, "SBD_OPTS=-x"), tmp_path).error
+
+
+@pytest.mark.parametrize(
+    ("options", "is_lost"), [(WAIT, True), ("fencing-watchdog-timeout=-1", True), ("stonith-watchdog-timeout=0", False)]
+)
+def test_the_conversion_reports_diskless_sbd_as_lost(options, is_lost):
+    remarks = older_cib.convert(("cib.xml", cib(options))).remarks
+    assert [each.weight for each in remarks if "diskless sbd" in each.what] == ["lost"] * is_lost
