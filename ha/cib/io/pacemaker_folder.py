@@ -21,10 +21,11 @@ from __future__ import annotations
 import hashlib
 import os
 from collections.abc import Callable, Mapping
+from functools import partial
 from pathlib import Path
 
 from ha import whole_file
-from ha.cib.io import history
+from ha.cib.io import history, pacemaker_schemas
 from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.pacemaker_copy import for_pacemaker, from_pacemaker
@@ -32,7 +33,6 @@ from ha.root import Root
 from ha.whole_file import drop_oldest, exists, sync_folder
 
 FOLDER = "/var/lib/pacemaker/cib"
-SCHEMAS = "/usr/share/pacemaker"
 STAMP = "cib.heartbeat"
 """In Pacemaker's folder: the SHA-256 of the copy, and of the previous one in case the replacement is interrupted."""
 RECORD = "copied-to-pacemaker"
@@ -91,8 +91,8 @@ class PacemakerFolder:
         """Replace Pacemaker's cib.xml by this CIB."""
         if not exists(self._folder):
             return
-        schemas = [path.stem for path in self._root.path(SCHEMAS).glob("pacemaker-[0-9]*.rng")]
-        data = for_pacemaker(xml, self._node_ids(), schemas)
+        violation = partial(pacemaker_schemas.violation, self._root)
+        data = for_pacemaker(xml, self._node_ids(), pacemaker_schemas.names(self._root), violation)
         if foreign := self._foreign_file():
             saved = self._root.cib_dir / f"pacemaker-{_hash(foreign)[:8]}.xml"
             whole_file.replace(saved, foreign)

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from lxml import etree
 
@@ -13,9 +13,15 @@ from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.language.parse import parse
 from ha.cib.language.saved_xml import to_utf8
 from ha.cib.language.values import compare_versions
-from ha.cib.model.document import FEATURE_SET, Document
+from ha.cib.model.document import SCHEMA_DEFAULT, Document
 from ha.cib.model.operations import schema_number
+from ha.cib.model.pacemaker_syntax.fitting import Note, fit
 
+Validator = Callable[[etree._Element], str]
+"""Returns why the installed schema that a <cib> names rejects it, or ""."""
+
+_FEATURE_SET_OF_2_1_5 = "3.16.1"
+FEATURE_SET_OF_2_0 = "3.1.0"
 _OF_THE_RUNNING_CLUSTER = ("have-quorum", "dc-uuid", "no-quorum-panic")
 _PORTABLE_WORDS = {(ClusterOptions.no_quorum_policy, "fence"): "suicide"}
 """Normalised values that Pacemaker 2.1 knows only by another word, which Pacemaker 3 accepts too."""
@@ -27,21 +33,60 @@ def from_pacemaker(data: bytes) -> bytes:
     return Document(root).snapshot().to_bytes()
 
 
-def for_pacemaker(xml: bytes, node_ids: Mapping[str, int], schemas: Collection[str]) -> bytes:
+def for_pacemaker(
+    xml: bytes, node_ids: Mapping[str, int], schemas: Collection[str], violation: Validator | None = None
+) -> bytes:
     """Return the text of a cib.xml for Pacemaker.
 
     `node_ids` are corosync's, by which Pacemaker finds a node's permanent attributes. `schemas` are the names of the
     schemas that the installed Pacemaker has.
     """
     root = _without_state(xml)
-    schema = root.get("validate-with", "")
-    if schemas and schema not in schemas and schema_number(schema) > (0, 0):
-        root.set("validate-with", max(schemas, key=schema_number))
-    if compare_versions(root.get("crm_feature_set", "0"), FEATURE_SET) > 0:
-        root.set("crm_feature_set", FEATURE_SET)  # Pacemaker rejects writes to a CIB with a higher one than its own
-    _rewrite_options(root)
+    adapt(root, schemas, violation)
     _renumber(root.findall("configuration/nodes/node"), node_ids)
     return etree.tostring(root, encoding="utf-8", pretty_print=True)
+
+
+def adapt(root: etree._Element, schemas: Collection[str], violation: Validator | None) -> list[Note]:
+    """Change a <cib> so that the Pacemaker with these schemas loads it, and return what became of its misfits.
+
+    Our own options stay. Pacemaker ignores them, and they apply again when a node takes the file over. A CIB that is
+    still valid under a schema of Pacemaker 1 keeps its syntax, because Pacemaker then honours options that we ignore.
+    """
+    lower_feature_set(root, schemas)
+    _rewrite_options(root)
+    own = root.get("validate-with", "")
+    if violation is not None and own in schemas and schema_number(own) < (3, 0) and not violation(root):
+        return []
+    is_3 = newest_schema(schemas) >= (4, 0)
+    notes = fit(root, for_2=not is_3, for_3=is_3 or not schemas)
+    root.set("validate-with", _schema_for(own, schemas, {note.outcome for note in notes}))
+    return notes
+
+
+def newest_schema(schemas: Collection[str]) -> tuple[int, int]:
+    """Return the highest version among the installed schemas. Without any, assume Pacemaker 2.1.5."""
+    return max(map(schema_number, schemas or [SCHEMA_DEFAULT]))
+
+
+def lower_feature_set(root: etree._Element, schemas: Collection[str]) -> None:
+    """Lower crm_feature_set, since Pacemaker rejects writes to a CIB with a higher one than its own.
+
+    Its DC then writes its own number.
+    """
+    highest = _FEATURE_SET_OF_2_1_5 if newest_schema(schemas) >= (3, 9) else FEATURE_SET_OF_2_0
+    if compare_versions(root.get("crm_feature_set", "0"), highest) > 0:
+        root.set("crm_feature_set", highest)
+
+
+def _schema_for(own: str, schemas: Collection[str], outcomes: Collection[str]) -> str:
+    """Return the `validate-with` of the copy. An old schema is raised, because we accept later syntax under it."""
+    if own == "none" or "rejected" in outcomes:
+        return "none"  # Pacemaker then skips the invalid element. With validation, it would not start at all.
+    highest = max(schema_number(own), schema_number(SCHEMA_DEFAULT))
+    if "dropped" in outcomes:
+        highest = min(highest, (3, 10))
+    return max((each for each in schemas if schema_number(each) <= highest), key=schema_number, default=SCHEMA_DEFAULT)
 
 
 def _without_state(xml: bytes) -> etree._Element:

@@ -17,6 +17,7 @@ from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.edit import Transaction
 from ha.cib.model.node_entries import fold_node_names
 from ha.cib.model.operations import perform
+from ha.cib.model.pacemaker_syntax import guard
 from ha.cib.model.references import dangling, duplicates
 from ha.cib.model.schema import Schema
 from ha.cib.model.ticket_writes import TicketWrite
@@ -63,7 +64,7 @@ def apply_write(
         refusal = refusal or protect_tokens(transaction, write, user, tokens)
     if is_live and not transaction.is_empty:
         fold_node_names(transaction)
-    refusal = refusal or schema.check_changes(transaction)
+    refusal = refusal or schema.check_changes(transaction) or guard.new_breach(transaction, before)
     is_validated = document.root.get("validate-with") != "none"
     if refusal is None and is_validated and transaction.touches_configuration and transaction.touches_references:
         refusal = _broken_references(transaction, write, before)

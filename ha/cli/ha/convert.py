@@ -13,6 +13,7 @@ import click
 from lxml import etree
 from msgspec.structs import asdict
 
+from ha.cib.io import pacemaker_schemas
 from ha.cib.language.xml_text import as_xml
 from ha.cli.conversion import INCOMPLETE, RESOURCE_D, fail, report, script_names, stonith_parameters, text_of
 from ha.cli.ha.conventions import warn_if_given
@@ -151,7 +152,7 @@ def attributes(cib: str, directory: str | None, force: bool, output_as: str) -> 
 @_FORCE
 @_FORM
 def pacemaker(cib: str, nodeids: tuple[str, ...], directory: str | None, force: bool, output_as: str) -> None:
-    """Convert this cluster's CIB for Pacemaker 2.1 on corosync. "-" is standard input.
+    """Convert this cluster's CIB for Pacemaker 2.1 or 3 on corosync. "-" is standard input.
 
     \b
     Example:
@@ -166,7 +167,8 @@ def pacemaker(cib: str, nodeids: tuple[str, ...], directory: str | None, force: 
             terminal.warn(f"--nodeid {name}={ids[name]} has no effect: the node is given again")
         ids[name] = number
     source = (cib, _bytes(cib))
-    _run(lambda: from_pacemaker.convert(source, ids), directory, force, output_as)
+    schemas = pacemaker_schemas.names(Root(""))
+    _run(lambda: from_pacemaker.convert(source, ids, schemas), directory, force, output_as)
 
 
 def resolve(name: str) -> str | None:

@@ -16,4 +16,6 @@ Pacemaker's.
     sbd               remarks on fence devices that need the sbd daemon
     cib_text          reads, edits and prints a CIB
     pacemaker         our CIB => one that Pacemaker accepts
+    extensions        remarks on the settings and agents that Pacemaker lacks
+    way_back          what the installed Pacemaker would make of the cib.xml that a node keeps for it
 """

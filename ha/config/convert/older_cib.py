@@ -18,6 +18,7 @@ from ha.cib.language.values import boolean, compare_versions, milliseconds
 from ha.cib.model.document import SCHEMA_DEFAULT, Document
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import schema_number
+from ha.cib.model.pacemaker_copy import FEATURE_SET_OF_2_0
 from ha.cib.model.upgrade import FreeIds, upgrade_acls
 from ha.config.convert import dtd_cib, node_case, two_nodes
 from ha.config.convert.attribute_sets import META_ATTRIBUTES, Layer, add_layers, option_layers, with_underscores
@@ -46,7 +47,6 @@ _SPELLINGS = with_underscores((*BY_NAME, *TO_DEFAULTS, *OBSOLETE_OPTIONS)) | dic
 )
 """Today's name for each spelling of a cluster option. Other properties belong to agents, and keep their names."""
 _PLAIN_TIME = re.compile(r"[0-9]+(ms|s|m|min|h)?")
-_FEATURE_SET_OF_2_0 = "3.1.0"
 _NOTIFICATION = ("notification-agent", "notification-recipient")
 _PCMK_COMMANDS = {f"pcmk_{action}_cmd": f"pcmk_{action}_action" for action in
                   ("list", "monitor", "off", "on", "reboot", "status")}  # fmt: skip
@@ -97,7 +97,7 @@ def _is_of_pacemaker_1(root: etree._Element) -> bool:
     """
     feature_set = root.get("crm_feature_set")
     if feature_set:
-        return compare_versions(feature_set, _FEATURE_SET_OF_2_0) < 0
+        return compare_versions(feature_set, FEATURE_SET_OF_2_0) < 0
     return (0, 0) < schema_number(root.get("validate-with", "")) < (3, 0)
 
 

@@ -70,7 +70,7 @@ def test_the_copy_has_what_pacemaker_needs() -> None:
     nodes = '<node id="1" uname="gone"/><node id="2" uname="a"><instance_attributes id="a"/></node>'
     text = for_pacemaker(cib(5, options, nodes, "pacemaker-4.0"), {"a": 1}, ["pacemaker-3.9", "pacemaker-3.10"])
     copy = etree.fromstring(text)
-    assert (copy.get("validate-with"), copy.get("crm_feature_set")) == ("pacemaker-3.10", "3.16.2")
+    assert (copy.get("validate-with"), copy.get("crm_feature_set")) == ("pacemaker-3.10", "3.16.1")
     assert [(each.get("name"), each.get("value")) for each in copy.iter("nvpair")] == [("stonith-enabled", "false")]
     assert {node.get("uname"): node.get("id") for node in copy.iter("node")} == {"gone": "gone", "a": "1"}
     assert (len(copy.find("status")), copy.get("dc-uuid"), copy.get("epoch")) == (0, None, "5")

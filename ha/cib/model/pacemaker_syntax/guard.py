@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Keeps a CIB that says pacemaker-4.0 within that schema, so that Pacemaker 3 and its clients can read it.
+
+Earlier releases stored any syntax under that name. What a CIB already has stays, and can be changed step by step.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ha.cib.language.element import Element
+from ha.cib.language.parse import describe, line_of
+from ha.cib.language.refusal import Rc, Refusal
+from ha.cib.model.document import Document, Snapshot
+from ha.cib.model.edit import Transaction
+from ha.cib.model.operations import schema_number
+from ha.cib.model.pacemaker_syntax.misfit import Misfit, found_in
+from ha.cib.model.pacemaker_syntax.table import DROPPED_IN_4, IN_NO_SCHEMA
+
+_NOT_IN_4 = (*DROPPED_IN_4, *IN_NO_SCHEMA)
+_MOST_SINGLE_CHECKS = 20
+"""With more changed elements than this, one search of the whole configuration is faster."""
+
+
+def breaches(root: Element, line: Callable[[Element], int] = line_of) -> dict[tuple[str, ...], Refusal]:
+    """Return a refusal for each piece of syntax that pacemaker-4.0 rejects, if the CIB names that schema.
+
+    A key is equal for the same breach in two versions of a CIB.
+    """
+    found: dict[tuple[str, ...], Refusal] = {}
+    for element, misfit in found_in(root, _NOT_IN_4 if _is_guarded(root) else ()):
+        owner = next((each for each in (element, *element.iterancestors()) if each.get("id")), element)
+        what = misfit.describe(element)
+        rule = f"the CIB's schema, {root.get('validate-with')}, does not allow {what}: {misfit.remedy}"
+        key = describe(owner), element.get("id-ref", ""), what
+        found[key] = Refusal(Rc.CONFIG, rule, describe(element), line(element))
+    return found
+
+
+def new_breach(transaction: Transaction, before: Snapshot) -> Refusal | None:
+    """Return the refusal for the first breach that the transaction has added, or None."""
+    root = transaction.document.root
+    if not (transaction.touches_configuration and _is_guarded(root) and _may_add_breach(transaction)):
+        return None
+    found = breaches(root, transaction.line)
+    old = breaches(Document.from_bytes(before.to_bytes()).root) if found else {}
+    return next((refusal for key, refusal in found.items() if key not in old), None)
+
+
+def _is_guarded(root: Element) -> bool:
+    return schema_number(root.get("validate-with", ""))[0] == 4
+
+
+def _may_add_breach(transaction: Transaction) -> bool:
+    """Return False if a look at the changed elements shows that the configuration need not be searched."""
+    altered = transaction.altered()
+    if len(altered) > _MOST_SINGLE_CHECKS or "validate-with" in transaction.root_changes():
+        return True
+    added = [child for element in altered for child in transaction.added_to(element)]
+    parents = [parent for element in altered if (parent := element.getparent()) is not None]
+    changed = [transaction.document.root, *altered, *parents]
+    return len(added) > _MOST_SINGLE_CHECKS or any(_is_among(misfit, changed, added) for misfit in _NOT_IN_4)
+
+
+def _is_among(misfit: Misfit, elements: list[Element], trees: list[Element]) -> bool:
+    tags = misfit.tags.split()
+    return any(misfit.find(each, "self") for each in elements if each.tag in tags) or any(map(misfit.find, trees))

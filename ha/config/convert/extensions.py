@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Remarks on the settings and agents that Pacemaker lacks, although its schema accepts them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from lxml import etree
+
+from ha.cib.language.option import Option
+from ha.cib.language.options import BY_NAME, ClusterOptions
+from ha.cib.language.values import boolean
+from ha.config.convert.model import Remarks
+from ha.lrm.model.limits import LIMITS
+
+OUR_OPTIONS: Mapping[Option[Any], str] = {
+    ClusterOptions.takeover_grace_ms: "without fencing, Pacemaker recovers at once and risks split brain: configure "
+    "fencing",
+    ClusterOptions.fencing_mass_limit: "Pacemaker does not limit how many nodes it fences at once",
+    ClusterOptions.enforce_ticket_expiry: "Pacemaker keeps an expired ticket, so a dead boothd can cause split brain "
+    "between sites",
+    ClusterOptions.fence_absent_peer: "",
+    ClusterOptions.fencing_mass_hold_ms: "",
+    ClusterOptions.fencing_drill_interval_ms: "",
+    ClusterOptions.fencing_disarmed_until_s: "Pacemaker cannot suspend fencing: finish the maintenance before you move",
+}
+"""Our extension options, each with advice for running Pacemaker without it. "" marks one whose loss is harmless."""
+_OUR_AGENTS = {
+    "Address": "ocf:heartbeat:IPaddr2",
+    "WebPage": "an agent of your own, or ocf:heartbeat:nginx or apache",
+}
+
+
+def remark_on_option(pair: etree._Element, remarks: Remarks) -> bool:
+    """Report the nvpair and return True if it sets a cluster option that only we have."""
+    option = BY_NAME.get(pair.get("name", ""))
+    if option is None or option not in OUR_OPTIONS:
+        return False
+    report = remarks.lost if OUR_OPTIONS[option] else remarks.changed
+    report(pair, f"{pair.get('name')}={pair.get('value')}: Pacemaker has no such option", OUR_OPTIONS[option])
+    return True
+
+
+def remark_on_watchdog(pair: etree._Element, remarks: Remarks) -> bool:
+    """Report the nvpair and return True if it turns self-fencing on."""
+    option, name, value = ClusterOptions.fencing_watchdog_timeout_ms, pair.get("name"), pair.get("value")
+    if name not in option.names or not option.value_of(value):
+        return False
+    remarks.lost(pair, f"{name}={value}: with this option, Pacemaker exits on nodes without sbd",
+                 "move without it, set up sbd on every node, then set it again")  # fmt: skip
+    return True
+
+
+def remark_on_agents(root: etree._Element, remarks: Remarks) -> None:
+    """Report the resources that Pacemaker cannot run."""
+    for resource in root.iter("primitive", "template"):
+        agent_class, agent = resource.get("class"), resource.get("type", "")
+        if agent_class == "heartbeat":
+            what = f"Pacemaker does not support class heartbeat ({agent})"
+            remarks.lost(resource, what, "use the OCF agent of that name")
+        elif (agent_class, agent) == ("stonith", "fence_playground"):
+            remarks.lost(resource, f"{agent} fences nodes of a playground only", "configure the real device")
+        elif (agent_class, resource.get("provider")) == ("ocf", "heartbeat") and agent in _OUR_AGENTS:
+            remarks.lost(resource, f"Pacemaker does not include the agent {agent}", f"use {_OUR_AGENTS[agent]}")
+
+
+def remark_on_limits(root: etree._Element, remarks: Remarks) -> None:
+    for pair in root.iterfind("configuration//meta_attributes/nvpair"):
+        if pair.get("name") in LIMITS:
+            what = f"{pair.get('name')}={pair.get('value')}: Pacemaker does not limit what a resource uses"
+            remarks.lost(pair, what, "run the service as a systemd unit with that limit")
+
+
+def remark_on_later_settings(root: etree._Element, remarks: Remarks) -> None:
+    """Report the settings that came after Pacemaker 2.1.5, without a change of the schema."""
+    timeout = ClusterOptions.node_pending_timeout_ms
+    for pair in root.iterfind("configuration/crm_config/cluster_property_set/nvpair"):
+        if pair.get("name") in timeout.names and timeout.value_of(pair.get("value")):
+            remarks.changed(pair, "Pacemaker before 2.1.7 ignores it, and waits for a pending node without a limit")
+    for pair in root.iterfind("configuration/alerts//meta_attributes/nvpair[@name='enabled']"):
+        if boolean(pair.get("value")) is False:
+            remarks.changed(pair, "Pacemaker before 2.1.6 also sends a disabled alert", "remove the alert or recipient")
