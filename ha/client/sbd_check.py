@@ -27,11 +27,13 @@ ANSWER_TIMEOUT_MS = 5_000
 
 def sbd_findings(root: Root, cib: bytes | None) -> Iterator[SbdFinding]:
     """Check this node's sbd settings, and which nodes lack the daemon that a fence device of the CIB needs."""
+    configuration = _configuration(cib)
     try:
         yield from _settings(root)
+        yield from _missing_watchdog(root, configuration)
     except ConfigError as error:
         yield "error", str(error), ""
-    yield from _nodes(root, _configuration(cib))
+    yield from _nodes(root, configuration)
 
 
 def sbd_timeout_findings(root: Root, cib: bytes | None) -> Iterator[SbdFinding]:
@@ -49,9 +51,11 @@ def sbd_timeout_findings(root: Root, cib: bytes | None) -> Iterator[SbdFinding]:
 
 
 def _configuration(cib: bytes | None) -> Configuration:
-    """Return the CIB's fencing configuration, or an empty one if it cannot have an sbd device."""
+    """Return the CIB's fencing configuration, or an empty one if it cannot depend on sbd."""
+    if cib is None or (b"sbd" not in cib and b"watchdog-timeout" not in cib):
+        return Configuration()
     try:
-        return parse_configuration(cib, int(time.time())) if cib is not None and b"sbd" in cib else Configuration()
+        return parse_configuration(cib, int(time.time()))
     except ConfigurationError:
         return Configuration()  # the check of the CIB reports it
 
@@ -68,6 +72,19 @@ def _settings(root: Root) -> Iterator[SbdFinding]:
         what = "sbd runs without a watchdog: if this node hangs, it is not reset although its fence succeeds"
         yield "error", f"{sbd.source}: {what}", "set SBD_WATCHDOG_DEV=/dev/watchdog, and remove -W from SBD_OPTS"
     refuse_shared_watchdog(root, read_settings(root).watchdog_device)
+
+
+def _missing_watchdog(root: Root, configuration: Configuration) -> Iterator[SbdFinding]:
+    """Yield an error if only a watchdog could fence this node, and apphbd has none. Raises ConfigError."""
+    options = configuration.options
+    if not options.enabled or not options.watchdog_wait_ms or chosen_file() is not None:
+        return
+    may_be_covered = any(
+        not each.host_list or root.node_name() in each.host_list for each in configuration.devices.values()
+    )
+    if not may_be_covered and not read_settings(root).watchdog_device:
+        what = "this node has neither a fence device nor a watchdog_device, and diskless sbd fences only with Pacemaker"
+        yield "error", what, "add a fence device, or set up self-fencing in place of sbd (docs/howto/sbd.md)"
 
 
 def _nodes(root: Root, configuration: Configuration) -> Iterator[SbdFinding]:

@@ -11,7 +11,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ha.crm.model.self_fencing import least_wait_ms, wait_of
+from ha.crm.model.self_fencing import least_corosync_timeout_ms, least_wait_ms, wait_of
 from ha.crm.model.takeover import HUNG_WORKER_MS, SKEW_DEADTIMES
 
 BACK_MS = 150
@@ -49,6 +49,7 @@ class Timing(Struct, frozen=True):
     """The lower bound of an adaptive deadtime, or 0 if deadtime is fixed."""
     expects_pauses: bool = False
     """The profile is `vm`: the whole machine may pause for almost a deadtime."""
+    on_corosync: bool = False
 
     @property
     def shortest_ms(self) -> int:
@@ -157,6 +158,13 @@ def _self_fencing(timing: Timing) -> Iterator[Breach]:
             "error", f"stonith-watchdog-timeout {wait_ms} ms: after its peers have lost it, a node may run for "
             f"{least_ms} ms until its watchdog ({timeout_ms} ms) resets it: it will not fence itself",
             f"set stonith-watchdog-timeout to {-(-least_ms // 1000)}s or more",
+        )  # fmt: skip
+    ring_ms = least_corosync_timeout_ms(timing.deadtime_ms, timing.tie_breaker_wait_ms)
+    if timing.on_corosync and 0 < timeout_ms < ring_ms:
+        yield Breach(
+            "warning", f"watchdog_timeout_ms {timeout_ms} of apphbd.cf: after the loss of a peer, corosync may take "
+            f"{ring_ms} ms to confirm quorum, and the watchdog may reset this healthy node meanwhile",
+            f"set it to {ring_ms} or more",
         )  # fmt: skip
     if timing.fencing is False and timing.takeover_grace_ms and timing.takeover_grace_ms < wait_ms:
         yield Breach(

@@ -82,6 +82,12 @@ def weights(timing: Timing) -> list[tuple[str, str]]:
             [("error", "takeover-grace 59999")],
         ),
         (replace(UNFENCED, watchdog_timeout_ms=30_000, watchdog_wait_ms=-1), []),
+        # on corosync, the watchdog outlasts the forming of a new ring
+        (replace(PETTED, on_corosync=True, watchdog_wait_ms=60_000, deadtime_ms=10_000), []),
+        (
+            replace(PETTED, on_corosync=True, watchdog_wait_ms=60_000, deadtime_ms=10_001),
+            [("warning", "watchdog_timeout_ms 10000")],
+        ),
         # leaving
         (replace(FENCED, leave_timeout_ms=39_999), [("error", "leave_timeout_ms 39999")]),
         (replace(FENCED, leave_timeout_ms=40_000), []),

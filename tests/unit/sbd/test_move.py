@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from ha.apphbd.daemon import read_settings
 from ha.apphbd.model.driver import Driver
+from ha.client.sbd_check import sbd_findings
 from ha.client.sbd_move import SbdFacts, adoption_findings, hand_back_findings, read_sbd_facts
 from ha.config.convert import older_cib
 from ha.sbd.model import Usage
@@ -167,3 +168,18 @@ def test_an_invalid_file_is_a_fact(tmp_path):
 def test_the_conversion_reports_diskless_sbd_as_lost(options, is_lost):
     remarks = older_cib.convert(("cib.xml", cib(options))).remarks
     assert [each.weight for each in remarks if "diskless sbd" in each.what] == ["lost"] * is_lost
+
+
+@pytest.mark.parametrize(
+    ("options", "resources", "apphbd_cf", "is_error"),
+    [
+        (WAIT, "", "", True),
+        ("fencing-watchdog-timeout=-1", FENCE_WATCHDOG, "", True),
+        (WAIT, "", "watchdog_device /dev/watchdog", False),
+        (WAIT, FENCE_SBD.replace("sbd", "apc"), "", False),
+        (f"{WAIT} stonith-enabled=false", "", "", False),
+    ],
+)
+def test_a_node_that_was_left_with_diskless_sbd_has_an_error(tmp_path, options, resources, apphbd_cf, is_error):
+    found = sbd_findings(node_with(tmp_path, "", apphbd_cf), cib(options, resources))
+    assert [weight for weight, _, _ in found] == ["error"] * is_error
