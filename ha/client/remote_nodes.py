@@ -33,6 +33,7 @@ from ha.client.source.cib import open_cib
 from ha.client.source.nodes import find_node
 from ha.ipc.credentials import CLUSTER_GROUP
 from ha.pe.core.configuration.operations import parameters
+from ha.pe.model.cluster import Resource
 from ha.remote.io.key import key_path
 from ha.remote.io.trial import try_connection
 from ha.remote.model.channel import DEFAULT_PORT
@@ -86,12 +87,26 @@ def check_host(root: Root, address: str, port: int | None = None) -> None:
     for node in read_cluster(root).nodes:
         if node.remote is None:
             continue
-        values = parameters(node.remote, None)
-        has_port = (integer(values.get("port")) or DEFAULT_PORT) == port
-        if has_port and not wanted.isdisjoint(_addresses(values.get("server") or values.get("addr") or node.name)):
+        host, its_port = _host_and_port(node.remote)
+        if its_port == port and not wanted.isdisjoint(_addresses(host)):
             raise ClientError(Exit.EXISTS, f"{address} port {port} is the node {node.name} already")
     if (failure := try_connection(root, address, port, TRIAL_TIMEOUT_MS)) is not None:
         raise ClientError(Exit.UNAVAILABLE, failure.reason)
+
+
+def check_connection(root: Root, connection: Resource) -> None:
+    """Fail (69) unless the host of a stopped connection resource accepts this node's key.
+
+    A guest is not tried, because it may be reachable only from the node that runs it.
+    """
+    assert not connection.active, "a second connection would end the cluster's own"
+    if connection.launcher is None and (failure := try_connection(root, *_host_and_port(connection), TRIAL_TIMEOUT_MS)):
+        raise ClientError(Exit.UNAVAILABLE, f"cannot connect to the remote node {connection.id}: {failure.reason}")
+
+
+def _host_and_port(connection: Resource) -> tuple[str, int]:
+    values = parameters(connection, None)
+    return values.get("server") or values.get("addr") or connection.id, integer(values.get("port")) or DEFAULT_PORT
 
 
 def _addresses(host: str) -> set[str]:

@@ -15,8 +15,8 @@ DEFAULT_SHELL = "ssh -o BatchMode=yes --"
 TIMEOUT_S = 60
 
 
-def run_on(node: str, *command: str, data: bytes = b"", timeout_s: float = TIMEOUT_S) -> None:
-    """Run a command on a node, with `data` as its input. Raises ClientError (69) with its output if it fails."""
+def run_on(node: str, *command: str, data: bytes = b"", timeout_s: float = TIMEOUT_S) -> bytes:
+    """Run a command on a node, with `data` as its input, and return its output. Raises ClientError (69) if it fails."""
     shell = (os.environ.get(SSH_VARIABLE, "").strip() or DEFAULT_SHELL).split()
     try:
         done = subprocess.run([*shell, node, *command], input=data, capture_output=True, check=False, timeout=timeout_s)
@@ -29,3 +29,4 @@ def run_on(node: str, *command: str, data: bytes = b"", timeout_s: float = TIMEO
         output = (done.stderr + done.stdout).decode("utf-8", "replace").strip()
         reason = output or f"{shell[0]} exited with code {done.returncode}"
         raise ClientError(Exit.UNAVAILABLE, f"cannot run '{' '.join(command)}' on {node}: {reason}")
+    return done.stdout

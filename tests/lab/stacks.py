@@ -138,7 +138,8 @@ class Pacemaker(Stack):
         properties = {k: settings.pop(k) for k in list(settings) if "-" in k}
         return cls(lab, settings, crypto, properties, elects_early=True)
 
-    def install(self, host):
+    def install(self, host, members=None):
+        members = members or list(self.lab)
         totem = {
             "version": 2,
             "cluster_name": "lab",
@@ -148,9 +149,9 @@ class Pacemaker(Stack):
             **self.totem,
         }
         nodes = "".join(
-            f"node {{\n name: {h.name}\n nodeid: {h.number}\n ring0_addr: {h.address}\n}}\n" for h in self.lab
+            f"node {{\n name: {h.name}\n nodeid: {h.number}\n ring0_addr: {h.address}\n}}\n" for h in members
         )
-        two = "two_node: 1\n" if len(self.lab.hosts) == 2 else ""
+        two = "two_node: 1\n" if len(members) == 2 else ""
         text = (
             "totem {\n" + "".join(f"{k}: {v}\n" for k, v in totem.items()) + "}\n"
             f"nodelist {{\n{nodes}}}\n"

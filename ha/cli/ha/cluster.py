@@ -14,6 +14,7 @@ import click
 
 from ha.cib.language.node_names import node_key
 from ha.cib.schema import load as load_schema
+from ha.cli.ha.adoption import adopt, hand_back, serve_move
 from ha.cli.ha.conventions import Verbs, examples, warn_if_given
 from ha.cli.ha.lifecycle import start, stop
 from ha.cli.render import json_answer, terminal
@@ -84,7 +85,7 @@ class Group(Verbs):
 
 @click.group(cls=Group)
 def cluster() -> None:
-    """Create, join, start and stop a cluster.
+    """Create, join, start and stop a cluster, or adopt Pacemaker's.
 
     \b
     On the first node:      ha cluster init mycluster --node alpha=192.0.2.11 --node beta=192.0.2.12
@@ -99,8 +100,8 @@ def cluster() -> None:
     """
 
 
-cluster.add_command(start)
-cluster.add_command(stop)
+for verb in (start, stop, adopt, hand_back, serve_move):
+    cluster.add_command(verb)
 
 
 @cluster.command(epilog=examples(

@@ -46,7 +46,8 @@ class Verbs(click.Group):
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         with formatter.section("Commands"):
-            formatter.write_dl([(name, verb.get_short_help_str(200)) for name, verb in self.commands.items()])
+            shown = {name: verb for name, verb in self.commands.items() if not verb.hidden}
+            formatter.write_dl([(name, verb.get_short_help_str(200)) for name, verb in shown.items()])
 
 
 class Mode(msgspec.Struct, frozen=True):

@@ -31,7 +31,7 @@ from ha.pe.view import view_of
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root, RootError
 
-__all__ = ["Finding", "current_findings", "examine"]
+__all__ = ["Finding", "before_start", "cib_findings", "current_findings", "examine"]
 
 
 def examine(root: Root) -> Iterator[Finding]:
@@ -49,7 +49,7 @@ def examine(root: Root) -> Iterator[Finding]:
         if not haresources_mode(root):
             data = read_cib(root, "ha")
             cluster = view_of(data, int(time.time()))
-            findings += [*cib.errors(root, cluster), *cib.cycles(cluster), *cib.warnings(root, data, cluster)]
+            findings += cib_findings(root, data, cluster)
             findings += remote_nodes.connection_findings(root, cluster) if chosen_file() is None else ()
     except SourceError as error:
         if error.code == Exit.NOT_CONNECTED and chosen_file() is None:
@@ -67,6 +67,19 @@ def examine(root: Root) -> Iterator[Finding]:
     if _may_read_node_files(root):
         last_result.store(root, stamp, slow)
     yield from slow
+
+
+def cib_findings(root: Root, data: bytes, cluster: Cluster) -> list[Finding]:
+    """Return the findings about the CIB `data`, whose view is `cluster`."""
+    return [*cib.errors(root, cluster), *cib.cycles(cluster), *cib.warnings(root, data, cluster)]
+
+
+def before_start(root: Root, data: bytes, cluster: Cluster) -> list[Finding]:
+    """Return the findings about the files of a stopped node that is to start with this CIB, except those of sbd."""
+    ha_cf, findings = _ha_cf(root)
+    findings += [*node_files.file_findings(root, ha_cf), *remote_nodes.connection_findings(root, cluster)]
+    findings += [*timing.timing_findings(root, ha_cf, data), *environment_findings(root)]
+    return [*findings, *_slow_findings(root, ha_cf, [each.what for each in findings if each.weight == "error"])]
 
 
 def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = None) -> list[Finding]:

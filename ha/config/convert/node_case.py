@@ -28,19 +28,28 @@ _REFERENCES = (
 _HOST_NAME = re.compile(r"[\w.-]+")
 
 
+def renamed_nodes(root: etree._Element) -> dict[str, str]:
+    """Return the names of the cluster nodes that are not in lower case, by their new names."""
+    names = (node.get("uname", "") for node in _cluster_nodes(root))
+    return {node_key(name): name for name in names if node_key(name) != name}
+
+
+def _cluster_nodes(root: etree._Element) -> list[etree._Element]:
+    return [node for node in root.iterfind("configuration/nodes/node") if node.get("type") != "remote"]
+
+
 def fold(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
     """Write each reference to a cluster node in lower case, and report what still has the old spelling."""
-    nodes = [node for node in root.iterfind("configuration/nodes/node") if node.get("type") != "remote"]
-    spellings = {node_key(node.get("uname", "")): node.get("uname", "") for node in nodes}
+    nodes, renamed = _cluster_nodes(root), renamed_nodes(root)
+    keys = {node_key(node.get("uname", "")) for node in nodes}
     for node in nodes:
         if (name := node.get("uname", "")) != node_key(name):
             remarks.changed(node, f"renamed to {node_key(name)}, also in constraints, rules and fencing levels")
     for path, attribute in _REFERENCES:
         for element in root.iterfind(path):
             key = node_key(element.get(attribute, ""))
-            if key and key in spellings and element.get("value-source", "literal") == "literal":
+            if key and key in keys and element.get("value-source", "literal") == "literal":
                 element.set(attribute, key)
-    renamed = {key: name for key, name in spellings.items() if key != name}
     if not renamed:
         return
     for level in root.iterfind("configuration/fencing-topology/fencing-level[@target-pattern]"):
@@ -57,10 +66,10 @@ def fold(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
             _report_parameters(resource, set(renamed.values()), remarks)
 
 
-def _keep_outlets(element: etree._Element, renamed: Mapping[str, str], ids: FreeIds, remarks: Remarks) -> None:
-    """Map each renamed node to its old name, which the fence agent used to get as the outlet."""
-    pairs = {pair.get("name", ""): pair for pair in element.iterfind("instance_attributes/nvpair")}
-    device = Device("", element.get("type", ""), {name: pair.get("value", "") for name, pair in pairs.items()})
+def missing_outlets(element: etree._Element, renamed: Mapping[str, str]) -> str:
+    """Return the entries of pcmk_host_map with which a fence device's agent gets the old names as outlets, or ""."""
+    values = {pair.get("name", ""): pair.get("value", "") for pair in element.iterfind("instance_attributes/nvpair")}
+    device = Device("", element.get("type", ""), values)
     unknown_agent = AgentCapabilities()
     reached = device.host_list or renamed
     entries = ";".join(
@@ -68,8 +77,14 @@ def _keep_outlets(element: etree._Element, renamed: Mapping[str, str], ids: Free
         for key, name in renamed.items()
         if key in reached and key not in device.host_map and device.outlet(key, unknown_agent) == key
     )
-    if not entries or not device.host_argument(unknown_agent):
+    return entries if device.host_argument(unknown_agent) else ""
+
+
+def _keep_outlets(element: etree._Element, renamed: Mapping[str, str], ids: FreeIds, remarks: Remarks) -> None:
+    """Map each renamed node to its old name, which the fence agent used to get as the outlet."""
+    if not (entries := missing_outlets(element, renamed)):
         return
+    pairs = {pair.get("name", ""): pair for pair in element.iterfind("instance_attributes/nvpair")}
     if "pcmk_host_list" not in pairs or element.find("instance_attributes/rule") is not None:
         # A new map would replace the agent's own list of hosts.
         remarks.changed(element, "its agent now gets node names in lower case",

@@ -133,6 +133,14 @@ def pacemaker_remote(version: str = DEBIAN) -> Image:
 
 
 @functools.cache
+def pacemaker_and_remote(version: str = DEBIAN) -> Image:
+    """Return the image with Pacemaker and also its daemon for remote hosts, whose packages exclude each other."""
+    script = f"""apt-get update && cd /tmp && apt-get download pacemaker-remote && {CLEAN}
+    dpkg-deb --fsys-tarfile pacemaker-remote_*.deb | tar -C / -x --keep-directory-symlink --skip-old-files"""
+    return pacemaker(version).extended(f"pacemaker-and-remote{version}", script)
+
+
+@functools.cache
 def compiler(version: str = DEBIAN) -> Image:
     """Return Debian with what the manual lists for `make deb` and `make install`."""
     return with_packages(debian(version), "gcc", "libc6-dev", "make", "python3-venv")
@@ -200,6 +208,7 @@ def build_all() -> None:
         lambda: with_product(debian()),
         lambda: with_product(pacemaker("13")),
         lambda: with_product(pacemaker()),
+        lambda: [with_product(pacemaker_and_remote(version)) for version in CODE_NAMES],
         lambda: with_product(debian(), "0.2.0"),
         lambda: with_source(first_release()),
         lambda: with_packages(debian(), "lintian"),

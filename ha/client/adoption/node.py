@@ -1,0 +1,191 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Serves the requests of a move on one node.
+
+A node protects its resources itself, whatever the coordinator sends: it stops or starts a manager only while the
+cib.xml that both managers load is current and in maintenance mode.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from ha import __version__, whole_file
+from ha.cib.io import history
+from ha.cib.io.pacemaker_folder import FOLDER
+from ha.client import command_names, lifecycle
+from ha.client.adoption import leftovers, maintenance, model, node_check
+from ha.client.adoption.carried import epochs_of
+from ha.client.adoption.model import Epochs, Manager, NodeState, Record, Request
+from ha.client.adoption.tools import Tools, parsed, run
+from ha.client.command_names import Installation
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.environment.files import read_environment
+from ha.environment.settings import START_STATE, value_of
+from ha.rmd.io.pacemaker import running_pacemaker
+from ha.root import Root
+
+UNIT = "pacemaker.service"
+UNITS = (UNIT, lifecycle.UNIT)
+WRITE_TIMEOUT_S = 30
+"""How long a manager may take to write its CIB to the disk."""
+POLL_S = 0.2
+
+
+class _Stored(msgspec.Struct, frozen=True):
+    boot_id: str
+    record: Record
+
+
+def answer(root: Root, data: bytes) -> bytes:
+    """Serve a request in JSON, and return the answer in JSON. Raises ClientError."""
+    try:
+        request = msgspec.json.decode(data, type=Request)
+    except msgspec.MsgspecError as error:
+        raise ClientError(Exit.PROTOCOL, f"invalid request for release {__version__}: {error}") from error
+    require_own_machine(root)
+    try:
+        with _one_at_a_time(root):
+            return msgspec.json.encode(_serve(root, request))
+    except OSError as error:
+        raise ClientError(Exit.IO_ERROR, str(error)) from error
+
+
+def require_own_machine(root: Root) -> None:
+    """Raise ClientError unless this process may stop and start the machine's services for this node."""
+    if root.prefix:
+        raise ClientError(Exit.USAGE, f"only a machine's own node can change its cluster manager, not {root.prefix}")
+    if os.geteuid() != 0:
+        raise ClientError(Exit.NO_PRIVILEGE, "only root can check or change the cluster manager: run this as root")
+
+
+@contextlib.contextmanager
+def _one_at_a_time(root: Root) -> Iterator[None]:
+    """Wait for the request of an interrupted move, which may still run, and for the jobs that it gave to systemd."""
+    root.run_dir.mkdir(mode=0o751, exist_ok=True)
+    descriptor = os.open(root.run_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        deadline = time.monotonic() + WRITE_TIMEOUT_S
+        while node_check.has_systemd(root) and run("systemctl", "list-jobs", "--no-legend", *UNITS).strip():
+            if time.monotonic() > deadline:
+                raise ClientError(Exit.TRY_AGAIN, "the cluster is still starting or stopping; see: systemctl list-jobs")
+            time.sleep(POLL_S)
+        yield
+    finally:
+        os.close(descriptor)
+
+
+def _serve(root: Root, request: Request) -> object:
+    match request:
+        case model.GetState():
+            return NodeState(
+                release=__version__, manager=_manager(root), record=_record(root), stored_epochs=_stored_epochs(root),
+                has_start_state=bool(value_of(read_environment(root).variables, START_STATE)),
+            )  # fmt: skip
+        case model.GetCib():
+            return Tools(root, _manager(root) or "Heartbeat").query().decode(errors="replace")
+        case model.Check(target, name, cib):
+            return node_check.report(root, target, name, cib.encode())
+        case model.Store(record):
+            _store(root, record)
+        case model.Stop(manager):
+            _stop(root, manager)
+        case model.Switch(manager):
+            _switch(root, manager)
+        case model.Start(manager):
+            _start(root, manager)
+    return None
+
+
+def _manager(root: Root) -> Manager | None:
+    if running_pacemaker() is not None:
+        return "Pacemaker"
+    return "Heartbeat" if lifecycle.is_running(root) else None
+
+
+def _stored_epochs(root: Root) -> Epochs:
+    checkpoint = root.cib_dir / "cib.xml"
+    found = [epochs_of(parsed(checkpoint.read_bytes()))] if whole_file.exists(checkpoint) else []
+    return max([(0, 0), *found, *history.stored(root.cib_dir / history.FOLDER)])
+
+
+def _record_file(root: Root) -> Path:
+    return root.state_dir / "move.json"
+
+
+def _record(root: Root) -> Record | None:
+    """Return the stored record. A site forgets its tickets when it reboots, and so does the record."""
+    path = _record_file(root)
+    if not whole_file.exists(path):
+        return None
+    try:
+        stored = msgspec.json.decode(path.read_bytes(), type=_Stored)
+    except msgspec.MsgspecError as error:
+        raise ClientError(Exit.DATA_ERROR, f"{path} is damaged: {error}. Remove it; every node has a copy") from error
+    return stored.record if stored.boot_id == root.boot_id() else replace(stored.record, carried=None)
+
+
+def _store(root: Root, record: Record | None) -> None:
+    if record is None:
+        _record_file(root).unlink(missing_ok=True)
+    else:
+        root.state_dir.mkdir(mode=0o750, exist_ok=True)
+        whole_file.replace(_record_file(root), msgspec.json.encode(_Stored(root.boot_id(), record)))
+
+
+def _stop(root: Root, manager: Manager) -> None:
+    if _manager(root) == manager:
+        _await_maintenance_on_disk(root)
+        leftovers.copy_secrets(root, manager)
+    elif _manager(root) is not None:
+        return
+    run("systemctl", "stop", *UNITS, timeout_s=None)  # also ends the retries of a unit that fails to start
+    if _manager(root) == "Heartbeat":
+        lifecycle.stop_local(root)
+    if _manager(root) is not None:
+        raise ClientError(Exit.ERROR, f"{manager} runs outside {UNIT}: stop it as it was started")
+
+
+def _switch(root: Root, manager: Manager) -> None:
+    if manager == "Heartbeat":
+        command_names.switch(Installation.running(root))
+        return
+    leftovers.leave_units_to_pacemaker(root)
+    command_names.restore(Installation.running(root))
+    if node_check.unit_file_state(lifecycle.UNIT) == "enabled":
+        run("systemctl", "enable", UNIT)
+        run("systemctl", "disable", lifecycle.UNIT)
+    run("systemctl", "daemon-reload")
+
+
+def _start(root: Root, manager: Manager) -> None:
+    if _manager(root) != manager:
+        _await_maintenance_on_disk(root)
+        run("systemctl", "start", UNIT, timeout_s=None)
+
+
+def _await_maintenance_on_disk(root: Root) -> None:
+    path, record = root.path(FOLDER) / "cib.xml", _record(root)
+    if record is None:
+        raise ClientError(Exit.ERROR, f"no move has begun on this node: {_record_file(root)} is missing")
+    deadline = time.monotonic() + WRITE_TIMEOUT_S
+    while time.monotonic() < deadline:
+        if whole_file.exists(path):
+            cib = parsed(path.read_bytes())
+            if epochs_of(cib) >= record.epochs and maintenance.is_on(cib, int(time.time())):
+                return
+        time.sleep(POLL_S)
+    raise ClientError(
+        Exit.ERROR,
+        f"{path} does not have the current configuration with maintenance-mode=true. "
+        "Check that the disk has space, and that hacluster may write to the folder",
+    )
