@@ -10,6 +10,7 @@ from lxml import etree
 from ha.cib.language.refusal import Refusal
 from ha.cib.model import acl
 from ha.cib.model.document import Document
+from ha.cib.model.pacemaker_syntax import guard
 from ha.cib.model.references import dangling, duplicates
 from ha.cib.schema import load as load_schema
 from ha.config.cluster_findings import constraint_errors, fences, unknown_options, value_errors
@@ -93,6 +94,7 @@ def _warnings(cluster: Cluster) -> Iterator[str]:
     if not cluster.fencing_enabled and cluster.resources:
         yield "fencing is disabled: a lost node's resources are started elsewhere without proof that it is dead"
     yield from unknown_options(cluster)
+    yield from map(str, guard.breaches(cluster.document.root).values())
     for configuration in cluster.document.root.findall("configuration"):
         yield from map(str, unused_templates(configuration))
     yield from cluster.curtailed

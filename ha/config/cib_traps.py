@@ -10,11 +10,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.cib.language import scores
-from ha.cib.language.element import children
+from ha.cib.language.element import Element, children
 from ha.cib.language.node_names import node_key
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.cib.language.values import interval_ms
+from ha.cib.model import unique_clones
+from ha.cib.model.pacemaker_syntax import guard
+from ha.config.without_effect import CIB_ATTRIBUTES
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.view import primitives
@@ -35,11 +38,22 @@ def traps(cluster: Cluster) -> Iterator[Trap]:
     }
     yield from _unmonitored(services)
     yield from _options_by_rule(cluster)
+    yield from _differences_from_pacemaker(cluster.document.root)
     if len(cluster.nodes) > 1:
         yield from _devices_without_hosts(cluster)
         yield from _without_stickiness(services)
         yield from _banned_for_good(services)
         yield from _infinite_preferences(cluster)
+
+
+def _differences_from_pacemaker(root: Element) -> Iterator[Trap]:
+    for name, remedy in CIB_ATTRIBUTES.items():
+        if root.get(name, "0") != "0":
+            yield f"{name} of the CIB has no effect: nothing listens on port {root.get(name)}", remedy
+    for breach in guard.breaches(root).values():
+        yield f"{breach.element}: {breach.rule}", "change it, or Pacemaker 3's tools reject a file with this CIB"
+    for clone in unique_clones.anonymous_in_pacemaker_2(root):
+        yield f"clone {clone.get('id')}: {unique_clones.DIFFERENCE}", unique_clones.REMEDY
 
 
 def _unmonitored(services: dict[str, Resource]) -> Iterator[Trap]:

@@ -20,6 +20,8 @@ TYPO_SIMILARITY = 0.85
 def value_errors(cluster: Cluster) -> Iterator[str]:
     """Yield a message for each option or meta attribute whose value passes the schema but is invalid."""
     yield from map(str, invalid_values(cluster.document.root))
+    for name, agent_class in cluster.unpromotable.items():
+        yield f"{name} is ignored: class {agent_class} cannot be promotable. Use an OCF agent, or a plain clone"
     for resource in _all(cluster.resources):
         yield from _target_role_errors(resource)
         yield from _limit_errors(resource)

@@ -9,6 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+CIB_ATTRIBUTES: Mapping[str, str] = dict.fromkeys(
+    ("remote-tls-port", "remote-clear-port"), "administer the cluster through ssh or the HTTP API"
+)
+"""Attributes of <cib>. They open Pacemaker's port for commands with CIB_server."""
 RESOURCE_META: Mapping[str, str] = {
     "restart-type": "order constraints alone decide what restarts with a resource",
 }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Checks of the alerts section beyond the schema: absolute agent paths, valid meta-attributes and parameter names.
+"""Checks of the alerts section beyond the schema: an agent path, valid meta-attributes and parameter names.
 
 A write may not add a violation. Those that an older CIB already has are left alone.
 """
@@ -34,8 +34,7 @@ def breaches(root: etree._Element, line: Callable[[etree._Element], int] = line_
 
 def _fault(element: etree._Element) -> str:
     if element.tag == "alert":
-        path = element.get("path", "")
-        return "" if path.startswith("/") else f"invalid path {path!r}: expected an absolute path"
+        return "" if element.get("path") else "invalid path '': expected the absolute path of an alert agent"
     if element.tag == "select":
         return (
             ""

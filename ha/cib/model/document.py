@@ -23,7 +23,9 @@ from ha.cib.model.version import numbers_of, version_of
 from ha.cib.msg import Version
 
 FEATURE_SET = "3.16.2"
-"""The feature set of the Pacemaker release whose tools we replace. Only crmsh and pcs use it; nodes check the schema.
+"""The crm_feature_set of a new CIB. Nodes check the schema instead, and `pacemaker_copy` lowers it for Pacemaker.
+
+It is a part of the empty CIB, whose digest is therefore the same on nodes of all releases.
 """
 SCHEMA_DEFAULT = "pacemaker-3.9"
 _STATUS_TAG = re.compile(rb'<status( [^>]*")?>')

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`pacemakerd`: print the version or the features, or shut the node down. It is not a daemon here; rmd has that role.
 
-pcsd and Hawk read the version, and pcs reads the features.
+pcs, crmsh, Hawk and the shell functions of OCF agents read the version.
 """
 
 from __future__ import annotations
@@ -15,7 +15,8 @@ from collections.abc import Sequence
 from lxml import etree
 
 from ha import __version__
-from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION
+from ha.cib.model.document import FEATURE_SET
+from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION, FEATURES
 from ha.cli.compat.tool_options import ToolParser, exit_code_of
 from ha.cli.render.result import emit
 from ha.client.exit_codes import Exit
@@ -23,8 +24,6 @@ from ha.rmd.io import pidfile
 from ha.root import Root, RootError
 
 PROGRAM = "pacemakerd"
-FEATURE_SET = "3.16.2"
-FEATURES = ("acls", "lsb-agents", "monotonic")
 
 
 def parser() -> argparse.ArgumentParser:

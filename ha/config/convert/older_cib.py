@@ -15,10 +15,12 @@ from lxml import etree
 
 from ha.cib.language.options import BY_NAME, REFRESH_STAMP, ClusterOptions
 from ha.cib.language.values import boolean, compare_versions, milliseconds
+from ha.cib.model import unique_clones
 from ha.cib.model.document import SCHEMA_DEFAULT, Document
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import schema_number
 from ha.cib.model.pacemaker_copy import FEATURE_SET_OF_2_0
+from ha.cib.model.pacemaker_syntax import guard
 from ha.cib.model.upgrade import FreeIds, upgrade_acls
 from ha.config.convert import dtd_cib, node_case, two_nodes
 from ha.config.convert.attribute_sets import META_ATTRIBUTES, Layer, add_layers, option_layers, with_underscores
@@ -26,6 +28,7 @@ from ha.config.convert.cib_text import check_valid, parent_of, read, remove, sec
 from ha.config.convert.model import Conversion, Remarks
 from ha.config.convert.node_attributes import remark_on
 from ha.config.convert.sbd import remark_on_sbd
+from ha.config.without_effect import CIB_ATTRIBUTES
 
 TO_DEFAULTS = {
     "default-action-timeout": ("op_defaults", "timeout"),
@@ -79,8 +82,20 @@ def convert(cib: tuple[str, bytes]) -> Conversion:
         upgrade_acls(Transaction(Document(root)))
         if root.get("validate-with") != "none":
             root.set("validate-with", SCHEMA_DEFAULT)
+    _remark_on_differences(root, remarks)
+    if guard.breaches(root):
+        remarks.changed(root, f"set validate-with to {SCHEMA_DEFAULT}: the CIB has syntax that its schema rejects")
+        root.set("validate-with", SCHEMA_DEFAULT)
     check_valid(root, cib[0])
     return Conversion({"cib.xml": text_of(root)}, tuple(remarks.made))
+
+
+def _remark_on_differences(root: etree._Element, remarks: Remarks) -> None:
+    for name, advice in CIB_ATTRIBUTES.items():
+        if (port := take(root, name)) not in (None, "0"):
+            remarks.lost(root, f"{name}={port}: the cluster opens no port for commands with CIB_server", advice)
+    for clone in unique_clones.anonymous_in_pacemaker_2(root):
+        remarks.changed(clone, unique_clones.DIFFERENCE, unique_clones.REMEDY)
 
 
 def _drop_status(root: etree._Element, remarks: Remarks) -> None:

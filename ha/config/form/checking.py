@@ -14,6 +14,7 @@ from lxml import etree
 
 from ha.cib.language.parse import describe
 from ha.cib.model.document import Document
+from ha.cib.model.pacemaker_syntax import guard
 from ha.cib.model.references import dangling, duplicates
 from ha.cib.schema import load_lenient
 from ha.config.form.drafts import Draft
@@ -44,6 +45,11 @@ def check(root: Element, old_root: Element, origins: Mapping[Element, Draft], so
         yield _dangling(root, elements[refusal.line], wanted, origins, source)
     if old_root.get("validate-with") != "none":
         yield from _breach(root, origins, source)
+    beyond_schema = guard.breaches(root, numbers.__getitem__)
+    stored = guard.breaches(old_root) if beyond_schema else {}
+    for refusal in (each for key, each in beyond_schema.items() if key not in stored):
+        draft = origins.get(elements[refusal.line])
+        yield Mistake(Place(source) if draft is None else draft.place, refusal.rule)
 
 
 def _deletions(root: Element, old_root: Element, missing: set[str], source: str) -> Iterator[Mistake]:
@@ -125,8 +131,10 @@ def _breach(root: Element, origins: Mapping[Element, Draft], source: str) -> Ite
         yield Mistake(Place(source), f"the configuration would be invalid: {refusal.element} {refusal.rule}")
 
 
-def as_cib(configuration: Element) -> Element:
-    """Return a minimal <cib> that contains `configuration`."""
+def as_cib(configuration: Element, old_root: Element) -> Element:
+    """Return a minimal <cib> that contains `configuration`, and is held to pacemaker-4.0 if `old_root` is."""
     root = etree.Element("cib", admin_epoch="0", epoch="0", num_updates="0")
+    if guard.is_guarded(old_root):
+        root.set("validate-with", old_root.get("validate-with", ""))
     root.extend((configuration, etree.Element("status")))
     return root

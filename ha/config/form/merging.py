@@ -17,6 +17,7 @@ from ha.cib.language.node_names import is_same_node, node_key
 from ha.cib.language.references import References
 from ha.cib.language.values import interval_ms
 from ha.cib.model.document import attributes_of
+from ha.cib.model.pacemaker_syntax import guard
 from ha.cib.model.sections import SECTIONS as CIB_SECTIONS
 from ha.config.agents import Catalog
 from ha.config.form.advice import agent_of, complete_agent, complete_operations, needs_metadata
@@ -119,7 +120,8 @@ def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool
     _drop_orphaned_moves(configuration, old, updater.origins)
     if listed is not None:
         _drop_orphaned_nodes(configuration, old, listed)
-    root = as_cib(configuration)
+    root = as_cib(configuration, cib)
+    guard.respell(root, cib)
     _raise_any(list(islice(check(root, cib, updater.origins, form.source), MAX_MISTAKES)))
     root.remove(configuration)
     by_id = _by_id(drafts, updater.origins)

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from ha.cib.language.element import Element
 from ha.config.agents import Catalog
 from ha.config.validation.abilities import ability_findings
+from ha.config.validation.alerts import alert_findings
 from ha.config.validation.attributes import meta_findings, option_findings, value_findings
 from ha.config.validation.characters import character_findings
 from ha.config.validation.conflicts import conflict_findings
@@ -83,6 +84,7 @@ def _findings(
     yield from meta_findings(tree, catalog)
     yield from value_findings(tree)
     yield from resource_findings(tree)
+    yield from alert_findings(configuration)
     yield from colocated_tags(configuration)
     yield from unused_templates(configuration)
     yield from cyclic_orders(configuration)

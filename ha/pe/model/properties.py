@@ -55,6 +55,7 @@ class ClusterProperties:
         "templates",
         "tickets",
         "unfencing",
+        "unpromotable",
     )  # fmt: skip
 
     def __init__(self, document: Document, now: int) -> None:
@@ -66,6 +67,8 @@ class ClusterProperties:
         self.templates: dict[str, list[str]] = {}
         self.curtailed: list[str] = []
         """A warning for each resource that gets fewer instances than it requests."""
+        self.unpromotable: dict[str, str] = {}
+        """The agent class of each primitive that is ignored because it is in a promotable clone and is not OCF."""
         self.recheck_by: int | None = None
         """The earliest Unix time at which the decision can change although the CIB does not."""
         self.rsc_defaults: Element | None = None

@@ -81,7 +81,6 @@ def test_invalid_alert_content_is_refused_with_line_and_rule(inner: str, words: 
     [
         ('id="a"', "line 2, <alert id=\"a\">: lacks the attribute 'path'"),
         ('path="/x"', "lacks the attribute 'id'"),
-        ('id="a" path="page"', "line 2, <alert id=\"a\">: invalid path 'page': expected an absolute path"),
         ('id="a" path=""', "invalid path ''"),
         ('id="a" path="/x" colour="red"', "has no attribute 'colour'"),
     ],
@@ -93,7 +92,7 @@ def test_invalid_alert_attributes_are_refused(alert: str, words: str) -> None:
 
 
 def test_an_existing_invalid_alert_does_not_block_other_writes() -> None:
-    old = '<alerts><alert id="old" path="relative"/></alerts>'
+    old = '<alerts><alert id="old" path=""/></alerts>'
     write("", old=old)
     with pytest.raises(Refusal, match="soon"):
         write(meta("timeout", "soon"), old=old)

@@ -62,6 +62,7 @@ change no exit code.
 |---|---|---|
 """
 PLACES = {
+    "Attribute of `<cib>`": lists.CIB_ATTRIBUTES,
     "Meta attribute of a resource": lists.RESOURCE_META,
     "Operation, or operation default": lists.OPERATION,
     "Meta attribute of an operation, or operation default": lists.OPERATION_META,

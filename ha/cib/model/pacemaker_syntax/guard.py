@@ -6,16 +6,17 @@ Earlier releases stored any syntax under that name. What a CIB already has stays
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from ha.cib.language.element import Element
 from ha.cib.language.parse import describe, line_of
 from ha.cib.language.refusal import Rc, Refusal
-from ha.cib.model.document import Document, Snapshot
+from ha.cib.model.document import SCHEMA_DEFAULT, Document, Snapshot
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import schema_number
 from ha.cib.model.pacemaker_syntax.misfit import Misfit, found_in
 from ha.cib.model.pacemaker_syntax.table import DROPPED_IN_4, IN_NO_SCHEMA
+from ha.cib.model.upgrade import FreeIds
 
 _NOT_IN_4 = (*DROPPED_IN_4, *IN_NO_SCHEMA)
 _MOST_SINGLE_CHECKS = 20
@@ -28,11 +29,9 @@ def breaches(root: Element, line: Callable[[Element], int] = line_of) -> dict[tu
     A key is equal for the same breach in two versions of a CIB.
     """
     found: dict[tuple[str, ...], Refusal] = {}
-    for element, misfit in found_in(root, _NOT_IN_4 if _is_guarded(root) else ()):
-        owner = next((each for each in (element, *element.iterancestors()) if each.get("id")), element)
-        what = misfit.describe(element)
-        rule = f"the CIB's schema, {root.get('validate-with')}, does not allow {what}: {misfit.remedy}"
-        key = describe(owner), element.get("id-ref", ""), what
+    for key, element, misfit in _found(root):
+        schema = root.get("validate-with")
+        rule = f"the CIB's schema, {schema}, does not allow {misfit.describe(element)}: {misfit.remedy}"
         found[key] = Refusal(Rc.CONFIG, rule, describe(element), line(element))
     return found
 
@@ -40,14 +39,33 @@ def breaches(root: Element, line: Callable[[Element], int] = line_of) -> dict[tu
 def new_breach(transaction: Transaction, before: Snapshot) -> Refusal | None:
     """Return the refusal for the first breach that the transaction has added, or None."""
     root = transaction.document.root
-    if not (transaction.touches_configuration and _is_guarded(root) and _may_add_breach(transaction)):
+    if not (transaction.touches_configuration and is_guarded(root) and _may_add_breach(transaction)):
         return None
     found = breaches(root, transaction.line)
     old = breaches(Document.from_bytes(before.to_bytes()).root) if found else {}
-    return next((refusal for key, refusal in found.items() if key not in old), None)
+    new = next((refusal for key, refusal in found.items() if key not in old), None)
+    if new is None or "validate-with" not in transaction.root_changes():
+        return new
+    return Refusal(new.rc, f'{new.rule}. To keep it, use validate-with="{SCHEMA_DEFAULT}"', new.element, new.line)
 
 
-def _is_guarded(root: Element) -> bool:
+def respell(root: Element, old_root: Element) -> None:
+    """Rewrite the breaches that `root` has and `old_root` has not, if they are only a matter of spelling."""
+    found = [(key, element, misfit.rewrite) for key, element, misfit in _found(root) if misfit.is_spelling]
+    if found:
+        old, ids = breaches(old_root), FreeIds(root)
+        for key, element, rewrite in found:
+            if rewrite is not None and key not in old:
+                rewrite(element, ids)
+
+
+def _found(root: Element) -> Iterator[tuple[tuple[str, ...], Element, Misfit]]:
+    for element, misfit in found_in(root, _NOT_IN_4 if is_guarded(root) else ()):
+        owner = next((each for each in (element, *element.iterancestors()) if each.get("id")), element)
+        yield (describe(owner), element.get("id-ref", ""), misfit.describe(element)), element, misfit
+
+
+def is_guarded(root: Element) -> bool:
     return schema_number(root.get("validate-with", ""))[0] == 4
 
 

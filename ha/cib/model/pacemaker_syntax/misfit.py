@@ -26,6 +26,8 @@ class Misfit(Struct, frozen=True):
     remedy: str
     rewrite: Rewrite | None = None
     """Replaces it by syntax with the same meaning for us. None if there is no such syntax."""
+    is_spelling: bool = False
+    """The rewrite only spells an attribute differently, so the YAML form applies it without a message."""
 
     def describe(self, element: Element) -> str:
         return self.what.format(name=element.get("name"))

@@ -54,7 +54,7 @@ def _ignored_pairs(place: str, names: str, kind: str) -> Misfit:
 def _booleans(tag: str, names: str) -> list[Misfit]:
     return [
         Misfit(tag, f"@{name} and not{_among(name, 'true false 1 0')}", f"this spelling of {name}",
-            "write true or false", rewrites.plain_boolean(name))
+            "write true or false", rewrites.plain_boolean(name), is_spelling=True)
         for name in names.split()
     ]
 
@@ -76,7 +76,7 @@ IN_NO_SCHEMA = (
     Misfit("nvpair", "@id-ref and @value", "a value beside id-ref", _NO_EFFECT, without("value")),
     *_repeated(_SETS, "rule"),
     Misfit("date_expression", "not(@operation)", "a date expression without an operation", "add operation=in_range",
-        with_value("operation", "in_range")),
+        with_value("operation", "in_range"), is_spelling=True),
     Misfit("date_expression", f"@operation and not({_VALID_DATE})", "a date expression with missing or unused parts",
         "give it only what its operation reads, and every element an id", rewrites.trim_date),
     *_ignored("date_spec", "days"),
@@ -156,7 +156,7 @@ DROPPED_IN_4 = (
         with_value("name", option.name)) for option in OPTIONS if option.older),
     _ignored_pairs(_OPTION, ClusterOptions.remove_after_stop.name, "cluster option"),
     Misfit("nvpair", f"{_OPTION} and @name='{ClusterOptions.fencing_action.name}' and @value='poweroff'",
-        "{name}=poweroff", "write off", with_value("value", "off")),
+        "{name}=poweroff", "write off", with_value("value", "off"), is_spelling=True),
     _ignored_pairs(_RESOURCE_META, "restart-type", "meta attribute"),
     _ignored_pairs(_OPERATION_META, "can_fail role_after_failure", "operation attribute"),
     *_ignored("date_spec", "moon"),
@@ -165,7 +165,8 @@ DROPPED_IN_4 = (
     Misfit(_AGENTS, "@class='nagios'", "the class nagios", "use an OCF agent that checks the service"),
     Misfit(_AGENTS, "@class='upstart'", "the class upstart", "use a systemd unit"),
     Misfit("bundle", "rkt", "rkt containers", "use podman or docker"),
-    Misfit(_CONTAINERS, "@masters", "the attribute masters", "use promoted-max", rewrites.masters_to_promoted_max),
+    Misfit(_CONTAINERS, "@masters", "the attribute masters", "use promoted-max", rewrites.masters_to_promoted_max,
+        is_spelling=True),
     Misfit("rsc_location", "rule[2]", "several rules in one location", "use one constraint for each rule",
         rewrites.one_location_per_rule),
     Misfit("rsc_location", "lifetime", "<lifetime>", "make it a condition of the location's rule",

@@ -55,7 +55,10 @@ class Primitive(Resource):
         if standard not in _UNIQUE_CLASSES and self.unique and top.is_clone:
             _force_anonymous(top)
             _force_anonymous(self)
-        return standard == "ocf" or not top.promotable
+        if standard != "ocf" and top.promotable:
+            self.cluster.unpromotable[self.id.partition(":")[0]] = standard
+            return False
+        return True
 
     def resource_in_container(self) -> Resource | None:
         bundle = self.outermost
