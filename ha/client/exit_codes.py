@@ -46,6 +46,7 @@ class Exit:
     NOT_YET_IN_EFFECT = 111
     INDETERMINATE = 112
     UNSATISFIED = 113
+    NO_DC = 114
     TIMEOUT = 124
     DEGRADED = 190
     DEGRADED_PROMOTED = 191
@@ -92,6 +93,7 @@ WORDS: dict[int, str] = {
     Exit.NOT_YET_IN_EFFECT: "Requested item is not yet in effect",
     Exit.INDETERMINATE: "Could not determine status",
     Exit.UNSATISFIED: "Not applicable under current conditions",
+    Exit.NO_DC: "DC is not yet elected",
     Exit.TIMEOUT: "Timeout occurred",
     Exit.DEGRADED: "Service is active but might fail soon",
     Exit.DEGRADED_PROMOTED: "Service is promoted but might fail soon",

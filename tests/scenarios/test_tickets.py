@@ -11,6 +11,7 @@ from lxml import etree
 
 from ha.cib.msg import Write
 from ha.cli.compat import crm_ticket
+from ha.client.errors import ClientError
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.power import SwitchFault
@@ -72,7 +73,7 @@ class Site(Cluster):
 
     def ticket(self, node, arguments):
         options = crm_ticket.parser().parse_args(["-t", "main", *arguments.split()])
-        crm_ticket.run_command(NodeCib(self, node), options, now=1)
+        assert crm_ticket.run_command(NodeCib(self, node), options, now=1).code == 0
 
     def state_on(self, node):
         return crm_ticket.states(etree.fromstring(self.query(node).xml))["main"]
@@ -183,7 +184,7 @@ def test_a_frozen_node_stops_the_service_and_the_merge_keeps_it_stopped(layer, c
     site.settle(2)
     assert "web" not in site.places()
     withdrawn = site.state_on("n1")
-    with pytest.raises(crm_ticket.TicketError, match="no quorum"):
+    with pytest.raises(ClientError, match="no quorum"):
         site.ticket("n1", undoing)
     site.merge()
     assert site.starts.count == 0 and [site.state_on(node) for node in site.names] == [withdrawn] * count

@@ -10,6 +10,7 @@ from __future__ import annotations
 import copy
 import re
 from bisect import bisect_left
+from itertools import islice
 
 from lxml import etree
 
@@ -20,6 +21,8 @@ from ha.cib.model.edit import Transaction
 from ha.cib.model.path import Finder, key_of
 
 _NAME = re.compile(r"[A-Za-z_][\w.-]*", re.ASCII)
+_COMMENT_STEP = "/comment"
+"""The last step of a comment's path in Pacemaker's patches. Our own replace the comment's parent instead."""
 
 
 def reconcile(transaction: Transaction, old: etree._Element, new: etree._Element) -> None:
@@ -175,13 +178,29 @@ def _apply_places(
 
 
 def _target(finder: Finder, change: etree._Element) -> etree._Element:
+    path = change.get("path", "")
     try:
-        target = finder.resolve(change.get("path", ""))
+        target = finder.resolve(path)
+        if target is None and path.endswith(_COMMENT_STEP):
+            target = _comment(finder.resolve(path.removesuffix(_COMMENT_STEP)), change)
     except ValueError as error:
         raise Refusal(Rc.DATA, str(error), describe(change), line_of(change)) from error
     if target is None:
         raise Refusal(Rc.NO_SUCH, f"no element at {change.get('path')}", describe(change), line_of(change))
     return target
+
+
+def _comment(parent: etree._Element | None, change: etree._Element) -> etree._Element | None:
+    """Return the comment in `parent` that a change deletes or moves, or None.
+
+    A deletion gives its position among the children that earlier deletions have left. Otherwise the first is meant.
+    """
+    if parent is None or change.get("operation") not in ("delete", "move"):
+        return None
+    children = iter(parent)
+    if change.get("operation") == "delete" and "position" in change.attrib:
+        children = islice(children, _position(change), _position(change) + 1)
+    return next((child for child in children if not isinstance(child.tag, str)), None)
 
 
 def _result(change: etree._Element, target: etree._Element) -> dict[str, str]:

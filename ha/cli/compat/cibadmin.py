@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`cibadmin`: read and change the cluster information base (CIB).
 
-Options, output and exit codes are those of Pacemaker 2.1, which crmsh, pcs and Hawk rely on.
+Options, output and exit codes are those of Pacemaker, which crmsh, pcs and Hawk rely on.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import os
+import re
 import sys
 from collections.abc import Iterator, Sequence
 
@@ -23,8 +24,10 @@ from ha.cib.language.xml_text import as_xml, quoteattr
 from ha.cib.model.document import Document
 from ha.cib.model.query import section, select
 from ha.cib.msg import Operation, Written
-from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
-from ha.client.errors import SourceError
+from ha.cli.compat.tool_options import HIDDEN, ToolParser
+from ha.cli.render.api_form import installed_form
+from ha.cli.render.result import Result, document_result, text_element
+from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit, words
 from ha.client.source.access import marked_lines
 from ha.client.source.checksums import on_disk_sum, versioned_sum
@@ -32,10 +35,11 @@ from ha.client.source.cib import CibSource, open_cib, places
 from ha.client.source.durations import parse_duration
 from ha.client.source.xml_input import STANDARD_INPUT, read_argument, read_file
 from ha.escaping import printable
-from ha.root import Root, RootError
+from ha.root import Root
 
 PROGRAM = "cibadmin"
 DEFAULT_TIMEOUT_S = 30
+LONE_ATTRIBUTE_API = 42
 FEATURES = "acls cibsecrets generated-manpages lsb-agents nagios systemd"
 
 OPERATIONS: dict[str, Operation] = {
@@ -52,14 +56,15 @@ OPERATIONS: dict[str, Operation] = {
 NEEDS_XML = {"create", "modify", "replace", "patch"}
 
 
-def parser() -> argparse.ArgumentParser:
-    p = ToolParser(PROGRAM, "Read and change the cluster information base (CIB).", add_help=False)
+def parser() -> ToolParser:
+    p = ToolParser(PROGRAM, "Read and change the cluster information base (CIB).",
+                   ("commands", "data", "additional", "output"), add_help=False)  # fmt: skip
     p.add_argument("--help", action="help", help="show this help")
     p.add_argument("-$", "--version", action="version", version=f"cibadmin (Heartbeat) {__version__}")
     p.add_argument("-!", "--feature-set", dest="features", action="store_true", help=HIDDEN)
     p.add_root()
     for short, name, text in (
-        ("-Q", "query", "print the CIB, a section, or what --xpath selects"),
+        ("-Q", "query", "print the CIB, a section, or what --xpath selects (the default)"),
         ("-C", "create", "add the XML to its section; exit 108 if it already exists"),
         ("-M", "modify", "merge the XML into the element with the same tag and id; exit 105 if there is none"),
         ("-R", "replace", "replace the matching element with the XML; exit 103 if the given CIB is older"),
@@ -84,6 +89,9 @@ def parser() -> argparse.ArgumentParser:
     how.add_argument(
         "-c", "--allow-create", action="store_true", help="with --modify: create the element if it does not exist"
     )
+    how.add_argument("--score", action="store_true", help="with --modify: NAME++ and NAME+=N add (always the case)")
+    how.add_argument("--update-status", action="store_true",
+                     help="do not refresh the status after a change of it (always the case)")  # fmt: skip
     how.add_argument("-n", "--no-children", action="store_true", help="print elements without their children")
     how.add_argument(
         "-e", "--node-path", action="store_true", help="with --query --xpath: print the paths of the matches"
@@ -99,6 +107,7 @@ def parser() -> argparse.ArgumentParser:
                      help="with --query and --user: mark what the user may read and write")  # fmt: skip
     how.add_argument("-U", "--user", default="", help="act with this user's permissions")
     how.add_argument("-V", "--verbose", action="count", default=0)
+    p.add_output()
     return p
 
 
@@ -108,41 +117,40 @@ def _seconds(text: str) -> int:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    try:
-        options = parser().parse_args(argv)
-    except SystemExit as ended:
-        return exit_code_of(ended)
+    return parser().run(_run, argv)
+
+
+def _run(options: argparse.Namespace) -> Result:
     if options.host == "":  # -h without a host
-        parser().print_help()
-        return Exit.OK
+        return document_result("output", parser().format_help())
     if options.features:
-        print(f"Pacemaker 2.1.5 (Build: heartbeat-{__version__}): {FEATURES}")
-        return Exit.OK
-    if options.command is None:
-        print(f"{PROGRAM}: give a command, such as --query or --modify; see --help", file=sys.stderr)
-        return Exit.USAGE
+        return document_result("output", f"Pacemaker 2.1.5 (Build: heartbeat-{__version__}): {FEATURES}")
+    if options.command is None and (options.xml_text is not None or options.xml_file or options.xml_pipe):
+        # A query would exit with 0, and a script would take its change for done.
+        raise ClientError(Exit.USAGE, "XML needs a command, such as --create or --modify; see --help")
+    order = options.command or "query"
     try:
-        return run_command(options.command, options)
+        return run_command(order, options)
     except SourceError as error:
-        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
-        print(f"Call cib_{options.command} failed ({error.code}): {words(error.code)}", file=sys.stderr)
-        return error.code
-    except RootError as error:
-        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
-        return Exit.USAGE
+        return Result(code=error.code, errors=[f"{printable(str(error))}\n{_call_failed(order, error.code)}"])
 
 
-def run_command(order: str, options: argparse.Namespace) -> int:
+def _call_failed(order: str, code: int) -> str:
+    return f"Call cib_{order} failed ({code}): {words(code)}"
+
+
+def run_command(order: str, options: argparse.Namespace) -> Result:
     if order == "empty":
-        return print_empty(options.operand)
+        return empty_cib(options.operand)
     if options.no_bcast and not options.force:
         raise SourceError(Exit.UNSAFE, "--no-bcast needs --force")
     if options.no_bcast and order in OPERATIONS:
         raise SourceError(Exit.UNIMPLEMENTED, "--no-bcast is not supported: every change reaches all members")
     xml = read_xml(options)
     if (order in NEEDS_XML and xml is None) or (order.startswith("delete") and xml is None and not options.xpath):
-        print(f"{PROGRAM}: --{order} needs XML: --xml-text, --xml-file or --xml-pipe", file=sys.stderr)
-        return Exit.USAGE
+        raise ClientError(Exit.USAGE, f"--{order} needs XML: --xml-text, --xml-file or --xml-pipe")
+    if order.startswith("md5_sum") and xml is not None:
+        return checksum(order, xml)
     cib = open_cib(Root.choose(options.root), PROGRAM, options.timeout * 1000)
     if order == "query" and options.show_access:
         return show_access(cib, options)
@@ -150,18 +158,21 @@ def run_command(order: str, options: argparse.Namespace) -> int:
         with _as_user(options.user):
             return query(cib, options)
     if order.startswith("md5_sum"):
-        print((on_disk_sum if order == "md5_sum" else versioned_sum)(_parsed(cib.read() if xml is None else xml)))
-        return Exit.OK
+        return checksum(order, cib.read())
     return write(cib, order, xml or "", options)
 
 
-def print_empty(schema: str | None) -> int:
+def checksum(order: str, xml: bytes | str) -> Result:
+    digest = (on_disk_sum if order == "md5_sum" else versioned_sum)(_parsed(xml))
+    return Result([digest], [("md5-sum", {"digest": digest})])
+
+
+def empty_cib(schema: str | None) -> Result:
     root = Document.empty().root
     root.set("epoch", "1")
     if schema:
         root.set("validate-with", as_xml(schema))
-    print(etree.tostring(root, encoding="unicode", pretty_print=True), end="")
-    return Exit.OK
+    return document_result("output", etree.tostring(root, encoding="unicode", pretty_print=True))
 
 
 @contextlib.contextmanager
@@ -178,18 +189,30 @@ def _as_user(name: str) -> Iterator[None]:
             del os.environ["CIB_user"]
 
 
-def query(cib: CibSource, options: argparse.Namespace) -> int:
+def query(cib: CibSource, options: argparse.Namespace) -> Result:
     if options.node_path and options.xpath:
         found = places(cib.read(), options.xpath)
         if not found:
             raise SourceError(Exit.NO_SUCH_OBJECT, f"no element matches {options.xpath}")
-        print("\n".join(found))
-    else:
-        print(pretty(cib.query(scope=options.scope, xpath=options.xpath, no_children=options.no_children)), end="")
-    return Exit.OK
+        paths = "".join(f"<xpath-query-path id={quoteattr(path)}/>" for path in found)
+        return Result(found, [text_element("output", pretty(f"<xpath-query>{paths}</xpath-query>"))])
+    xml = cib.query(scope=options.scope, xpath=options.xpath, no_children=options.no_children)
+    return document_result("output", pretty(_lone_attribute(options.xpath, xml) or xml))
 
 
-def show_access(cib: CibSource, options: argparse.Namespace) -> int:
+def _lone_attribute(xpath: str, found: str) -> str | None:
+    """Return the one attribute that `xpath` matches in Pacemaker 3.0.2's form, if that is installed, or else None.
+
+    `found` is the attribute's element. Several matches stay elements, because that form holds only the last value.
+    """
+    match = re.fullmatch(r"[^|]*/@([\w.-]+)", xpath)
+    if match is None or installed_form().minor < LONE_ATTRIBUTE_API:
+        return None
+    value = parse_own(found, comments=False).get(match[1])
+    return None if value is None else f"<xpath-query {match[1]}={quoteattr(value)}/>"
+
+
+def show_access(cib: CibSource, options: argparse.Namespace) -> Result:
     if not options.user:
         raise SourceError(Exit.USAGE, "--show-access needs --user")
     form = options.show_access if options.show_access != "auto" else "color" if sys.stdout.isatty() else "text"
@@ -202,8 +225,8 @@ def show_access(cib: CibSource, options: argparse.Namespace) -> int:
     lines = [line for part in parts if part is not None for line in marked_lines(root, part, user, form)]
     if not lines:
         raise SourceError(Exit.NO_SUCH_OBJECT, f"no element matches {options.xpath or options.scope}")
-    print(printable(f"<!-- ACLs as evaluated for user {options.user} -->"), *lines, sep="\n")
-    return Exit.OK
+    heading = printable(f"<!-- ACLs as evaluated for user {options.user} -->")
+    return document_result("output", "\n".join((heading, *lines)))
 
 
 def _parsed(xml: bytes | str) -> Element:
@@ -213,7 +236,7 @@ def _parsed(xml: bytes | str) -> Element:
         raise SourceError(refusal.rc, str(refusal)) from refusal
 
 
-def write(cib: CibSource, order: str, xml: str, options: argparse.Namespace) -> int:
+def write(cib: CibSource, order: str, xml: str, options: argparse.Namespace) -> Result:
     if order == "replace" and "<status" not in xml and xml.rstrip().endswith("</cib>"):
         xml = f"{xml.rstrip().removesuffix('</cib>')}<status/></cib>"  # a saved configuration often lacks it
     written = cib.write(
@@ -221,24 +244,24 @@ def write(cib: CibSource, order: str, xml: str, options: argparse.Namespace) -> 
         force=options.force, user=options.user,
     )  # fmt: skip
     if written.outcome == "committed":
-        if written.xml:
-            print(pretty(written.xml), end="")
-        return Exit.OK
+        return document_result("output", pretty(written.xml)) if written.xml else Result()
     return report_failure(written, order, options)
 
 
-def report_failure(written: Written, order: str, options: argparse.Namespace) -> int:
-    """Report a failed write as text on standard error and as <failed> on standard output. Return the exit code."""
+def report_failure(written: Written, order: str, options: argparse.Namespace) -> Result:
+    """Report a failed write. The text form has the reason on standard error, and <failed> on standard output."""
     code = written.rc or Exit.ERROR
-    print(f"Call cib_{order} failed ({code}): {words(code)}", file=sys.stderr)
-    print(printable(f"  {written.reason}"), file=sys.stderr)
+    reasons = [_call_failed(order, code), printable(written.reason)]
     if written.outcome == "unknown":
-        print("  the change may or may not have been applied: query the CIB before trying again", file=sys.stderr)
-    print(
+        reasons.append("the change may or may not have been applied: query the CIB before trying again")
+    if options.output_as == "xml":
+        return Result(code=code, errors=reasons)
+    print(*reasons, sep="\n  ", file=sys.stderr)  # without the program's name, as in Pacemaker 2.1
+    failed = (
         f'<failed>\n  <failed_update object_type={quoteattr(as_xml(options.scope or "cib"))} operation="cib_{order}" '
         f"reason={quoteattr(as_xml(written.reason))}/>\n</failed>"
     )
-    return code
+    return Result([failed], code=code)
 
 
 def read_xml(options: argparse.Namespace) -> str | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from lxml import etree
 from lxml.etree import _Element as Element
@@ -18,17 +18,19 @@ from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
 from ha.cib.model.version import COUNTERS, version_of
 from ha.cli.compat.tool_options import ToolParser
-from ha.client.errors import SourceError
+from ha.cli.render.result import Result, document_result
+from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
+from ha.client.source.checksums import versioned_sum
 from ha.client.source.xml_input import read_argument, read_file, read_stream
-from ha.escaping import printable
 
 PROGRAM = "crm_diff"
 FRAGMENT_PATH = "/cib/configuration"
 
 
-def parser() -> argparse.ArgumentParser:
-    p = ToolParser(PROGRAM, "Compare two configurations, or apply a patch to one.", ("xml", "operation", "additional"))
+def parser() -> ToolParser:
+    p = ToolParser(PROGRAM, "Compare two configurations, or apply a patch to one.",
+                   ("xml", "operation", "additional", "output"))  # fmt: skip
     p.add_argument("-$", "--version", action="version", version=f"crm_diff (Heartbeat) {__version__}")
     p.add_argument("-o", "--original", metavar="FILE")
     p.add_argument("-O", "--original-string", metavar="XML")
@@ -42,29 +44,40 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("-u", "--no-version", action="store_true", help="leave the versions out of the patch")
     p.add_argument("-f", "--filter", action="store_true", help=argparse.SUPPRESS)
     p.add_argument("-V", "--verbose", action="count", default=0)
+    p.add_output()
     return p
 
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Return 0 for equal inputs or an applied patch, 1 for a difference or a patch that does not fit, and 65 for input
     that cannot be read. With --cib, a patch for another version gives 103."""
-    try:
-        options = parser().parse_args(argv)
-    except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
+    return parser().run(_run, argv)
+
+
+def _run(options: argparse.Namespace) -> Result:
     try:
         original = _input(options.original, options.original_string, "original", from_stdin=options.stdin)
         if options.patch is not None:
             patch = _input(options.patch, None, "patch", from_stdin=options.stdin)
-            return apply_patch(original, patch, check_version=options.cib)
+            result = apply_patch(original, patch, check_version=options.cib)
+            return result._replace(errors=list(_warnings(options, original, patch)))
         new = _input(options.new, options.new_string, "new", from_stdin=options.stdin)
         return compare(original, new, with_version=not options.no_version)
     except SourceError as error:
-        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
-        return Exit.DATA_ERROR
+        raise ClientError(Exit.DATA_ERROR, str(error)) from error
     except Refusal as refusal:
-        print(printable(f"{PROGRAM}: {refusal}"), file=sys.stderr)
-        return {Rc.OLD: Rc.OLD, Rc.NO_SUCH: Rc.ERROR, Rc.DIGEST: Rc.ERROR}.get(refusal.rc, Rc.DATA)
+        code = {Rc.OLD: Exit.OLD, Rc.NO_SUCH: Exit.ERROR, Rc.DIGEST: Exit.ERROR}.get(refusal.rc, Exit.DATA_ERROR)
+        raise ClientError(code, str(refusal)) from refusal
+
+
+def _warnings(options: argparse.Namespace, patched: Element, patch: Element) -> Iterator[str]:
+    if options.no_version:
+        yield "warning: --no-version has no effect with --patch"
+    if "digest" in patch.attrib and patch.get("digest") != versioned_sum(patched):
+        yield (
+            "warning: the result does not have the patch's digest: the patch was made from another original, or "
+            "attributes are in another order"
+        )
 
 
 def _input(file: str | None, text: str | None, name: str, *, from_stdin: bool) -> Element:
@@ -92,8 +105,8 @@ def _as_document(root: Element) -> Document:
     return Document(cib)
 
 
-def compare(original: Element, new: Element, *, with_version: bool) -> int:
-    """Print the patch that turns `original` into `new`, if they differ. Raises Refusal."""
+def compare(original: Element, new: Element, *, with_version: bool) -> Result:
+    """Return the patch that turns `original` into `new`, if they differ. Raises Refusal."""
     is_cib = original.tag == "cib"
     if original.tag != new.tag or (not is_cib and original.get("id") != new.get("id")):
         raise Refusal(Rc.DATA, f"cannot compare {describe(original)} with {describe(new)}")
@@ -107,15 +120,14 @@ def compare(original: Element, new: Element, *, with_version: bool) -> int:
     if patch is None:
         raise Refusal(Rc.DATA, "the documents differ in elements that a patch cannot address: use cibadmin --replace")
     if patch.find("change") is None and old.version == other.version:
-        return Exit.OK
+        return Result()
     for change in () if is_cib else patch.iterfind("change"):
         change.set("path", change.get("path", "").removeprefix(FRAGMENT_PATH))
-    _print(patch)
-    return Exit.ERROR
+    return document_result("patchset", _text(patch), Exit.ERROR)
 
 
-def apply_patch(original: Element, patch: Element, *, check_version: bool) -> int:
-    """Print `original` with the patch applied. Raises Refusal."""
+def apply_patch(original: Element, patch: Element, *, check_version: bool) -> Result:
+    """Return `original` with the patch applied. Raises Refusal."""
     document = _as_document(original)
     source = patch.find("version/source")
     if check_version and source is not None and (made_for := version_of(source)) != document.version:
@@ -123,9 +135,8 @@ def apply_patch(original: Element, patch: Element, *, check_version: bool) -> in
     for change in () if original.tag == "cib" else patch.iterfind("change"):
         change.set("path", FRAGMENT_PATH + change.get("path", ""))
     apply_diff(Transaction(document), patch)
-    _print(original)
-    return Exit.OK
+    return document_result("updated", _text(original))
 
 
-def _print(root: Element) -> None:
-    print(etree.tostring(root, encoding="unicode", pretty_print=True), end="")
+def _text(root: Element) -> str:
+    return etree.tostring(root, encoding="unicode", pretty_print=True)

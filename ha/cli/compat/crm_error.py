@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`crm_error`: describe an exit code or an error number.
 
-The numbers and symbols are those that `crm_error --list` of Pacemaker 2.1.5 prints. The descriptions of exit codes are
+The numbers and symbols are those that `crm_error --list` of Pacemaker 3.0 prints. The descriptions of exit codes are
 Pacemaker's too, because clients parse them (ha.client.exit_codes). errno values are described by the system.
 """
 
@@ -10,11 +10,10 @@ from __future__ import annotations
 import argparse
 import errno
 import os
-import sys
 from collections.abc import Iterator, Sequence
 
-from ha.cli.compat.tool_options import ToolParser, exit_code_of
-from ha.cli.render.result import add_version, emit
+from ha.cli.compat.tool_options import ToolParser
+from ha.cli.render.result import Result, add_version
 from ha.client.exit_codes import WORDS, Exit, words
 
 PROGRAM = "crm_error"
@@ -64,6 +63,16 @@ RETURN_CODES = {
     -1031: ("invalid_transition", "The simulated transition cannot complete"),
     -1032: ("unpack_error", "The CIB cannot be interpreted"),
     -1033: ("duplicate_id", "An id is used more than once"),
+    -1034: ("disabled", "The feature is switched off"),
+    -1035: ("bad_input", "An input value is invalid"),
+    -1036: ("bad_xml_patch", "The patch is malformed"),
+    -1037: ("no_transaction", "No transaction has been started"),
+    -1038: ("ns_resolution", "A host name could not be resolved"),
+    -1039: ("compression", "The data could not be compressed or unpacked"),
+    -1040: ("no_dc", WORDS[Exit.NO_DC]),
+    -1041: ("ipc_more", "The message has further parts"),
+    -1042: ("cs_internal", "A call to corosync failed"),
+    -1043: ("digest_mismatch", WORDS[Exit.DIGEST]),
 }
 """Return code -> (symbol without pcmk_rc_, description)."""
 
@@ -77,7 +86,7 @@ LEGACY_CODES = {
 """Legacy number -> (symbol, the return code of the same meaning)."""
 
 
-def parser() -> argparse.ArgumentParser:
+def parser() -> ToolParser:
     p = ToolParser(PROGRAM, "Explain an error or exit code of the tools.", ("output", "error"))
     add_version(p)
     p.add_output()
@@ -91,11 +100,10 @@ def parser() -> argparse.ArgumentParser:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    request = list(sys.argv[1:] if argv is None else argv)
-    try:
-        options = parser().parse_args(request)
-    except SystemExit as ended:
-        return exit_code_of(ended)
+    return parser().run(describe, argv)
+
+
+def describe(options: argparse.Namespace) -> Result:
     kind = options.command or "legacy"
     listing = options.list or not options.codes
     codes = list(known(kind)) if listing else [_number(text) for text in options.codes]
@@ -108,7 +116,7 @@ def main(argv: Sequence[str] | None = None) -> int:
             lines.append(f"{code:5}: {name:<27} {description}" if options.name else f"{code:5}: {description}")
         else:
             lines.append(f"{name} - {description}" if options.name else description)
-    return emit(options, [PROGRAM, *request], lines if options.output_as == "text" else [], elements)
+    return Result(lines, elements)
 
 
 def _number(text: str) -> int:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`crm_node`: show this node's name and id, the cluster's members and quorum, or remove a node.
 
-Options and output are those of Pacemaker 2.1. crmsh parses `-l` as `ID NAME STATE` with a numeric ID, so a node whose
+Options and output are those of Pacemaker. crmsh parses `-l` as `ID NAME STATE` with a numeric ID, so a node whose
 configured id is not a number is shown with the lowest unused number. On corosync the ids are corosync's, and nodes are
 listed by name.
 """
@@ -12,29 +12,34 @@ import argparse
 import os
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+
+from lxml import etree
 
 from ha import __version__
 from ha.ccm.msg import GetMembership, MembershipEvent
 from ha.cib.language.node_names import node_key, numeric_ids
 from ha.cib.language.values import is_true
-from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.cib.language.xml_text import yes_no
+from ha.cli.compat.tool_options import HIDDEN, ToolParser
+from ha.cli.render.result import Item, Result
 from ha.client import cluster_layer
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import open_cib
 from ha.client.source.nodes import node_entries, query_elements
 from ha.crm.msg import Done, RemoveNode
-from ha.escaping import printable
 from ha.ipc.client import READ_ONLY_VARIABLE, Connection, NotConnected, TimedOut
-from ha.root import Root, RootError
+from ha.root import Root
 
 PROGRAM = "crm_node"
 TIMEOUT_MS = 10_000
+UNKNOWN_ID = "0"
 
 
-def parser() -> argparse.ArgumentParser:
-    parser = ToolParser(PROGRAM, "Show the nodes and the membership of the cluster.", ("commands", "additional"))
+def parser() -> ToolParser:
+    parser = ToolParser(PROGRAM, "Show the nodes and the membership of the cluster.",
+                        ("commands", "additional", "output"))  # fmt: skip
     parser.add_root()
     parser.add_argument("--version", "-$", action="version", version=f"Heartbeat {__version__}")
     parser.add_argument("-Q", "--quiet", action="store_true", help="print only the requested value")
@@ -48,64 +53,71 @@ def parser() -> argparse.ArgumentParser:
     parser.add_command("partition", "-p", "--partition", help="the members of this node's partition")
     parser.add_command("quorum", "-q", "--quorum", help="1 if this partition has quorum, else 0 (exit code 106)")
     parser.add_command("remove", "-R", "--remove", metavar="NODE", help="remove a node that has left or was fenced")
+    parser.add_output()
     return parser
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    try:
-        options = parser().parse_args(argv)
-    except SystemExit as ended:
-        return exit_code_of(ended)
+    return parser().run(_run, argv)
+
+
+def _run(options: argparse.Namespace) -> Result:
     if options.command is None:
-        return _fail(Exit.USAGE, "give a command, such as --list or --name; see --help")
+        raise ClientError(Exit.USAGE, "give a command, such as --list or --name; see --help")
+    root = Root.choose(options.root)
     try:
-        return _run(Root.choose(options.root), options)
-    except RootError as error:
-        return _fail(Exit.USAGE, str(error))
-    except ClientError as error:
-        return _fail(error.code, str(error))
-    except TimedOut as error:
-        return _fail(Exit.TIMEOUT, str(error))
+        if options.command == "remove":
+            return _remove(root, _removable(root, node_key(options.operand)), options.force)
+        return _query(root, options)
     except NotConnected as error:
-        return _fail(Exit.NOT_CONNECTED, str(error))
+        raise ClientError(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED, str(error)) from error
 
 
-def _run(root: Root, options: argparse.Namespace) -> int:
-    if options.command == "remove":
-        return _remove(root, _removable(root, node_key(options.operand)), options.force)
+def _query(root: Root, options: argparse.Namespace) -> Result:
     if options.command == "name" and (in_agent := os.environ.get("OCF_RESKEY_CRM_meta_on_node")):
-        print(in_agent)
-        return Exit.OK
+        return _named(in_agent, {})
     name, members, is_quorate = _planned_membership(root) if READ_ONLY_VARIABLE in os.environ else _membership(root)
-    if options.command == "name" or (options.command, options.operand) == ("name-for-id", "0"):
-        print(name)
-    elif options.command == "quorum":
-        print(int(is_quorate))
-        return Exit.OK if is_quorate else Exit.QUORUM
-    elif options.command == "partition":
-        print(" ".join(sorted(members, key=_by_name) if cluster_layer.is_corosync(root) else members))
-    else:
-        return _numbered(root, options, name, members)
-    return Exit.OK
-
-
-def _numbered(root: Root, options: argparse.Namespace, name: str, members: Sequence[str]) -> int:
-    numbers = _numbers(root, members)
-    if options.command == "list":
-        by_number = sorted(numbers, key=lambda node: (int(numbers[node]), node))
-        for node in sorted(numbers, key=_by_name) if cluster_layer.is_corosync(root) else by_number:
-            print(f"{numbers[node]} {node} {'member' if node in members else 'lost'}")
-        return Exit.OK
-    if options.command == "id":
-        found = numbers.get(name)
-        wanted = f"this node, {name}, is not in the configuration yet"
-    else:
-        found = next((node for node, number in numbers.items() if number == options.operand), None)
-        wanted = f"no node has the id {options.operand} (crm_node -l lists them)"
+    if options.command == "quorum":
+        item = ("cluster-info", {"quorum": yes_no(is_quorate)})
+        return Result([str(int(is_quorate))], [item], Exit.OK if is_quorate else Exit.QUORUM)
+    command = "name" if (options.command, options.operand) == ("name-for-id", "0") else options.command
+    # Agents ask for names often, and must get them even while the CIB cannot be read.
+    numbers = {} if command in ("name", "partition") and options.output_as != "xml" else _numbers(root, members)
+    match command:
+        case "name":
+            return _named(name, numbers)
+        case "partition":
+            nodes = sorted(members, key=_by_name) if cluster_layer.is_corosync(root) else members
+            return Result([" ".join(nodes)], _node_list(dict.fromkeys(nodes, "member"), numbers))
+        case "list":
+            return _listing(root, members, numbers)
+        case "id":
+            if name not in numbers:
+                raise ClientError(Exit.NO_SUCH_OBJECT, f"this node, {name}, is not in the configuration yet")
+            return Result([numbers[name]], [("node-info", {"nodeid": numbers[name]})])
+    found = next((node for node, number in numbers.items() if number == options.operand), None)
     if found is None:
-        return _fail(Exit.NO_SUCH_OBJECT if options.command == "id" else Exit.NO_HOST, wanted)
-    print(found)
-    return Exit.OK
+        raise ClientError(Exit.NO_HOST, f"no node has the id {options.operand} (crm_node -l lists them)")
+    return _named(found, numbers)
+
+
+def _named(name: str, numbers: Mapping[str, str]) -> Result:
+    return Result([name], [("node-info", {"nodeid": numbers.get(name, UNKNOWN_ID), "uname": name})])
+
+
+def _listing(root: Root, members: Sequence[str], numbers: Mapping[str, str]) -> Result:
+    by_number = sorted(numbers, key=lambda node: (int(numbers[node]), node))
+    nodes = sorted(numbers, key=_by_name) if cluster_layer.is_corosync(root) else by_number
+    states = {node: "member" if node in members else "lost" for node in nodes}
+    return Result([f"{numbers[node]} {node} {state}" for node, state in states.items()], _node_list(states, numbers))
+
+
+def _node_list(states: Mapping[str, str], numbers: Mapping[str, str]) -> list[Item]:
+    """Return the <nodes> of the XML form. The schema forbids an empty one."""
+    listed = etree.Element("nodes")
+    for node, state in states.items():
+        etree.SubElement(listed, "node", id=numbers.get(node, UNKNOWN_ID), name=node, state=state)
+    return [listed] if states else []
 
 
 def _by_name(name: str) -> list[str | int]:
@@ -165,18 +177,15 @@ def _removable(root: Root, given: str) -> str:
     return name
 
 
-def _remove(root: Root, node: str, force: bool) -> int:
+def _remove(root: Root, node: str, force: bool) -> Result:
     if not force and sys.stdin.isatty():
-        print(f"Remove node {node} with its history and attributes? [y/N] ", end="", flush=True)
+        print(f"Remove node {node} with its history and attributes? [y/N] ", end="", file=sys.stderr, flush=True)
         if sys.stdin.readline().strip().lower() not in ("y", "yes"):
-            return _fail(Exit.ERROR, "nothing was changed")
+            raise ClientError(Exit.ERROR, "nothing was changed")
     with Connection.open(root, "crmd", program=PROGRAM) as crmd:
         answer = crmd.ask(RemoveNode(request_id=crmd.new_request_id(), node=node), TIMEOUT_MS)
     if not isinstance(answer, Done):
         raise NotConnected(f"unexpected reply {type(answer).__name__} from crmd: it may belong to another release")
-    return _fail(answer.rc, answer.reason) if answer.rc else Exit.OK
-
-
-def _fail(code: int, text: str) -> int:
-    print(printable(f"{PROGRAM}: {text}"), file=sys.stderr)
-    return code
+    if answer.rc:
+        raise ClientError(answer.rc, answer.reason)
+    return Result()

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import argparse
 import copy
-import sys
 import time
 from collections.abc import Sequence
 
@@ -17,12 +16,13 @@ from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.rules import RuleInput, evaluate
 from ha.cib.language.values import integer_range
-from ha.cli.render.result import add_output_options, add_version, emit
-from ha.client.errors import SourceError
+from ha.cli.compat.tool_options import ToolParser
+from ha.cli.render.result import Result, add_version
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import read_cib
 from ha.client.source.xml_input import read_argument, read_file
-from ha.root import Root, RootError
+from ha.root import Root
 
 PROGRAM = "crm_rule"
 STANDARD_INPUT = "-"
@@ -42,16 +42,17 @@ class Undecided(Exception):
         self.code = code
 
 
-def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(prog=PROGRAM, description="Check whether rules of the configuration are in effect.")
+def parser() -> ToolParser:
+    p = ToolParser(PROGRAM, "Check whether rules of the configuration are in effect.",
+                   ("modes", "data", "additional", "output"))  # fmt: skip
     add_version(p)
-    p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
+    p.add_root()
     p.add_argument("-c", "--check", action="store_true", help="check --rule")
     p.add_argument("-r", "--rule", action="append", default=[], metavar="ID", help="the rule to check; may be repeated")
     p.add_argument("-d", "--date", metavar="DATE", help="check at this date instead of now")
     p.add_argument("-X", "--xml-text", metavar="XML", help='use this CIB ("-": standard input)')
     p.add_argument("-V", "--verbose", action="count", default=0)
-    add_output_options(p, "text", "xml", "none")
+    p.add_output()
     return p
 
 
@@ -60,25 +61,20 @@ def main(argv: Sequence[str] | None = None) -> int:
 
     With several rules, the last one decides the exit code, as in Pacemaker.
     """
-    request = list(sys.argv[1:] if argv is None else argv)
-    try:
-        options = parser().parse_args(request)
-    except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
+    return parser().run(_run, argv)
+
+
+def _run(options: argparse.Namespace) -> Result:
     if not options.check or not options.rule:
-        mistake = "--check requires use of --rule=" if options.check else "No mode operation given"
-        return emit(options, [PROGRAM, *request], [], code=Exit.USAGE, errors=[mistake])
+        raise ClientError(Exit.USAGE, "--check requires use of --rule=" if options.check else "No mode operation given")
     now = parse_moment(options.date, int(time.time())) if options.date is not None else int(time.time())
     if now is None:
-        mistake = f"Invalid date specified: '{options.date}'"
-        return emit(options, [PROGRAM, *request], [], code=Exit.DATA_ERROR, errors=[mistake])
+        raise ClientError(Exit.DATA_ERROR, f"Invalid date specified: '{options.date}'")
     try:
         root = parse(_configuration(options), comments=False)
-    except (SourceError, RootError) as error:
-        return emit(options, [PROGRAM, *request], [], code=getattr(error, "code", Exit.USAGE), errors=[str(error)])
     except Refusal as refusal:
-        return emit(options, [PROGRAM, *request], [], code=Exit.DATA_ERROR, errors=[str(refusal)])
-    return check(root, now, options, [PROGRAM, *request])
+        raise ClientError(Exit.DATA_ERROR, str(refusal)) from refusal
+    return check(root, now, options)
 
 
 def _configuration(options: argparse.Namespace) -> bytes:
@@ -89,7 +85,7 @@ def _configuration(options: argparse.Namespace) -> bytes:
     return read_cib(Root.choose(options.root), PROGRAM)
 
 
-def check(root: etree._Element, now: int, options: argparse.Namespace, request: Sequence[str]) -> int:
+def check(root: etree._Element, now: int, options: argparse.Namespace) -> Result:
     rules = {str(rule.get("id")): rule for rule in root.iter("rule") if rule.get("id")}
     lines, items, errors = [], [], []
     code: int = Exit.OK
@@ -104,7 +100,7 @@ def check(root: etree._Element, now: int, options: argparse.Namespace, request: 
             code = undecided.code
             errors.append(f"Could not determine whether rule {wanted} is in effect: {undecided}")
         items.append(("rule-check", {"rule-id": wanted, "rc": str(int(code))}))
-    return emit(options, request, [] if options.output_as == "none" else lines, items, code=code, errors=errors)
+    return Result(lines, items, code, errors)
 
 
 def judge(rule: etree._Element, now: int) -> int:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`crm_shadow`: manage copies of the CIB on which to try changes. With CIB_shadow=NAME, every tool uses that copy.
 
-Options, exit codes and file names are those of Pacemaker 2.1, which crmsh and Hawk rely on.
+Options, exit codes and file names are those of Pacemaker, which crmsh and Hawk rely on.
 """
 
 from __future__ import annotations
@@ -17,33 +17,27 @@ from lxml import etree
 
 from ha import whole_file
 from ha.cib.language.refusal import Refusal
+from ha.cib.language.xml_text import as_xml
 from ha.cib.model.diff import diff_of
 from ha.cib.model.document import Document
 from ha.cli.compat.tool_options import ToolParser
-from ha.cli.render.result import add_version
-from ha.client.errors import SourceError
+from ha.cli.render.result import Result, add_version, text_element
+from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import CibSource, open_cib, shadow_file
-from ha.client.source.xml_input import read_file
+from ha.client.source.cib import CibSource, chosen_file, open_cib, shadow_file
+from ha.client.source.xml_input import STANDARD_INPUT, read_file
 from ha.escaping import printable
-from ha.root import Root, RootError
+from ha.root import Root
 
 PROGRAM = "crm_shadow"
 
 
-class ShadowError(Exception):
-    """The command failed and changed nothing. `code` is the exit code."""
-
-    def __init__(self, code: int, text: str) -> None:
-        super().__init__(text)
-        self.code = code
-
-
-def parser() -> argparse.ArgumentParser:
-    p = ToolParser(PROGRAM, "Try changes on a shadow copy of the configuration.")
+def parser() -> ToolParser:
+    p = ToolParser(PROGRAM, "Try changes on a shadow copy of the configuration.",
+                   ("queries", "commands", "additional", "output"))  # fmt: skip
     add_version(p)
     p.add_root()
-    command = p.add_argument_group("command (one of)").add_mutually_exclusive_group(required=True)
+    command = p.add_argument_group("command (one of)").add_mutually_exclusive_group()
     for short, name, text in (
         ("-w", "which", "print the name of the active shadow copy"),
         ("-F", "file", "print the path of the active shadow copy"),
@@ -68,48 +62,65 @@ def parser() -> argparse.ArgumentParser:
         "-v", "--validate-with", metavar="SCHEMA", help="with --create-empty: the schema (default: pacemaker-3.9)"
     )
     p.add_argument("-V", "--verbose", action="count", default=0)
+    p.add_output()
     return p
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    try:
-        options = parser().parse_args(argv)
-    except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
-    command = next(name for name in COMMANDS if getattr(options, name) not in (None, False))
+    return parser().run(_run, argv)
+
+
+def _run(options: argparse.Namespace) -> Result:
+    command = next((name for name in COMMANDS if getattr(options, name) not in (None, False)), None)
+    if command is None:
+        raise ClientError(Exit.USAGE, "give a command, such as --create or --diff; see --help")
     try:
         return COMMANDS[command](options)
-    except (ShadowError, SourceError) as error:
-        print(f"{PROGRAM}: {error}", file=sys.stderr)
-        return error.code
-    except RootError as error:
-        print(f"{PROGRAM}: {error}", file=sys.stderr)
-        return Exit.USAGE
     except OSError as error:
-        print(f"{PROGRAM}: {error.filename}: {error.strerror}", file=sys.stderr)
-        return Exit.IO_ERROR
+        raise ClientError(Exit.IO_ERROR, f"{error.filename}: {error.strerror}") from error
 
 
-def edit(options: argparse.Namespace) -> int:
+def which(options: argparse.Namespace) -> Result:
+    return Result([_active()], [_shadow_element()])
+
+
+def show_file(options: argparse.Namespace) -> Result:
+    path = str(_file(_active()))
+    return Result([path], [("shadow", {"instance": _active(), "file": path})])
+
+
+def display(options: argparse.Namespace) -> Result:
+    text = _read(_active()).decode()
+    return Result([text.rstrip("\n")], [_shadow_element(text_element("content", text))])
+
+
+def _shadow_element(*children: etree._Element) -> etree._Element:
+    element = etree.Element("shadow", instance=as_xml(_active()))
+    element.extend(children)
+    return element
+
+
+def edit(options: argparse.Namespace) -> Result:
     file = _file(_active())
     _require_existing(_active())
     editor = os.environ.get("EDITOR") or "vi"
-    return subprocess.run([*editor.split(), str(file)], check=False).returncode
+    return Result(code=subprocess.run([*editor.split(), str(file)], check=False).returncode)
 
 
-def diff(options: argparse.Namespace) -> int:
+def diff(options: argparse.Namespace) -> Result:
     name = _active()
     try:
         patch = diff_of(Document.from_bytes(_cluster(options)), Document.from_bytes(_read(name)), True)
     except Refusal as refusal:
-        raise ShadowError(Exit.DATA_ERROR, str(refusal)) from refusal
+        raise ClientError(Exit.DATA_ERROR, str(refusal)) from refusal
     if patch is None:
-        print("the configurations differ in elements that a patch cannot address")
-        return Exit.ERROR
-    lines = list(diff_lines(patch))
-    for line in lines:
-        print(printable(line))
-    return Exit.ERROR if lines else Exit.OK
+        reason = "the configurations differ in elements that a patch cannot address"
+        return Result([reason], [_shadow_element()], Exit.ERROR, [reason] if options.output_as == "xml" else [])
+    lines = [printable(line) for line in diff_lines(patch)]
+    if not lines:
+        return Result(items=[_shadow_element()])
+    patchset = text_element("xml-patchset", etree.tostring(patch, encoding="unicode", pretty_print=True))
+    return Result(lines, [_shadow_element(patchset)], Exit.ERROR)
 
 
 def diff_lines(patch: etree._Element) -> Iterator[str]:
@@ -131,65 +142,66 @@ def diff_lines(patch: etree._Element) -> Iterator[str]:
                     yield f"{'- ' if gone else '+ '} {path}:  @{attribute.get('name')}{value}"
 
 
-def create(options: argparse.Namespace) -> int:
+def create(options: argparse.Namespace) -> Result:
     _refuse_existing(options.create, options.force)
     _write(options.create, _cluster(options))
-    return _enter(options.create, options, new=True)
+    return _enter(options.create, options)
 
 
-def create_empty(options: argparse.Namespace) -> int:
+def create_empty(options: argparse.Namespace) -> Result:
     _refuse_existing(options.create_empty, options.force)
     root = Document.empty().root
     if options.validate_with:
         root.set("validate-with", options.validate_with)
-    _write(options.create_empty, etree.tostring(root, encoding="utf-8", xml_declaration=True, pretty_print=True))
-    print(f"The configuration is empty and uses schema {root.get('validate-with')}")
-    return _enter(options.create_empty, options, new=True)
+    _write(options.create_empty, etree.tostring(root, encoding="utf-8", pretty_print=True))
+    return _enter(options.create_empty, options, f"is empty and uses schema {root.get('validate-with')}")
 
 
-def reset(options: argparse.Namespace) -> int:
-    _require_existing(options.reset)
+def reset(options: argparse.Namespace) -> Result:
+    if not options.force:
+        _require_existing(options.reset)
     _write(options.reset, _cluster(options))
-    return _enter(options.reset, options, new=True)
+    return _enter(options.reset, options)
 
 
-def switch(options: argparse.Namespace) -> int:
+def switch(options: argparse.Namespace) -> Result:
     _require_existing(options.switch)
-    return _enter(options.switch, options, new=False)
+    return _enter(options.switch, options)
 
 
-def commit(options: argparse.Namespace) -> int:
+def commit(options: argparse.Namespace) -> Result:
     _require_force(options)
     try:
         whole = Document.from_bytes(_read(options.commit)).root
     except Refusal as refusal:
-        raise ShadowError(Exit.DATA_ERROR, str(refusal)) from refusal
+        raise ClientError(Exit.DATA_ERROR, str(refusal)) from refusal
     part = whole if options.all else whole.find("configuration")
     if part is None:
-        raise ShadowError(Exit.DATA_ERROR, f"shadow copy {options.commit!r} has no configuration")
+        raise ClientError(Exit.DATA_ERROR, f"shadow copy {options.commit!r} has no configuration")
     source = _source(options)
     written = source.write(
         "replace", scope="" if options.all else "configuration", force=options.all,
         xml=etree.tostring(part, encoding="unicode", with_tail=False),
     )  # fmt: skip
     if written.outcome != "committed":
-        raise ShadowError(
+        raise ClientError(
             written.rc or Exit.ERROR,
             f"the commit of shadow copy '{options.commit}' was {written.outcome}: {written.reason}",
         )
-    return _leave(options.commit)
+    return Result(_how_to_leave(options.commit))
 
 
-def delete(options: argparse.Namespace) -> int:
+def delete(options: argparse.Namespace) -> Result:
     _require_force(options)
     _file(options.delete).unlink(missing_ok=True)
-    return _leave(options.delete)
+    lines = _how_to_leave(options.delete)
+    return _instruction(lines) if os.environ.get("CIB_shadow") == options.delete else Result(lines)
 
 
 def _active() -> str:
     name = os.environ.get("CIB_shadow", "")
     if not name:
-        raise ShadowError(Exit.NO_SUCH_OBJECT, "no shadow copy is active: set CIB_shadow to its name")
+        raise ClientError(Exit.NO_SUCH_OBJECT, "no shadow copy is active: set CIB_shadow to its name")
     return name
 
 
@@ -198,9 +210,9 @@ def _file(name: str) -> Path:
 
 
 def _require_existing(name: str) -> None:
-    """Raise ShadowError if the copy does not exist. It is not parsed, so a damaged copy can be edited or reset."""
+    """Raise ClientError if the copy does not exist. It is not parsed, so a damaged copy can be edited or reset."""
     if not _file(name).exists():
-        raise ShadowError(Exit.NO_SUCH_OBJECT, f"there is no shadow copy '{name}': {_file(name)} is missing")
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"there is no shadow copy '{name}': {_file(name)} is missing")
 
 
 def _read(name: str) -> bytes:
@@ -208,7 +220,7 @@ def _read(name: str) -> bytes:
         return read_file(_file(name))
     except SourceError as error:
         code = Exit.NO_SUCH_OBJECT if error.code == Exit.NO_INPUT else error.code
-        raise ShadowError(code, f"cannot read shadow copy '{name}': {error}") from error
+        raise ClientError(code, f"cannot read shadow copy '{name}': {error}") from error
 
 
 def _write(name: str, data: bytes) -> None:
@@ -218,6 +230,8 @@ def _write(name: str, data: bytes) -> None:
 
 def _source(options: argparse.Namespace) -> CibSource:
     """Return the cluster's CIB, or that of CIB_file, ignoring any active shadow copy."""
+    if (file := chosen_file(shadow=False)) is not None and str(file) != STANDARD_INPUT and not file.exists():
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"{file}: no such file")
     return open_cib(Root.choose(options.root), PROGRAM, shadow=False)
 
 
@@ -227,44 +241,39 @@ def _cluster(options: argparse.Namespace) -> bytes:
 
 def _refuse_existing(name: str, force: bool) -> None:
     if _file(name).exists() and not force:
-        raise ShadowError(Exit.CANNOT_CREATE, f"shadow copy '{name}' already exists: add --force to overwrite it")
+        raise ClientError(Exit.CANNOT_CREATE, f"shadow copy '{name}' already exists: add --force to overwrite it")
 
 
 def _require_force(options: argparse.Namespace) -> None:
     if not options.force:
         effect = "--commit replaces the cluster's configuration" if options.commit else "--delete cannot be undone"
-        raise ShadowError(Exit.USAGE, f"{effect}: add --force to confirm")
+        raise ClientError(Exit.USAGE, f"{effect}: add --force to confirm")
 
 
-def _enter(name: str, options: argparse.Namespace, *, new: bool) -> int:
-    """Start a shell that uses the shadow copy. With --batch or without a terminal, print instructions instead."""
-    print(f"Shadow copy '{name}' is ready" if new else f"Switching to shadow copy '{name}'")
-    if not options.batch and sys.stdin.isatty():
-        shell = os.environ.get("SHELL") or "/bin/sh"
-        print("Commands in this shell work on the copy. Leave it with Ctrl-D.", flush=True)
-        done = subprocess.run([shell], env={**os.environ, "CIB_shadow": name}, check=False)
-        return done.returncode
-    print("To make the tools work on it, run:")
-    print(f"  CIB_shadow={name} ; export CIB_shadow")
-    return Exit.OK
+def _enter(name: str, options: argparse.Namespace, state: str = "is ready") -> Result:
+    """Start a shell that uses the shadow copy. With --batch, XML or no terminal, return instructions instead."""
+    heading = f"Shadow copy '{name}' {state}"
+    if options.batch or options.output_as == "xml" or not sys.stdin.isatty():
+        return _instruction([heading, "To make the tools work on it, run:", f"  CIB_shadow={name} ; export CIB_shadow"])
+    shell = os.environ.get("SHELL") or "/bin/sh"
+    print(heading, "Commands in this shell work on the copy. Leave it with Ctrl-D.", sep="\n", flush=True)
+    return Result(code=subprocess.run([shell], env={**os.environ, "CIB_shadow": name}, check=False).returncode)
 
 
-def _leave(name: str) -> int:
+def _how_to_leave(name: str) -> list[str]:
     if os.environ.get("CIB_shadow") in (name, None, ""):
-        print("To work on the cluster again, run:")
-        print("  unset CIB_shadow")
-    return Exit.OK
+        return ["To work on the cluster again, run:", "  unset CIB_shadow"]
+    return []
 
 
-def _print(text: str) -> int:
-    print(text)
-    return Exit.OK
+def _instruction(lines: Sequence[str]) -> Result:
+    return Result(lines, [text_element("instruction", "\n".join(lines))])
 
 
-COMMANDS: dict[str, Callable[[argparse.Namespace], int]] = {
-    "which": lambda options: _print(_active()),
-    "file": lambda options: _print(str(_file(_active()))),
-    "display": lambda options: _print(_read(_active()).decode().rstrip("\n")),
+COMMANDS: dict[str, Callable[[argparse.Namespace], Result]] = {
+    "which": which,
+    "file": show_file,
+    "display": display,
     "edit": edit,
     "diff": diff,
     "create": create,

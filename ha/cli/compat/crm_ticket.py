@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`crm_ticket`: show, grant, revoke and edit this site's tickets in a multi-site cluster.
 
-Options, parsed output and exit codes are those of Pacemaker 2.1, which booth, crmsh and pcs rely on. Several --set-attr
+Options, parsed output and exit codes are those of Pacemaker, which booth, crmsh and pcs rely on. Several --set-attr
 options, each with its --attr-value, make one change of the CIB.
 """
 
@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import argparse
 import re
-import sys
 import time
 from collections.abc import Sequence
 
@@ -22,14 +21,15 @@ from ha.cib.language.values import is_true
 from ha.cib.language.xml_text import quoteattr
 from ha.cib.model.tickets import states_in
 from ha.cib.msg import Operation
-from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
-from ha.cli.render.result import add_version
-from ha.client.errors import SourceError
+from ha.cli.compat.tool_options import HIDDEN, ToolParser
+from ha.cli.render import ticket_xml
+from ha.cli.render.result import Result, add_version
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import CibSource, open_cib
 from ha.client.source.xml_input import read_file
 from ha.escaping import printable, printable_lines
-from ha.root import Root, RootError
+from ha.root import Root
 
 PROGRAM = "crm_ticket"
 DATES = ("last-granted", "expires")
@@ -43,15 +43,6 @@ Make sure that no other site holds it, then repeat the command with --force."""
 REVOKE_WARNING = """\
 Revoking '{ticket}' applies the loss-policy of its constraints, which may fence nodes.
 List them with --constraints, or stop the resources first with --standby. Then repeat the command with --force."""
-
-
-class TicketError(Exception):
-    """The command cannot be carried out. `code` is the exit code, and `advice` is printed after the message."""
-
-    def __init__(self, code: int, text: str, advice: str = "") -> None:
-        super().__init__(text)
-        self.code = code
-        self.advice = advice
 
 
 class Change(argparse.Action):
@@ -70,9 +61,9 @@ class Change(argparse.Action):
         namespace.changes = [*(namespace.changes or ()), made]
 
 
-def parser() -> argparse.ArgumentParser:
+def parser() -> ToolParser:
     p = ToolParser(PROGRAM, "Show and change the tickets of this site.",
-                   ("queries", "commands", "advanced", "additional", "deprecated"))  # fmt: skip
+                   ("queries", "commands", "advanced", "additional", "deprecated", "output"))  # fmt: skip
     add_version(p)
     p.add_root()
     p.set_defaults(changes=None)
@@ -107,46 +98,40 @@ def parser() -> argparse.ArgumentParser:
         p.add_argument(short, f"--{name}", help=HIDDEN)
     p.add_argument("-Q", "--quiet", action="store_true", help="print only the value (always the case)")
     p.add_argument("-V", "--verbose", action="count", default=0)
+    p.add_output()
     return p
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    try:
-        options = parser().parse_args(argv)
-    except SystemExit as ended:
-        return exit_code_of(ended)
-    try:
-        _check(options)
-        return run_command(open_cib(Root.choose(options.root), PROGRAM), options, int(time.time()))
-    except TicketError as error:
-        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
-        if error.advice:
-            print(printable_lines(error.advice))
-        return error.code
-    except SourceError as error:
-        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
-        return error.code
-    except RootError as error:
-        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
-        return Exit.USAGE
+    return parser().run(_run, argv)
+
+
+def _run(options: argparse.Namespace) -> Result:
+    _check(options)
+    return run_command(open_cib(Root.choose(options.root), PROGRAM), options, int(time.time()))
+
+
+def _needs_force(options: argparse.Namespace, reason: str, advice: str) -> Result:
+    errors = [reason, advice] if options.output_as == "xml" else [reason]
+    return Result([printable_lines(advice)], code=Exit.NO_PRIVILEGE, errors=errors)
 
 
 def _check(options: argparse.Namespace) -> None:
     if options.set_attr is not None:
-        raise TicketError(Exit.USAGE, f"--set-attr {options.set_attr} needs --attr-value")
+        raise ClientError(Exit.USAGE, f"--set-attr {options.set_attr} needs --attr-value")
     if options.attr_value is not None:
-        raise TicketError(Exit.USAGE, "--attr-value needs --set-attr")
+        raise ClientError(Exit.USAGE, "--attr-value needs --set-attr")
     for name, _ in options.changes or ():
         if name == "id" or not re.fullmatch(r"[^\W\d][\w.-]*", name):
-            raise TicketError(Exit.USAGE, f"invalid attribute name {name!r}: expected an XML name other than id")
+            raise ClientError(Exit.USAGE, f"invalid attribute name {name!r}: expected an XML name other than id")
     if not options.command and not options.changes:
-        raise TicketError(Exit.USAGE, "give a command, such as --info or --grant; see --help")
+        raise ClientError(Exit.USAGE, "give a command, such as --info or --grant; see --help")
     if (options.changes or options.command in ("get-attr", "cleanup")) and not options.ticket:
         code = Exit.NO_SUCH_OBJECT if options.command == "get-attr" else Exit.USAGE
-        raise TicketError(code, "name the ticket with --ticket")
+        raise ClientError(code, "name the ticket with --ticket")
 
 
-def run_command(cib: CibSource, options: argparse.Namespace, now: int) -> int:
+def run_command(cib: CibSource, options: argparse.Namespace, now: int) -> Result:
     if options.changes:
         return change(cib, _parsed(cib.read()), options, now)
     if options.command == "cleanup":
@@ -165,20 +150,23 @@ def _parsed(data: bytes) -> etree._Element:
     try:
         return parse(data, comments=False)
     except Refusal as refusal:
-        raise TicketError(refusal.rc, str(refusal)) from refusal
+        raise ClientError(refusal.rc, str(refusal)) from refusal
 
 
-def constraints(root: etree._Element, options: argparse.Namespace) -> int:
-    """Print one constraint bare, and several inside <xpath-query>."""
+def constraints(root: etree._Element, options: argparse.Namespace) -> Result:
+    """Show one constraint bare, and several inside <xpath-query>."""
     found = [c for c in root.iterfind("configuration/constraints/rsc_ticket") if _is_selected(c.get("ticket"), options)]
     if not found:
-        raise TicketError(Exit.NO_SUCH_OBJECT, f"no constraint depends on {options.ticket or 'a ticket'}")
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"no constraint depends on {options.ticket or 'a ticket'}")
     several = etree.Element("xpath-query")
     several.extend(found)
-    print("Constraints XML:\n")
     shown = found[0] if len(found) == 1 else several
-    print(etree.tostring(shown, encoding="unicode", with_tail=False, pretty_print=True), end="")
-    return Exit.OK
+    return Result(_titled("Constraints XML:", shown), ticket_xml.constraints(found))
+
+
+def _titled(title: str, element: etree._Element) -> list[str]:
+    """Return an element as text below a title. booth skips exactly two lines before the XML."""
+    return [title, "", etree.tostring(element, encoding="unicode", with_tail=False, pretty_print=True).rstrip("\n")]
 
 
 def _is_selected(ticket: str | None, options: argparse.Namespace) -> bool:
@@ -193,13 +181,12 @@ def states(root: etree._Element) -> dict[str, dict[str, str]]:
     return found
 
 
-def listing(root: etree._Element, options: argparse.Namespace) -> int:
+def listing(root: etree._Element, options: argparse.Namespace) -> Result:
     found = {ticket: state for ticket, state in states(root).items() if _is_selected(ticket, options)}
     if options.ticket and not found:
-        raise TicketError(Exit.NO_SUCH_OBJECT, f"ticket '{options.ticket}' is not in the CIB")
-    for ticket, state in found.items():
-        print(ticket if options.command == "raw" else _line(ticket, state, details=options.command == "details"))
-    return Exit.OK
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"ticket '{options.ticket}' is not in the CIB")
+    lines = [_line(ticket, state, details=options.command == "details") for ticket, state in found.items()]
+    return Result(list(found) if options.command == "raw" else lines, [ticket_xml.listing(found)])
 
 
 def _line(ticket: str, state: dict[str, str], *, details: bool) -> str:
@@ -214,36 +201,35 @@ def _line(ticket: str, state: dict[str, str], *, details: bool) -> str:
 
 
 def _shown(name: str, value: str) -> str:
-    digits = value.isascii() and value.isdigit() and len(value) <= 11
-    return f"'{time.ctime(int(value))}'" if name in DATES and digits else printable(value)
+    date = ticket_xml.date_of(value) if name in DATES else None
+    return f"'{date}'" if date else printable(value)
 
 
-def query_xml(root: etree._Element, options: argparse.Namespace) -> int:
+def query_xml(root: etree._Element, options: argparse.Namespace) -> Result:
     path = f"status/tickets/ticket_state[@id={_literal(options.ticket)}]" if options.ticket else "status/tickets"
     found = root.find(path)
     if found is None:
-        raise TicketError(Exit.NO_SUCH_OBJECT, "the CIB has no state for this ticket")
+        raise ClientError(Exit.NO_SUCH_OBJECT, "the CIB has no state for this ticket")
     etree.strip_attributes(found, *STAMPS.values())  # booth would load them as the site's attributes
-    print("State XML:\n")  # booth skips exactly two lines before the XML
-    print(etree.tostring(found, encoding="unicode", with_tail=False, pretty_print=True), end="")
-    return Exit.OK
+    stored = {name: visible_state(state) for name, state in states_in(root).items() if is_ticket(name)}
+    selected = {name: state for name, state in stored.items() if _is_selected(name, options)}
+    return Result(_titled("State XML:", found), [ticket_xml.stored_states(selected)])
 
 
 def _literal(text: str) -> str:
     if "'" in text or '"' in text:
-        raise TicketError(Exit.USAGE, f"invalid ticket id {text!r}: expected a name without quotes")
+        raise ClientError(Exit.USAGE, f"invalid ticket id {text!r}: expected a name without quotes")
     return f"'{text}'"
 
 
-def get_attribute(root: etree._Element, options: argparse.Namespace) -> int:
+def get_attribute(root: etree._Element, options: argparse.Namespace) -> Result:
     value = states(root).get(options.ticket, {}).get(options.operand, options.default)
     if value is None:
-        return Exit.NO_SUCH_OBJECT
-    print(value)
-    return Exit.OK
+        return Result(code=Exit.NO_SUCH_OBJECT)
+    return Result([value], [ticket_xml.attribute(options.ticket, options.operand, value)])
 
 
-def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, now: int) -> int:
+def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, now: int) -> Result:
     """Apply all requested changes of a ticket in one CIB write. Granting and revoking need --force.
 
     Only a deletion writes the whole state. Repeating `granted` from this node's copy could undo a revocation.
@@ -253,9 +239,8 @@ def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, no
     for name, value in options.changes:
         if name == "granted" and not options.force:
             warning = GRANT_WARNING if is_true(value) else REVOKE_WARNING
-            raise TicketError(
-                Exit.NO_PRIVILEGE, "granting or revoking a ticket needs --force", warning.format(ticket=options.ticket)
-            )
+            advice = warning.format(ticket=options.ticket)
+            return _needs_force(options, "granting or revoking a ticket needs --force", advice)
         if value is None:
             state.pop(name, None)
         else:
@@ -267,23 +252,22 @@ def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, no
         _write(cib, "replace", xml=_element(options.ticket, state))
     elif changed := {name: value for name, value in state.items() if name in named}:
         _write(cib, "modify", xml=f"<status><tickets>{_element(options.ticket, changed)}</tickets></status>")
-    return Exit.OK
+    return Result()
 
 
-def cleanup(cib: CibSource, root: etree._Element, options: argparse.Namespace) -> int:
+def cleanup(cib: CibSource, root: etree._Element, options: argparse.Namespace) -> Result:
     known = states(root)
     if options.ticket not in known and not options.force:
-        raise TicketError(Exit.NO_SUCH_OBJECT, f"ticket '{options.ticket}' is not in the CIB")
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"ticket '{options.ticket}' is not in the CIB")
     if is_true(known.get(options.ticket, {}).get("granted")) and not options.force:
-        raise TicketError(
-            Exit.NO_PRIVILEGE, "the ticket is granted, so its state was not deleted",
+        return _needs_force(
+            options, "the ticket is granted, so its state was not deleted",
             f"Cleaning up '{options.ticket}' can trigger its loss-policy while it is granted: revoke it, or --force",
         )  # fmt: skip
     if not _has_state(root, options.ticket):
-        return Exit.OK
+        return Result()
     _write(cib, "delete", xml=f"<ticket_state id={quoteattr(options.ticket)}/>")
-    print(f"Deleted the state of ticket {options.ticket}")
-    return Exit.OK
+    return Result([f"Deleted the state of ticket {options.ticket}"])
 
 
 def _has_state(root: etree._Element, ticket: str) -> bool:
@@ -298,4 +282,4 @@ def _element(ticket: str, state: dict[str, str]) -> str:
 def _write(cib: CibSource, operation: Operation, *, xml: str) -> None:
     written = cib.write(operation, scope="status", xml=xml, allow_create=operation == "modify")
     if written.outcome != "committed":
-        raise TicketError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")
+        raise ClientError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")

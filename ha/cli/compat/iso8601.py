@@ -4,14 +4,16 @@
 from __future__ import annotations
 
 import argparse
-import sys
 import time
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from fractions import Fraction
 
+from lxml import etree
+
 from ha.cib.language.dates import add_components, duration_components, parse_date
-from ha.cli.render.result import add_version
+from ha.cli.compat.tool_options import ToolParser
+from ha.cli.render.result import Item, Result, add_version, text_element
 from ha.client.exit_codes import Exit
 
 PROGRAM = "iso8601"
@@ -23,8 +25,8 @@ class DateError(ValueError):
     """The text is not a valid date, period or duration."""
 
 
-def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(prog=PROGRAM, description="Show how the cluster reads ISO 8601 dates and times.")
+def parser() -> ToolParser:
+    p = ToolParser(PROGRAM, "Show how the cluster reads ISO 8601 dates and times.", ("commands", "modifiers", "output"))
     add_version(p)
     what = p.add_argument_group("input")
     what.add_argument("-n", "--now", dest="date", action="store_const", const="now", help="the current date and time")
@@ -44,41 +46,50 @@ def parser() -> argparse.ArgumentParser:
     ):
         form.add_argument(short, f"--{name}", action="store_true", help=text)
     p.add_argument("-V", "--verbose", action="count", default=0)
+    p.add_output()
     return p
 
 
 def main(argv: Sequence[str] | None = None) -> int:
+    return parser().run(show, argv)
+
+
+def show(options: argparse.Namespace) -> Result:
+    """Return what the options ask for, as far as their values are valid."""
+    now, result = int(time.time()), None
+    lines: list[str] = []
+    items: list[Item] = []
+
+    def add(label: str, tag: str, text: str) -> None:
+        lines.append(f"{label}: {text}")
+        items.append(text_element(tag, text))
+
     try:
-        options = parser().parse_args(argv)
-    except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
-    try:
-        return show(options, int(time.time()))
+        if options.date is not None:
+            is_now = options.date.lower() == "now"
+            result = datetime.fromtimestamp(now).astimezone() if is_now else date(options.date, now)
+            add("Current date/time" if is_now else "Date", "date", format_date(result, options))
+        components = None if options.duration is None else duration(options.duration)
+        if components is not None:
+            add("Duration", "duration", duration_words(components))
+        if options.period is not None:
+            start, end = (format_date(moment, options) for moment in period(options.period, now))
+            lines.append(f"Period: {start} to {end}")
+            items.append(_period_element(start, end))
+        if result is not None and components is not None:
+            result = _add(result, components)
+            add("Duration ends at", "duration_ends", format_date(result, options, with_zone=True))
     except DateError as error:
-        print(f"{PROGRAM}: {error}", file=sys.stderr)
-        return Exit.INVALID_PARAMETER
+        return Result(lines, items, Exit.INVALID_PARAMETER, [str(error)])
+    if result is None or options.expected is None or options.expected.lower() == format_date(result, options).lower():
+        return Result(lines, items)
+    return Result(lines, items, Exit.ERROR)
 
 
-def show(options: argparse.Namespace, now: int) -> int:
-    """Print what the options ask for, and return the exit code. Raises DateError."""
-    result = None
-    if options.date is not None:
-        is_now = options.date.lower() == "now"
-        result = datetime.fromtimestamp(now).astimezone() if is_now else date(options.date, now)
-        print(f"{'Current date/time' if is_now else 'Date'}: {format_date(result, options)}")
-    components = None if options.duration is None else duration(options.duration)
-    if components is not None:
-        print(f"Duration: {duration_words(components)}")
-    if options.period is not None:
-        start, end = period(options.period, now)
-        print(f"Period: {format_date(start, options)} to {format_date(end, options)}")
-    if result is None:
-        return Exit.OK
-    if components is not None:
-        result = _add(result, components)
-        print(f"Duration ends at: {format_date(result, options, with_zone=True)}")
-    is_expected = options.expected is None or options.expected.lower() == format_date(result, options).lower()
-    return Exit.OK if is_expected else Exit.ERROR
+def _period_element(start: str, end: str) -> etree._Element:
+    element = etree.Element("period")
+    element.extend((text_element("start", start), text_element("end", end)))
+    return element
 
 
 def date(text: str, now: int) -> datetime:
@@ -99,9 +110,7 @@ def duration(text: str) -> dict[str, Fraction]:
 
 def duration_words(components: Mapping[str, Fraction]) -> str:
     """Return a duration as text, such as `1 year 2 months 3 days`."""
-    return " ".join(
-        f"{float(amount):.15g} {unit[:-1] if abs(amount) == 1 else unit}" for unit, amount in components.items()
-    )
+    return " ".join(f"{float(amount):.15g} {unit[:-1] if amount == 1 else unit}" for unit, amount in components.items())
 
 
 def period(text: str, now: int) -> tuple[datetime, datetime]:

@@ -5,14 +5,19 @@ from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
 from ha.cli.render.help import Help, Parser
+from ha.cli.render.result import Result, check_target, emit
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.escaping import printable
+from ha.root import RootError
 
 HIDDEN = argparse.SUPPRESS
+_LATER_OPTIONS = ("--output-as", "--output-to", "--score", "--update-status", "--xml-simple-list", "--xml-substitute")
+"""Options that must not make an abbreviation ambiguous, such as --sco, which scripts for earlier releases may use."""
 
 
 class ToolParser(Parser):
@@ -24,6 +29,8 @@ class ToolParser(Parser):
     ) -> None:  # fmt: skip
         super().__init__(prog=program, description=description, formatter_class=Help, **more)
         self._usage_code = usage_code
+        self._request = [program]
+        self._parsed = argparse.Namespace()
         self.add_argument("-?", *(f"--help-{name}" for name in ("all", *help_groups)), action="help", help=HIDDEN)
         self.set_defaults(command=None, operand=None)
 
@@ -41,14 +48,39 @@ class ToolParser(Parser):
         self.add_argument("--output-to", metavar="FILE", default="-", help='"-" is standard output')
         self.add_argument("--text-fancy", "--xml-simple-list", "--xml-substitute", action="store_true", help=HIDDEN)
 
+    def run(self, work: Callable[[argparse.Namespace], Result], argv: Sequence[str] | None) -> int:
+        """Call `work` with the options, print its result or error as add_output() selects, and return the exit code."""
+        try:
+            options = self.parse_args(argv)
+        except SystemExit as ended:
+            return exit_code_of(ended)
+        if code := check_target(options.output_to, self.prog):
+            return code
+        try:
+            result = work(options)
+        except ClientError as error:
+            result = Result(code=error.code, errors=[printable(str(error))])
+        except RootError as error:
+            result = Result(code=Exit.USAGE, errors=[printable(str(error))])
+        return emit(options, self._request, *result)
+
+    def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
+        self._request = [self.prog, *(sys.argv[1:] if args is None else args)]
+        self._parsed, unknown = super().parse_known_args(self._request[1:], namespace)
+        return self._parsed, unknown
+
     def error(self, message: str) -> NoReturn:
+        """Report bad usage and exit. As in Pacemaker, an option's invalid value is reported as text in every form."""
+        if getattr(self._parsed, "output_as", None) == "xml" and "output_to" in self._parsed:
+            self.exit(emit(self._parsed, self._request, [], code=self._usage_code, errors=[message]))
         self.print_usage(sys.stderr)
         self.exit(self._usage_code, f"{self.prog}: error: {printable(message)}\n")
 
     def _get_option_tuples(self, option_string: str) -> Any:
-        """Keep an abbreviation unambiguous when it also fits an alias or a hidden spelling."""
+        """Keep an abbreviation unambiguous when it also fits an alias, a hidden spelling or a later option."""
         matches = list({match[0]: match for match in super()._get_option_tuples(option_string)}.values())
-        return [match for match in matches if match[0].help != HIDDEN] or matches
+        matches = [match for match in matches if match[0].help != HIDDEN] or matches
+        return [match for match in matches if match[1] not in _LATER_OPTIONS] or matches
 
 
 class _Command(argparse.Action):

@@ -57,7 +57,7 @@ class CibFile:
         except Refusal as refusal:
             return Written(request_id=order.request_id, outcome="refused", rc=refusal.rc, reason=str(refusal))
         with_comments = document.root.getroottree()
-        overwrite(self._path, etree.tostring(with_comments, encoding="utf-8", xml_declaration=True, pretty_print=True))
+        overwrite(self._path, etree.tostring(with_comments, encoding="utf-8", pretty_print=True))
         return Written(request_id=order.request_id, outcome="committed", version=document.version)
 
     def _tree(self) -> Element:

@@ -69,7 +69,7 @@ def run(tool: object, line: str | list[str]) -> int:
         (["-Q", "-o", "nonsense"], 105),
         (["-E"], 107),
         (["-Q", "-M"], 64),
-        ([], 64),
+        ([], 0),
     ],
 )
 def test_exit_codes_of_cibadmin(cib: Path, order: list[str], code: int) -> None:
