@@ -45,9 +45,16 @@ def _primitive_meta() -> Iterator[Parameter]:
 
 
 def _fencing_parameters() -> Iterator[Parameter]:
+    """Yield the parameters of `pacemaker-fenced metadata`, with the exact types that newer clients understand."""
     for each in fence_devices():
-        time_type = "timeout" if each.name.endswith("_timeout") else "duration"
-        yield replace(each, type=time_type) if each.type == "time" else each
+        if each.name == "pcmk_host_argument":  # this default and the next depend on the agent
+            yield replace(each, default="", is_advanced=True)
+        elif each.name == "pcmk_host_check":
+            yield replace(each, default="", type="select", words=("dynamic-list", "static-list", "status", "none"))
+        elif each.type == "time":
+            yield replace(each, type="timeout" if each.name.endswith("_timeout") else "duration")
+        else:
+            yield each
 
 
 class _OptionList(NamedTuple):

@@ -224,7 +224,13 @@ class _Command:
         options = self.options
         if options.tolerance and self._was_done(target, action, options.tolerance):
             return Exit.OK
-        fence(self.root, target, action, timeout_s=options.timeout, delay_s=options.delay, program=self.program)
+        deadline = time.monotonic() + options.timeout + max(0, options.delay)
+        try:
+            fence(self.root, target, action, timeout_s=options.timeout, delay_s=options.delay, program=self.program)
+        except ClientError as error:
+            if error.code == Exit.ERROR and options.timeout and time.monotonic() >= deadline:
+                raise ClientError(Exit.TIMEOUT, str(error)) from error
+            raise
         return Exit.OK
 
     def _was_done(self, target: str, action: str, tolerance_s: int) -> bool:
@@ -299,7 +305,7 @@ class _Command:
             xml = done.stdout
         self.print_line(xml.rstrip("\n"))
         if self.xml is not None:
-            etree.SubElement(self.xml.root, "metadata").text = as_xml(xml)
+            etree.SubElement(self.xml.root, "metadata").text = as_xml(xml) if "]]>" in xml else etree.CDATA(as_xml(xml))
         return Exit.OK
 
     def _metadata_from_executor(self) -> str:

@@ -76,7 +76,7 @@ SILENT = (
     "set_parameter", "delete_parameter", "set_property", "move", "ban", "clear", "cleanup", "refresh", "delete", "fail",
     "restart", "wait",
 )  # fmt: skip
-"""The commands that have no XML result besides their exit code."""
+"""The commands whose XML result is their exit code and `Session.results`."""
 IN_XML = ("digests", *RUNS_AGENT, *SILENT)
 """The commands that need no element from `in_xml`, because they print their own XML or none."""
 
@@ -130,6 +130,7 @@ def _parameter_options(p: argparse.ArgumentParser) -> None:
     group.add_argument("-v", "--parameter-value", metavar="VALUE")
     group.add_argument("-m", "--meta", action="store_true", help="of its meta-attributes")
     group.add_argument("-z", "--utilization", action="store_true", help="of its utilization")
+    group.add_argument("--element", action="store_true", help="of the attributes of its XML element: description ...")
     group.add_argument("-s", "--set-name", metavar="ID", help="in the set of this id")
     group.add_argument("-i", "--nvpair", metavar="ID", help="in the nvpair of this id")
     group.add_argument("-G", "--get-property", metavar="NAME", help="an attribute of its definition: class, type ...")
@@ -236,6 +237,8 @@ def _checked_command(options: argparse.Namespace) -> str:
         fault = "--resource cannot be used with --class, --agent and --provider"
     elif names_agent and order not in RUNS_AGENT:
         fault = "--class, --agent and --provider are for --validate and --force-* only"
+    elif options.element and (options.meta or options.utilization):
+        fault = "--element cannot be used with --meta or --utilization"
     elif options.expired and order != "clear":
         fault = "--expired needs --clear"
     elif options.xml_file is not None and order in SILENT:
@@ -255,7 +258,7 @@ def _run(options: argparse.Namespace, request: list[str]) -> int:
         if options.output_as == "xml" and name not in IN_XML:
             return emit(options, request, [], [FORMS[name](session)])
         code = COMMANDS[name](session)
-        return emit(options, request, []) if options.output_as == "xml" and name in SILENT else code
+        return emit(options, request, [], session.results) if options.output_as == "xml" and name in SILENT else code
     except ClientError as error:
         code, text = error.code, str(error)
     except RootError as error:

@@ -35,7 +35,9 @@ def digests(session: Session) -> int:
     done = _last(session, node.name, resource.id)
     found = calculate(resource, task, interval_ms, node, done, True, overrides)
     hashes = {"all": found.everything, "nonprivate": found.secure, "nonreloadable": found.restart}
-    element = etree.Element("digests", resource=resource.id, node=node.name, task=task, interval=f"{interval_ms}ms")
+    # Pacemaker names the recorded one-time operation, also if an argument overrides the interval.
+    shown = str(done.get("operation")) if done is not None and not integer(done.get("interval")) else "start"
+    element = etree.Element("digests", resource=resource.id, node=node.name, task=shown, interval=f"{interval_ms}ms")
     covered = dict(zip(hashes, (found.parameters, found.public_parameters, found.restart_parameters), strict=True))
     for kind, text in hashes.items():
         if text is not None:

@@ -128,6 +128,7 @@ def _colocations(
         ends = {"id": colocation.id, "rsc": colocation.dependent.id, "with-rsc": colocation.primary.id}
         roles = {"rsc-role": colocation.dependent_role, "with-rsc-role": colocation.primary_role}
         named = {name: role.text for name, role in roles.items() if role is not Role.UNKNOWN}
+        named["node-attribute"] = colocation.node_attribute
         yield _element("rsc_colocation", {**ends, "score": scores.readable(colocation.score), **named})
         if other not in above:
             yield from _locations(other)

@@ -1,20 +1,24 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Get, set and delete a resource's instance attributes, meta-attributes and utilization."""
+"""Get, set and delete a resource's instance attributes, meta-attributes, utilization and XML attributes."""
 
 from __future__ import annotations
 
 import re
 
+from lxml import etree
+
 from ha.cib.language.element import Element
+from ha.cib.language.parse import parse_own
 from ha.cib.language.xml_text import quoteattr
 from ha.cli.compat.crm_resource.session import CommandError, Session, print_note
+from ha.cli.render.api_form import Addition, installed_form
 from ha.client.editing.values import META, PARAMETERS, UTILIZATION, Values, find_pair
 from ha.client.exit_codes import Exit
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.constraints.section import read_constraints
 from ha.pe.model.cluster import Candidate, Resource
 
-NAME = re.compile(r"[A-Za-z_][\w.-]{0,255}")
+NAME = re.compile(r"[A-Za-z_][\w.-]{0,255}", re.ASCII)
 
 
 def block_tag(session: Session) -> str:
@@ -49,6 +53,8 @@ def value_of(session: Session) -> str | None:
     An agent asks for `notify` of its primitive, for example, and the clone around it has it.
     """
     name, resource = session.options.get_parameter, session.resource()
+    if session.options.element:
+        return resource.xml.get(_xml_name(name))
     if session.options.meta:
         return resource.meta.get(name)
     if session.options.utilization:
@@ -64,6 +70,10 @@ def set_parameter(session: Session) -> int:
     name, value = options.set_parameter, options.parameter_value
     if value is None:
         raise CommandError(Exit.USAGE, "--set-parameter needs --parameter-value")
+    if options.element:
+        _change_element(session, name, value)
+        session.inform(f"Set attribute: name={name} value={value}")
+        return Exit.OK
     if tag == PARAMETERS and not options.force:
         _refuse_meta_name(resource, name)
     holders = _holders(session, resource, name)
@@ -71,9 +81,15 @@ def set_parameter(session: Session) -> int:
         holders = holders[-1:]  # an id can be used once
     elif options.recursive and options.meta:
         holders += [each for other in _dependents(session, resource) for each in _holders(session, other, name)]
+    settings = etree.Element("resource-settings")
     for element in {each.get("id"): each for each in holders}.values():
         block_id, pair_id = _values(session).set(element, name, value)
         session.inform(f"Set '{element.get('id')}' option: id={pair_id} set={block_id} name={name} value={value}")
+        kind = "clone" if element.tag == "master" else str(element.tag)
+        block = etree.SubElement(etree.SubElement(settings, kind, id=str(element.get("id"))), tag, id=block_id)
+        etree.SubElement(block, "nvpair", id=pair_id, value=value, name=name)
+    if installed_form().has(Addition.RESOURCE_SETTINGS):
+        session.results.append(settings)
     return Exit.OK
 
 
@@ -108,6 +124,10 @@ def _dependents(session: Session, resource: Resource) -> list[Resource]:
 def delete_parameter(session: Session) -> int:
     """Run --delete-parameter. A parameter that is not set is not an error."""
     name = session.options.delete_parameter
+    if session.options.element:
+        _change_element(session, name, None)
+        session.inform(f"Deleted attribute: {name}")
+        return Exit.OK
     for element in _holders(session, session.resource(), name):
         if deleted := _values(session).delete(element, name):
             session.inform(f"Deleted '{element.get('id')}' option: id={deleted} name={name}")
@@ -130,8 +150,28 @@ def set_property(session: Session) -> int:
     if options.resource_type != element.tag or options.set_property == "id":
         what = "an id cannot be changed" if options.set_property == "id" else f"{element.get('id')} is a {element.tag}"
         raise CommandError(Exit.NO_SUCH_OBJECT, what)
-    if not NAME.fullmatch(options.set_property):
-        raise CommandError(Exit.USAGE, f"invalid attribute name {options.set_property!r}")
-    changed = f"id={quoteattr(str(element.get('id')))} {options.set_property}={quoteattr(options.parameter_value)}"
-    session.editor.write("modify", f"<{element.tag} {changed}/>", scope="resources")
+    _change_element(session, options.set_property, options.parameter_value)
     return Exit.OK
+
+
+def _xml_name(name: str) -> str:
+    if not NAME.fullmatch(name):
+        raise CommandError(Exit.USAGE, f"invalid attribute name {name!r}")
+    return name
+
+
+def _change_element(session: Session, name: str, value: str | None) -> None:
+    """Set an XML attribute of the resource's definition, or remove it if `value` is None."""
+    element = definition(session)
+    if _xml_name(name) == "id":
+        raise CommandError(Exit.NO_SUCH_OBJECT, "an id cannot be changed")
+    stored = parse_own(session.cib.query(scope="resources"))  # the scheduler's copy has generated resources too
+    found = next((each for each in stored.iter(str(element.tag)) if each.get("id") == element.get("id")), None)
+    if found is None:
+        raise CommandError(Exit.NO_SUCH_OBJECT, f"{element.get('id')} has no definition of its own in the CIB")
+    if value is not None:
+        changed = f"id={quoteattr(str(element.get('id')))} {name}={quoteattr(value)}"
+        session.editor.write("modify", f"<{element.tag} {changed}/>", scope="resources")
+    elif name in found.attrib:
+        del found.attrib[name]
+        session.editor.write("replace", etree.tostring(found, encoding="unicode", with_tail=False), scope="resources")

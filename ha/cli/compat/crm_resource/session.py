@@ -7,6 +7,7 @@ from argparse import Namespace
 from functools import cached_property
 
 from ha.cli.render.people import echo
+from ha.cli.render.result import Item
 from ha.client.editing.editor import Editor
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
@@ -27,6 +28,8 @@ class Session:
         self.root = root
         self.options = options
         self.request = request or [PROGRAM]
+        self.results: list[Item] = []
+        """What a command that changes something reports in the XML output."""
 
     @cached_property
     def editor(self) -> Editor:
