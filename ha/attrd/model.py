@@ -3,7 +3,7 @@
 
 They follow Pacemaker: attributes are in
 /cib/status/node_state[@uname=N]/transient_attributes/instance_attributes/nvpair, and fail counts are named
-`fail-count-RESOURCE#OPERATION_INTERVAL`.
+`fail-count-RESOURCE#OPERATION_INTERVAL`. Utilization attributes are in a <utilization> set beside the others.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from ha.cib.language.characters import NOT_XML
 from ha.cib.language.node_names import node_key
 from ha.cib.language.parse import parse_own
 from ha.cib.language.scores import INFINITY, parse_or, readable
+from ha.cib.language.value_types import NODE_ATTRIBUTES
 from ha.cib.language.xml_text import quoteattr
 
 NAME_LIMIT = 256
@@ -24,6 +25,11 @@ VALUE_LIMIT = 65_536
 REQUEST_ID_LIMIT = 4_096
 """The longest request id. It is limited because it is multicast with the value (`Entry.cause`)."""
 REMOTE_SETS_PATH = "/cib/status/node_state[@remote_node='true']/transient_attributes"
+UTILIZATION = "<utilization>"
+"""The prefix of a utilization attribute's name in attrd's table. No valid name begins with it.
+
+It is not a field of the entry, because nodes of earlier releases would drop that when they pass the entry on.
+"""
 
 _NAME = re.compile(r"[^\s'\"<>&\x00-\x1f]+")
 _NOT_XML = re.compile(NOT_XML)
@@ -49,12 +55,28 @@ def check(node: str, name: str, value: str | None, set_id: str = "") -> None:
         raise BadAttribute(f"the value of {name} contains a character that XML does not allow")
 
 
+def check_utilization(name: str) -> None:
+    """Raise BadAttribute if a utilization attribute of this name would be taken for the state of its node."""
+    if not is_of_agents(name) or name in NODE_ATTRIBUTES:
+        raise BadAttribute(f"invalid name {name!r} for a utilization attribute: the cluster uses it for a node's state")
+
+
+def plain_name(name: str) -> str:
+    """Return the name that users and the CIB have for a name of the table."""
+    return name.removeprefix(UTILIZATION)
+
+
+def set_tag(name: str) -> str:
+    """Return the tag of the set that holds an attribute in the CIB."""
+    return "utilization" if name.startswith(UTILIZATION) else "instance_attributes"
+
+
 def expand(name: str, value: str | None, present: str | None) -> str | None:
     """Return the new value for an increment such as `NAME++`, `value++` or `NAME+=3`. Any other value is returned
     unchanged.
     """
     match = _COUNT.fullmatch(value) if value is not None else None
-    if match is None or match["prefix"] not in (name, "value", ""):
+    if match is None or match["prefix"] not in (plain_name(name), "value", ""):
         return value
     step = 1 if match["one"] else parse_or(match["step"])
     before = parse_or(present)
@@ -115,10 +137,10 @@ def set_path(state: str) -> str:
     return f"{state}/transient_attributes"
 
 
-def pairs_path(state: str, names: Iterable[str]) -> str:
-    """Return the XPath of a node_state's transient attributes with these names, in any attribute set."""
-    wanted = " or ".join(f"@name='{name}'" for name in names)
-    return f"{set_path(state)}/instance_attributes/nvpair[{wanted}]"
+def pairs_path(state: str, tag: str, names: Iterable[str]) -> str:
+    """Return the XPath of a node_state's transient attributes with these names, in any set with this tag."""
+    wanted = " or ".join(f"@name='{plain_name(name)}'" for name in names)
+    return f"{set_path(state)}/{tag}/nvpair[{wanted}]"
 
 
 def as_id(name: str) -> str:
@@ -134,16 +156,13 @@ def to_xml(node_id: str, pairs: Iterable[tuple[str, str, str]]) -> str:
     """Return a node_state to merge into the CIB, with an attribute for each (set id, name, value). "" means the default
     set.
     """
-    sets: dict[str, list[str]] = {}
+    sets: dict[tuple[str, str], list[str]] = {}
     for set_id, name, value in pairs:
-        set_id = set_id or f"status-{node_id}"
-        pair_id = as_id(f"{set_id}-{name}")
-        pair = f"<nvpair id={quoteattr(pair_id)} name={quoteattr(name)} value={quoteattr(value)}/>"
-        sets.setdefault(set_id, []).append(pair)
-    inner = "".join(
-        f"<instance_attributes id={quoteattr(set_id)}>{''.join(texts)}</instance_attributes>"
-        for set_id, texts in sets.items()
-    )
+        set_id = set_id or f"status-{node_id}{'-utilization' if name.startswith(UTILIZATION) else ''}"
+        pair_id = as_id(f"{set_id}-{plain_name(name)}")
+        pair = f"<nvpair id={quoteattr(pair_id)} name={quoteattr(plain_name(name))} value={quoteattr(value)}/>"
+        sets.setdefault((set_tag(name), set_id), []).append(pair)
+    inner = "".join(f"<{tag} id={quoteattr(set_id)}>{''.join(texts)}</{tag}>" for (tag, set_id), texts in sets.items())
     return f"<node_state><transient_attributes id={quoteattr(node_id)}>{inner}</transient_attributes></node_state>"
 
 
@@ -152,7 +171,7 @@ def read_state(xml: str) -> tuple[str, dict[str, tuple[str, str]]]:
     state = _parse(xml)
     if state.tag != "node_state" or not state.get("id"):
         raise ValueError(f"invalid element <{state.tag}>: expected a node_state with an id")
-    return state.get("id", ""), _pairs(state.iterfind("transient_attributes/instance_attributes"))
+    return state.get("id", ""), _pairs(state.iterfind("transient_attributes/*"))
 
 
 def read_remote_sets(xml: str) -> dict[str, dict[str, tuple[str, str]]]:
@@ -161,8 +180,7 @@ def read_remote_sets(xml: str) -> dict[str, dict[str, tuple[str, str]]]:
     A remote node's id is its name.
     """
     return {
-        node_key(sets.get("id", "")): _pairs(sets.iterfind("instance_attributes"))
-        for sets in _parse(xml).iter("transient_attributes")
+        node_key(sets.get("id", "")): _pairs(sets.iterfind("*")) for sets in _parse(xml).iter("transient_attributes")
     }
 
 
@@ -174,8 +192,11 @@ def _parse(xml: str) -> etree._Element:
 
 
 def _pairs(sets: Iterable[etree._Element]) -> dict[str, tuple[str, str]]:
-    return {
-        pair.get("name", ""): (place.get("id", ""), pair.get("value", ""))
-        for place in sets
-        for pair in place.iterfind("nvpair")
-    }
+    found = {}
+    for place in sets:
+        prefix = UTILIZATION if place.tag == "utilization" else ""
+        for pair in place.iterfind("nvpair"):
+            name = pair.get("name", "")
+            if not name.startswith(UTILIZATION):  # such a copy was left by an owner of an earlier release
+                found[prefix + name] = place.get("id", ""), pair.get("value", "")
+    return found

@@ -36,6 +36,16 @@ class UpdateAttribute(Message, frozen=True, kw_only=True):
     set.
     """
     keep_dampening: bool = True
+    utilization: bool = False
+    """The attribute is a capacity of the node. As in Pacemaker, only the request that creates it needs this."""
+
+
+class AwaitAttribute(Message, frozen=True, kw_only=True):
+    """A request to reply with Updated when every member has this attrd's value of an attribute, or a later one."""
+
+    request_id: str
+    name: str
+    node: str = ""
 
 
 class Updated(Message, frozen=True, kw_only=True):
@@ -50,6 +60,8 @@ class QueryAttributes(Message, frozen=True, kw_only=True):
     request_id: str
     name: str = ""
     node: str = ""
+    utilization: bool = False
+    """Return utilization attributes. Without it, one is returned only by its name, if no ordinary one has that."""
 
 
 class Attribute(msgspec.Struct, frozen=True, order=True):
@@ -139,6 +151,7 @@ class Entry(msgspec.Struct, frozen=True):
 
     node: str
     name: str
+    """The name of a utilization attribute begins with `model.UTILIZATION`."""
     value: str | None
     """None marks a removed attribute. The entry is kept so that it overrides older values that are still in flight."""
     stamp: Stamp
@@ -194,10 +207,21 @@ class AskTable(Message, frozen=True, kw_only=True):
     """A request for the recipient's Table. With `mutual`, the recipient also requests the sender's table."""
 
     mutual: bool = False
+    only: tuple[tuple[str, str], ...] = ()
+    """Asks for an Excerpt with these (node, name) instead. Releases up to 0.2.0 send their Table all the same."""
 
 
 class Table(Message, frozen=True, kw_only=True):
     """The whole attribute table of one attrd, in reply to AskTable."""
+
+    entries: Annotated[list[Entry], msgspec.Meta(max_length=ENTRIES_LIMIT)]
+    cleared: dict[str, Stamp] = {}
+    knows_utilization: bool = False
+    """False up to release 0.2.0, which would write a utilization attribute as an ordinary one."""
+
+
+class Excerpt(Message, frozen=True, kw_only=True):
+    """The part of a table that `AskTable.only` names."""
 
     entries: Annotated[list[Entry], msgspec.Meta(max_length=ENTRIES_LIMIT)]
     cleared: dict[str, Stamp] = {}

@@ -4,6 +4,7 @@
     attrd              the state machine: dispatch and timers
     context            the outbox, and the owner of each node's attributes
     requests           requests of local programs, forwarded to the owners
+    cluster_waits      requests that wait until every member has a value
     owner              changes of the attributes that this attrd owns
     table              the attributes, and how replicas merge
     table_sync         loading the table after a start, and repairing it

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ha.attrd.core.cib_writer import CIB, CibWriter
+from ha.attrd.core.cluster_waits import ClusterWaits
 from ha.attrd.core.context import MAX_PENDING_REQUESTS, Context
 from ha.attrd.core.owner import Owner
 from ha.attrd.core.remote_attributes import RemoteAttributes
@@ -16,11 +17,13 @@ from ha.attrd.core.table import AttributeTable
 from ha.attrd.core.table_sync import TableSync
 from ha.attrd.msg import (
     AskTable,
+    AwaitAttribute,
     Changes,
     ClearFailures,
     ClearNode,
     CountFailure,
     Done,
+    Excerpt,
     KeepAttributes,
     QueryAttributes,
     Refresh,
@@ -44,7 +47,7 @@ When nodes join, the CIBs are merged, and a write during the merge may land in a
 lost, the delay lets their recovery go first.
 """
 
-NEEDS_TABLE = frozenset({UpdateAttribute, CountFailure, ClearFailures, ClearNode, QueryAttributes})
+NEEDS_TABLE = frozenset({UpdateAttribute, AwaitAttribute, CountFailure, ClearFailures, ClearNode, QueryAttributes})
 """The requests that are queued until the table has been loaded."""
 
 _Handlers = dict[type, Callable[[Any, Any], None]]
@@ -59,6 +62,7 @@ class Attrd:
         self._writer = CibWriter(context, table)
         self._requests: Requests = Requests(context, table, lambda change: self._owner.apply(node, change))
         self._owner: Owner = Owner(context, table, self._writer, self._requests.on_done)
+        self._waits = ClusterWaits(context, table)
         self._saved = SavedAttributes(context, table, boot_id)
         self._remote = RemoteAttributes(context, table, self._owner)
         self._sync = TableSync(context, table, self._owner, self._saved, self._remote)
@@ -70,6 +74,7 @@ class Attrd:
         """When all owned attributes are to be written to the CIB again."""
         self._local_handlers: _Handlers = {
             UpdateAttribute: self._requests.on_update,
+            AwaitAttribute: self._waits.on_await,
             CountFailure: self._requests.on_count_failure,
             ClearFailures: self._requests.on_clear_failures,
             ClearNode: self._requests.on_clear_node,
@@ -86,7 +91,8 @@ class Attrd:
             Done: lambda sender, message: self._requests.on_done(message),
             Spread: self._sync.on_spread,
             AskTable: self._sync.on_ask_table,
-            Table: self._sync.on_table,
+            Table: self._on_table,
+            Excerpt: self._waits.on_entries,
             Rewrite: lambda sender, message: self._owner.write_all(),
         }
 
@@ -104,6 +110,7 @@ class Attrd:
                     self._writer.set_connected(False)
                     self._remote.set_connected(False)
                 self._requests.on_disconnect(peer)
+                self._waits.on_disconnect(peer)
             case Received():
                 self._on_received(event)
             case Fired(timer):
@@ -152,6 +159,7 @@ class Attrd:
             self._sync.request_tables()
             self._sync.query_cib()
             self._requests.resend(only_overdue=True)
+            self._waits.resend()
 
     def _on_received(self, event: Received) -> None:
         """Dispatch a message, or queue it if it needs the table and that is not loaded yet."""
@@ -175,6 +183,10 @@ class Attrd:
             for change in message.changes:
                 if self._context.owns(change.node):
                     self._owner.apply(sender.node, change)
+
+    def _on_table(self, sender: Remote, message: Table) -> None:
+        self._sync.on_table(sender, message)
+        self._waits.on_entries(sender, message)
 
     def _on_cib_answer(self, sender: Local, message: Answer) -> None:
         if message.request_id == self._sync.query_id:
@@ -245,7 +257,7 @@ class Attrd:
 
     def _update_resend_timer(self) -> None:
         """Run the resend timer while answers are outstanding. A running timer is not postponed by other events."""
-        is_waiting = self._requests.has_pending or self._sync.is_loading
+        is_waiting = self._requests.has_pending or self._waits.has_pending or self._sync.is_loading
         if is_waiting and not self._is_resend_armed:
             self._context.arm_in("repeat", RESEND_MS)
         elif self._is_resend_armed and not is_waiting:

@@ -207,10 +207,12 @@ class CibWriter:
         path = self._state_path(node)
         removed = [entry for entry in entries if entry.value is None][:BATCH_LIMIT]
         if removed:
-            xpath = model.pairs_path(path, [entry.name for entry in removed])
+            tag = model.set_tag(removed[0].name)
+            removed = [entry for entry in removed if model.set_tag(entry.name) == tag]
+            xpath = model.pairs_path(path, tag, [entry.name for entry in removed])
             while len(xpath) > MAX_XPATH_LENGTH and len(removed) > 1:
                 removed = removed[: len(removed) // 2]
-                xpath = model.pairs_path(path, [entry.name for entry in removed])
+                xpath = model.pairs_path(path, tag, [entry.name for entry in removed])
             return self._write(node, removed, Write(request_id=self._id(), operation="delete-all", xpath=xpath))
         node_id = self._ids.get(node)
         if node_id is None:

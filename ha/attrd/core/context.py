@@ -8,7 +8,7 @@ from ha.machine import Client, Local, Members, Message, Outbox, Remote
 
 Caller = Local | Client
 
-INVALID_PARAMETER, BUSY, TIMED_OUT = 2, 69, 124
+INVALID_PARAMETER, UNIMPLEMENTED, BUSY, TIMED_OUT = 2, 3, 69, 124
 """The exit codes of requests that fail."""
 
 MAX_PENDING_REQUESTS = 5_000
@@ -24,6 +24,8 @@ class Context(Outbox):
         self.view: View | None = None
         self.incarnation = ""
         """Identifies this run of the attrd process, and makes its request ids unique."""
+        self.knows_utilization: dict[str, bool] = {}
+        """Whether each other attrd can own utilization attributes, by the last table that it has sent."""
         self._cluster_nodes = {node}
 
     def on_view(self, view: View | None) -> None:

@@ -6,9 +6,18 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.attrd import model
-from ha.attrd.core.context import BUSY, INVALID_PARAMETER, MAX_PENDING_REQUESTS, TIMED_OUT, Caller, Context
+from ha.attrd.core.context import (
+    BUSY,
+    INVALID_PARAMETER,
+    MAX_PENDING_REQUESTS,
+    TIMED_OUT,
+    UNIMPLEMENTED,
+    Caller,
+    Context,
+)
 from ha.attrd.core.table import AttributeTable
 from ha.attrd.msg import (
     Attribute,
@@ -19,6 +28,7 @@ from ha.attrd.msg import (
     ClearNode,
     CountFailure,
     Done,
+    Entry,
     QueryAttributes,
     Refresh,
     Rewrite,
@@ -77,7 +87,7 @@ class Requests:
             dampen_ms=max(0, message.dampen_ms),
             keep_dampening=message.keep_dampening,
         )
-        self._submit_if_valid(sender, message.request_id, [change])
+        self._submit_if_valid(sender, message.request_id, [change], utilization=message.utilization)
 
     def on_count_failure(self, sender: Caller, message: CountFailure) -> None:
         """Request that an operation's fail count be raised and the time of its last failure be set."""
@@ -121,13 +131,18 @@ class Requests:
     def on_query(self, sender: Caller, message: QueryAttributes) -> None:
         """Answer with the matching attributes from the local table."""
         found = [
-            Attribute(node=entry.node, name=entry.name, value=entry.value)
+            Attribute(node=entry.node, name=model.plain_name(entry.name), value=entry.value)
             for entry in self._table.sorted_entries()
             if entry.value is not None
-            and message.name in ("", entry.name)
+            and self._is_asked_for(entry, message)
             and node_key(message.node) in ("", entry.node)
         ]
         self._context.answer(sender, Attributes(request_id=message.request_id, attributes=found))
+
+    def _is_asked_for(self, entry: Entry, query: QueryAttributes) -> bool:
+        if query.name:
+            return entry.name == self._table.resolve(entry.node, query.name, utilization=query.utilization)
+        return entry.name.startswith(model.UTILIZATION) == query.utilization
 
     def on_refresh(self, sender: Caller, message: Refresh) -> None:
         """Ask every attrd to write its attributes to the CIB again, and answer without waiting for that."""
@@ -169,13 +184,19 @@ class Requests:
         for request in list(self._pending.values()):
             self._forward(list(request.changes.values()))
 
-    def _submit_if_valid(self, caller: Caller, request_id: str, changes: list[Change]) -> None:
+    def _submit_if_valid(
+        self, caller: Caller, request_id: str, changes: list[Change], *, utilization: bool = False
+    ) -> None:
         try:
             for change in changes:
                 model.check(change.node, change.name, change.value, change.set_id)
+                if utilization:
+                    model.check_utilization(change.name)
         except model.BadAttribute as error:
             self._answer(caller, request_id, INVALID_PARAMETER, str(error))
             return
+        resolve = self._table.resolve
+        changes = [replace(each, name=resolve(each.node, each.name, utilization=utilization)) for each in changes]
         self._submit(caller, request_id, changes)
 
     def _submit(self, caller: Caller | None, request_id: str, changes: list[Change]) -> None:
@@ -198,10 +219,14 @@ class Requests:
     def _forward(self, changes: Iterable[Change]) -> None:
         """Hand each change to its owner, which may be this node. Changes for other nodes wait until there is a view."""
         remote: dict[str, list[Change]] = {}
-        for change in changes:
+        for change in list(changes):
             owner = self._context.owner_of(change.node)
             if owner == self._context.node:
                 self._apply_locally(change)
+            elif change.name.startswith(model.UTILIZATION) and not self._context.knows_utilization.get(owner):
+                if owner in self._context.knows_utilization:  # else the change waits for the owner's table
+                    reason = f"cannot change the transient utilization of {change.node} until {owner} is upgraded"
+                    self.on_done(Done(request_id=change.request_id, rc=UNIMPLEMENTED, reason=reason))
             elif owner:
                 remote.setdefault(owner, []).append(change)
         for owner, theirs in remote.items():

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 import msgspec
 from msgspec.structs import replace
 
-from ha.attrd.model import as_id, is_of_agents
+from ha.attrd.model import UTILIZATION, as_id, is_of_agents
 from ha.attrd.msg import ENTRIES_LIMIT, Entry, Spread, Stamp
 from ha.ccm.msg import MAX_MULTICAST_BYTES
 
@@ -64,6 +64,11 @@ class AttributeTable:
     def value(self, key: Key) -> str | None:
         entry = self.entries.get(key)
         return None if entry is None else entry.value
+
+    def resolve(self, node: str, name: str, *, utilization: bool) -> str:
+        """Return the table's name for the attribute that a request names. An existing ordinary one comes first."""
+        is_implied = self.value((node, name)) is None and self.value((node, UTILIZATION + name)) is not None
+        return UTILIZATION + name if utilization or is_implied else name
 
     def is_full(self) -> bool:
         return len(self.entries) >= ENTRIES_LIMIT

@@ -19,7 +19,7 @@ from ha.attrd.core.owner import Owner
 from ha.attrd.core.remote_attributes import RemoteAttributes
 from ha.attrd.core.saved_attributes import SavedAttributes
 from ha.attrd.core.table import AttributeTable, spreads
-from ha.attrd.msg import AskTable, Entry, Spread, Stamp, Table
+from ha.attrd.msg import AskTable, Entry, Excerpt, Spread, Stamp, Table
 from ha.ccm.msg import View, lives
 from ha.cib.msg import Answer, Query
 from ha.machine import Persist, Remote
@@ -164,8 +164,14 @@ class TableSync:
         """Send the table to the member that asks for it, and request that member's table if it wants an exchange."""
         if message.mutual and sender.node in self._context.other_members():
             self.exchange_tables([sender.node], mutual=False)
-        if sender.node != self._context.node:
-            table = Table(entries=self._table.sorted_entries(), cleared=dict(sorted(self._table.cleared.items())))
+        if sender.node == self._context.node:
+            return
+        cleared = dict(sorted(self._table.cleared.items()))
+        if message.only:
+            entries = list(filter(None, map(self._table.entries.get, message.only)))
+            self._context.send_to_attrd(sender.node, Excerpt(entries=entries, cleared=cleared))
+        else:
+            table = Table(entries=self._table.sorted_entries(), cleared=cleared, knows_utilization=True)
             self._context.send_to_attrd(sender.node, table)
 
     def on_table(self, sender: Remote, message: Table) -> None:
@@ -175,6 +181,7 @@ class TableSync:
             for spread in spreads(newer):
                 self._context.multicast(spread)
         self._merge(message)
+        self._context.knows_utilization[sender.node] = message.knows_utilization
         self._awaited.pop(sender.node, None)
         self._finish_loading_if_complete()
 

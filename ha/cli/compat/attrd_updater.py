@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`attrd_updater`: set and query transient node attributes through attrd.
 
-Options and output are those of Pacemaker 2.1. Agents parse the lines `name="x" host="n" value="v"` with sed.
+Options and output are those of Pacemaker. Agents parse the lines `name="x" host="n" value="v"` with sed.
 """
 
 from __future__ import annotations
@@ -11,14 +11,16 @@ import sys
 from collections.abc import Sequence
 
 from ha import __version__
-from ha.attrd.msg import Attribute, Attributes, QueryAttributes, Refresh, UpdateAttribute, Updated
+from ha.attrd.msg import Attribute, Refresh, UpdateAttribute
 from ha.cib.language.node_names import node_key
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of, for_terminal
 from ha.cli.render.result import emit
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.attributes import change
+from ha.client.source.attributes import expect_updated, name_pattern, query, update
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.nodes import target_node
+from ha.escaping import printable
 from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.root import Root, RootError
 
@@ -33,6 +35,10 @@ def parser() -> argparse.ArgumentParser:
     parser.add_root()
     parser.add_argument("--version", "-$", action="version", version=f"Heartbeat {__version__}")
     parser.add_argument("-n", "--name", metavar="NAME", help="the attribute")
+    parser.add_argument("-P", "--pattern", metavar="REGEX", help="instead of --name: change all attributes that match")
+    parser.add_argument("-z", "--utilization", action="store_true", help="a utilization attribute of the node")
+    parser.add_argument("-W", "--wait", choices=("no", "local", "cluster"),
+                        help="cluster: return when every member has the change, not only this node")  # fmt: skip
     parser.add_argument("-N", "--node", metavar="NODE", default="", type=node_key,
                         help="the node to act on (default: the local node)")  # fmt: skip
     parser.add_command(
@@ -58,14 +64,6 @@ def parser() -> argparse.ArgumentParser:
     return parser
 
 
-class Failed(Exception):
-    """The command failed. `code` is the exit code."""
-
-    def __init__(self, code: int, text: str) -> None:
-        super().__init__(text)
-        self.code = code
-
-
 def main(argv: Sequence[str] | None = None) -> int:
     arguments = list(sys.argv[1:] if argv is None else argv)
     try:
@@ -75,7 +73,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     request = [PROGRAM, *arguments]
     try:
         found = _run(options)
-    except Failed as failure:
+    except SourceError as failure:
         return emit(options, request, [], code=failure.code, errors=[str(failure)])
     lines = [for_terminal(f'name="{each.name}" host="{each.node}" value="{each.value}"') for each in found]
     items = [("attribute", {"name": each.name, "value": each.value, "host": each.node}) for each in found]
@@ -83,10 +81,14 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _run(options: argparse.Namespace) -> list[Attribute]:
-    """Run the command, and return the queried attributes, if any. Raises Failed."""
+    """Run the command, and return the queried attributes, if any. Raises SourceError."""
     if options.command is None and not options.refresh:
         options.command = "query"
     options.node = node_key(target_node(options.node) or "")
+    if options.pattern is not None:
+        if options.name or options.command in (None, "query"):
+            raise SourceError(Exit.USAGE, "--pattern stands instead of --name, and only with -U, -B, -Y or -D")
+        options.pattern = name_pattern(options.pattern)
     delay_ms = _delay_ms(options)
     try:
         with Connection.open(Root.choose(options.root), "attrd", program=PROGRAM) as attrd:
@@ -94,77 +96,66 @@ def _run(options: argparse.Namespace) -> list[Attribute]:
                 _refresh(attrd)
             if options.command == "query":
                 return _query(attrd, options)
-            if options.command is not None and options.name:
+            if options.command is not None and (options.name or options.pattern):
                 _update(attrd, options, delay_ms)
     except RootError as error:
-        raise Failed(Exit.USAGE, str(error)) from error
+        raise SourceError(Exit.USAGE, str(error)) from error
     except TimedOut as error:
-        raise Failed(Exit.TIMEOUT, str(error)) from error
+        raise SourceError(Exit.TIMEOUT, str(error)) from error
     except NotConnected as error:
-        raise Failed(Exit.NOT_CONNECTED, str(error)) from error
+        raise SourceError(Exit.NOT_CONNECTED, str(error)) from error
     return []
 
 
 def _delay_ms(options: argparse.Namespace) -> int:
-    """Check that the required options are present, and return the dampening delay in ms. Raises Failed."""
-    if not options.name and not options.refresh and not (options.command == "query" and options.all):
-        raise Failed(Exit.USAGE, "name the attribute with -n NAME")
+    """Check that the required options are present, and return the dampening delay in ms. Raises SourceError."""
+    if not (options.name or options.pattern or options.refresh or (options.command == "query" and options.all)):
+        raise SourceError(Exit.USAGE, "name the attribute with -n NAME")
     if options.command in ("both", "delay-only") and options.delay is None:
-        raise Failed(Exit.USAGE, "-B and -Y need the dampening: -d TIME")
+        raise SourceError(Exit.USAGE, "-B and -Y need the dampening: -d TIME")
     if options.delay is None:
         return 0
     try:
         return round(parse_duration(options.delay) * 1000)
     except DurationError as error:
-        raise Failed(Exit.USAGE, f"-d {options.delay}: {error}") from error
+        raise SourceError(Exit.USAGE, f"-d {options.delay}: {error}") from error
 
 
 def _refresh(attrd: Connection) -> None:
-    _expect_updated(attrd, attrd.ask_with_retry(Refresh(request_id=attrd.new_request_id()), TIMEOUT_MS))
+    expect_updated(attrd.ask_with_retry(Refresh(request_id=attrd.new_request_id()), TIMEOUT_MS))
 
 
 def _query(attrd: Connection, options: argparse.Namespace) -> list[Attribute]:
     node = "" if options.all else (options.node or attrd.node)
-    found = _known(attrd, options.name or "", node)
+    found = query(attrd, node, options.name or "", TIMEOUT_MS, utilization=options.utilization)
     if not found:
         who = "no node has the" if options.all else f"{node} has no"
-        raise Failed(Exit.NO_SUCH_OBJECT, f"{who} attribute {options.name or ''}".rstrip())
+        raise SourceError(Exit.NO_SUCH_OBJECT, f"{who} attribute {options.name or ''}".rstrip())
     return found
 
 
-def _known(attrd: Connection, name: str, node: str) -> list[Attribute]:
-    answer = attrd.ask_with_retry(QueryAttributes(request_id=attrd.new_request_id(), name=name, node=node), TIMEOUT_MS)
-    if not isinstance(answer, Attributes):
-        raise Failed(
-            Exit.PROTOCOL, f"unexpected reply {type(answer).__name__} from attrd: it may belong to another release"
-        )
-    return answer.attributes
+def _new_values(attrd: Connection, options: argparse.Namespace) -> dict[str, str | None]:
+    """Return the attributes to change, by name, each with its new value."""
+    is_delay_only, node = options.command == "delay-only", options.node or attrd.node
+    if options.pattern is None and not is_delay_only:
+        return {options.name: options.operand}
+    found = query(attrd, node, options.pattern or options.name, TIMEOUT_MS, utilization=options.utilization)
+    if not found and options.pattern is None:  # not an error in Pacemaker
+        print(printable(f"{PROGRAM}: {node} has no attribute {options.name}, so no delay was set"), file=sys.stderr)
+    return {each.name: each.value if is_delay_only else options.operand for each in found}
 
 
 def _update(attrd: Connection, options: argparse.Namespace, delay_ms: int) -> None:
-    value: str | None = options.operand
-    if options.command == "delay-only":
-        found = _known(attrd, options.name, options.node or attrd.node)
-        if not found:
-            raise Failed(Exit.NO_SUCH_OBJECT, f"{options.node or attrd.node} has no attribute {options.name}")
-        value = found[0].value
-    request = UpdateAttribute(
-        request_id=attrd.new_request_id(),
-        name=options.name,
-        value=value,
-        node=options.node,
-        set_id=options.set,
-        private=options.private,
-        dampen_ms=delay_ms,
-        keep_dampening=options.command not in ("both", "delay-only"),
-    )
-    _expect_updated(attrd, change(attrd, request, TIMEOUT_MS))
-
-
-def _expect_updated(attrd: Connection, answer: object) -> None:
-    if not isinstance(answer, Updated):
-        raise Failed(
-            Exit.PROTOCOL, f"unexpected reply {type(answer).__name__} from attrd: it may belong to another release"
+    for name, value in _new_values(attrd, options).items():
+        request = UpdateAttribute(
+            request_id=attrd.new_request_id(),
+            name=name,
+            value=value,
+            node=options.node,
+            set_id=options.set,
+            private=options.private,
+            dampen_ms=delay_ms,
+            keep_dampening=options.command not in ("both", "delay-only"),
+            utilization=options.utilization,
         )
-    if answer.rc:
-        raise Failed(answer.rc, answer.reason)
+        update(attrd, request, TIMEOUT_MS, awaits_members=options.wait == "cluster")

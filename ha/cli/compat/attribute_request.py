@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import argparse
 import os
-import re
 import sys
 from collections.abc import Sequence
 
@@ -17,6 +16,7 @@ from ha.cli.render.result import emit
 from ha.client.editing.transient import set_transient
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit, words
+from ha.client.source.attributes import name_pattern
 from ha.client.source.cib import chosen_file, open_cib
 from ha.client.source.nodes import target_node
 from ha.client.source.pairs import NODE_SECTIONS, SECTIONS, Pair, Pairs, listed
@@ -51,6 +51,7 @@ def run_on_attribute(
         request=[program], root=given.root or None, node=given.node or None, id=given.id, quiet=given.quiet, name=name,
         type=section, command=command, operand=given.operand if command == "update" else None, default=default,
         output_as=output_as, output_to="-", set_name=None, pattern=None, promotion=None, utilization=False,
+        wait=None,
     )  # fmt: skip
     return run(options)
 
@@ -73,6 +74,7 @@ def run(options: argparse.Namespace) -> int:
 def _fill_in_defaults(options: argparse.Namespace) -> None:
     """Fill in the command, the name and the section that the options imply. Raises SourceError for bad usage."""
     options.command = options.command or "query"
+    options.else_permanent = False
     options.name, options.set_name, options.id = options.name or None, options.set_name or None, options.id or None
     if options.promotion is not None:
         resource = options.promotion or os.environ.get("OCF_RESOURCE_INSTANCE")
@@ -80,25 +82,13 @@ def _fill_in_defaults(options: argparse.Namespace) -> None:
             raise SourceError(Exit.USAGE, "--promotion needs a resource (or OCF_RESOURCE_INSTANCE)")
         options.name, options.type = f"master-{resource}", options.type or "status"
     if options.pattern is not None:
-        try:
-            options.pattern = re.compile(_as_python_regex(options.pattern))
-        except re.error as error:
-            raise SourceError(Exit.USAGE, f"invalid --pattern {options.pattern!r}: {error}") from error
+        options.pattern = name_pattern(options.pattern)
         options.name = options.id = None
-        if options.command != "query":
-            options.type = options.type or ("status" if options.node else None)
-            if options.type != "status":
-                raise SourceError(Exit.USAGE, "--pattern changes transient attributes only: add --lifetime reboot")
+        if options.command != "query" and options.node and not options.type:
+            options.type, options.else_permanent = "status", True
     elif options.command != "query" and not options.name and not options.id:
         raise SourceError(Exit.USAGE, "name the attribute with --name")
     options.type = options.type or ("nodes" if options.node or options.name == "standby" else "crm_config")
-
-
-def _as_python_regex(pattern: str) -> str:
-    """Translate POSIX character classes such as [:digit:], which Python would read as literal characters."""
-    classes = {"alpha": "A-Za-z", "digit": "0-9", "alnum": "A-Za-z0-9", "upper": "A-Z", "lower": "a-z",
-               "xdigit": "0-9A-Fa-f", "space": r"\s", "blank": r" \t", "punct": r"!-/:-@\[-`{-~"}  # fmt: skip
-    return re.sub(r"\[:(\w+):\]", lambda match: classes.get(match[1], match[0]), pattern)
 
 
 def _run_command(root: Root, options: argparse.Namespace) -> int:
@@ -108,18 +98,34 @@ def _run_command(root: Root, options: argparse.Namespace) -> int:
             raise SourceError(Exit.USAGE, "attrd knows transient attributes by name only: use --name, not --id")
         value = options.operand if options.command == "update" else None
         name = options.name if options.pattern is None else options.pattern
-        set_transient(root, node, name, value, set_id=options.set_name or "", program="crm_attribute")
+        changed = set_transient(
+            root, node, name, value, set_id=options.set_name or "", program="crm_attribute",
+            utilization=options.utilization, awaits_members=options.wait == "cluster",
+        )  # fmt: skip
+        if not changed and options.else_permanent:
+            return _run_on_permanent(root, options)
         return emit(options, options.request, [])
     pairs = Pairs(open_cib(root, options.request[0]), options.type, node, utilization=options.utilization)
     found = pairs.find(options.name, options.set_name, options.id)
     if options.pattern is not None:
         found = [pair for pair in found if options.pattern.search(pair.name)]
+    if not found and options.else_permanent:
+        return _run_on_permanent(root, options)
     if options.command == "query":
         return _print(found, node, options)
     if options.command == "delete":
         return _delete(pairs, found, options)
     _update(pairs, found, options)
     return emit(options, options.request, [])
+
+
+def _run_on_permanent(root: Root, options: argparse.Namespace) -> int:
+    """Apply a pattern without a lifetime to the permanent attributes, after it has matched no transient one.
+
+    Pacemaker changes only the permanent ones. Our releases up to 0.2.0 changed only the transient ones.
+    """
+    options.type, options.else_permanent = "nodes", False
+    return _run_command(root, options)
 
 
 def _print(found: Sequence[Pair], node: str, options: argparse.Namespace) -> int:

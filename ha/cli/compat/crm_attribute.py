@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`crm_attribute`: read and set cluster options, node attributes and defaults.
 
-Options and output are those of Pacemaker 2.1, which crmsh, pcs and agents rely on.
+Options and output are those of Pacemaker, which crmsh, pcs and agents rely on.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from ha.cli.compat import option_lists
 from ha.cli.compat.attribute_request import LIFETIMES, run, section_of
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
 from ha.cli.render.result import add_version, emit
+from ha.client.exit_codes import Exit
 from ha.client.source.pairs import SECTIONS
 
 PROGRAM = "crm_attribute"
@@ -35,11 +36,11 @@ def parser() -> argparse.ArgumentParser:
     p.add_command("update", "-v", "--update", "--attr-value", metavar="VALUE", help="set the value")
     p.add_command("delete", "-D", "--delete", help="remove the option or attribute")
     p.add_command("delete", "--delete-attr", nargs="?", help=HIDDEN)
-    p.add_command("list", "-L", "--list-options", metavar="cluster", choices=("cluster",),
-                  help="describe the cluster options")  # fmt: skip
+    p.add_command("list", "-L", "--list-options", metavar="cluster", help="describe the cluster options")
     p.add_argument("-a", "--all", action="store_true", help="for --list-options: advanced and deprecated ones too")
     p.add_argument("-n", "--name", "--attr-name", help="the option or attribute; without it, --query prints all")
-    p.add_argument("-P", "--pattern", metavar="REGEX", help="instead of --name; changes transient attributes only")
+    p.add_argument("-P", "--pattern", metavar="REGEX", help="instead of --name; a change with --node and no "
+                   "lifetime takes the transient attributes that match, or else the permanent ones")  # fmt: skip
     p.add_argument("-p", "--promotion", nargs="?", const="", metavar="RESOURCE", help="the promotion score")
     p.add_argument("-t", "--type", type=section_of, metavar="SECTION", help=", ".join(SECTIONS))
     p.add_argument("-l", "--lifetime", dest="type", type=section_of, choices=_Lifetimes(LIFETIMES),
@@ -50,6 +51,9 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("-i", "--id", "--attr-id", metavar="ID", help="the nvpair with this id")
     p.add_argument("-z", "--utilization", action=_Utilization, nargs=0, default=False,
                    help="a utilization attribute of the node")  # fmt: skip
+    p.add_argument("-W", "--wait", choices=("no", "local", "cluster"),
+                   help="cluster: return when every member has the change, not only this node")  # fmt: skip
+    p.add_argument("--score", action="store_true", help='"value++" and "value+=N" increment the value (always on)')
     p.add_argument("-d", "--default", metavar="VALUE", help="for --query: what to print when it is not set")
     p.add_argument("-q", "--quiet", "-Q", action="store_true", help="print the value alone")
     p.add_argument("-!", "--inhibit-policy-engine", action="store_true", help=HIDDEN)
@@ -74,7 +78,12 @@ def main(argv: Sequence[str] | None = None) -> int:
     except SystemExit as ended:
         return exit_code_of(ended)
     options.request = [PROGRAM, *arguments]
-    if options.command == "list":
-        lines = option_lists.as_lines(options.operand, shows_all=options.all) if options.output_as == "text" else []
-        return emit(options, options.request, lines, [option_lists.as_element(options.operand)])
-    return run(options)
+    return _list_options(options) if options.command == "list" else run(options)
+
+
+def _list_options(options: argparse.Namespace) -> int:
+    if options.operand != "cluster":
+        error = f"invalid --list-options {options.operand!r}: expected cluster"
+        return emit(options, options.request, [], code=Exit.USAGE, errors=[error])
+    lines = option_lists.as_lines("cluster", shows_all=options.all) if options.output_as == "text" else []
+    return emit(options, options.request, lines, [option_lists.as_element("cluster")])

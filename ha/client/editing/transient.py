@@ -5,11 +5,11 @@ from __future__ import annotations
 
 import re
 
-from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute, Updated
+from ha.attrd.msg import UpdateAttribute
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.source.attributes import change
+from ha.client.source.attributes import query, update
 from ha.ipc.client import Connection, NotConnected
 from ha.root import Root
 
@@ -17,28 +17,26 @@ ASK_TIMEOUT_MS = 30_000
 
 
 def set_transient(
-    root: Root, node: str, name: str | re.Pattern[str], value: str | None, *, set_id: str = "", program: str = "ha"
-) -> None:
-    """Set the attribute `name`, or all that match a pattern. The value None deletes. Raises ClientError."""
+    root: Root, node: str, name: str | re.Pattern[str], value: str | None, *, set_id: str = "", program: str = "ha",
+    utilization: bool = False, awaits_members: bool = False,
+) -> list[str]:  # fmt: skip
+    """Set the attribute `name`, or all that match a pattern, and return their names. Raises ClientError.
+
+    The value None deletes. With `awaits_members`, it returns only when every member has the change.
+    """
     node = node_key(node)
     try:
         with Connection.open(root, "attrd", program=program) as attrd:
-            names = [name] if isinstance(name, str) else [each for each in _names(attrd, node) if name.search(each)]
+            if isinstance(name, str):
+                names = [name]
+            else:
+                names = [each.name for each in query(attrd, node, name, ASK_TIMEOUT_MS, utilization=utilization)]
             for each in names:
                 request = UpdateAttribute(
-                    request_id=attrd.new_request_id(), name=each, value=value, node=node, set_id=set_id
-                )
-                answer = change(attrd, request, ASK_TIMEOUT_MS)
-                if not isinstance(answer, Updated):
-                    raise ClientError(Exit.PROTOCOL, f"attrd answered {type(answer).__name__}")
-                if answer.rc:
-                    raise ClientError(answer.rc, answer.reason)
+                    request_id=attrd.new_request_id(), name=each, value=value, node=node, set_id=set_id,
+                    utilization=utilization,
+                )  # fmt: skip
+                update(attrd, request, ASK_TIMEOUT_MS, awaits_members=awaits_members)
     except NotConnected as error:
         raise ClientError(Exit.NOT_CONNECTED, str(error)) from error
-
-
-def _names(attrd: Connection, node: str) -> list[str]:
-    known = attrd.ask_with_retry(QueryAttributes(request_id=attrd.new_request_id(), node=node), ASK_TIMEOUT_MS)
-    if not isinstance(known, Attributes):
-        raise ClientError(Exit.PROTOCOL, f"attrd answered {type(known).__name__}")
-    return [each.name for each in known.attributes]
+    return names

@@ -1,11 +1,62 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Sends a change of a transient node attribute to attrd, and handles a restart of attrd during the request."""
+"""Requests to attrd about transient node attributes, which allow for a restart of attrd during the request."""
 
 from __future__ import annotations
 
-from ha.attrd.msg import UpdateAttribute
+import re
+
+from ha.attrd.msg import Attribute, Attributes, AwaitAttribute, QueryAttributes, UpdateAttribute, Updated
+from ha.client.errors import SourceError
+from ha.client.exit_codes import Exit
 from ha.ipc.client import Connection, Gone, NotConnected
 from ha.machine import Message
+
+
+def name_pattern(text: str) -> re.Pattern[str]:
+    """Compile a --pattern, which may have POSIX character classes such as [:digit:]. Raises SourceError."""
+    classes = {"alpha": "A-Za-z", "digit": "0-9", "alnum": "A-Za-z0-9", "upper": "A-Z", "lower": "a-z",
+               "xdigit": "0-9A-Fa-f", "space": r"\s", "blank": r" \t", "punct": r"!-/:-@\[-`{-~"}  # fmt: skip
+    try:
+        return re.compile(re.sub(r"\[:(\w+):\]", lambda match: classes.get(match[1], match[0]), text))
+    except (re.error, OverflowError) as error:
+        raise SourceError(Exit.USAGE, f"invalid --pattern {text!r}: {error}") from error
+
+
+def query(
+    attrd: Connection, node: str, name: str | re.Pattern[str], timeout_ms: int, *, utilization: bool = False
+) -> list[Attribute]:
+    """Return the attributes with a name or a pattern. "" means any node or name. Raises SourceError, NotConnected."""
+    request = QueryAttributes(
+        request_id=attrd.new_request_id(),
+        name=name if isinstance(name, str) else "",
+        node=node,
+        utilization=utilization,
+    )
+    answer = attrd.ask_with_retry(request, timeout_ms)
+    if not isinstance(answer, Attributes):
+        raise _unexpected(answer)
+    return [each for each in answer.attributes if isinstance(name, str) or name.search(each.name)]
+
+
+def update(attrd: Connection, request: UpdateAttribute, timeout_ms: int, *, awaits_members: bool = False) -> None:
+    """Make a change, and return when this node has it, or every member. Raises SourceError, NotConnected."""
+    expect_updated(change(attrd, request, timeout_ms))
+    if awaits_members:
+        wait = AwaitAttribute(request_id=attrd.new_request_id(), name=request.name, node=request.node)
+        expect_updated(attrd.ask_with_retry(wait, timeout_ms))
+
+
+def expect_updated(answer: Message) -> None:
+    """Raise SourceError unless attrd's answer reports success."""
+    if not isinstance(answer, Updated):
+        raise _unexpected(answer)
+    if answer.rc:
+        raise SourceError(answer.rc, answer.reason)
+
+
+def _unexpected(answer: Message) -> SourceError:
+    text = f"unexpected reply {type(answer).__name__} from attrd: it may belong to another release"
+    return SourceError(Exit.PROTOCOL, text)
 
 
 def change(attrd: Connection, request: UpdateAttribute, timeout_ms: int) -> Message:

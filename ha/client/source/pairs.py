@@ -41,14 +41,14 @@ class Pairs:
             known = find_node(cib, node, in_status=section == "status")
             identity = {"id": known.id, "uname": known.name}
             self._default_set = derive_id(section, known.id)
+            if utilization:
+                self._set_tag, self._default_set = "utilization", f"{self._default_set}-utilization"
             if section == "status":
                 self._parents = [("node_state", identity), ("transient_attributes", {"id": known.id})]
                 self._xpath = f"/cib/status/node_state[@id={_literal(known.id)}]/transient_attributes"
                 return
             if known.kind in ("remote", "guest"):
                 identity["type"] = "remote"
-            if utilization:
-                self._set_tag, self._default_set = "utilization", f"{self._default_set}-utilization"
             self._parents = [("node", identity)]
             self._xpath = f"/cib/configuration/nodes/node[@id={_literal(known.id)}]"
         elif section == "tickets":

@@ -130,6 +130,11 @@ def test_views_track_membership_and_survive_worker_restarts(
     nodes[1].start_worker("attrd")
     wait_for(lambda: updater(nodes[1], "-Q", "-n", "load") == (Exit.OK, line), "the restarted attrd knows it")
 
+    assert updater(nodes[0], "-n", "cpu", "-U", "2", "-p", "-z", "-N", "n2") == (Exit.OK, "")
+    assert updater(nodes[0], "-P", ".", "-U", "4", "-z", "-N", "n2", "--wait=cluster") == (Exit.OK, "")
+    assert updater(nodes[2], "-Q", "-A", "-z") == (Exit.OK, 'name="cpu" host="n2" value="4"\n')
+    assert updater(nodes[0], "-n", "absent", "-Y", "-d", "5") == (Exit.OK, "")
+
     nodes[0].kill()
     left = nodes[1:]
     after = wait_for_view(left, {"n2", "n3"})

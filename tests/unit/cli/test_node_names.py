@@ -18,11 +18,10 @@ def test_attrd_gets_the_node_in_lower_case(monkeypatch: pytest.MonkeyPatch) -> N
     monkeypatch.delenv("CIB_file", raising=False)
     attrd = SimpleNamespace(new_request_id=lambda: "1")
 
-    def change(link, request, timeout_ms):
+    def update(link, request, timeout_ms, **options):
         nodes.append(request.node)
-        return transient.Updated(request_id="1", rc=0)
 
     monkeypatch.setattr(transient.Connection, "open", lambda *arguments, **options: contextlib.nullcontext(attrd))
-    monkeypatch.setattr(transient, "change", change)
+    monkeypatch.setattr(transient, "update", update)
     assert crm_attribute.main(["-N", "Alpha", "-l", "reboot", "-n", "x", "-v", "1"]) == 0
     assert nodes == ["alpha"]

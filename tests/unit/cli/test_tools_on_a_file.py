@@ -156,8 +156,8 @@ def test_a_transient_attribute_of_a_file_is_in_its_status(cib: Path, capsys: pyt
     assert len(etree.parse(cib).findall("status/node_state[@uname='n1']/transient_attributes//nvpair")) == 1
 
 
-@pytest.mark.parametrize(("order", "code"), [("-G", 0), ("-D", 64), ("-v 1", 64), ("-G -N n1 -l reboot", 105)])
-def test_a_pattern_finds_options_but_changes_transient_attributes_only(order: str, code: int, cib: Path) -> None:
+@pytest.mark.parametrize(("order", "code"), [("-G", 0), ("-D", 0), ("-v 1", 0), ("-G -N n1 -l reboot", 105)])
+def test_a_pattern_without_a_node_is_for_cluster_options(order: str, code: int, cib: Path) -> None:
     assert run(crm_attribute, f"-P stonith {order}") == code
 
 
