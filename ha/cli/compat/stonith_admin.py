@@ -40,6 +40,8 @@ from ha.machine import Message
 from ha.root import Root, RootError
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents
 from ha.stonith.io.plugins import list_external
+from ha.stonith.model.agent_metadata import MetadataError, parse_metadata
+from ha.stonith.model.device import AgentCapabilities, Device
 from ha.stonith.msg import (
     DeviceMonitored,
     Devices,
@@ -57,6 +59,8 @@ PROGRAM = "stonith_admin"
 DEFAULT_TIMEOUT_S = 120
 MAX_TIMEOUT_S = 86_400
 VALIDATE_TIMEOUT_S = 60
+ANY_TARGET = "node1"
+"""The target with which a device that lists no nodes is validated, as in Pacemaker."""
 ACTIONS: dict[str, FenceAction] = {"fence": "off", "reboot": "reboot", "unfence": "on"}
 DEFINITIONS = {
     "register": "devices are resources of class stonith: use ha fencing add, or pcs stonith create",
@@ -341,7 +345,7 @@ class _Command:
         given = [option for option in asked if "=" in option and "\n" not in option]
         if given != asked:
             raise ClientError(Exit.USAGE, "invalid --option: expected NAME=VALUE on one line")
-        done = self._run_agent(["action=validate-all", *given])
+        done = self._run_agent(self._validation_input(dict(option.split("=", 1) for option in given)))
         valid = done.returncode == 0
         if not self.options.quiet:
             self.print_line(f"Validation of {agent} {'succeeded' if valid else 'failed'}")
@@ -349,6 +353,18 @@ class _Command:
         if self.xml is not None:
             _validation(self.xml.root, agent, valid, done)
         return Exit.OK if valid else Exit.ERROR
+
+    def _validation_input(self, parameters: dict[str, str]) -> list[str]:
+        """Return the input that a fencing would have, with the action validate-all. Most agents require a target."""
+        device = Device("validated", self.options.agent, parameters)
+        try:
+            described = parse_metadata(self._run_agent(["action=metadata"]).stdout.encode())
+            capabilities = AgentCapabilities(frozenset(described.parameters), known=True)
+        except MetadataError as error:
+            print(printable(f"{PROGRAM}: {device.agent}: going on without metadata: {error}"), file=sys.stderr)
+            capabilities = AgentCapabilities()
+        options = device.options("validate-all", min(device.host_list, default=ANY_TARGET), capabilities)
+        return [*(f"{name}={value}" for name, value in options.items()), "action=validate-all"]
 
     # History ---------------------------------------------------------------------------------------------------------
 

@@ -25,6 +25,7 @@ from ha.cli.render.monitor.xml_resources import append_resource, append_resource
 from ha.cli.render.operation_words import rc_in_xml, status_in_xml
 from ha.cli.render.status_style import EVERYTHING, Style
 from ha.cli.render.status_text import feature_set, resource_counts
+from ha.cli.render.ticket_xml import NOT_LISTED
 from ha.client.source.operation_history import ResourceHistory
 from ha.pe.core.placement.health import health_grade
 from ha.pe.model.cluster import Cluster, Node
@@ -37,9 +38,6 @@ from ha.pe.view import (
     iso_moment,
     moment,
 )
-
-_NOT_FROM_TICKET_STATE = frozenset(("id", "status", "standby", "last-granted", "expires", "attribute", "constraints"))
-"""The names that the schema reserves in a <ticket>, and `expires`, which Pacemaker leaves out too."""
 
 
 def report(parent: Element, cluster: Cluster, sections: Sections, fences: Fences, origin: str = "") -> None:
@@ -288,7 +286,7 @@ def _tickets(parent: Element, cluster: Cluster) -> None:
         if ticket.last_granted > -1:
             attributes["last-granted"] = moment(ticket.last_granted)
         if form.has(Addition.TICKET_ATTRIBUTES):
-            attributes |= {key: value for key, value in ticket.state.items() if key not in _NOT_FROM_TICKET_STATE}
+            attributes |= {key: value for key, value in ticket.state.items() if key not in NOT_LISTED}
         etree.SubElement(listed, "ticket", attributes)
 
 
