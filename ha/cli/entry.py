@@ -21,6 +21,9 @@ from collections.abc import Callable
 from typing import NoReturn
 
 from ha.cli.utf8 import is_text, use_utf8_streams
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.ipc.other_cluster import other_cluster_refusal
 
 Main = Callable[[], int | None]
 
@@ -37,6 +40,9 @@ USAGE_STATUS = {"cl_status": 11, "crm_master": 1, "crm_node": 2, "crm_report": 1
 """The exit code after an invalid option, for commands that do not use 64."""
 TEXT_VARIABLES = ("CIB_user", "OCF_RESOURCE_INSTANCE")
 """Environment variables that commands read, and that are not paths."""
+NODE_COMMANDS = ("cibsecret", "cl_status", "crm_report", "hb_standby", "hb_takeover")
+"""Commands that work on the node without its CIB, so that nothing else would notice a CIB_server or CIB_port."""
+_ABOUT = {"-h", "-?", "--help", "-$", "--version"}
 
 GARBAGE_THRESHOLD = 50_000
 """Allocations between garbage collections. Python's default of 700 causes 30 collections during imports alone."""
@@ -84,8 +90,12 @@ def _run(name: str) -> int:
     try:
         if culprit := _not_utf8(name):
             return _refuse(name, culprit)
+        if name in NODE_COMMANDS and _ABOUT.isdisjoint(sys.argv[1:2]) and (refusal := other_cluster_refusal()):
+            return _fail(name, refusal, Exit.NOT_CONNECTED)
         main: Main = getattr(importlib.import_module(module), function)
         return main() or 0
+    except ClientError as error:
+        return _fail(name, str(error), error.code)
     except UnicodeEncodeError as error:  # a variable that the command reads, or a path that it must send
         given = (*sys.argv[1:], *os.environ.values())
         if not any(not is_text(each) and each in error.object for each in given):
@@ -107,10 +117,14 @@ def _not_utf8(name: str) -> str | None:
 
 
 def _refuse(name: str, culprit: str) -> int:
+    text = f"{culprit} is not valid UTF-8: set the terminal or the script to UTF-8"
+    return _fail(name, text, USAGE_STATUS.get(name, 64))
+
+
+def _fail(name: str, text: str, code: int) -> int:
     from ha.cli.render import terminal  # keeps ha.cli.render out of rmd's image
 
-    text = f"{culprit} is not valid UTF-8: set the terminal or the script to UTF-8"
-    return terminal.error(name.replace("pacemaker_", "pacemaker-"), text, USAGE_STATUS.get(name, 64))
+    return terminal.error(name.replace("pacemaker_", "pacemaker-"), text, code)
 
 
 def locate_command(name: str) -> tuple[str, str]:

@@ -20,6 +20,7 @@ from ha.ipc import codec
 from ha.ipc.frames import FrameError, FrameReader, frame
 from ha.ipc.hello import PROTOCOL, Hello, Refused, Welcome
 from ha.ipc.limits import CLIENT_READ_BYTES, CONNECT_TIMEOUT_MS, MAX_FRAME_BYTES
+from ha.ipc.other_cluster import other_cluster_refusal
 from ha.machine import Message
 from ha.root import Root
 
@@ -89,6 +90,8 @@ class Connection:
         While the worker is being restarted, the connection is retried until the timeout. Otherwise an agent that calls
         a tool at that moment would fail its resource.
         """
+        if refusal := other_cluster_refusal():
+            raise NotConnected(refusal)
         deadline = time.monotonic() + timeout_ms / 1000
         while True:
             try:

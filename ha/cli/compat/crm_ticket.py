@@ -108,6 +108,8 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _run(options: argparse.Namespace) -> Result:
     _check(options)
+    if options.xml_file and not options.changes and options.command != "cleanup":
+        return query(_parsed(read_file(options.xml_file)), options)
     return run_command(open_cib(Root.choose(options.root), PROGRAM), options, int(time.time()))
 
 
@@ -136,7 +138,10 @@ def run_command(cib: CibSource, options: argparse.Namespace, now: int) -> Result
         return change(cib, _parsed(cib.read()), options, now)
     if options.command == "cleanup":
         return cleanup(cib, _parsed(cib.read()), options)
-    root = _parsed(read_file(options.xml_file) if options.xml_file else cib.read())
+    return query(_parsed(cib.read()), options)
+
+
+def query(root: etree._Element, options: argparse.Namespace) -> Result:
     if options.command == "get-attr":
         return get_attribute(root, options)
     if options.command == "constraints":

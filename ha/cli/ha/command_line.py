@@ -6,6 +6,7 @@
   ban the resource from the node on which it runs.
 * An option that is given twice with different values gets a warning, because only the last one counts.
 * A negative score, such as -100 or -INFINITY, is an operand and not an option.
+* A verb that would work on this cluster is refused while CIB_server or CIB_port addresses another.
 """
 
 from __future__ import annotations
@@ -18,12 +19,27 @@ import click
 from ha.cli.ha.conventions import OUTPUT_HELP
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.json_answer import OPTION
+from ha.client.source.cib import require_local_cluster
+from ha.ipc.other_cluster import forget_other_cluster
 
 _NEGATIVE = re.compile(r"-(\d.*|inf|infinity)", re.IGNORECASE)
 _OTHER_COMMAND = "command"
 """The name of an operand that is another program's command line. It is passed on as it is."""
 _REPLACED = (("playground", "exec"), ("web", "serve"))
 """The verbs that another program replaces, so that they cannot write a document."""
+_ON_THE_NODE = (
+    "apphb",
+    "cluster",
+    "keys",
+    "log",
+    "membership",
+    "metrics",
+    "report",
+    "supervisorctl",
+    "timeline",
+    "web",
+)
+"""The commands that use the node's files or services. The others are refused when they choose their CIB."""
 
 
 def add_output_option(command: click.Command, path: tuple[str, ...]) -> None:
@@ -37,18 +53,20 @@ def add_output_option(command: click.Command, path: tuple[str, ...]) -> None:
 
 
 def normalized(root: click.Context, arguments: Sequence[str]) -> list[str]:
-    """Return the arguments of `ha` as click must see them. Raises click.UsageError."""
+    """Return the arguments of `ha` as click must see them. Raises click.UsageError or ClientError."""
     form, words = json_answer.split_option(arguments)
     context, path = _find_verb(root, words)
     rest = words[len(path) :]
     json_answer.set_command(" ".join(("ha", *path)))
     if isinstance(context.command, click.Group):
         return words if rest or form is None else [*words, "--"]  # a short error instead of the whole help
+    options, operands = _split(context.command, rest)
+    if ("--help", None) not in options:
+        _check_cluster(path)
     if path in _REPLACED:
         if tuple(arguments[: len(path)]) != path:
             raise click.UsageError(f"{OPTION} does not apply: the output is that of another program", context)
         return list(arguments)
-    options, operands = _split(context.command, rest)
     _check_options(context, options)
     _check_operands(context, operands)
     if "--dry-run" in _options(context.command):
@@ -57,6 +75,13 @@ def normalized(root: click.Context, arguments: Sequence[str]) -> list[str]:
     if any(map(_NEGATIVE.fullmatch, operands)) and not is_passed_on and not _lacks_value(context.command, options):
         rest = [*(word for option in options for word in option if word is not None), "--", *operands]
     return [*path, *([] if form is None else [f"{OPTION}={form}"]), *rest]
+
+
+def _check_cluster(path: tuple[str, ...]) -> None:
+    if path[0] in _ON_THE_NODE:
+        require_local_cluster()
+    elif path[0] in ("commands", "playground") and path not in _REPLACED:  # the package's scripts run `ha commands`
+        forget_other_cluster()
 
 
 def _find_verb(context: click.Context, words: Sequence[str]) -> tuple[click.Context, tuple[str, ...]]:

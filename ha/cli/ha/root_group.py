@@ -67,7 +67,7 @@ class LazyGroup(click.Group):
             return super().main(args, *more, **options)
 
     def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
-        with _errors_recorded():
+        with _errors_recorded(), exit_on_error("ha"):
             return super().parse_args(context, command_line.normalized(context, args))
 
     def invoke(self, context: click.Context) -> object:

@@ -25,6 +25,7 @@ from ha.client.exit_codes import Exit
 from ha.client.source.file import CibFile
 from ha.ipc.client import Connection, NotConnected, TimedOut, listens
 from ha.ipc.limits import CONNECT_TIMEOUT_MS
+from ha.ipc.other_cluster import other_cluster_refusal
 from ha.root import Root
 
 DEFAULT_TIMEOUT_MS = 30_000
@@ -60,6 +61,7 @@ class LiveCib:
     """
 
     def __init__(self, root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS) -> None:
+        require_local_cluster()
         self._root = root
         self._program = program
         self._link: Connection | None = None
@@ -207,13 +209,20 @@ def shadow_file(name: str) -> Path:
 def chosen_file(*, shadow: bool = True) -> Path | None:
     """Return the file that CIB_shadow or else CIB_file names, or None for the running cluster.
 
-    With `shadow=False`, CIB_shadow is ignored.
+    With `shadow=False`, CIB_shadow is ignored. Raises SourceError (102) if another cluster is addressed instead.
     """
     if shadow and (copy := os.environ.get("CIB_shadow")):
         return shadow_file(copy)
     if name := os.environ.get("CIB_file"):
         return Path(name)
+    require_local_cluster()
     return None
+
+
+def require_local_cluster() -> None:
+    """Raise SourceError (102) if CIB_server or CIB_port addresses another cluster."""
+    if refusal := other_cluster_refusal():
+        raise SourceError(Exit.NOT_CONNECTED, refusal)
 
 
 def open_cib(root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS, *, shadow: bool = True) -> CibSource:
