@@ -24,6 +24,7 @@ from ha.cib.language.xml_text import as_xml, quoteattr
 from ha.cib.model.document import Document
 from ha.cib.model.query import section, select
 from ha.cib.msg import Operation, Written
+from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION, FEATURES
 from ha.cli.compat.tool_options import HIDDEN, ToolParser
 from ha.cli.render.api_form import installed_form
 from ha.cli.render.result import Result, document_result, text_element
@@ -40,7 +41,6 @@ from ha.root import Root
 PROGRAM = "cibadmin"
 DEFAULT_TIMEOUT_S = 30
 LONE_ATTRIBUTE_API = 42
-FEATURES = "acls cibsecrets generated-manpages lsb-agents nagios systemd"
 
 OPERATIONS: dict[str, Operation] = {
     "create": "create",
@@ -124,7 +124,9 @@ def _run(options: argparse.Namespace) -> Result:
     if options.host == "":  # -h without a host
         return document_result("output", parser().format_help())
     if options.features:
-        return document_result("output", f"Pacemaker 2.1.5 (Build: heartbeat-{__version__}): {FEATURES}")
+        return document_result(
+            "output", f"Pacemaker {COMPATIBLE_VERSION} (Build: heartbeat-{__version__}): {' '.join(FEATURES)}"
+        )
     if options.command is None and (options.xml_text is not None or options.xml_file or options.xml_pipe):
         # A query would exit with 0, and a script would take its change for done.
         raise ClientError(Exit.USAGE, "XML needs a command, such as --create or --modify; see --help")
