@@ -10,6 +10,7 @@ from __future__ import annotations
 import copy
 import re
 from bisect import bisect_left
+from collections.abc import Iterable
 from itertools import islice
 
 from lxml import etree
@@ -197,7 +198,7 @@ def _comment(parent: etree._Element | None, change: etree._Element) -> etree._El
     """
     if parent is None or change.get("operation") not in ("delete", "move"):
         return None
-    children = iter(parent)
+    children: Iterable[etree._Element] = parent
     if change.get("operation") == "delete" and "position" in change.attrib:
         children = islice(children, _position(change), _position(change) + 1)
     return next((child for child in children if not isinstance(child.tag, str)), None)
