@@ -16,6 +16,9 @@ from ha.cib.language.values import compare_versions
 from ha.cib.model.document import SCHEMA_DEFAULT, Document
 from ha.cib.model.operations import schema_number
 from ha.cib.model.pacemaker_syntax.fitting import Note, fit
+from ha.cib.model.pacemaker_syntax.misfit import found_in
+from ha.cib.model.pacemaker_syntax.table import DROPPED_IN_4
+from ha.cib.model.unique_clones import implicitly_unique_clones
 
 Validator = Callable[[etree._Element], str]
 """Returns why the installed schema that a <cib> names rejects it, or ""."""
@@ -51,14 +54,16 @@ def adapt(root: etree._Element, schemas: Collection[str], violation: Validator |
     """Change a <cib> so that the Pacemaker with these schemas loads it, and return what became of its misfits.
 
     Our own options stay. Pacemaker ignores them, and they apply again when a node takes the file over. A CIB that is
-    still valid under a schema of Pacemaker 1 keeps its syntax, because Pacemaker then honours options that we ignore.
+    still valid under a schema of Pacemaker 1 keeps it if it can, because Pacemaker then honours the old options.
     """
     lower_feature_set(root, schemas)
     _rewrite_options(root)
     own = root.get("validate-with", "")
-    if violation is not None and own in schemas and schema_number(own) < (3, 0) and not violation(root):
-        return []
     is_3 = newest_schema(schemas) >= (4, 0)
+    if violation is not None and own in schemas and schema_number(own) < (3, 0):
+        is_read_differently = any(found_in(root, DROPPED_IN_4)) if is_3 else bool(implicitly_unique_clones(root))
+        if not is_read_differently and not violation(root):
+            return []
     notes = fit(root, for_2=not is_3, for_3=is_3 or not schemas)
     root.set("validate-with", _schema_for(own, schemas, {note.outcome for note in notes}))
     return notes

@@ -64,6 +64,9 @@ def convert(
     for note in fit(root, for_2=True, for_3=True):
         is_lost = note.outcome == "rejected" or (note.outcome == "dropped" and newest_schema(schemas) >= (4, 0))
         (remarks.lost if is_lost else remarks.changed)(note.element, note.what, note.remedy)
+        if note.outcome == "rejected" and root.get("validate-with") != "none":
+            root.set("validate-with", "none")
+            remarks.changed(root, "set validate-with to none, or Pacemaker would reject the whole CIB")
     supersede(root, remarks)
     check_valid(root, cib[0])
     return Conversion({"cib.xml": text_of(root)}, tuple(remarks.made))

@@ -169,6 +169,16 @@ def test_the_schema_and_feature_set_of_the_copy(own, installed, fault, expected)
     assert (copy.get("validate-with"), copy.get("crm_feature_set")) == expected
 
 
+def test_an_old_schema_is_raised_if_the_installed_release_needs_a_rewrite() -> None:
+    for part, schemas in ((REWRITTEN["masters"], OF_3), (WRITABLE["unique"], OF_2)):
+        assert b'"pacemaker-3.9"' in for_pacemaker(cib(part, "pacemaker-1.2"), {}, schemas, lambda _: "")
+
+
+def test_a_conversion_that_no_schema_accepts_is_incomplete_and_still_loads() -> None:
+    made = pacemaker.convert(("f", cib(REJECTED["netmask"])))
+    assert not made.complete and 'validate-with="none"' in made.files["cib.xml"]
+
+
 def test_what_pacemaker_3_dropped_is_lost_only_where_that_is_installed() -> None:
     source = "f", cib(DROPPED["lifetime-of-order"])
     assert [pacemaker.convert(source, {}, schemas).complete for schemas in (OF_2, OF_3)] == [True, False]
