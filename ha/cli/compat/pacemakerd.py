@@ -19,7 +19,9 @@ from ha.cib.model.document import FEATURE_SET
 from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION, FEATURES
 from ha.cli.compat.tool_options import ToolParser, exit_code_of
 from ha.cli.render.result import emit
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
+from ha.client.source.cib import require_local_cluster
 from ha.rmd.io import pidfile
 from ha.root import Root, RootError
 
@@ -78,10 +80,13 @@ def features(options: argparse.Namespace, request: Sequence[str], build: str) ->
 def shutdown(options: argparse.Namespace, request: Sequence[str]) -> int:
     """Ask rmd to shut down, which first moves the resources away. Like Pacemaker's, it does not wait for completion."""
     try:
+        require_local_cluster()
         pid = pidfile.holder(Root.choose(options.root).run_dir / "rmd.pid")
         if pid is None:
             raise ProcessLookupError
         os.kill(pid, signal.SIGTERM)
+    except SourceError as error:
+        return emit(options, request, [], code=error.code, errors=[str(error)])
     except RootError as error:
         return emit(options, request, [], code=Exit.USAGE, errors=[str(error)])
     except ProcessLookupError:

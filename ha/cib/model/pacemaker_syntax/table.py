@@ -154,7 +154,7 @@ DROPPED_IN_4 = (
     Misfit("nvpair", "not(@value or @id-ref)", "an <nvpair> without a value", _NO_EFFECT, remove),
     *(Misfit("nvpair", f"{_OPTION} and @name='{option.older}'", "the cluster option {name}", f"use {option.name}",
         with_value("name", option.name)) for option in OPTIONS if option.older),
-    _ignored_pairs(_OPTION, ClusterOptions.remove_after_stop.name, "cluster option"),
+    _ignored_pairs(_OPTION, "remove-after-stop", "cluster option"),
     Misfit("nvpair", f"{_OPTION} and @name='{ClusterOptions.fencing_action.name}' and @value='poweroff'",
         "{name}=poweroff", "write off", with_value("value", "off"), is_spelling=True),
     _ignored_pairs(_RESOURCE_META, "restart-type", "meta attribute"),
