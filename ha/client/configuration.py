@@ -161,14 +161,15 @@ def read_initial(root: Root, path: Path, nodes: Sequence[str]) -> Initial:
     return Initial(etree.tostring(compiled.configuration, encoding="utf-8"), compiled.secrets, compiled.warnings)
 
 
-def plan_form(root: Root, form: Form, *, for_writing: bool = False) -> Proposal:
+def plan_form(root: Root, form: Form, *, for_writing: bool = False, nodes: Sequence[str] = ()) -> Proposal:
     """Return the plan that replaces the configuration's sections by those in the form.
 
-    The plan of a remote form may only be shown, unless it is made `for_writing`.
+    The plan of a remote form may only be shown, unless it is made `for_writing`. `nodes` names cluster nodes that are
+    yet to be added.
     """
     cib = changes.current_cib(root)
     base = handover.released(cib) if "resources" in form.sections else cib
-    compiled = compile_form(root, form, base, offline=not changes.is_live(), for_writing=for_writing)
+    compiled = compile_form(root, form, base, nodes=nodes, offline=not changes.is_live(), for_writing=for_writing)
     warnings = list(compiled.warnings)
     new = [each for each in compiled.secrets if _stored(root, each) != value_of(each)]
     if new and not changes.is_live() and listens(root.socket_address("cib")):
@@ -220,6 +221,18 @@ def store_secrets(root: Root, sources: Sequence[SecretSource], cib: Element | No
         raise ClientError(Exit.ERROR, f"cannot send the secrets ({reasons}); the configuration is unchanged. {remedy}")
     return tuple(f"node {node} is offline and lacks the new secrets; when it is back, run: cibsecret sync"
                  for node in delivery.offline)  # fmt: skip
+
+
+def store_own_secrets(root: Root, form: Form, *, dry_run: bool = False) -> tuple[Difference, ...]:
+    """Store the form's secrets on this node alone, and return what changes. The node need not have the agents."""
+    if not changes.is_live():
+        raise ClientError(Exit.USAGE, "secrets are not stored: they belong to the running cluster, and CIB_file is set")
+    compiled = compile_form(root, form, changes.current_cib(root), offline=True)
+    new = [each for each in compiled.secrets if _stored(root, each) != value_of(each)]
+    differences = tuple(_secret_difference(root, each) for each in new)
+    if not dry_run:
+        store_secrets(root, new, None)
+    return differences
 
 
 def value_of(source: SecretSource) -> str:

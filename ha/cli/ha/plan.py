@@ -8,9 +8,10 @@ from pathlib import Path
 
 import click
 
+from ha.cib.language.node_names import node_key
 from ha.cli.ha import applying
-from ha.cli.ha.conventions import Mode, examples, output_option, root_option
-from ha.cli.render import terminal
+from ha.cli.ha.conventions import Mode, examples, output_option, root_option, warn_if_given
+from ha.cli.render import json_answer, terminal
 from ha.cli.render.change_fields import record_plan, record_written
 from ha.cli.render.plan import show_plan
 from ha.client import changes, configuration
@@ -90,12 +91,14 @@ def plan(
         terminal.line(f"To apply it, run: ha apply {save}")
 
 
-def _plan_of_form(root: Root, content: Form | bytes, file: Path) -> configuration.Proposal:
+def _plan_of_form(
+    root: Root, content: Form | bytes, file: Path, new_nodes: tuple[str, ...] = ()
+) -> configuration.Proposal:
     if isinstance(content, bytes):
         remedy = "Plan a whole CIB with 'ha plan --cib FILE', or convert it with 'CIB_file=FILE ha config export'"
         raise ClientError(Exit.DATA_ERROR, f"{file} is XML, not YAML. {remedy}")
     with terminal.progress("planning"):
-        return configuration.plan_form(root, content)
+        return configuration.plan_form(root, content, nodes=[node_key(name) for name in new_nodes])
 
 
 @click.command(epilog=examples("ha apply cluster.yaml", "ha config export | sed s/10s/20s/ | ha apply --yes -"))
@@ -103,14 +106,28 @@ def _plan_of_form(root: Root, content: Form | bytes, file: Path) -> configuratio
 @click.option("--dry-run", is_flag=True, help="Print the plan and change nothing.")
 @click.option("--no-wait", is_flag=True, help="Do not wait for the outcome.")
 @click.option("--timeout", default="20min", metavar="DURATION", show_default=True, help="How long to wait.")
+@click.option("--secrets-only", is_flag=True, help="Store the file's secrets on this node, and change nothing else.")
+@click.option("--new-node", "new_nodes", multiple=True, metavar="NAME",
+              help="With --dry-run: the file may name this node, which is yet to be added.")  # fmt: skip
 @root_option
 @click.argument("file", type=FILE)
-def apply(root: Root, yes: bool, dry_run: bool, no_wait: bool, timeout: str, file: Path) -> None:
+def apply(
+    root: Root,
+    yes: bool,
+    dry_run: bool,
+    no_wait: bool,
+    timeout: str,
+    secrets_only: bool,
+    new_nodes: tuple[str, ...],
+    file: Path,
+) -> None:
     """Make the sections of a YAML file the configuration, or apply a saved plan, and wait for the outcome.
 
     Sections that the file omits stay as they are. Within a section that it has, what it lacks is deleted. The command
     asks before it deletes anything or stops a resource. A saved plan counts as approved. Deleted and renamed
     resources are stopped first, even with --no-wait.
+
+    New secrets reach the other nodes by ssh. Without ssh, first run the command with --secrets-only on every node.
 
     \b
     Exit codes:
@@ -125,9 +142,15 @@ def apply(root: Root, yes: bool, dry_run: bool, no_wait: bool, timeout: str, fil
         mode = Mode(dry_run, not no_wait, parse_duration(timeout))
     except DurationError as error:
         raise ClientError(Exit.USAGE, f"--timeout: {error}") from error
+    if new_nodes and (secrets_only or not dry_run):
+        raise click.UsageError("--new-node needs --dry-run, and excludes --secrets-only. Add the node first")
     content = configuration.read(file)
-    if not isinstance(content, Plan):
-        made, warnings = _plan_of_form(root, content, file)
+    if (secrets_only or new_nodes) and not isinstance(content, Form):
+        raise ClientError(Exit.DATA_ERROR, f"{file} is not YAML, which --secrets-only and --new-node need")
+    if secrets_only and isinstance(content, Form):
+        _store_secrets(root, content, dry_run)
+    elif not isinstance(content, Plan):
+        made, warnings = _plan_of_form(root, content, file, new_nodes)
         for warning in warnings:
             terminal.warn(warning)
         applying.carry_out(root, made, mode, approved=yes, again=lambda: _plan_of_form(root, content, file).plan)
@@ -138,6 +161,16 @@ def apply(root: Root, yes: bool, dry_run: bool, no_wait: bool, timeout: str, fil
         applying.carry_out(root, made, mode, approved=yes or is_as_saved)
     else:
         _apply_exactly(root, changes.refresh(root, content), mode)
+
+
+def _store_secrets(root: Root, form: Form, dry_run: bool) -> None:
+    warn_if_given("--yes", "--no-wait", "--timeout", because="with --secrets-only")
+    differences = configuration.store_own_secrets(root, form, dry_run=dry_run)
+    json_answer.add_fields(changed=bool(differences) and not dry_run, secrets=differences)
+    for each in differences:
+        terminal.line(f"secret {each.name} {'would be' if dry_run else 'is'} stored on this node")
+    if not differences:
+        terminal.line("Nothing to change.")
 
 
 def _apply_exactly(root: Root, made: Plan, mode: Mode) -> None:

@@ -56,3 +56,29 @@ def test_a_playground_starts_from_yaml_that_names_its_node() -> None:
     assert (cib.count("<node "), cib.count('name="rack"'), cib.count('name="stonith-action"')) == (1, 1, 1)
     assert 'value="reboot"' in cib
     assert "power-switch" in cib
+
+
+def test_a_file_is_prepared_without_ssh_and_before_its_node_is_added() -> None:
+    with cluster.running(2) as c:
+        file, secret = c.folder / "cluster.yaml", c.folder / "secret"
+        secret.write_text("hunter22\n")
+        file.write_text(
+            f"resources: {{a: {{agent: 'ocf:test:recorder', params: {{log: {{file: {secret}}}, state: {c.folder}}}}}}}"
+            "\nconstraints: [location: {resource: a, node: n3}]\n"
+        )
+
+        def apply(*options):
+            done = c.run("n1", "ha", "apply", "--output-as", "json", str(file), *options, check=False)
+            assert "hunter22" not in done.stdout + done.stderr
+            return json.loads(done.stdout)
+
+        def planned_kinds():
+            return {each["kind"] for each in apply("--dry-run", "--new-node", "N3")["plan"]["differences"]}
+
+        assert apply("--dry-run")["error"]["code"] == Exit.CONFIGURATION
+        assert "needs --dry-run" in apply("--new-node", "n3")["error"]["text"]
+        assert not apply("--secrets-only", "--dry-run")["changed"]
+        assert planned_kinds() == {"resource", "location constraint", "secret"}
+        assert [apply("--secrets-only")["changed"] for _ in range(2)] == [True, False]
+        assert [secrets.all_secrets(c.layout.root(name)) for name in ("n1", "n2")] == [[("a", "log", "hunter22")], []]
+        assert planned_kinds() == {"resource", "location constraint"}
