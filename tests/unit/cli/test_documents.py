@@ -29,7 +29,10 @@ SERVERS_OWN = {
     "redis.conf", "sql", "vsftpd.conf",
 }  # fmt: skip
 """Written to lab hosts by test_databases.py, test_virtual_machines.py and test_web_and_files.py in tests/real."""
-KINDS = {"console", "python", "xml", "yaml", "ha.cf", "authkeys", *SERVERS_OWN}
+ANSIBLES_OWN = {"ini", "yml"}
+"""An inventory and a playbook, which tests/machines/test_ansible.py runs."""
+PARSED = {"xml", "yaml", "ha.cf", "authkeys"}
+KINDS = {"console", "python", *PARSED, *SERVERS_OWN, *ANSIBLES_OWN}
 SPOKEN = re.compile(r"^[A-Z][A-Z_.]*$")
 """Matches a placeholder: a word in capitals that the reader replaces."""
 
@@ -45,7 +48,7 @@ def test_every_block_is_of_a_kind_that_is_tested() -> None:
             assert not block.reason, f"{block}: only commands may be marked as not run"
 
 
-@pytest.mark.parametrize("block", [b for b in BLOCKS if b.kind not in {"console", "python", *SERVERS_OWN}], ids=str)
+@pytest.mark.parametrize("block", [b for b in BLOCKS if b.kind in PARSED], ids=str)
 def test_configuration_that_is_shown_is_valid(block: object) -> None:
     assert isinstance(block, type(BLOCKS[0]))
     if block.kind == "ha.cf":

@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+galaxy_info:
+  role_name: heartbeat_ha
+  author: The Heartbeat project
+  description: Installs Heartbeat, forms a high-availability cluster, and applies its YAML file.
+  license: GPL-2.0-or-later
+  min_ansible_version: "2.14"
+  platforms:
+    - {name: Debian, versions: [bookworm, trixie]}
+dependencies: []

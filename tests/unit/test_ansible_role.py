@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The decisions of the Ansible role, which need no Ansible. The nodes' ha.cf is what `ha cluster init` writes."""
+
+import re
+import runpy
+
+import pytest
+from ruamel.yaml import YAML
+
+from ha.client.setup import corosync
+from ha.client.setup.plan import read_node, render_ha_cf
+from tests.documents import REPOSITORY
+
+ROLE = REPOSITORY / "init/ansible/heartbeat_ha"
+make_plan = runpy.run_path(str(ROLE / "filter_plugins/heartbeat_ha_plan.py"))["plan"]
+failures = runpy.run_path(str(ROLE / "filter_plugins/heartbeat_ha_results.py"))["failures"]
+NAMES = ["n1", "n2", "n3"]
+NODES = [read_node(f"{name}=192.0.2.{name[1]}") for name in NAMES]
+VIEW = {"quorum": True, "nodes": NAMES, "away": [], "unclean": []}
+SETTINGS = {
+    "cluster_name": "demo", "config": "", "layer": "heartbeat", "profile": "vm", "directives": ["debug  1 # why"],
+    "node_name": "", "start_at_boot": True,
+}  # fmt: skip
+EMPTY = {
+    "package": "absent", "version": "1", "missing": [], "files": [], "ha_cf": [], "corosync": None, "view": None,
+    "key_digests": {"heartbeat": [], "corosync": []}, "is_running": False, "starts_at_boot": False,
+    "awaits_reload": False,
+}  # fmt: skip
+STOPPED = EMPTY | {
+    "package": "installed",
+    "starts_at_boot": True,
+    "ha_cf": render_ha_cf(NODES, NODES[0], lambda _: "eth0", "demo", "vm", ["debug 1"]).splitlines(),
+    "key_digests": {"heartbeat": ["a"], "corosync": ["b"]},
+}
+MEMBER = STOPPED | {"is_running": True, "view": VIEW}
+ON_COROSYNC = MEMBER | {
+    "ha_cf": corosync.render_ha_cf("demo", "vm", ["debug 1"]).splitlines(),
+    "corosync": {"name": "demo", "nodes": {node.name: [str(node.addresses[0])] for node in NODES}},
+}
+
+
+def plan(*states, **settings):
+    """Return the plan for the hosts n1, n2 and so on. None is a host that the play lacks."""
+    hosts = {f"n{number}": state for number, state in enumerate(states, 1)}
+    surveys = {
+        name: {"name": name, "settings": {**SETTINGS, "addresses": [f"192.0.2.{name[1]}"], **settings}, **state}
+        for name, state in hosts.items()
+        if state
+    }
+    return make_plan(surveys, list(hosts))
+
+
+def test_empty_hosts_become_a_cluster():
+    made = plan(EMPTY, EMPTY, EMPTY)
+    assert (made["creates"], made["start"], made["add"], made["unnamed"]) == (True, [["n1"], ["n2", "n3"]], [], [])
+
+
+def test_a_finished_cluster_needs_nothing():
+    assert plan(MEMBER, MEMBER, MEMBER)["steps"] == plan(None, MEMBER, None)["steps"] == {}
+    assert plan(*[ON_COROSYNC] * 3, layer="corosync")["steps"] == {}
+
+
+@pytest.mark.parametrize(("survivor", "start"), [(MEMBER, [["n1", "n2"]]), (STOPPED, [["n3"], ["n1", "n2"]])])
+def test_reinstalled_hosts_join_the_last_node(survivor, start):
+    made = plan(EMPTY, EMPTY, survivor)
+    assert (made["creates"], made["hosts"][0], made["start"]) == (False, "n3", start)
+
+
+@pytest.mark.parametrize("newcomer", [EMPTY, STOPPED])
+def test_a_new_host_is_added_before_it_starts(newcomer):
+    made = plan(MEMBER, MEMBER, MEMBER, newcomer)
+    assert (made["add"], made["unnamed"], made["start"]) == (["n4"], ["n4"], [])
+
+
+def test_an_interrupted_upgrade_is_completed():
+    made = plan(MEMBER, MEMBER | {"awaits_reload": True}, MEMBER | {"package": "outdated"})
+    assert (made["install"], made["reload"]) == (["n3"], ["n2", "n3"])
+
+
+@pytest.mark.parametrize(
+    ("states", "settings", "cause"),
+    [
+        ([EMPTY, EMPTY, None], {}, "second cluster"),
+        ([STOPPED, EMPTY, None], {}, "second cluster"),
+        ([MEMBER, MEMBER], {}, "no host of the play is n3"),
+        ([EMPTY, {"error": {"text": "pacemaker.service is running"}}], {}, "n2: pacemaker.service"),
+        ([EMPTY, EMPTY | {"files": ["corosync.conf"]}], {}, "n2 has files"),
+        ([EMPTY, EMPTY | {"name": "n1"}], {}, "both named n1"),
+        ([EMPTY], {"addresses": ["n1.example"]}, "invalid IP address"),
+        ([MEMBER, MEMBER, MEMBER | {"key_digests": {"heartbeat": ["other"]}}], {}, "n3 shares no key"),
+        ([MEMBER | {"view": VIEW | {"unclean": ["n3"]}}, MEMBER, EMPTY], {}, "yet to fence"),
+        ([MEMBER | {"view": VIEW | {"away": ["n3"]}, "package": "outdated"}, MEMBER, None], {}, "cost the quorum"),
+        ([STOPPED] * 3 + [EMPTY], {}, "running cluster"),
+        ([ON_COROSYNC] * 3 + [EMPTY], {"layer": "corosync"}, "n4 is not in corosync's node list"),
+        ([ON_COROSYNC, None, None], {"layer": "corosync", "addresses": ["192.0.2.9"]}, "other addresses"),
+        ([MEMBER, None, None], {"addresses": ["192.0.2.1,198.51.100.1"]}, "other addresses"),
+        ([MEMBER, None, None], {"node_name": "web"}, "heartbeat_ha_node_name is web"),
+        ([MEMBER] * 3, {"cluster_name": "other"}, "node of cluster 'demo'"),
+        ([MEMBER] * 3, {"layer": "corosync"}, "heartbeat_ha_layer"),
+        ([MEMBER] * 3, {"profile": "fast"}, "heartbeat_ha_profile"),
+        ([MEMBER] * 3, {"directives": []}, "differ in debug."),
+        ([MEMBER] * 3, {"directives": ["debug 1", "deadtime 9"]}, "differ in deadtime."),
+    ],
+)
+def test_a_refusal_names_its_cause_and_plans_nothing(states, settings, cause):
+    made = plan(*states, **settings)
+    assert list(made) == ["refusals"] and cause in made["refusals"][0]
+
+
+def test_a_failure_shows_the_error_and_never_the_output():
+    results = {
+        "a": {"rc": 0, "stdout": "key"},
+        "b": {"skipped": True},
+        "c": {"rc": 78, "stdout": '{"error": {"text": "one\\ntwo"}, "messages": ["key"]}'},
+        "d": {"rc": 1, "stdout": "key", "stderr": "three"},
+        "e": {"unreachable": True, "skipped": True},
+        "f": {"rc": 66, "stderr": "accepted"},
+    }
+    assert failures(results, [66]) == ["c: one", "c: two", "d: three", "e: the host has become unreachable"]
+
+
+def test_the_specification_the_defaults_and_the_manual_have_the_same_variables():
+    options = YAML().load(ROLE / "meta/argument_specs.yml")["argument_specs"]["main"]["options"]
+    defaults = YAML().load(ROLE / "defaults/main.yml")
+    assert re.findall(r"(?m)^\| `(\w+)`", (REPOSITORY / "docs/howto/ansible.md").read_text()) == list(options)
+    assert list(defaults) == [name for name, option in options.items() if not option.get("required")]
+    assert all(defaults[name] == option["default"] for name, option in options.items() if "default" in option)
