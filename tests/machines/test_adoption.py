@@ -10,7 +10,7 @@ from tests.documents import REPOSITORY, steps
 from tests.lab.hosts import wait_until
 from tests.lab.machines import images
 from tests.lab.remoted import KEY_FILE
-from tests.machines.cluster import TIMEOUT_S
+from tests.machines.cluster import TIMEOUT_S, booted
 from tests.machines.pacemaker import ALPHA, promoted, under_pacemaker
 
 PAGE = REPOSITORY / "docs" / "howto" / "from-pacemaker.md"
@@ -109,15 +109,35 @@ def test_pacemaker_2_is_checked_adopted_in_spite_of_kills_and_handed_back():
 def test_pacemaker_3_is_adopted_after_a_failed_step_and_handed_back_in_maintenance():
     with with_remote_node("13", 2) as cluster:
         with moving_to(cluster, "Heartbeat"):
-            cluster.run("n1", f"echo another-key >{KEY_FILE}")
+            cluster.run_on_all(f"echo another-key >{KEY_FILE}")
             output = failing(cluster, "ha cluster adopt", 69)
             assert "cannot connect to the remote node n3" in output
             assert "To return to Pacemaker, run: ha cluster hand-back" in output
             assert cluster.run(ALPHA, "crm_attribute --name maintenance-mode --query --quiet") == "true\n"
-            cluster.run("n1", f"echo lab-key >{KEY_FILE}")
+            cluster.run_on_all(f"echo lab-key >{KEY_FILE}")
             follow(cluster, "Adopt")
         cluster.run(ALPHA, "ha status --check && ha fencing drill && ha option set maintenance-mode=true")
         with moving_to(cluster, "Pacemaker", in_maintenance=True):
             assert "stays in maintenance mode" in follow(cluster, "Hand back")
         with moving_to(cluster, "Pacemaker"):
             cluster.run(ALPHA, "crm_attribute --name maintenance-mode --delete && crm_resource --wait")
+
+
+def test_a_cluster_that_began_with_heartbeat_goes_to_pacemaker_3_and_stays_there_after_a_reboot():
+    with booted(images.with_product(images.pacemaker("13")), 2) as cluster:
+        cluster.run_on_all("ha commands switch")
+        cluster.create("corosync")
+        cluster.start("corosync")
+        cluster.add_services()
+        # Pacemaker would wait 20 s for a DC, and throttle itself for the load of all machines.
+        cluster.run(ALPHA, "crm_attribute -n dc-deadtime -v 3s && crm_attribute -n load-threshold -v 10000%")
+        cluster.run(ALPHA, "ha option set fencing-mass-limit=1")
+        events = cluster.machines.events()
+        assert "fencing-mass-limit" in cluster.run(ALPHA, "ha cluster hand-back", MOVE_TIMEOUT_S)
+        assert cluster.machines.events() == events
+
+        node = cluster.group_node()
+        with cluster.disturbing(node):
+            cluster[node].reboot()
+        cluster.check_services()
+        cluster.run(node, "pidof pacemaker-controld && ! systemctl is-enabled heartbeat")

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Collection
-from functools import partial
 
 import click
 
@@ -13,7 +12,6 @@ from ha import node_config
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Command, Duration, examples, root_option
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Styled
-from ha.client import remote_nodes
 from ha.client.adoption import dlm, node
 from ha.client.adoption.model import OTHER, Concern, Manager
 from ha.client.adoption.move import END_MAINTENANCE, Move, way_out
@@ -80,10 +78,7 @@ def _move(root: Root, target: Manager, timeout_s: float, *, only_check: bool) ->
         raise ClientError(Exit.ERROR, f"the move to {target} is blocked, and nothing was changed{unfinished}")
     if only_check:
         return
-    move = Move(
-        found, peers, {each: Tools(root, each) for each in OTHER}, report=terminal.line,
-        try_host=partial(remote_nodes.check_connection, root), timeout_s=timeout_s,
-    )  # fmt: skip
+    move = Move(found, peers, {each: Tools(root, each) for each in OTHER}, report=terminal.line, timeout_s=timeout_s)
     try:
         stays_in_maintenance = move.run()
     except (ClientError, KeyboardInterrupt) as error:

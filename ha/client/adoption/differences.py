@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from lxml import etree
 from lxml.etree import _Element as Element
@@ -25,14 +25,13 @@ from ha.crm.core.takeover import verdict
 from ha.crm.model.configuration import read_configuration
 from ha.crm.model.status import NodeRecord
 from ha.pe.model.cluster import Cluster
-from ha.pe.view import disabled, view_of
+from ha.pe.view import disabled
 
 
-def concerns(target: Manager, cib: Element, reports: Mapping[str, NodeReport], now_s: int) -> Iterator[Concern]:
+def concerns(target: Manager, cib: Element, cluster: Cluster, reports: Mapping[str, NodeReport]) -> Iterator[Concern]:
     """Yield the concerns of a move to `target`, given the old manager's CIB and the nodes' reports."""
-    cluster = view_of(etree.tostring(cib), now_s)
     membership = next((each.membership for each in reports.values() if each.membership), None)
-    yield from _state(cib, cluster, membership)
+    yield from _members(cluster, membership)
     yield from _sbd(target, cib, cluster, reports)
     if target == "Heartbeat":
         yield from _conversion(cib)
@@ -52,15 +51,17 @@ def concerns(target: Manager, cib: Element, reports: Mapping[str, NodeReport], n
         )  # fmt: skip
 
 
-def _state(cib: Element, cluster: Cluster, membership: Membership | None) -> Iterator[Concern]:
-    """Yield what would keep the move from ending. In maintenance mode, the operator decides when the cluster acts."""
+def _members(cluster: Cluster, membership: Membership | None) -> Iterator[Concern]:
     if not cluster.quorate:
         yield blocker("quorum", "the cluster has no quorum", "start the missing nodes; see: corosync-quorumtool")
     if membership and membership.size > len(readiness.cluster_nodes(cluster)):
         text = "corosync.conf lists a node that has never joined the cluster"
         yield blocker("node-offline", text, "start it, or remove it from the file. All nodes must move together")
-    is_in_maintenance = maintenance.is_on(cib, cluster.now) or maintenance.has_holds(cib)
-    concern = difference if is_in_maintenance else blocker
+
+
+def due_actions(cib: Element, cluster: Cluster) -> Iterator[Concern]:
+    """Yield what would keep a new move from ending maintenance. It does not end one that the operator has set."""
+    concern = difference if maintenance.is_on(cib, cluster.now) else blocker
     remote = [node.name for node in cluster.nodes if node.is_remote and node.remote and not disabled(node.remote)]
     if offline := readiness.absent_nodes(cluster, remote):
         text = f"these remote nodes are offline, and are fenced if a new connection fails: {', '.join(offline)}"
@@ -83,14 +84,14 @@ def _conversion(cib: Element) -> Iterator[Concern]:
     except ConversionError as error:
         yield from (blocker("cib", each, "correct the configuration") for each in error.problems)
         return
+    yield from of_remarks((each for each in remarks if each.weight == "lost"), "no-effect", blocks=False)
+
+
+def of_remarks(remarks: Iterable[Remark], code: str, *, blocks: bool) -> Iterator[Concern]:
+    """Yield a conversion's remarks, except that on watchdog fencing, which `sbd_move` judges with the nodes' facts."""
     for each in remarks:
-        if each.weight == "lost" and not is_about_watchdog(each):
-            yield difference("no-effect", f"{each.where}: {each.what}", each.advice or "remove the setting")
-
-
-def is_about_watchdog(remark: Remark) -> bool:
-    """Return True for a conversion's remark on watchdog fencing, which `sbd_move` judges with the nodes' facts."""
-    return remark.where.endswith(tuple(ClusterOptions.fencing_watchdog_timeout_ms.names))
+        if not each.where.endswith(tuple(ClusterOptions.fencing_watchdog_timeout_ms.names)):
+            yield Concern(blocks=blocks, code=code, text=f"{each.where}: {each.what}", remedy=each.advice)
 
 
 def _node_case(cib: Element) -> Iterator[Concern]:

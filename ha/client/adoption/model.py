@@ -140,4 +140,10 @@ class Start(Struct, frozen=True, tag=True):
     manager: Manager
 
 
-Request: TypeAlias = GetState | GetCib | Check | Store | Stop | Switch | Start
+class TryConnection(Struct, frozen=True, tag=True):
+    """Fail unless the remote host of this stopped connection resource accepts the node."""
+
+    resource: str
+
+
+Request: TypeAlias = GetState | GetCib | Check | Store | Stop | Switch | Start | TryConnection

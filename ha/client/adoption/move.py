@@ -12,14 +12,15 @@ from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
 from ha.client.adoption import carried, maintenance, readiness
-from ha.client.adoption.model import COMMAND, OTHER, Manager, Record, Request, Start, Stop, Store, Switch
+from ha.client.adoption.model import COMMAND, OTHER, Manager, Record, Request, Start, Stop, Store, Switch, TryConnection
 from ha.client.adoption.peers import Peers
 from ha.client.adoption.survey import Survey
 from ha.client.adoption.tools import Tools, parsed, view
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.plan.model import Step
 from ha.client.proposals import enumerate_names
-from ha.pe.model.cluster import Cluster, Resource
+from ha.pe.model.cluster import Cluster
 
 POLL_S = 0.5
 END_MAINTENANCE = f"crm_attribute --name {maintenance.OPTION} --delete"
@@ -37,17 +38,16 @@ def way_out(target: Manager) -> str:
 class Move:
     """Carries out the move that a survey has found no blocker for.
 
-    `report` receives a line as each step begins. `try_host` raises ClientError unless a connection resource's host
-    accepts this node. `timeout_s` limits each wait.
+    `report` receives a line as each step begins. `timeout_s` limits each wait.
     """
 
     def __init__(
         self, survey: Survey, peers: Peers, tools: Mapping[Manager, Tools], *, report: Callable[[str], None],
-        try_host: Callable[[Resource], None], timeout_s: float,
+        timeout_s: float,
     ) -> None:  # fmt: skip
         assert not survey.is_blocked
         self._survey, self._peers, self._report = survey, peers, report
-        self._try_host, self._timeout_s = try_host, timeout_s
+        self._timeout_s = timeout_s
         self._target, self._source = survey.target, OTHER[survey.target]
         self._old, self._new = tools[self._source], tools[self._target]
         self.is_unfinished = survey.record is not None
@@ -66,9 +66,11 @@ class Move:
         self._restore_status(record)
         self._await_probes()
         self._connect_remote_nodes(record)
+        self._restore_remote_attributes(record)
         self._send(Store(replace(record, serial=record.serial + 1, carried=None)), record.nodes)
         if not record.was_in_maintenance:
-            self._require_no_disturbance(record)
+            self._harmless_plan()
+            self._require_services(record)
             self._report("ending maintenance mode: the plan disturbs no service")
         self._restore_maintenance(record)
         self.is_unfinished = False
@@ -146,19 +148,22 @@ class Move:
 
     def _connect_remote_nodes(self, record: Record) -> None:
         cib, cluster = _read(self._new)
-        if wanted := readiness.missing_connections(cluster, record):
-            self._report(f"connecting to the remote nodes {enumerate_names(each.id for each in wanted)}")
-            for connection in wanted:
-                self._try_host(connection)  # the cluster would fence a node that it cannot connect to
-            self._new.modify(maintenance.holds(cib, record.connections))
-            try:
-                self._require_no_disturbance(None)
-                self._new.modify(maintenance.setting(cib, "false"))
-                self._new.await_idle(self._timeout_s)
-            finally:
-                self._enter_maintenance(self._new)
-            self._await_probes()
-            cib, cluster = _read(self._new)
+        if not (wanted := readiness.missing_connections(cluster, record)):
+            return
+        self._report(f"connecting to the remote nodes {enumerate_names(wanted)}")
+        self._new.modify(maintenance.holds(cib, record.connections))
+        try:
+            for step in self._harmless_plan():
+                if step.operation == "start" and step.resource in wanted:  # a failed start would get the host fenced
+                    self._send(TryConnection(step.resource), [node_key(step.node)])
+            self._new.modify(maintenance.setting(cib, "false"))
+            self._new.await_idle(self._timeout_s)
+        finally:
+            self._enter_maintenance(self._new)
+        self._await_probes()
+
+    def _restore_remote_attributes(self, record: Record) -> None:
+        cib, cluster = _read(self._new)
         for node, name, value in carried.missing_attributes(record, cib, cluster):
             self._new.set_transient(node, name, value)
         self._await(
@@ -173,17 +178,21 @@ class Move:
             "these nodes have not probed all resources",
         )
 
-    def _require_no_disturbance(self, record: Record | None) -> None:
-        """Raise ClientError if ending maintenance would disturb a service, or if one of `record` is missing."""
+    def _harmless_plan(self) -> list[Step]:
+        """Return the plan for the end of maintenance mode. Raises ClientError if it disturbs a service."""
         cib, cluster = _read(self._new)
-        if steps := readiness.disturbances(cluster, self._new.plan(maintenance.ended(cib))):
-            problem = f"without maintenance mode, {self._target} would {', '.join(readiness.described(steps))}"
-        elif missing := readiness.missing_services(cluster, record) if record else ():
-            problem = f"{self._target} does not find these resources running: {', '.join(missing)}"
-        else:
-            return
+        plan = self._new.plan(maintenance.ended(cib))
+        if actions := ", ".join(readiness.described(readiness.disturbances(cluster, plan))):
+            raise self._refusal(f"without maintenance mode, {self._target} would {actions}")
+        return plan
+
+    def _require_services(self, record: Record) -> None:
+        if missing := readiness.missing_services(view(self._new.query()), record):
+            raise self._refusal(f"{self._target} does not find these resources running: {', '.join(missing)}")
+
+    def _refusal(self, problem: str) -> ClientError:
         accept = f"To accept that, run: {END_MAINTENANCE} && {COMMAND[self._target]}"
-        raise ClientError(Exit.ERROR, f"{problem}. See: crm_mon -1rf\n{accept}")
+        return ClientError(Exit.ERROR, f"{problem}. See: crm_mon -1rf\n{accept}")
 
     def _await(self, missing: Callable[[Element, Cluster], Collection[str]], text: str) -> None:
         """Wait until `missing` returns nothing for the new manager's CIB."""

@@ -20,11 +20,11 @@ from msgspec.structs import replace
 from ha import __version__, whole_file
 from ha.cib.io import history
 from ha.cib.io.pacemaker_folder import FOLDER
-from ha.client import command_names, lifecycle
+from ha.client import command_names, lifecycle, remote_nodes
 from ha.client.adoption import leftovers, maintenance, model, node_check
 from ha.client.adoption.carried import epochs_of
 from ha.client.adoption.model import Epochs, Manager, NodeState, Record, Request
-from ha.client.adoption.tools import Tools, parsed, run
+from ha.client.adoption.tools import Tools, parsed, run, view
 from ha.client.command_names import Installation
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -92,7 +92,7 @@ def _serve(root: Root, request: Request) -> object:
                 has_start_state=bool(value_of(read_environment(root).variables, START_STATE)),
             )  # fmt: skip
         case model.GetCib():
-            return Tools(root, _manager(root) or "Heartbeat").query().decode(errors="replace")
+            return _cib(root).decode(errors="replace")
         case model.Check(target, name, cib):
             return node_check.report(root, target, name, cib.encode())
         case model.Store(record):
@@ -103,7 +103,16 @@ def _serve(root: Root, request: Request) -> object:
             _switch(root, manager)
         case model.Start(manager):
             _start(root, manager)
+        case model.TryConnection(resource):
+            if (connection := view(_cib(root)).find(resource)) is not None and not connection.active:
+                remote_nodes.check_connection(root, connection)
     return None
+
+
+def _cib(root: Root) -> bytes:
+    if (manager := _manager(root)) is None:
+        raise ClientError(Exit.NOT_CONNECTED, "neither Pacemaker nor Heartbeat runs")
+    return Tools(root, manager).query()
 
 
 def _manager(root: Root) -> Manager | None:

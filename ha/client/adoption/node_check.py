@@ -12,11 +12,13 @@ from ha.cib.io.pacemaker_folder import FOLDER
 from ha.cib.language.node_names import node_key
 from ha.client import check, pacemaker_unit
 from ha.client.adoption import dlm
+from ha.client.adoption.differences import of_remarks
 from ha.client.adoption.model import MANUAL, Concern, Manager, Membership, NodeReport, blocker, difference
 from ha.client.adoption.tools import run, view
 from ha.client.sbd_move import read_sbd_facts
 from ha.config.agent_files import AgentFiles
 from ha.config.agent_metadata import Agent
+from ha.config.convert import way_back
 from ha.corosync.io import conf
 from ha.crm.model.takeover import detection_skew_ms
 from ha.environment.files import read_environment
@@ -39,14 +41,13 @@ _DLM_PID = "/run/dlm_controld/dlm_controld.pid"
 def report(root: Root, target: Manager, name: str, data: bytes) -> NodeReport:
     """Check the node that is called `name` in the CIB `data` for a move to `target`."""
     cluster = view(data)
-    concerns = [*_system(root, target), *_dlm(root, target, cluster)]
+    concerns = [*_system(root, target), *_dlm(root, target, cluster), *_remote_settings(root, cluster)]
     if cluster_layer(root) != "corosync":
         concerns.append(_other_layer(root, target))
     elif target == "Heartbeat":
-        concerns += [*_findings(root, data, cluster), *_own_name(root, name), *_remote_settings(root, cluster)]
-        concerns += _agents_for_heartbeat(root, name, cluster)
+        concerns += [*_findings(root, data, cluster), *_own_name(root, name), *_agents(root, name, cluster)]
     else:
-        concerns += _agents_for_pacemaker(root, cluster)
+        concerns += _way_back(root, data)
     return NodeReport(concerns=tuple(concerns), membership=_membership(root), sbd=read_sbd_facts(root))
 
 
@@ -83,7 +84,7 @@ def _findings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Concern]:
         yield concern(each.code or "files", each.what, each.remedy or "correct the file")
     for each in check.cib_findings(root, data, cluster):
         if each.code != "no-fencing":  # `differences` has this with the length of the takeover grace
-            yield difference(each.code or "cib", each.what, each.remedy or "correct or remove the setting")
+            yield difference(each.code or "cib", each.what, each.remedy)
 
 
 def _own_name(root: Root, name: str) -> Iterator[Concern]:
@@ -123,18 +124,24 @@ def _remote_settings(root: Root, cluster: Cluster) -> Iterator[Concern]:
     variables = read_environment(root).variables
     if connections and (names := [name for name in CERTIFICATES if value_of(variables, name)]):
         yield blocker(
-            "remote-certificates", f"remote nodes authenticate with certificates ({', '.join(names)}), and Heartbeat "
-            "can use only the pre-shared key", "create the key with `ha keys remote`, copy it to all hosts, remove "
-            "those settings on all hosts, and restart Pacemaker and pacemaker-remoted on one host at a time",
+            "remote-certificates", f"Pacemaker connects to remote nodes with certificates ({', '.join(names)}), and "
+            "Heartbeat only with the pre-shared key", "give all hosts the key of `ha keys remote`, remove those "
+            "settings on all hosts, and restart the daemons that run with them",
         )  # fmt: skip
     port = value_of(variables, "PCMK_remote_port")
     for each in connections if port not in ("", str(DEFAULT_PORT)) else ():
         if not parameters(each, None).get("port"):
-            text = f"Heartbeat ignores PCMK_remote_port, and would not reach the remote node {each.id}"
+            text = f"only Pacemaker reads PCMK_remote_port, so the port of the remote node {each.id} would change"
             yield blocker("remote-port", text, "give its connection the parameter `port`")
 
 
-def _agents_for_heartbeat(root: Root, name: str, cluster: Cluster) -> Iterator[Concern]:
+def _way_back(root: Root, data: bytes) -> Iterator[Concern]:
+    found = way_back.examine(root, data)
+    yield from of_remarks(found.obstacles, "cib", blocks=True)
+    yield from of_remarks(found.remarks, "no-effect", blocks=False)
+
+
+def _agents(root: Root, name: str, cluster: Cluster) -> Iterator[Concern]:
     files = AgentFiles(root)
     for each in primitives(cluster.resources):
         agent, is_here = _agent(each), any(node_key(node.name) == name for node in each.active)
@@ -143,15 +150,6 @@ def _agents_for_heartbeat(root: Root, name: str, cluster: Cluster) -> Iterator[C
         if is_here and is_checked and not files.has(agent):
             text = f"{each.xml_id} is running, and Heartbeat cannot run its agent {agent}"
             yield blocker("agent", text, "install the agent, or replace it by one that `ha agent list` shows")
-
-
-def _agents_for_pacemaker(root: Root, cluster: Cluster) -> Iterator[Concern]:
-    files = AgentFiles(root)
-    for agent in dict.fromkeys(_agent(each) for each in primitives(cluster.resources) if not each.is_remote_connection):
-        folder = {"ocf": places.OCF, "stonith": places.FENCE}.get(agent.agent_class)
-        if folder and files.path(agent) and not places.find((root.path(folder),), agent.type, agent.provider):
-            text = f"the agent {agent} is not in {folder}, so Pacemaker would not find it"
-            yield blocker("agent", text, "replace it by one that is; IPaddr2 replaces Address")
 
 
 def _agent(primitive: Resource) -> Agent:

@@ -29,10 +29,10 @@ def connections(cluster: Cluster) -> tuple[str, ...]:
     return tuple(each.id for each in primitives(cluster.resources) if each.is_remote_connection and each.active)
 
 
-def missing_connections(cluster: Cluster, record: Record) -> list[Resource]:
+def missing_connections(cluster: Cluster, record: Record) -> list[str]:
     """Return the connection resources that ran before the move, are still enabled, and do not run."""
     former = (each for each in primitives(cluster.resources) if each.id in record.connections)
-    return [each for each in former if not each.active and not disabled(each)]
+    return [each.id for each in former if not each.active and not disabled(each)]
 
 
 def running_services(cluster: Cluster) -> dict[str, tuple[str, ...]]:

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterable, Iterator, Mapping
 
 from msgspec import Struct
@@ -118,7 +117,9 @@ def _check(peers: Peers, found: Survey, names: Iterable[str]) -> Iterator[Concer
     requests = {name: Check(found.target, name, found.cib.decode()) for name in found.states}
     reports, failures = peers.ask_each(requests, NodeReport)
     yield from map(_unreachable, failures)
-    yield from differences.concerns(found.target, parsed(found.cib), reports, int(time.time()))
+    cib, cluster = parsed(found.cib), view(found.cib)
+    yield from differences.concerns(found.target, cib, cluster, reports)
+    yield from differences.due_actions(cib, cluster) if found.record is None else ()
     yield from _merged(reports)
 
 

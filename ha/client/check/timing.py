@@ -36,6 +36,7 @@ def timing_findings(root: Root, ha_cf: HaCf | None, data: bytes | None) -> Itera
         tie_breaker_wait_ms=ha_cf.tie_breaker_wait_ms,
         least_deadtime_ms=ha_cf.times.least_deadtime_ms,
         expects_pauses=ha_cf.profile == "vm",
+        on_corosync=ha_cf.cluster_layer == "corosync",
     )
     if data is not None:
         timing = _with_the_cib(data, timing)
