@@ -27,7 +27,8 @@ def adoption_findings(
     `covered` are the nodes that can be fenced without fence_watchdog. `now_s` is the Unix time for the CIB's rules.
     """
     situation = Situation(facts, cib, covered, now_s)
-    return [*common_findings(situation), *_watchdog_fencing(situation), *_disks(situation), *_swap(situation)]
+    checks = (common_findings, _watchdog_fencing, _disks, _remote_nodes, _swap)
+    return [finding for check in checks for finding in check(situation)]
 
 
 def _watchdog_fencing(situation: Situation) -> Iterator[MoveFinding]:
@@ -124,6 +125,24 @@ def _disks(situation: Situation) -> Iterator[MoveFinding]:
                 f"{device.id} cannot fence {nodes} safely: no sbd with both a disk and a watchdog was found there",
                 "set SBD_DEVICE and SBD_WATCHDOG_DEV, enable sbd, and restart corosync on one node at a time",
             )  # fmt: skip
+
+
+def _remote_nodes(situation: Situation) -> Iterator[MoveFinding]:
+    """Yield the remote nodes that may run sbd. They send no facts, but Pacemaker's watchdog fencing demands it."""
+    remote, listed = situation.fencing.remote_nodes, situation.fencing.watchdog.host_list
+    with_sbd = [node for node in remote if situation.wait_ms and (not listed or node in listed)]
+    if not with_sbd and not (remote and situation.nodes(lambda each: each.running)):
+        return
+    nodes = ", ".join(sorted(with_sbd or remote))
+    fact = f"watchdog fencing applies to {nodes}, so sbd runs there" if with_sbd else f"{nodes} may run sbd too"
+    remedy = "if sbd has no disk there, run `systemctl disable sbd_remote`, and reboot the remote node in standby"
+    if with_sbd:
+        remedy = (
+            f"once a device covers them, leave them out of the pcmk_host_list of a fence_watchdog device, or set "
+            f"{situation.wait_name} to 0 if no other node needs it. Then, {remedy}"
+        )
+    text = f"{fact}. Diskless sbd can reset a remote node when its connection ends, as it does during the move"
+    yield MoveFinding(bool(with_sbd), "sbd on remote nodes", text, remedy)
 
 
 def _swap(situation: Situation) -> Iterator[MoveFinding]:

@@ -50,7 +50,8 @@ def _lost_fencing(situation: Situation) -> MoveFinding:
     )
     remedy = f"add a fence device for {nodes}, and check again. If the cluster can have none, it needs diskless sbd"
     if missing := situation.nodes(lambda each: each.settings is None):
-        return MoveFinding(True, SELF_FENCING, text, f"{remedy}: install sbd on {missing}, and check again")
+        remedy += f": install sbd on {missing}, keep it disabled (`systemctl disable sbd`), and check again"
+        return MoveFinding(True, SELF_FENCING, text, remedy)
     if situation.options.maintenance_mode:
         return MoveFinding(True, SELF_FENCING, text, f"{remedy}: end maintenance-mode, and check again")
     remedy += ": resolve the other findings, and then take these steps. They stop all resources"

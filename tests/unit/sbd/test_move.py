@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import subprocess
 
@@ -17,6 +18,7 @@ from ha.client.sbd_move import SbdFacts, adoption_findings, hand_back_findings, 
 from ha.config.convert import older_cib
 from ha.sbd.model import Usage
 from ha.sbd.settings import SbdSettings
+from tests.documents import REPOSITORY, blocks
 from tests.unit.sbd.test_local_facts import fill_proc, node_with
 
 NODES = ("n1", "n2", "n3")
@@ -67,6 +69,9 @@ def commands(finding):
         (replace(DISKLESS, file_is_newer=True), cib(), NODES, [(False, "keeps running")]),
         (replace(DISKLESS, file_is_newer=True, settings=replace(STOCK, syncs_startup=False)), cib(), NODES,
          [(False, "keeps running"), (True, "for a crash")]),
+        (DISKLESS, cib(WAIT, REMOTE), (*NODES, "far"), [(False, "keeps running"), (True, "applies to far")]),
+        (DISKLESS, cib("", REMOTE), (*NODES, "far"), [(False, "keeps running"), (False, "far may run sbd")]),
+        (SbdFacts(), cib("", REMOTE), (), []),
         (DISK, cib("", FENCE_SBD), NODES, [(True, "can reset every node")]),
         (replace(DISK_ONLY, running=DISK.running), cib("", FENCE_SBD), NODES, [(True, "integration")]),
         (replace(DISK_ONLY, settings=DISK.settings), cib("", FENCE_SBD), NODES, [(True, "integration")]),
@@ -119,6 +124,18 @@ def test_what_blocks_a_hand_back(facts, options, covered, expected):
 def test_no_steps_are_printed_that_would_end_without_fencing(facts, options, resources, reason):
     found = adoption_findings(everywhere(facts), cib(f"{WAIT} {options}", resources), ())
     assert reason in found[0].remedy and all(each.blocks and not each.steps for each in found)
+
+
+@pytest.mark.parametrize(
+    ("facts", "document", "covered"),
+    [(everywhere(DISKLESS), cib(WAIT), ()), (everywhere(DISK_ONLY) | {"n1": DISK}, cib("", FENCE_SBD), NODES)],
+    ids=["diskless", "disk"],
+)
+def test_the_manual_shows_the_printed_steps(facts, document, covered):
+    (finding,) = adoption_findings(facts, document, covered)
+    places = itertools.groupby(finding.steps, key=lambda step: step[0])
+    text = "\n".join("\n    ".join([f"{where}:", *(command for _, command in steps)]) for where, steps in places)
+    assert text in [block.text for block in blocks(REPOSITORY / "docs/howto/sbd.md")], text
 
 
 def test_the_outage_fits_the_cluster():
