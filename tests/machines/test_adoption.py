@@ -27,6 +27,7 @@ REMOTE = """<configuration><resources>
 """The group would restart if the new manager missed the remote node's promoted instance, or the ticket."""
 SECRET = """mkdir -p /var/lib/pacemaker/lrm/secrets/volume && cd /var/lib/pacemaker/lrm/secrets/volume &&
 echo hidden >passwd && printf hidden | md5sum | cut -c 1-32 >passwd.sign"""
+BROKEN_START = "/etc/systemd/system/pacemaker.service.d/broken.conf"
 KILLING_SHELL = """#!/bin/sh
 # A remote shell that kills the move once a node has served the request $KILL_AFTER.
 request=$(cat)
@@ -123,7 +124,7 @@ def test_pacemaker_3_is_adopted_after_a_failed_step_and_handed_back_in_maintenan
             cluster.run(ALPHA, "crm_attribute --name maintenance-mode --delete && crm_resource --wait")
 
 
-def test_a_cluster_that_began_with_heartbeat_goes_to_pacemaker_3_and_stays_there_after_a_reboot():
+def test_a_cluster_that_began_with_heartbeat_returns_from_a_failed_hand_back_and_then_goes_to_pacemaker_3():
     with booted(images.with_product(images.pacemaker("13")), 2) as cluster:
         cluster.run_on_all("ha commands switch")
         cluster.create("corosync")
@@ -133,6 +134,9 @@ def test_a_cluster_that_began_with_heartbeat_goes_to_pacemaker_3_and_stays_there
         cluster.run(ALPHA, "crm_attribute -n dc-deadtime -v 3s && crm_attribute -n load-threshold -v 10000%")
         cluster.run(ALPHA, "ha option set fencing-mass-limit=1")
         events = cluster.machines.events()
+        cluster["n2"].write(BROKEN_START, "[Service]\nExecStartPre=test -e /usr/lib/ha-commands\n")
+        assert "on n2: 'systemctl start' failed" in failing(cluster, "ha cluster hand-back", 1)
+        cluster.run("n2", f"ha cluster adopt && ha status --check && rm {BROKEN_START}", MOVE_TIMEOUT_S)
         assert "fencing-mass-limit" in cluster.run(ALPHA, "ha cluster hand-back", MOVE_TIMEOUT_S)
         assert cluster.machines.events() == events
 

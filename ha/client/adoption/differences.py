@@ -40,7 +40,7 @@ def concerns(target: Manager, cib: Element, cluster: Cluster, reports: Mapping[s
         yield from _quorum_device(cluster, membership) if membership else ()
     elif not cluster.fencing_enabled:
         yield difference(
-            "takeover-grace", "fencing is disabled, and Pacemaker has no takeover grace: it recovers the resources of "
+            "no-fencing", "fencing is disabled, and Pacemaker has no takeover grace: it recovers the resources of "
             "an unreachable node at once, while they may still run there", "configure fencing",
         )  # fmt: skip
     if cib.find("configuration/alerts/alert") is not None:
@@ -114,7 +114,7 @@ def _without_fencing(cib: Element, cluster: Cluster, membership: Membership) -> 
     settings = verdict.RecoverySettings((configuration,), membership.skew_ms, watchdog_wait_ms=0)
     if grace_ms := verdict.takeover_grace_ms(verdict.Loss(since=0, was_clean=False), NodeRecord(""), settings):
         yield difference(
-            "takeover-grace", f"fencing is disabled, so Heartbeat waits for a takeover grace of {grace_ms / 1000:g} s "
+            "no-fencing", f"fencing is disabled, so Heartbeat waits for a takeover grace of {grace_ms / 1000:g} s "
             "before it recovers the resources of a lost node. Pacemaker recovers them at once",
             "configure fencing, or shorten the timeouts of stops. takeover-grace=0 accepts the risk of split brain",
         )  # fmt: skip

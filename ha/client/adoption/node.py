@@ -23,8 +23,8 @@ from ha.cib.io.pacemaker_folder import FOLDER
 from ha.client import command_names, lifecycle, remote_nodes
 from ha.client.adoption import leftovers, maintenance, model, node_check
 from ha.client.adoption.carried import epochs_of
-from ha.client.adoption.model import Epochs, Manager, NodeState, Record, Request
-from ha.client.adoption.tools import Tools, parsed, run, view
+from ha.client.adoption.model import Epochs, Manager, NodeState, Record, Reply, Request
+from ha.client.adoption.tools import TIMEOUT_S, Tools, parsed, run, view
 from ha.client.command_names import Installation
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -46,7 +46,7 @@ class _Stored(msgspec.Struct, frozen=True):
 
 
 def answer(root: Root, data: bytes) -> bytes:
-    """Serve a request in JSON, and return the answer in JSON. Raises ClientError."""
+    """Serve a request in JSON, and return the Reply in JSON. Raises ClientError for an invalid call."""
     try:
         request = msgspec.json.decode(data, type=Request)
     except msgspec.MsgspecError as error:
@@ -54,9 +54,12 @@ def answer(root: Root, data: bytes) -> bytes:
     require_own_machine(root)
     try:
         with _one_at_a_time(root):
-            return msgspec.json.encode(_serve(root, request))
+            reply = Reply(_serve(root, request))
+    except ClientError as error:
+        reply = Reply(failure=(error.code, str(error)))
     except OSError as error:
-        raise ClientError(Exit.IO_ERROR, str(error)) from error
+        reply = Reply(failure=(Exit.IO_ERROR, str(error)))
+    return msgspec.json.encode(reply)
 
 
 def require_own_machine(root: Root) -> None:
@@ -69,15 +72,15 @@ def require_own_machine(root: Root) -> None:
 
 @contextlib.contextmanager
 def _one_at_a_time(root: Root) -> Iterator[None]:
-    """Wait for the request of an interrupted move, which may still run, and for the jobs that it gave to systemd."""
+    """Wait for the request of an interrupted move, which may still run, and for a stop that it has left to systemd."""
     root.run_dir.mkdir(mode=0o751, exist_ok=True)
     descriptor = os.open(root.run_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX)
-        deadline = time.monotonic() + WRITE_TIMEOUT_S
-        while node_check.has_systemd(root) and run("systemctl", "list-jobs", "--no-legend", *UNITS).strip():
+        deadline = time.monotonic() + TIMEOUT_S
+        while node_check.has_systemd(root) and b"stop" in run("systemctl", "list-jobs", "--no-legend", *UNITS).split():
             if time.monotonic() > deadline:
-                raise ClientError(Exit.TRY_AGAIN, "the cluster is still starting or stopping; see: systemctl list-jobs")
+                raise ClientError(Exit.TRY_AGAIN, "the cluster is still stopping; see: systemctl list-jobs")
             time.sleep(POLL_S)
         yield
     finally:
@@ -157,7 +160,7 @@ def _stop(root: Root, manager: Manager) -> None:
         leftovers.copy_secrets(root, manager)
     elif _manager(root) is not None:
         return
-    run("systemctl", "stop", *UNITS, timeout_s=None)  # also ends the retries of a unit that fails to start
+    run("systemctl", "stop", *UNITS, timeout_s=None)
     if _manager(root) == "Heartbeat":
         lifecycle.stop_local(root)
     if _manager(root) is not None:
@@ -177,9 +180,14 @@ def _switch(root: Root, manager: Manager) -> None:
 
 
 def _start(root: Root, manager: Manager) -> None:
-    if _manager(root) != manager:
-        _await_maintenance_on_disk(root)
+    if _manager(root) == manager:
+        return
+    _await_maintenance_on_disk(root)
+    try:
         run("systemctl", "start", UNIT, timeout_s=None)
+    except ClientError:
+        run("systemctl", "stop", UNIT, timeout_s=None)  # systemd's retries could succeed during the way back
+        raise
 
 
 def _await_maintenance_on_disk(root: Root) -> None:

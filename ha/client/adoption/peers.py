@@ -10,7 +10,7 @@ from typing import TypeVar
 
 import msgspec
 
-from ha.client.adoption.model import Request
+from ha.client.adoption.model import Reply, Request
 from ha.client.adoption.tools import run
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -32,7 +32,10 @@ class Peers:
         """Return a node's answer. Raises ClientError, which names the node."""
         output = self._exchange(node, msgspec.json.encode(request))
         try:
-            return msgspec.json.decode(output.rstrip().rpartition(b"\n")[2], type=kind)  # a login script may print too
+            reply = msgspec.json.decode(output.rstrip().rpartition(b"\n")[2], type=Reply)  # a login script may print
+            if reply.failure is not None:
+                raise ClientError(reply.failure[0], f"on {node}: {reply.failure[1]}")
+            return msgspec.convert(reply.answer, kind)
         except msgspec.MsgspecError as error:
             raise ClientError(Exit.PROTOCOL, f"invalid answer from {node}: {error}") from error
 
@@ -56,4 +59,4 @@ class Peers:
         try:
             return run(f"{sys.prefix}/bin/ha", *SERVER, data=data, timeout_s=self._timeout_s)
         except ClientError as error:
-            raise ClientError(error.code, f"on {node}, {error}") from error
+            raise ClientError(error.code, f"on {node}: {error}") from error

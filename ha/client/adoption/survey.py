@@ -26,6 +26,7 @@ from ha.client.adoption.model import (
 from ha.client.adoption.peers import Peers
 from ha.client.adoption.tools import parsed, view
 from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
 from ha.client.remote_shell import SSH_VARIABLE
 from ha.masking import mask
 
@@ -64,7 +65,7 @@ def survey(peers: Peers, target: Manager) -> Survey:
     names = _node_names(peers, own)
     states, failures = peers.ask_each(dict.fromkeys(names, GetState()), NodeState)
     found = Survey(target=target, states=states, record=carried.newest(each.record for each in states.values()))
-    concerns = [*map(_unreachable, failures), *_other_releases(states)]
+    concerns = [*map(_failed, failures), *_other_releases(states)]
     found = _with_cib(peers, found, names)
     if found.is_whole or (found.record is None and not found.runs_everywhere(target)):
         concerns += _check(peers, found, names)
@@ -116,7 +117,7 @@ def _check(peers: Peers, found: Survey, names: Iterable[str]) -> Iterator[Concer
         return
     requests = {name: Check(found.target, name, found.cib.decode()) for name in found.states}
     reports, failures = peers.ask_each(requests, NodeReport)
-    yield from map(_unreachable, failures)
+    yield from map(_failed, failures)
     cib, cluster = parsed(found.cib), view(found.cib)
     yield from differences.concerns(found.target, cib, cluster, reports)
     yield from differences.due_actions(cib, cluster) if found.record is None else ()
@@ -132,7 +133,9 @@ def _merged(reports: Mapping[str, NodeReport]) -> Iterator[Concern]:
     return (replace(concern, nodes=tuple(names)) for concern, names in nodes.items())
 
 
-def _unreachable(error: ClientError) -> Concern:
+def _failed(error: ClientError) -> Concern:
+    if error.code != Exit.UNAVAILABLE:
+        return blocker("node-error", str(error), "remove the cause, and check again")
     remedy = (
         f"every node needs release {__version__} of Heartbeat, and root must reach it by ssh without a password, or by "
         f"the command in {SSH_VARIABLE}. {MANUAL} also has the steps for a move by hand"

@@ -212,6 +212,7 @@ def build_all() -> None:
         lambda: with_product(debian(), "0.2.0"),
         lambda: with_source(first_release()),
         lambda: with_packages(debian(), "lintian"),
+        lambda: with_packages(debian(), "ansible-core", "python3-apt"),
         lambda: with_product(corosync()),
         lambda: with_product(corosync(), "0.2.0"),
         lambda: with_product(quorum_device()),

@@ -163,7 +163,7 @@ class _Peers(Peers):
 
     def _exchange(self, node, data):
         answer = self._cluster.serve(node, msgspec.json.decode(data, type=model.Request))
-        return b"Welcome!\n" + msgspec.json.encode(answer) + b"\n"
+        return b"Welcome!\n" + msgspec.json.encode(model.Reply(answer)) + b"\n"
 
 
 class _Tools:

@@ -35,7 +35,7 @@ def kinds(concerns):
         ({}, {"size": 3}, [("node-offline", True)]),
         ({}, {"has_quorum_device": True}, [("quorum-device", False)]),
         ({"fence_absent_peer": "true"}, {"has_quorum_device": True}, []),
-        ({"stonith_enabled": "false"}, {"has_two_node": True}, [("takeover-grace", False), ("two-nodes", False)]),
+        ({"stonith_enabled": "false"}, {"has_two_node": True}, [("no-fencing", False), ("two-nodes", False)]),
         ({"stonith_enabled": "false", "no_quorum_policy": "ignore"}, {"has_two_node": True}, []),
         ({"stop_all_resources": "true"}, {}, [("plan", True)]),
         ({"stop_all_resources": "true", "maintenance_mode": "true"}, {}, [("plan", False)]),
@@ -49,7 +49,7 @@ def test_the_takeover_grace_is_that_of_this_cluster():
     data = with_options(idle_cib(), stonith_enabled="false")
     (concern,) = found(data, skew_ms=43_200)
     assert "takeover grace of 84.7 s" in concern.text  # the skew, 1.5 s, and the stops of web and db
-    assert kinds(found(data, "Pacemaker")) == [("takeover-grace", False)]
+    assert kinds(found(data, "Pacemaker")) == [("no-fencing", False)]
 
 
 @pytest.mark.parametrize("option", ["stonith_watchdog_timeout", "fencing_watchdog_timeout"])
