@@ -82,8 +82,8 @@ def commands(finding):
     ids=lambda value: "cib" if isinstance(value, bytes) else None,
 )  # fmt: skip
 def test_what_blocks_an_adoption(facts, document, covered, expected):
-    for finding, (blocks, words) in zip(adoption_findings(everywhere(facts), document, covered), expected, strict=True):
-        assert finding.blocks == blocks and words in finding.text
+    for finding, (stops, words) in zip(adoption_findings(everywhere(facts), document, covered), expected, strict=True):
+        assert finding.blocks == stops and words in finding.text
 
 
 @pytest.mark.parametrize(
@@ -103,8 +103,8 @@ def test_what_blocks_an_adoption(facts, document, covered, expected):
 )
 def test_what_blocks_a_hand_back(facts, options, covered, expected):
     found = hand_back_findings(everywhere(facts), cib(options), covered)
-    for finding, (blocks, words) in zip(found, expected, strict=True):
-        assert finding.blocks == blocks and words in finding.text
+    for finding, (stops, words) in zip(found, expected, strict=True):
+        assert finding.blocks == stops and words in finding.text
 
 
 @pytest.mark.parametrize(
