@@ -17,6 +17,7 @@ from ha.stonith.model.options import USED
 PACKAGE = Path(ha.__file__).parent
 TABLE = "cib/language/options.py"
 SAME_WORD = {
+    "cib/model/pacemaker_syntax/table.py": {"remove-after-stop"},
     "config/without_effect.py": {"stonith-timeout"},
     "cli/render/monitor/xml_report.py": {
         "maintenance-mode", "no-quorum-policy", "stonith-enabled", "stop-all-resources", "symmetric-cluster",
