@@ -119,6 +119,7 @@ def switch(installation: Installation, *, dry_run: bool = False) -> list[str]:
                 _link(root.path(path), f"{ANCHOR}/{target}")
         if pacemaker_unit.UNIT in changing:
             pacemaker_unit.install(root, installation.program)
+        pacemaker_unit.follow_node(root, installation.program)
     return changing
 
 
@@ -132,14 +133,14 @@ def restore(installation: Installation, *, dry_run: bool = False) -> list[str]:
         diversions.refuse_conflicts([path for path in paths if path in diversions.own])
         early = _early_names(installation)
         unit = [pacemaker_unit.UNIT] if pacemaker_unit.has_traces(root) else []
-        if pacemaker_unit.is_active(root):
+        if pacemaker_unit.runs_node(root, installation.program):
             raise ClientError(
                 Exit.ERROR, "pacemaker.service is running Heartbeat. Stop it first: systemctl stop pacemaker"
             )
         if dry_run:
             return [*unit, *paths, *early]
         if unit:
-            pacemaker_unit.remove(root)
+            pacemaker_unit.remove(root, installation.program)
         for path in paths:
             _give_back(root, path, diversions)
         for path in (*early, ANCHOR):

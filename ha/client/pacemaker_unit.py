@@ -3,6 +3,7 @@
 
 The unit is a copy in /etc, where it hides that of Pacemaker's package. A link would not do, because systemd treats a
 linked unit differently when it is enabled or disabled. An operator's own unit there is kept aside, and a mask stays.
+While heartbeat.service runs the node, this unit is active only as its follower: see init/pacemaker-follower.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from ha.root import Root
 UNIT = "/etc/systemd/system/pacemaker.service"
 SOURCE = "share/pacemaker.service"
 """Below the program's directory. init/pacemaker-unit writes it."""
+FOLLOWER = "share/pacemaker-follower"
 PACKAGED = ("/lib/systemd/system/pacemaker.service", "/usr/lib/systemd/system/pacemaker.service")
 _KEPT = f"{UNIT}.before-ha"
 _MARK = b"# Installed by `ha commands switch`"
@@ -45,13 +47,19 @@ def install(root: Root, program: Path) -> None:
     _reload(root)
 
 
+def follow_node(root: Root, program: Path) -> None:
+    """Make the unit active if heartbeat.service runs the node. Raises OSError."""
+    _change_follower(root, program, "begin")
+
+
 def has_traces(root: Root) -> bool:
     """Return True if `remove` has work to do, also after an interrupted `install`."""
     return is_installed(root) or (os.path.lexists(root.path(_KEPT)) and not os.path.lexists(root.path(UNIT)))
 
 
-def remove(root: Root) -> None:
+def remove(root: Root, program: Path) -> None:
     """Bring back the previous unit, which stays enabled if this one was. Raises OSError."""
+    _change_follower(root, program, "release")
     place = root.path(UNIT)
     if os.path.lexists(root.path(_KEPT)):
         root.path(_KEPT).replace(place)
@@ -65,13 +73,22 @@ def remove(root: Root) -> None:
     _reload(root)
 
 
-def is_active(root: Root) -> bool:
-    """Return True if this unit runs the node."""
-    return _has_systemd(root) and is_installed(root) and _systemctl("is-active", "pacemaker.service").returncode == 0
+def runs_node(root: Root, program: Path) -> bool:
+    """Return True if this unit is active, and not as a follower."""
+    if not _has_systemd(root) or not is_installed(root):
+        return False
+    is_active = _run("systemctl", "is-active", "pacemaker.service").returncode == 0
+    return is_active and _run("sh", program / FOLLOWER, "is-follower").returncode != 0
+
+
+def _change_follower(root: Root, program: Path, verb: str) -> None:
+    script = program / FOLLOWER
+    if _has_systemd(root) and script.exists() and (done := _run("sh", script, verb)).returncode:
+        raise OSError(0, done.stderr.strip(), UNIT)
 
 
 def _reload(root: Root) -> None:
-    if _has_systemd(root) and (done := _systemctl("daemon-reload")).returncode:
+    if _has_systemd(root) and (done := _run("systemctl", "daemon-reload")).returncode:
         raise OSError(0, f"systemctl daemon-reload failed: {done.stderr.strip()}", UNIT)
 
 
@@ -79,5 +96,5 @@ def _has_systemd(root: Root) -> bool:
     return not root.prefix and os.path.isdir("/run/systemd/system")
 
 
-def _systemctl(*arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(["systemctl", *arguments], capture_output=True, text=True, errors="replace", check=False)
+def _run(*command: str | Path) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)

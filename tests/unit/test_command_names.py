@@ -199,7 +199,8 @@ def test_the_unit_is_switched_and_stays_enabled(ours: Installation, unit: Path, 
         write(ours.root.path(pacemaker_unit.PACKAGED[0]))
     assert pacemaker_unit.UNIT in switch(ours) and switch(ours) == []
     lines = unit.read_text().splitlines()
-    assert {"Requires=corosync.service", "ExecStart=/usr/sbin/rmd --foreground"} <= set(lines)
+    start = f"ExecStart=/bin/sh {command_names.ANCHOR}/{pacemaker_unit.FOLLOWER} run /usr/sbin/rmd --foreground"
+    assert {"Requires=corosync.service", start} <= set(lines)
     assert "After=pacemaker.service" not in lines and any(line.startswith("After=corosync.service") for line in lines)
     enabled = unit.parent / "multi-user.target.wants" / unit.name
     enabled.parent.mkdir()
