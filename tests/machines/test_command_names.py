@@ -67,8 +67,7 @@ def test_beside_pacemaker_switched_upgraded_and_removed():
 
         run("ha commands switch && ha commands switch")
         assert "page" in run("pcs resource status")
-        if run("pcs --version").startswith("0.11"):  # pcs 0.12 needs crm_attribute --list-options, which we lack
-            assert "stonith-enabled" in run("pcs property config --all")
+        assert "stonith-enabled" in run("pcs property config --all")
         assert 'id="page"' in run(f"{HANDLER} cibadmin -Ql")
         assert "Heartbeat" in run("zcat /usr/share/man/man8/crm_mon.8.gz | head -n 1")
 

@@ -29,6 +29,7 @@ def test_from_the_package_of_0_2_0(layer):
         with cluster.disturbing():
             cluster.run_on_all(INSTALL)
         assert cluster.run("n1", "dpkg --verify heartbeat-ha") == ""
+        cluster.run_on_all("systemctl is-active pacemaker")  # which crmsh asks
         reload_one_at_a_time(cluster)
         assert not any(cluster.run_on_all(FILES_THAT_BOB_READS)), "ACLs also cover the files of the earlier release"
 

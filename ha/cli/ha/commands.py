@@ -28,7 +28,7 @@ def switch(root: Root, dry_run: bool) -> None:
     """Point the names in /usr/sbin and /usr/lib/pacemaker, and their man pages, at Heartbeat.
 
     pcs, crmsh, DRBD's fence handler and agents then use Heartbeat. The originals are kept as NAME.before-ha.
-    pacemaker.service then runs Heartbeat on corosync. Pacemaker must be stopped.
+    pacemaker.service then runs Heartbeat on corosync, or is active beside heartbeat.service. Pacemaker must be stopped.
     """
     changed = command_names.switch(Installation.running(root), dry_run=dry_run)
     if dry_run:
