@@ -20,6 +20,7 @@ from ha.lrm.model.units import LISTED_SUFFIXES, resource_name, unit_metadata, un
 from ha.root import Root
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
 from ha.stonith.io.plugins import STONITH, find_plugin, list_external, plugin_environment
+from ha.stonith.model.agent_metadata import for_configuration
 
 CLASSES = ("ocf", "stonith", "systemd", "lsb", "service", "heartbeat")
 METADATA_TIMEOUT_S = 30
@@ -85,7 +86,7 @@ class AgentFiles:
         if path is not None and agent.agent_class == "ocf":
             return self._output([str(path), "meta-data"])
         if path is not None and agent.agent_class == "stonith":
-            return self._output([str(path)], stdin="action=metadata\n")
+            return for_configuration(self._output([str(path)], stdin="action=metadata\n"))
         if not self.has(agent):
             raise AgentError(f"agent {agent} is not installed on this node")
         return self._generated_metadata(agent)

@@ -11,8 +11,8 @@ from ha.cli.render.terminal import Styled
 from ha.client import agents
 from ha.client.agents import AgentDescription
 from ha.config.agents import Parameter
-from ha.config.validation.parameters import SET_BY_STONITHD
 from ha.root import Root
+from ha.stonith.model.agent_metadata import SET_BY_STONITHD
 
 
 @click.group(cls=Verbs)

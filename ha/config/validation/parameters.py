@@ -15,6 +15,7 @@ from ha.config.spelling import VERY_SIMILAR, nearest
 from ha.config.validation.finding import Finding, Severity
 from ha.config.validation.remote_nodes import Whereabouts, meant_for_remote_nodes
 from ha.config.validation.tree import Pair, Tree, label
+from ha.stonith.model.agent_metadata import SET_BY_STONITHD
 from ha.stonith.model.device import FENCE_LEGACY, FENCE_WATCHDOG, NOT_OPTIONS, PORT
 from ha.stonith.model.sbd import FENCE_SBD
 
@@ -24,7 +25,6 @@ EVERY_FENCE_DEVICE = frozenset({
     *(parameter.name for parameter in DEVICE), *FENCE_DEVICE, *(f"pcmk_{action}_action" for action in FENCE_ACTIONS),
     *NOT_OPTIONS, "nodename", "priority",
 })  # fmt: skip
-SET_BY_STONITHD = frozenset({"action", "nodename", *PORT})
 WATCHDOG_AGENT = Agent("stonith", "", FENCE_WATCHDOG)
 """The cluster implements this agent and REMOTE itself, so they need not be installed."""
 PARAMETERS = "instance_attributes"

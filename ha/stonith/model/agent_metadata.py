@@ -3,14 +3,18 @@
 
 from __future__ import annotations
 
+from lxml import etree
 from msgspec import Struct
 
 from ha.cib.language import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.values import is_true
 from ha.masking import declared_secret
+from ha.stonith.model.device import PORT
 
 MAX_NAMES = 1_000
+SET_BY_STONITHD = frozenset({"action", "nodename", *PORT})
+"""The parameters that stonithd sets for each call."""
 
 
 class MetadataError(ValueError):
@@ -49,3 +53,20 @@ def parse_metadata(document: bytes) -> AgentDescription:
         on_target=any(is_true(action.get("on_target")) for action in on),
         secret_parameters=declared_secret(root),
     )
+
+
+def for_configuration(document: str) -> str:
+    """Return the metadata with SET_BY_STONITHD optional. Otherwise crmsh demands those of every device.
+
+    A malformed document is returned as it is, so that its reader reports the mistake.
+    """
+    try:
+        root = parse.parse_metadata(document.encode())
+    except Refusal:
+        return document
+    demanded = [
+        each for each in root.iter("parameter") if each.get("name") in SET_BY_STONITHD and is_true(each.get("required"))
+    ]
+    for parameter in demanded:
+        parameter.set("required", "0")
+    return etree.tostring(root, encoding="unicode", pretty_print=True) if demanded else document
