@@ -12,6 +12,7 @@ import sys
 from collections.abc import Sequence
 
 from ha.cli.compat.tool_options import for_terminal
+from ha.cli.render.api_form import OLDEST, installed_form
 from ha.cli.render.result import emit
 from ha.client.editing.transient import set_transient
 from ha.client.errors import ClientError, SourceError
@@ -109,14 +110,27 @@ def _run_command(root: Root, options: argparse.Namespace) -> int:
     found = pairs.find(options.name, options.set_name, options.id)
     if options.pattern is not None:
         found = [pair for pair in found if options.pattern.search(pair.name)]
-    if not found and options.else_permanent:
+    if not found and options.else_permanent and options.type == "status":
         return _run_on_permanent(root, options)
     if options.command == "query":
         return _print(found, node, options)
+    if not found and _must_match(options):
+        text = f"--pattern matches no permanent attribute of {node}: for transient ones, use --lifetime reboot"
+        raise SourceError(Exit.USAGE, text)
     if options.command == "delete":
         return _delete(pairs, found, options)
     _update(pairs, found, options)
     return emit(options, options.request, [])
+
+
+def _must_match(options: argparse.Namespace) -> bool:
+    """Return True if the change is by a pattern that is an error unless it matches.
+
+    Pacemaker 2.1.5 and our releases up to 0.2.0 refuse every pattern for permanent attributes. A call that would change
+    nothing keeps that exit code, unless a later Pacemaker is installed.
+    """
+    is_for_permanent = options.pattern is not None and options.type == "nodes" and not options.else_permanent
+    return is_for_permanent and installed_form().minor == OLDEST
 
 
 def _run_on_permanent(root: Root, options: argparse.Namespace) -> int:
@@ -124,7 +138,7 @@ def _run_on_permanent(root: Root, options: argparse.Namespace) -> int:
 
     Pacemaker changes only the permanent ones. Our releases up to 0.2.0 changed only the transient ones.
     """
-    options.type, options.else_permanent = "nodes", False
+    options.type = "nodes"
     return _run_command(root, options)
 
 

@@ -115,6 +115,8 @@ def test_output(line: str, output: str, capsys: pytest.CaptureFixture[str]) -> N
     [
         ("crm_attribute -n a -v 1 ; crm_attribute -n a -v 2 -s other ; crm_attribute -n a -v 3", 109),
         ("crm_attribute -t nodes -N alpha -P site -D", 0),
+        ("crm_attribute -t nodes -N alpha -P absent -D", 64),
+        ("crm_attribute -N alpha -P absent -D", 0),
         ("crm_attribute -N alpha -D", 64),
         ("crm_attribute -N gamma -l reboot -n a -d 1", 105),
         ("crm_ticket -t T -c", 105),
