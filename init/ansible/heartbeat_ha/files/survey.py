@@ -111,7 +111,9 @@ def check_system() -> None:
     if not shutil.which("apt-get") or not os.path.isdir("/run/systemd/system"):
         sys.exit("the role needs apt and systemd")
     for unit in ("pacemaker", "pacemaker_remote"):
-        if succeeds("systemctl", "is-active", unit) or output_of("systemctl", "is-enabled", unit) == "enabled":
+        # After `ha commands switch`, pacemaker.service is also active while heartbeat.service runs the node.
+        runs = succeeds("systemctl", "is-active", unit) and not succeeds("systemctl", "is-active", "heartbeat")
+        if runs or output_of("systemctl", "is-enabled", unit) == "enabled":
             sys.exit(
                 f"{unit}.service is running or starts at boot. To move its cluster, see docs/howto/from-pacemaker.md. "
                 f"If it is unused, run: systemctl disable --now {unit}"

@@ -21,7 +21,7 @@
     _ha_lines: >-
       {{ _ha_answer.messages if not _ha_plan.stopped or not ansible_check_mode
          else _ha_answer.messages | reject('match', 'The cluster would do nothing') | list
-              + ['The plan lacks the actions on the nodes that are yet to start.'] }}
+              + ['The actions cannot be predicted exactly until all nodes run.'] }}
   changed_when: ansible_check_mode and ('error' in _ha_answer or _ha_answer.plan.differences | length > 0)
   when: _ha_is_first | bool
 
