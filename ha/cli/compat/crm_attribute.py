@@ -10,9 +10,9 @@ import argparse
 import sys
 from collections.abc import Sequence
 
-from ha.cli.compat import option_lists
 from ha.cli.compat.attribute_request import LIFETIMES, run, section_of
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.cli.render import option_lists
 from ha.cli.render.result import add_version, emit
 from ha.client.exit_codes import Exit
 from ha.client.source.pairs import SECTIONS

@@ -7,19 +7,16 @@ The metadata is generated from the tables in `ha.cib.language`, so clients can s
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Iterator
-from typing import Any
+from collections.abc import Iterator
 
 from lxml import etree
 
-from ha.cib.language.device_parameters import DEVICE, Parameter
-from ha.cib.language.option import Daemon, Option
-from ha.cib.language.options import CIB, CONTROLLER, OPTIONS, SCHEDULER, description
-from ha.cib.language.value_types import FENCE_ACTIONS
+from ha.cib.language.device_parameters import Parameter
+from ha.cib.language.option import Daemon
+from ha.cib.language.options import CIB, CONTROLLER, OPTIONS, SCHEDULER
 from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION
+from ha.cli.render.option_metadata import fence_devices, parameter_element, resource_agent, under_each_name
 from ha.client.exit_codes import Exit
-
-VERSION = "1.1"
 
 
 def options_of(daemon: Daemon) -> Iterator[Parameter]:
@@ -27,54 +24,10 @@ def options_of(daemon: Daemon) -> Iterator[Parameter]:
     return (each for option in OPTIONS if option.daemon == daemon for each in under_each_name(option))
 
 
-def under_each_name(option: Option[Any]) -> Iterator[Parameter]:
-    for name in filter(None, (option.name, option.newer, option.older)):
-        yield Parameter(name, option.kind.ocf_type, option.default, description(option), option.kind.words)
-
-
-def fence_devices() -> Iterator[Parameter]:
-    """Yield the parameters that every fence device accepts, whatever its agent."""
-    yield from DEVICE
-    for action in FENCE_ACTIONS:
-        for suffix, ocf_type, default, meaning in (
-            ("action", "string", action, f"Agent action to run instead of '{action}'"),
-            ("timeout", "time", "60s", f"Timeout for '{action}' on this device"),
-            ("retries", "integer", "2", f"Maximum number of attempts of '{action}' within the timeout"),
-        ):
-            yield Parameter(f"pcmk_{action}_{suffix}", ocf_type, default, meaning, is_advanced=True)
-
-
 def metadata(daemon: str, text: str, parameters: Iterator[Parameter]) -> str:
     """Return the XML document that `DAEMON metadata` prints."""
     root = resource_agent(daemon, text, map(parameter_element, parameters))
     return etree.tostring(root, encoding="unicode", pretty_print=True)
-
-
-def resource_agent(name: str, text: str, parameters: Iterable[etree._Element]) -> etree._Element:
-    """Return a list of options in the form of an OCF agent's metadata."""
-    root = etree.Element("resource-agent", name=name, version=VERSION)
-    _text(root, "version", VERSION, language=False)
-    _text(root, "longdesc", text)
-    _text(root, "shortdesc", text)
-    etree.SubElement(root, "parameters").extend(list(parameters))
-    return root
-
-
-def parameter_element(parameter: Parameter) -> etree._Element:
-    element = etree.Element("parameter", name=parameter.name)
-    if parameter.replaced_with:
-        etree.SubElement(etree.SubElement(element, "deprecated"), "replaced-with", name=parameter.replaced_with)
-    allowed = f"  Allowed values: {', '.join(parameter.words)}" if parameter.words else ""
-    _text(element, "longdesc", parameter.meaning + allowed)
-    _text(element, "shortdesc", parameter.meaning.partition(":")[0])
-    content = etree.SubElement(element, "content", type=parameter.type, default=parameter.default)
-    for word in parameter.words:
-        etree.SubElement(content, "option", value=word)
-    return element
-
-
-def _text(parent: etree._Element, tag: str, text: str, *, language: bool = True) -> None:
-    etree.SubElement(parent, tag, {"lang": "en"} if language else {}).text = text
 
 
 def _main(daemon: str, text: str, parameters: Iterator[Parameter]) -> int:

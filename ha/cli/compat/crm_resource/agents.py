@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
-from ha.cli.compat import option_lists
 from ha.cli.compat.crm_resource.session import CommandError, Session
+from ha.cli.render import option_lists
 from ha.client.exit_codes import Exit
 from ha.config.agent_files import CLASSES, AgentFiles
 from ha.config.agent_metadata import Agent, AgentError

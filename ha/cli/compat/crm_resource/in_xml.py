@@ -10,12 +10,12 @@ from lxml import etree
 from ha.cib.language import scores
 from ha.cib.language.values import integer
 from ha.cib.language.xml_text import yes_no
-from ha.cli.compat import option_lists
 from ha.cli.compat.crm_resource import agents
 from ha.cli.compat.crm_resource.listing import definition_text, entries_of, operations_of, places
 from ha.cli.compat.crm_resource.parameters import definition, value_of
 from ha.cli.compat.crm_resource.relations import subject
 from ha.cli.compat.crm_resource.session import CommandError, Session
+from ha.cli.render import option_lists
 from ha.cli.render.api_form import installed_form
 from ha.cli.render.monitor.xml_resources import append_resource, append_resources
 from ha.cli.render.operation_words import status_in_xml

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from ha.cib.language.device_parameters import Parameter
 from ha.cib.language.options import OPTIONS, ClusterOptions
 from ha.cib.language.primitive_meta import PRIMITIVE_META
-from ha.cli.compat.daemon_metadata import fence_devices, parameter_element, resource_agent, under_each_name
 from ha.cli.render.api_form import Addition, installed_form
+from ha.cli.render.option_metadata import fence_devices, parameter_element, resource_agent, under_each_name
 from ha.lrm.model.limits import LIMITS
 
 _GENERATED = (ClusterOptions.dc_version, ClusterOptions.cluster_infrastructure, ClusterOptions.have_watchdog)
