@@ -22,6 +22,7 @@ from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.apphbd.io import stop_notice
 from ha.directives import ConfigError
 from ha.environment.settings import pass_to_workers
+from ha.ipc.other_cluster import forget_other_cluster
 from ha.rmd.core.handover import Handover
 from ha.rmd.core.readiness import START_TIMEOUT_MS
 from ha.rmd.io import corosync_unit, handover, image, pidfile
@@ -73,6 +74,7 @@ def _run(arguments: Sequence[str] | None) -> int:
     try:
         root = Root.choose(options.root)
         os.environ["HA_ROOT"] = root.prefix
+        forget_other_cluster()
         if not options.status and options.takeover is None and (lacking := system_calls.lacking()):
             print(f"rmd: {lacking}", file=sys.stderr)
             return exit_unusable

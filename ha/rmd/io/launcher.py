@@ -12,7 +12,6 @@ from supervisor.process import Subprocess
 
 from ha.apphbd.io.rmd import CHANNEL_VARIABLE
 from ha.apphbd.msg import BEATS_VARIABLE, PULSE_VARIABLE
-from ha.ipc.other_cluster import forget_other_cluster
 from ha.rmd.io import child, evidence
 from ha.rmd.io.first_forks import FirstForks
 from ha.rmd.io.pair import BeatLine, Channel
@@ -83,7 +82,6 @@ class Launcher:
         if config.name != APPHBD:
             for variable in SYSTEMD_VARIABLES:
                 os.environ.pop(variable, None)
-        forget_other_cluster()
         os.environ["SUPERVISOR_ENABLED"] = "1"
         os.environ["SUPERVISOR_PROCESS_NAME"] = config.name
         os.environ["SUPERVISOR_GROUP_NAME"] = process.group.config.name
