@@ -172,3 +172,12 @@ def test_a_patch_with_another_digest_gets_a_warning(run: Run) -> None:
     for digest, warnings in ((run("cibadmin -6")[1].strip(), 0), ("0" * 32, 1)):
         Path("patch").write_text(f'<diff format="2" digest="{digest}"/>')
         assert len(xml_of(run, "crm_diff -o cib.xml -p patch").findall("status/errors/error")) == warnings
+
+
+def test_a_sparse_operation_has_the_attributes_that_the_schema_requires(run: Run) -> None:
+    history = """<lrm id="1"><lrm_resources><lrm_resource id="a:7" class="ocf" provider="heartbeat" type="Dummy">
+      <lrm_rsc_op id="a_start_0" operation="start" call-id="1" rc-code="0" op-status="0" interval="0"
+        last-rc-change="1700000000"/></lrm_resource></lrm_resources></lrm>"""
+    Path("cib.xml").write_text(CIB.replace('in_ccm="true"/>', f'in_ccm="true">{history}</node_state>'))
+    found = xml_of(run, "crm_resource -o").find("operations/operation")
+    assert found.xpath("@op | @agent | @exec-time") == ["a_start_0", "ocf:heartbeat:Dummy", "0"]

@@ -89,17 +89,19 @@ def _each_operation(session: Session) -> Iterator[etree._Element]:
         known = session.cluster.find(str(entry.get("id")))
         for done in operations_of(session, entry):
             attributes = {
-                "op": done.get("operation_key"), "node": node, "call": done.get("call-id"), "rc": done.get("rc-code"),
-                "status": status_in_xml(integer(done.get("op-status")), form, "UNKNOWN!"), "rsc": entry.get("id"),
-                "agent": _agent(known) if known is not None else None,
-                "last-rc-change": moment(done.get("last-rc-change")) or None, "exec-time": done.get("exec-time"),
+                "op": done.get("operation_key") or done.get("id"), "node": node, "call": done.get("call-id"),
+                "rc": done.get("rc-code"), "status": status_in_xml(integer(done.get("op-status")), form, "UNKNOWN!"),
+                "rsc": entry.get("id"), "agent": _agent(entry if known is None else known.xml),
             }  # fmt: skip
+            changed = moment(done.get("last-rc-change"))
+            if changed or "exec-time" in done.attrib:  # the schema requires both or neither
+                attributes |= {"last-rc-change": changed, "exec-time": done.get("exec-time", "0")}
             yield _element("operation", {name: str(value) for name, value in attributes.items() if value is not None})
 
 
-def _agent(resource: Resource) -> str:
+def _agent(definition: etree._Element) -> str:
     """Return CLASS:PROVIDER:TYPE, keeping the colon for an empty provider, as in `lsb::exim`."""
-    return ":".join(resource.xml.get(name) or "" for name in ("class", "provider", "type"))
+    return ":".join(definition.get(name) or "" for name in ("class", "provider", "type"))
 
 
 def _constraints(session: Session) -> etree._Element:
