@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A cluster's life through the pcs 0.12 and the crmsh 5 of Debian 13, on both cluster layers.
+
+Each client configures one of the two clusters and fences a node of it. Both clients operate both clusters.
+"""
+
+from dataclasses import dataclass
+
+from tests.lab.machines import images
+from tests.machines import services
+from tests.machines.cluster import booted
+
+DEVICE = " ".join(f"{name}='{value}'" for name, value in services.DEVICE.items())
+GROUP = services.GROUP[:2]
+
+
+@dataclass(frozen=True)
+class Client:
+    """The command lines for each step."""
+
+    configure: tuple[str, ...]
+    show: str
+    move: str
+    clear: str
+    standby: str
+    online: str
+    set_property: str
+    disable: str
+    enable: str
+    fence: str
+    delete: str
+
+
+PCS = Client(
+    configure=(
+        f"pcs stonith create power fence_apc {DEVICE}",
+        "pcs resource defaults update resource-stickiness=10",
+        "pcs resource create volume ocf:lab:probe --disabled",
+        "pcs resource create database systemd:database --disabled",
+        "pcs resource group add store volume database",
+        "pcs resource create exporter systemd:exporter clone",
+        "pcs constraint location store prefers n2=100",
+        "pcs constraint order exporter-clone then store kind=Optional",
+        "pcs resource enable volume database --wait",
+    ),
+    show="pcs config",
+    move="pcs resource move-with-constraint store n3 --wait",
+    clear="pcs resource clear store",
+    standby="pcs node standby n2 --wait",
+    online="pcs node unstandby n2",
+    set_property="pcs property set",
+    disable="pcs resource disable store --wait",
+    enable="pcs resource enable store",
+    fence="pcs stonith fence n2",
+    delete="pcs resource delete store",
+)
+CRMSH = Client(
+    configure=(
+        f"crm configure primitive power stonith:fence_apc params {DEVICE}",
+        """crm --wait configure <<END
+rsc_defaults resource-stickiness=10
+primitive volume ocf:lab:probe op monitor interval=10s
+primitive database systemd:database op monitor interval=10s
+primitive exporter systemd:exporter op monitor interval=10s
+group store volume database
+clone exporter-clone exporter meta interleave=true
+location store-on-n2 store 100: n2
+order exporter-first Optional: exporter-clone store
+commit
+END""",
+        "crm configure verify",
+    ),
+    show="crm configure show",
+    move="crm resource move store n3",
+    clear="crm resource clear store",
+    standby="crm node standby n2",
+    online="crm node online n2",
+    set_property="crm --force configure property",
+    disable="crm --wait resource stop store",
+    enable="crm resource start store",
+    fence="crm --force node fence n2",
+    delete="crm --wait resource stop store && crm configure delete store volume database",
+)
+
+
+def step(cluster, command, *, group_on, stops_on=()):
+    """Run a command, and assert where the group's processes are afterwards, and that nothing else has stopped."""
+    assert "ERROR" not in cluster.run("n1", f"{command} && crm_resource --wait")
+    assert [cluster.hosts_of(name) for name in GROUP] == [group_on] * len(GROUP)
+    cluster.witness.check_stops(allowed_on=stops_on)
+
+
+def operate(cluster, client):
+    shown = cluster.run("n1", client.show)
+    assert "fence_apc" in shown and "Optional" in shown and "not running" not in shown
+    step(cluster, client.move, group_on=["n3"], stops_on=["n2"])
+    step(cluster, client.clear, group_on=["n2"], stops_on=["n3"])
+
+    step(cluster, f"{client.set_property} maintenance-mode=true && {client.standby}", group_on=["n2"])
+    with cluster.disturbing(*cluster.nodes):
+        cluster.run("n1", f"{client.set_property} maintenance-mode=false")
+    assert cluster.group_node() != "n2" and cluster.hosts_of(services.CLONED) == ["n1", "n3"]
+    step(cluster, client.disable, group_on=[], stops_on=["n1", "n3"])
+    step(cluster, f"{client.online} && {client.enable}", group_on=["n2"], stops_on=["n1", "n3"])
+
+
+def configure_operate_and_delete(cluster, client):
+    for machine in cluster.machines:
+        services.install(machine)
+    cluster.await_nodes(cluster.nodes)
+    with cluster.disturbing(*cluster.nodes):
+        for command in client.configure:
+            assert "ERROR" not in cluster.run("n1", command)
+    assert cluster.group_node() == "n2" and cluster.hosts_of(services.CLONED) == cluster.nodes
+
+    operate(cluster, PCS)
+    operate(cluster, CRMSH)
+
+    boots = cluster["n2"].boots
+    cluster.to_be_fenced.append("n2")
+    with cluster.disturbing("n1", "n3"):
+        cluster.run("n1", client.fence)
+        cluster["n2"].await_boot(after=boots)
+    assert cluster.group_node() == "n2" and "fence_apc" in cluster.run("n2", CRMSH.show)
+
+    step(cluster, client.delete, group_on=[], stops_on=["n2"])
+    assert "store" not in cluster.run("n3", "cibadmin --query --scope configuration")
+
+
+def stop(cluster, command):
+    with cluster.disturbing(*cluster.nodes, without=cluster.nodes):
+        cluster.run("n1", command)
+    assert cluster.hosts_of(services.CLONED) == []
+    cluster.run_on_all("! rmd --status && while systemctl is-active --quiet pacemaker; do sleep 0.2; done")
+
+
+def test_on_corosync():
+    with booted(images.with_product(images.pacemaker("13"))) as cluster:
+        cluster.run_on_all("ha commands switch && echo hacluster:for-this-lab | chpasswd")
+        cluster.run_on_all("systemctl enable --now pcsd")
+        cluster.run_on_all("rm /etc/corosync/corosync.conf")  # Debian's example, which pcs takes for a cluster
+        cluster.run("n1", "pcs host auth n1 n2 n3 -u hacluster -p for-this-lab")
+        nodes = " ".join(f"{name} addr={cluster[name].address}" for name in cluster.nodes)
+        cluster.run("n1", f"pcs cluster setup lab {nodes} --enable --start")
+        configure_operate_and_delete(cluster, PCS)
+
+        with cluster.disturbing("n3", without=["n3"]):
+            cluster.run("n3", "crm cluster stop")
+        with cluster.disturbing():
+            cluster.run("n3", "systemctl start heartbeat")  # The clients must cope with either unit
+        assert "not running" not in cluster.run("n3", CRMSH.show)
+        stop(cluster, "pcs cluster stop --all")
+
+
+def test_on_the_built_in_layer():
+    with booted(images.with_product(images.pacemaker("13"))) as cluster:
+        cluster.run_on_all("ha commands switch")
+        cluster.create("heartbeat")
+        cluster.start("heartbeat")
+        configure_operate_and_delete(cluster, CRMSH)
+
+        node_pid = cluster.run("n1", "rmd --status")
+        with cluster.disturbing():
+            cluster.run("n1", "ha commands restore && ! systemctl is-active pacemaker")
+            cluster.run("n1", "ha commands switch && systemctl is-active pacemaker")
+            # Pacemaker's package does this at an upgrade or a removal.
+            cluster.run("n1", "systemctl stop pacemaker && until systemctl is-active -q pacemaker; do sleep 0.5; done")
+        assert cluster.run("n1", "rmd --status") == node_pid and cluster.hosts_of("corosync") == []
+        stop(cluster, "ha cluster stop --all")
