@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from tests.real.support.guest import pair
+from tests.real.support.guest import group, machine
 
 pytestmark = [pytest.mark.real, pytest.mark.slow]
 
@@ -54,12 +54,12 @@ nodelist {{
     node {{
         name: n1
         nodeid: 1
-        ring0_addr: {pair.ADDRESSES["n1"]}
+        ring0_addr: {group.ADDRESSES["n1"]}
     }}
     node {{
         name: n2
         nodeid: 2
-        ring0_addr: {pair.ADDRESSES["n2"]}
+        ring0_addr: {group.ADDRESSES["n2"]}
     }}
 }}
 quorum {{
@@ -81,7 +81,7 @@ FENCING = f"""
 fencing:
   devices:
     power:
-      agent: {pair.FENCE_AGENT}
+      agent: {group.FENCE_AGENT}
       params: {{pcmk_host_list: n1 n2, pcmk_delay_base: "n1:45s;n2:15s"}}
 """
 """n1 wins a fence race. The delay for n2 gives DLM the time to run its fence program before the fencing."""
@@ -90,7 +90,7 @@ HA = f"{COMMANDS}/ha"
 
 
 @contextmanager
-def guests_on_corosync(folder: Path) -> Iterator[pair.Pair]:
+def guests_on_corosync(folder: Path) -> Iterator[group.Group]:
     if missing := [package for program, package in NEEDED.items() if shutil.which(program) is None]:
         pytest.skip(f"packages not installed: {', '.join(missing)}")
     disk = folder / "disk"
@@ -100,8 +100,9 @@ def guests_on_corosync(folder: Path) -> Iterator[pair.Pair]:
         ["mkfs.gfs2", "-O", "-q", "-p", "lock_dlm", "-t", "shop:shared", "-j", "2", "-J", "8", disk], check=True
     )
     compileall.compile_dir(REPOSITORY / "ha", quiet=1)  # a guest would need minutes for it
-    with pair.running(folder, disk, ("crc32c_generic", "dlm", "gfs2"), memory_mb=1024) as guests:
-        guests.run_on_both(PREPARE)
+    plan = machine.Plan(drivers=("crc32c_generic", "dlm", "gfs2"), writable=True, memory_mb=1024)
+    with group.running(folder, ("n1", "n2"), disk, plan) as guests:
+        guests.run_on_all(PREPARE)
         try:
             yield guests
         except AssertionError as error:
@@ -110,14 +111,14 @@ def guests_on_corosync(folder: Path) -> Iterator[pair.Pair]:
             raise
 
 
-def mount_on_both(guests: pair.Pair) -> None:
+def mount_on_both(guests: group.Group) -> None:
     example = (REPOSITORY / "docs/examples/gfs2.yaml").read_text().replace("/dev/disk/by-label/shop:shared", "/dev/vda")
-    guests.run_on_both(START)
-    guests.run_on_both("until [ -S /run/heartbeat/crmd.sock ]; do sleep 2; done")
+    guests.run_on_all(START)
+    guests.run_on_all("until [ -S /run/heartbeat/crmd.sock ]; do sleep 2; done")
     guests.run("n1", f'until [ "$({COMMANDS}/crm_node -q)" = 1 ]; do sleep 5; done')
     guests.run("n1", f"cat >/run/gfs2.yaml <<'END'\n{example}{FENCING}END")
     guests.run("n1", f"{HA} apply /run/gfs2.yaml")
-    guests.run_on_both("until grep -q '/srv/shared gfs2' /proc/mounts; do sleep 1; done")
+    guests.run_on_all("until grep -q '/srv/shared gfs2' /proc/mounts; do sleep 1; done")
 
 
 def append(line: str) -> str:
@@ -131,7 +132,7 @@ def test_the_survivor_of_a_partition_writes_on_after_one_fencing(tmp_path: Path)
         guests.run("n2", append("second"))  # n2 now holds the file's lock
         assert guests.fencings == []
 
-        guests.is_connected = False
+        guests.cut_off = "n2"
         guests.run("n1", append("third"))
         assert guests.fencings == [("n1", "n2")]
         assert guests.guests["n2"].ended_at

@@ -33,7 +33,7 @@ busybox mount -t proc proc /proc
 busybox --install -s /bin
 mount -t devtmpfs dev /dev
 {load_modules}
-mount -t 9p -o ro,trans=virtio,version=9p2000.L,msize=524288,cache=loose host /host || poweroff -f
+mount {files} /host || poweroff -f
 root=/host
 if {writable}; then
     mount -t tmpfs layer /layer
@@ -53,6 +53,9 @@ ip link set lo up
 {begin}
 poweroff -f
 """
+
+HOST_FILES = "-t 9p -o ro,trans=virtio,version=9p2000.L,msize=524288,cache=loose host"
+OWN_DISK = "-t ext4 $(ls /dev/vd? | tail -n 1)"
 
 PLAIN = "chroot $root /bin/sh /run/script"
 
@@ -94,6 +97,8 @@ class Start:
     writable: bool = False
     systemd: bool = False
     network: str = ""
+    own_disk: bool = False
+    """The root is the last virtio disk instead of the host's files."""
     module_options: tuple[str, ...] = ()
     """Each as `MODULE.OPTION=VALUE`."""
 
@@ -106,6 +111,7 @@ def write(path: Path, busybox: Path, modules: Sequence[Path], script: str, start
     files["init"] = INIT.format(
         load_modules="\n".join(_load_command(module, start.module_options) for module in modules),
         writable="true" if start.writable else "false",
+        files=OWN_DISK if start.own_disk else HOST_FILES,
         network=start.network,
         begin=SYSTEMD.format(masked=" ".join(MASKED)) if start.systemd else PLAIN,
     ).encode()

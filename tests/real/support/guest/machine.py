@@ -26,12 +26,19 @@ ACCELERATOR_ENVIRONMENT = "HA_TEST_ACCELERATOR"
 KVM_TRIAL_S = 4
 
 MODULES = ("virtio_pci", "9pnet_virtio", "9p")
+DISK_MODULES = ("virtio_pci", "virtio_blk", "crc32c_generic", "ext4")
 WATCHDOG_DEVICES = {"i6300esb": "i6300esb", "ib700wdt": "ib700"}
 """QEMU's device for each watchdog driver that needs one."""
 MARK = "MARK "
 ADDRESS, HOST_ADDRESS = "10.0.2.15", "10.0.2.2"
 """The addresses of the guest and of this host's loopback, in QEMU's own network."""
 QEMU = "qemu-system-x86_64"
+KERNEL_OPTIONS = "console=ttyS0 quiet panic=-1 systemd.show_status=no no_timer_check mitigations=off cryptomgr.notests"
+SLOW_CLOCK = ("-cpu", "qemu64", "-append", f"{KERNEL_OPTIONS} clocksource=tsc tsc=reliable tsc_early_khz=12000000")
+"""QEMU's arguments for a guest whose clock runs about five times too slowly, so that its deadlines suit emulation.
+
+The kernel takes the host's time stamp counter for one of 12 GHz. softdog follows this clock, but QEMU's devices do not.
+"""
 TIMEOUT_S = 300
 CONSOLE_LINES = 150
 """How many console lines are shown when a guest fails."""
@@ -55,6 +62,20 @@ class Plan:
     """As on a kernel's command line: `softdog.nowayout=1`."""
     qemu_arguments: tuple[str, ...] = ()
     """Appended to QEMU's command line, for example `shared_disk(path)`."""
+    address: str = ""
+    """The address of a network card that `qemu_arguments` adds."""
+    system: System | None = None
+    """What to boot instead of the host's files."""
+
+
+@dataclass(frozen=True, slots=True)
+class System:
+    """An installed system. Each guest has its own changes to the disk, which last until its QEMU ends."""
+
+    disk: Path
+    """An ext4 image."""
+    boot_files: Path
+    """A folder with a kernel as for HA_TEST_KERNEL, and with a static bin/busybox."""
 
 
 def shared_disk(image: Path) -> tuple[str, ...]:
@@ -77,18 +98,18 @@ class Parts:
     modules: Path
 
 
-def parts() -> Parts:
+def parts(system: System | None = None) -> Parts:
     """Find what a guest needs on this host. Raises Missing."""
     qemu = shutil.which(QEMU)
     if qemu is None:
         raise Missing(f"{QEMU} is not installed")
-    busybox = shutil.which("busybox")
+    busybox = shutil.which("busybox", path=system and system.boot_files / "bin")
     if (
         busybox is None
         or b"INTERP" in subprocess.run(["readelf", "-l", busybox], capture_output=True, check=False).stdout
     ):
         raise Missing("a static busybox is not installed (Debian: busybox-static)")
-    root = Path(os.environ.get(KERNEL_ENVIRONMENT, "/"))
+    root = system.boot_files if system else Path(os.environ.get(KERNEL_ENVIRONMENT, "/"))
     for kernel in sorted((root / "boot").glob("vmlinuz-*"), reverse=True):
         modules = root / "lib/modules" / kernel.name.removeprefix("vmlinuz-")
         if next(modules.rglob("9p.ko*"), None) is not None:
@@ -123,7 +144,7 @@ def _qemu_command(found: Parts, accel: str, memory_mb: int) -> list[str]:
     return [
         found.qemu, "-machine", f"pc,accel={accel}", "-cpu", "max", "-m", str(memory_mb), "-smp", "1", "-nodefaults",
         "-no-reboot", "-display", "none", "-serial", "stdio", "-kernel", str(found.kernel),
-        "-append", "console=ttyS0 quiet panic=-1 systemd.show_status=no",
+        "-append", KERNEL_OPTIONS,
     ]  # fmt: skip
 
 
@@ -197,26 +218,28 @@ class Guest:
 def running(folder: Path, script: str, plan: Plan) -> Iterator[Guest]:
     """Boot a guest and run `script` (see `initramfs`). Skip the test if no guest can run here."""
     try:
-        found = parts()
+        found = parts(plan.system)
     except Missing as missing:
         pytest.skip(str(missing))
     image = folder / "initramfs"
     networked = plan.ports is not None
-    wanted = (*MODULES, *["overlay"] * plan.writable, *["virtio_net"] * networked, *plan.drivers)
+    address = ADDRESS if networked else plan.address
+    for_root = DISK_MODULES if plan.system else MODULES
+    wanted = (*for_root, *["overlay"] * plan.writable, *["virtio_net"] * networked, *plan.drivers)
     start = initramfs.Start(
         writable=plan.writable,
         systemd=plan.systemd,
-        network=initramfs.NETWORK.format(address=ADDRESS) if networked else "",
+        network=initramfs.NETWORK.format(address=address) if address else "",
+        own_disk=plan.system is not None,
         module_options=plan.module_options,
     )
     initramfs.write(image, found.busybox, list(_with_dependencies(found.modules, wanted)), script, start)
     command = [
         *_qemu_command(found, accelerator(found), plan.memory_mb), "-initrd", str(image),
-        "-fsdev", "local,id=host,path=/,security_model=none,readonly=on,multidevs=remap",
-        "-device", "virtio-9p-pci,fsdev=host,mount_tag=host", "-action", "watchdog=reset",
+        "-action", "watchdog=reset",
         *(word for name in plan.drivers if name in WATCHDOG_DEVICES for word in ("-device", WATCHDOG_DEVICES[name])),
         *(_network(plan.ports) if plan.ports is not None else []),
-        *plan.qemu_arguments,
+        *plan.qemu_arguments, *_root_device(plan.system),
     ]  # fmt: skip
     with subprocess.Popen(
         ["timeout", str(plan.timeout_s), *command],
@@ -236,6 +259,14 @@ def run(folder: Path, script: str, plan: Plan) -> Guest:
     with running(folder, script, plan) as guest:
         guest.await_end()
     return guest
+
+
+def _root_device(system: System | None) -> list[str]:
+    if system is None:
+        files = "local,id=host,path=/,security_model=none,readonly=on,multidevs=remap"
+        return ["-fsdev", files, "-device", "virtio-9p-pci,fsdev=host,mount_tag=host"]
+    drive = f"if=none,id=root,format=raw,snapshot=on,file={str(system.disk).replace(',', ',,')}"
+    return ["-drive", drive, "-device", "virtio-blk-pci,drive=root"]
 
 
 def _network(ports: tuple[int, ...]) -> list[str]:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Two guests with a shared disk, a network cable that the test can cut, and a power switch that both can use.
+"""Guests with a shared disk, a network from which the test can cut one off, and a power switch that all can use.
 
-The cable is a relay between two UDP ports on the host's loopback. Commands and the power switch use the serial
+The network is a relay between UDP ports on the host's loopback. Commands and the power switch use the serial
 consoles, so they still work during a partition.
 """
 
@@ -14,22 +14,21 @@ import shlex
 import socket
 import threading
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 from tests.real.support.guest import machine
 
-ADDRESSES = {"n1": "10.0.3.1", "n2": "10.0.3.2"}
+ADDRESSES = {"n1": "10.0.3.1", "n2": "10.0.3.2", "n3": "10.0.3.3"}
 FENCE_AGENT = "fence_guest"
-TIMEOUT_S = 3_600
-COMMAND_TIMEOUT_S = 600
+TIMEOUT_S = 5_400
+COMMAND_TIMEOUT_S = 1_200
 POLL_S = 0.1
 
 SCRIPT = """\
 exec </dev/ttyS0 >/dev/ttyS0 2>&1
 stty -echo
 hostname {node}
-busybox ip addr add {address}/24 dev eth0
-busybox ip link set eth0 up
 cat >/usr/sbin/{agent} <<'END'
 #!/bin/sh
 while IFS== read -r name value; do
@@ -53,13 +52,14 @@ while read -r order; do eval "$order" & done
 """
 
 
-class Pair:
-    """Two running guests. `fencings` lists the (executor, target) of each call of the fence agent."""
+class Group:
+    """Running guests. `fencings` lists the (executor, target) of each call of the fence agent."""
 
-    def __init__(self, guests: dict[str, machine.Guest], plugs: list[socket.socket]) -> None:
+    def __init__(self, guests: dict[str, machine.Guest], plugs: dict[socket.socket, str]) -> None:
         self.guests = guests
         self.fencings: list[tuple[str, str]] = []
-        self.is_connected = True
+        self.cut_off = ""
+        """The guest whose frames are dropped, in both directions."""
         self._plugs = plugs
         self._numbers = itertools.count()
 
@@ -85,7 +85,7 @@ class Pair:
     def run(self, node: str, command: str) -> str:
         return self.finish(node, self.start(node, command))
 
-    def run_on_both(self, command: str) -> list[str]:
+    def run_on_all(self, command: str) -> list[str]:
         numbers = {node: self.start(node, command) for node in self.guests}
         return [self.finish(node, number) for node, number in numbers.items()]
 
@@ -93,11 +93,11 @@ class Pair:
         """Relay the guests' frames and serve their fence agents until `stop` is set."""
         senders: dict[socket.socket, tuple[str, int]] = {}
         while not stop.is_set():
-            for plug in select.select(self._plugs, [], [], POLL_S)[0]:
+            for plug in select.select(list(self._plugs), [], [], POLL_S)[0]:
                 frame, senders[plug] = plug.recvfrom(65_536)
-                other = self._plugs[1 - self._plugs.index(plug)]
-                if self.is_connected and other in senders:
-                    other.sendto(frame, senders[other])
+                for other, address in senders.items():
+                    if other is not plug and self.cut_off not in (self._plugs[plug], self._plugs[other]):
+                        other.sendto(frame, address)
             for node in self.guests:
                 self._serve_fence_agent(node)
 
@@ -112,30 +112,30 @@ class Pair:
 
 
 @contextlib.contextmanager
-def running(folder: Path, disk: Path, drivers: tuple[str, ...], memory_mb: int) -> Iterator[Pair]:
-    """Boot both guests, with `disk` as /dev/vda. Skip the test if no guest can run here."""
+def running(folder: Path, nodes: tuple[str, ...], disk: Path, plan: machine.Plan) -> Iterator[Group]:
+    """Boot a guest for each node, with `disk` as /dev/vda. Skip the test if no guest can run here."""
     with contextlib.ExitStack() as stack:
-        guests, plugs = {}, []
-        for index, (node, address) in enumerate(ADDRESSES.items(), 1):
+        guests, plugs = {}, {}
+        for index, node in enumerate(nodes, 1):
             plug = stack.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
             plug.bind(("127.0.0.1", 0))
-            plugs.append(plug)
+            plugs[plug] = node
             network = (
                 "-netdev", f"socket,id=cable,udp=127.0.0.1:{plug.getsockname()[1]},localaddr=127.0.0.1:0",
                 "-device", f"virtio-net-pci,netdev=cable,romfile=,mac=52:54:00:00:03:0{index}",
             )  # fmt: skip
-            plan = machine.Plan(
-                drivers=("virtio_net", "virtio_blk", *drivers), writable=True, memory_mb=memory_mb,
-                timeout_s=TIMEOUT_S, qemu_arguments=(*machine.shared_disk(disk), *network),
+            own = replace(
+                plan, drivers=("virtio_net", "virtio_blk", *plan.drivers), address=ADDRESSES[node],
+                timeout_s=TIMEOUT_S, qemu_arguments=(*machine.shared_disk(disk), *network, *plan.qemu_arguments),
             )  # fmt: skip
             (folder / node).mkdir()
-            script = SCRIPT.format(node=node, address=address, agent=FENCE_AGENT)
-            guests[node] = stack.enter_context(machine.running(folder / node, script, plan))
-        pair, stop = Pair(guests, plugs), threading.Event()
-        server = threading.Thread(target=pair.serve, args=(stop,))
+            script = SCRIPT.format(node=node, agent=FENCE_AGENT)
+            guests[node] = stack.enter_context(machine.running(folder / node, script, own))
+        group, stop = Group(guests, plugs), threading.Event()
+        server = threading.Thread(target=group.serve, args=(stop,))
         server.start()
         stack.callback(server.join)
         stack.callback(stop.set)
         for guest in guests.values():
             guest.await_mark("ready")
-        yield pair
+        yield group

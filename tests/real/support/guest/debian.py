@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Makes a system for guests from the lab's images: Debian with Pacemaker, sbd and the product's package."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.lab.machines import images
+from tests.real.support.guest import machine
+
+DEBIAN = "12"
+"""The initramfs cannot load the compressed modules of later kernels."""
+DISK_SIZE = "3G"
+BOOT_FILES = f"""
+apt-get update
+cd /tmp
+apt-get download busybox-static $(apt-cache depends linux-image-amd64 | sed -n 's/.*Depends: //p')
+for package in *.deb; do dpkg --extract $package /lab; done
+{images.CLEAN}
+"""
+MAKE_DISK = 'mount -t overlay -o "ro,lowerdir=$1,redirect_dir=on" image "$2" && mke2fs -q -t ext4 -d "$2" "$3" "$4"'
+
+
+def with_sbd(folder: Path) -> machine.System:
+    """Build the system's disk in `folder`. Skip the test if it cannot be built or booted here."""
+    if reason := images.why_not():
+        pytest.skip(reason)
+    if missing := [program for program in (machine.QEMU, "mke2fs") if shutil.which(program) is None]:
+        pytest.skip(f"not installed: {', '.join(missing)}")
+    boot_files = images.debian(DEBIAN).extended(f"boot-files{DEBIAN}", BOOT_FILES).results
+    image = images.with_product(images.with_packages(images.pacemaker(DEBIAN), "sbd"))
+    mount_point, disk = folder / "image", folder / "system.ext4"
+    mount_point.mkdir()
+    arguments = (image.lower_dirs, mount_point, disk, DISK_SIZE)
+    subprocess.run(["unshare", "--mount", "sh", "-c", MAKE_DISK, "sh", *arguments], check=True)
+    return machine.System(disk, boot_files)
