@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import itertools
 import os
 import subprocess
 
@@ -18,7 +17,7 @@ from ha.client.sbd_move import SbdFacts, adoption_findings, hand_back_findings, 
 from ha.config.convert import older_cib
 from ha.sbd.model import Usage
 from ha.sbd.settings import SbdSettings
-from tests.documents import REPOSITORY, blocks
+from tests.documents import REPOSITORY, steps
 from tests.unit.sbd.test_local_facts import fill_proc, node_with
 
 NODES = ("n1", "n2", "n3")
@@ -126,16 +125,11 @@ def test_no_steps_are_printed_that_would_end_without_fencing(facts, options, res
     assert reason in found[0].remedy and all(each.blocks and not each.steps for each in found)
 
 
-@pytest.mark.parametrize(
-    ("facts", "document", "covered"),
-    [(everywhere(DISKLESS), cib(WAIT), ()), (everywhere(DISK_ONLY) | {"n1": DISK}, cib("", FENCE_SBD), NODES)],
-    ids=["diskless", "disk"],
-)
-def test_the_manual_shows_the_printed_steps(facts, document, covered):
-    (finding,) = adoption_findings(facts, document, covered)
-    places = itertools.groupby(finding.steps, key=lambda step: step[0])
-    text = "\n".join("\n    ".join([f"{where}:", *(command for _, command in steps)]) for where, steps in places)
-    assert text in [block.text for block in blocks(REPOSITORY / "docs/howto/sbd.md")], text
+def test_the_manual_shows_the_printed_steps():
+    (with_disk,) = adoption_findings(everywhere(DISK_ONLY) | {"n1": DISK}, cib("", FENCE_SBD), NODES)
+    (diskless,) = adoption_findings(everywhere(DISKLESS), cib(WAIT), ())
+    shown = steps(REPOSITORY / "docs/howto/sbd.md", "Moving from Pacemaker")
+    assert [(f"on {where}", command) for where, command in shown] == [*with_disk.steps, *diskless.steps]
 
 
 def test_the_outage_fits_the_cluster():
