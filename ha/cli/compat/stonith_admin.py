@@ -40,7 +40,7 @@ from ha.machine import Message
 from ha.root import Root, RootError
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents
 from ha.stonith.io.plugins import list_external
-from ha.stonith.model.agent_metadata import MetadataError, parse_metadata
+from ha.stonith.model.agent_metadata import MetadataError, for_configuration, parse_metadata
 from ha.stonith.model.device import AgentCapabilities, Device
 from ha.stonith.msg import (
     DeviceMonitored,
@@ -307,6 +307,7 @@ class _Command:
             if done.returncode != 0:
                 raise ClientError(Exit.ERROR, f"{self.options.agent}: metadata failed: {done.stderr.strip()}") from None
             xml = done.stdout
+        xml = for_configuration(xml)
         self.print_line(xml.rstrip("\n"))
         if self.xml is not None:
             etree.SubElement(self.xml.root, "metadata").text = as_xml(xml) if "]]>" in xml else etree.CDATA(as_xml(xml))
