@@ -19,6 +19,7 @@ from collections.abc import Iterator
 import msgspec
 
 from ha.attrd.core.saved_attributes import STORAGE_KEY, Saved
+from ha.attrd.model import UTILIZATION, plain_name
 from ha.attrd.msg import Entry, Stamp
 from ha.cib.language.node_names import node_key
 from ha.cib.language.option_sets import cluster_options
@@ -49,6 +50,10 @@ def keep(root: Root) -> int:
         return 0
     own = node_key(_run(root, "crm_node", "--name").decode().strip())
     entries = [Entry(node, name, value, Stamp()) for node, name, value in agent_attributes(cib) if node == own]
+    for state in cib.iterfind("status/node_state"):
+        if node_key(state.get("uname", "")) == own:
+            pairs = state.iterfind("transient_attributes/utilization/nvpair")
+            entries += (Entry(own, UTILIZATION + each.get("name", ""), each.get("value"), Stamp()) for each in pairs)
     _save(root, msgspec.json.encode(Saved(root.boot_id(), entries)))
     return len(entries)
 
@@ -65,15 +70,20 @@ def resume(root: Root) -> int:
     entries = saved.entries if saved.boot_id == root.boot_id() else []
     _save(root, b"")  # values that cannot be set now would be stale at a later start
     deadline = time.monotonic() + TIMEOUT_S
-    for entry in entries:
+    for entry in sorted(entries, key=_is_utilization):  # Pacemaker 2.1.5 refuses a utilization, so those come last
         _set_attribute(root, entry, deadline)
     return len(entries)
 
 
+def _is_utilization(entry: Entry) -> bool:
+    return entry.name.startswith(UTILIZATION)
+
+
 def _set_attribute(root: Root, entry: Entry, deadline: float) -> None:
+    kind = ["--utilization"] if _is_utilization(entry) else []
     while True:
         try:
-            _run(root, "attrd_updater", f"--name={entry.name}", f"--update={entry.value}")
+            _run(root, "attrd_updater", f"--name={plain_name(entry.name)}", f"--update={entry.value}", *kind)
             return
         except ClientError:
             if time.monotonic() >= deadline:

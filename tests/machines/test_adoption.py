@@ -109,6 +109,7 @@ def test_pacemaker_2_is_checked_adopted_in_spite_of_kills_and_handed_back():
 
 def test_pacemaker_3_is_adopted_after_a_failed_step_and_handed_back_in_maintenance():
     with with_remote_node("13", 2) as cluster:
+        cluster.run(ALPHA, "attrd_updater --utilization --name cores --update 8 --wait=cluster")
         with moving_to(cluster, "Heartbeat"):
             cluster.run_on_all(f"echo another-key >{KEY_FILE}")
             output = failing(cluster, "ha cluster adopt", 69)
@@ -122,6 +123,7 @@ def test_pacemaker_3_is_adopted_after_a_failed_step_and_handed_back_in_maintenan
             assert "stays in maintenance mode" in follow(cluster, "Hand back")
         with moving_to(cluster, "Pacemaker"):
             cluster.run(ALPHA, "crm_attribute --name maintenance-mode --delete && crm_resource --wait")
+        assert 'name="cores" value="8"' in cluster.run(ALPHA, "cibadmin --query --xpath //status//utilization")
 
 
 def test_a_cluster_that_began_with_heartbeat_returns_from_a_failed_hand_back_and_then_goes_to_pacemaker_3():
