@@ -91,7 +91,7 @@ def test_pacemaker_2_is_checked_adopted_in_spite_of_kills_and_handed_back():
         cluster.run("n3", "sed -i.good 's/^version: 2/&\\ntoken: 5000 # long/' /etc/corosync/corosync.conf")
         answer = json.loads(failing(cluster, "ha cluster adopt --output-as json 2>/dev/null", 1))
         blockers = [(each["code"], each["nodes"]) for each in answer["findings"] if each["blocks"]]
-        assert blockers == [("files", ["n3"]), ("remote-certificates", ["n3"])]
+        assert sorted(blockers) == [("files", ["n3"]), ("remote-certificates", ["n3"])]
         cluster.run("n3", "rm /etc/default/pacemaker && cd /etc/corosync && mv corosync.conf.good corosync.conf")
         assert "warning: on n2: /etc/default/pacemaker:1: PCMK_fail_fast is ignored" in follow(cluster, "Check")
         assert cluster.run(ALPHA, "cibadmin --query --no-children") == before
