@@ -21,8 +21,6 @@ from collections.abc import Callable
 from typing import NoReturn
 
 from ha.cli.utf8 import is_text, use_utf8_streams
-from ha.client.errors import ClientError
-from ha.client.exit_codes import Exit
 from ha.ipc.other_cluster import other_cluster_refusal
 
 Main = Callable[[], int | None]
@@ -86,6 +84,9 @@ def _answering(name: str) -> contextlib.AbstractContextManager[None]:
 
 
 def _run(name: str) -> int:
+    from ha.client.errors import ClientError  # keeps ha.client out of rmd's image
+    from ha.client.exit_codes import Exit  # keeps ha.client out of rmd's image
+
     module, function = locate_command(name)
     try:
         if culprit := _not_utf8(name):
