@@ -59,7 +59,9 @@ def test_the_takeover_grace_is_that_of_this_cluster():
 )
 def test_watchdog_fencing_blocks_until_a_device_covers_every_node(option, old, new, blocks):
     text = CIB.encode().replace(old, new).decode()
-    assert kinds(found(with_options(idle_cib(text), **{option: "10"}))) == [("sbd", blocks)]
+    of_fencing, of_remote_host = found(with_options(idle_cib(text), **{option: "10"}))
+    assert (of_fencing.blocks, "no fence device covers" in of_fencing.text) == (blocks, blocks)
+    assert (of_remote_host.blocks, "r1" in of_remote_host.text) == (True, True)
 
 
 def test_a_fail_count_that_keeps_a_resource_away_blocks():
