@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Makes the record of a move, and decides what the new manager gets from it.
 
-A value that the new manager already has is newer than the record, and stays. So booth's revocation of a ticket during
-the move is never undone.
+A value that the new manager already has is newer than the record, and stays. So a ticket that booth has revoked
+there is not granted again.
 """
 
 from __future__ import annotations
@@ -40,9 +40,8 @@ def recorded(cib: Element, cluster: Cluster, earlier: Record | None, *, has_star
         if (found := cluster.node(node)) is not None and found.is_remote_kind:
             attributes.setdefault(node, {})[name] = value
     before = earlier.carried if earlier and earlier.carried else Carried(at_s=cluster.now)
-    carried = Carried(
-        at_s=cluster.now,
-        tickets=_tickets_at(before, cluster.now) | _tickets(cib),
+    carried = replace(
+        with_tickets_of(cib, before, cluster.now),
         remote_attributes=before.remote_attributes | attributes,
         standby=_standby(cib) | before.standby if has_start_state else {},
     )
@@ -58,6 +57,11 @@ def recorded(cib: Element, cluster: Cluster, earlier: Record | None, *, has_star
         maintenance_text=earlier.maintenance_text, running=earlier.running | record.running,
         connections=tuple(sorted({*earlier.connections, *record.connections})),
     )  # fmt: skip
+
+
+def with_tickets_of(cib: Element, carried: Carried, now_s: int) -> Carried:
+    """Return `carried` with the present state of the tickets that the CIB has."""
+    return replace(carried, at_s=now_s, tickets=_tickets_at(carried, now_s) | _tickets(cib))
 
 
 def missing_tickets(carried: Carried, cib: Element, now_s: int) -> Element | None:

@@ -12,7 +12,19 @@ from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
 from ha.client.adoption import carried, maintenance, readiness
-from ha.client.adoption.model import COMMAND, OTHER, Manager, Record, Request, Start, Stop, Store, Switch, TryConnection
+from ha.client.adoption.model import (
+    COMMAND,
+    OTHER,
+    GetCib,
+    Manager,
+    Record,
+    Request,
+    Start,
+    Stop,
+    Store,
+    Switch,
+    TryConnection,
+)
 from ha.client.adoption.peers import Peers
 from ha.client.adoption.survey import Survey
 from ha.client.adoption.tools import Tools, parsed, view
@@ -58,8 +70,7 @@ class Move:
         if self._survey.is_done:
             self._send(Store(None), [name for name, state in self._survey.states.items() if state.record])
             return False
-        record = self._prepare()
-        self._swap()
+        record = self._swap(self._prepare())
         self._report("waiting for all nodes to join and to probe their resources")
         self._await(lambda _, cluster: readiness.absent_nodes(cluster, record.nodes), "these nodes have not joined")
         self._enter_maintenance(self._new)
@@ -117,22 +128,38 @@ class Move:
         else:
             self._new.modify(maintenance.setting(parsed(self._new.query()), record.maintenance_text))
 
-    def _swap(self) -> None:
-        """Replace the manager on all nodes. The two never run at the same time, since neither sees the other's nodes.
+    def _swap(self, record: Record) -> Record:
+        """Replace the manager on all nodes, and return the record with the old manager's last tickets.
 
-        The DC stops last: Pacemaker 2.1.5 can hang in an election on a node that stops at the same moment as the DC.
+        The two never run at the same time, since neither sees the other's nodes. The DC stops last: Pacemaker 2.1.5
+        can hang in an election on a node that stops at the same moment as the DC.
         """
         nodes = [name for name, state in self._survey.states.items() if state.manager != self._target]
         if not nodes:
-            return
+            return record
+        old = [name for name in nodes if self._survey.states[name].manager == self._source]
         dc = view(self._survey.cib).dc if self._survey.cib is not None else None
-        last = [name for name in nodes if dc is not None and name == node_key(dc.name)]
+        last = [name for name in old if dc is not None and name == node_key(dc.name)] or old[:1]
         self._report(f"stopping {self._source} on {', '.join(nodes)}")
         self._send(Stop(self._source), [name for name in nodes if name not in last])
+        if last and self._survey.cib is not None:
+            record = self._update_tickets(record, last[0])
         self._send(Stop(self._source), last)
         self._report(f"starting {self._target} on {', '.join(nodes)}")
         self._send(Switch(self._target), nodes)
         self._send(Start(self._target), nodes)
+        return record
+
+    def _update_tickets(self, record: Record, node: str) -> Record:
+        """Store and return the record with this node's tickets, which may have been revoked since it was made."""
+        if record.carried is None or not record.carried.tickets:
+            return record
+        cib = parsed(self._peers.ask(node, GetCib(), str).encode())
+        updated = carried.with_tickets_of(cib, record.carried, int(time.time()))
+        if updated.tickets != record.carried.tickets:
+            record = replace(record, serial=record.serial + 1, carried=updated)
+            self._send(Store(record), record.nodes)
+        return record
 
     def _restore_status(self, record: Record) -> None:
         if record.carried is None:

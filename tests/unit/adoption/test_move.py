@@ -41,6 +41,19 @@ def test_a_move_that_is_killed_after_any_change_goes_on_or_back_from_another_nod
     assert before[1:3] == ({"r1": ("db",), "n2": ("web",)}, ["1", "true"])
 
 
+def test_a_ticket_that_is_revoked_during_an_interruption_stays_revoked(tmp_path):
+    cluster = FakeCluster(tmp_path)
+    cluster.killed_after = 6
+    with pytest.raises(Killed):
+        cluster.move("Heartbeat")
+    assert cluster.managers == {"n1": "Pacemaker", "n2": None}
+    cluster.killed_after = None
+    cluster.path.write_bytes(cluster.path.read_bytes().replace(b'granted="true"', b'granted="false"'))
+    with pytest.raises(ClientError, match="would stop web on n2"):
+        cluster.move("Heartbeat")
+    assert cluster.cib.xpath("//ticket_state/@granted") == ["false"]
+
+
 def test_the_dc_stops_last(tmp_path):
     cluster = FakeCluster(tmp_path)
     cluster.move("Heartbeat")
