@@ -182,6 +182,7 @@ def test_the_bus_dies_during_an_operation(
     result = node.run("start", "web", "systemd")
     assert (result.rc, result.status) == (1, "error")
     assert "closed the connection" in result.exit_reason
+    daemon[1].wait()  # A dying process may close its connections before its listening socket.
     result = node.run("monitor", "web", "systemd")
     assert (result.rc, "cannot connect" in result.exit_reason) == (1, True)
 
