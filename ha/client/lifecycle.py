@@ -7,7 +7,6 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Protocol
 
@@ -21,6 +20,7 @@ from ha.client.editing.transient import set_transient
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.idle import Stalled, await_idle
+from ha.client.peers import on_all
 from ha.client.plan.outcome import Progress
 from ha.client.proposals import Goal, Proposal, Proposer, Result, TransientValue, commit, read_cluster
 from ha.client.remote_shell import run_on
@@ -86,13 +86,13 @@ def start(
     Returns the nodes, and whether the cluster has quorum (False without `wait`).
     """
     names = configured_nodes(root) if everywhere else [root.node_name()]
-    _on_each(machines.start, names)
+    on_all(machines.start, names)
     if not wait:
         return names, False
     if everywhere:  # the cluster's list has the nodes that were added after ha.cf was written
         await_online(root, (), timeout_s)
         listed = configured_nodes(root)
-        _on_each(machines.start, set(listed) - set(names))
+        on_all(machines.start, set(listed) - set(names))
         names = listed
     return names, await_online(root, names, timeout_s)
 
@@ -202,28 +202,13 @@ def stop_others(root: Root, machines: Machines, *, timeout_s: float) -> list[str
         deadline = time.monotonic() + EXIT_TIMEOUT_S
         while set(others) & set(_active(root)) and time.monotonic() < deadline:
             time.sleep(POLL_S)
-    _on_each(machines.stop, sorted(set(others) & set(_active(root))))
+    on_all(machines.stop, sorted(set(others) & set(_active(root))))
     return others
 
 
 def _active(root: Root) -> list[str]:
     lines = ask(root, "heartbeat", Nodes, lambda _: GetNodes()).nodes
     return [line.node for line in lines if line.kind == "normal" and line.state in ("up", "active")]
-
-
-def _on_each(action: Callable[[str], None], names: Iterable[str]) -> None:
-    def failure_of(name: str) -> ClientError | None:
-        try:
-            action(name)
-        except ClientError as error:
-            return error
-        return None
-
-    names = list(names)
-    with ThreadPoolExecutor(max(len(names), 1)) as pool:
-        failures = [error for error in pool.map(failure_of, names) if error is not None]
-    if failures:
-        raise ClientError(failures[0].code, "\n".join(map(str, failures)))
 
 
 def _rmd(root: Root, *options: str) -> list[str]:

@@ -8,20 +8,17 @@ The cluster's own messages never carry a secret. Other nodes get it through ssh,
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Sequence
-from pathlib import Path
 from typing import NamedTuple
 
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.cib.language.ids import derive_id
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.remote_shell import SSH_VARIABLE, run_on
+from ha.client.remote_shell import playground_node, run_on
 from ha.client.source.cib import CibSource
 from ha.root import Root
 from ha.runner import secrets as files
@@ -80,11 +77,8 @@ def send(root: Root, cib: Element, entries: Sequence[Entry], *, replace_all: boo
 
 
 def _send_to(root: Root, node: str, entries: Sequence[Entry], replace_all: bool) -> None:
-    if not os.environ.get(SSH_VARIABLE) and root.path(PLAYGROUND_MARKER).exists():
-        folder = Path(root.prefix).parent / node  # a playground's node names are not host names
-        if "/" in node or not Root(str(folder)).path(PLAYGROUND_MARKER).exists():
-            raise ClientError(Exit.NO_HOST, f"{folder} is not a node of this playground")
-        store(Root.choose(folder), entries, replace_all=replace_all)
+    if (neighbour := playground_node(root, node)) is not None:
+        store(neighbour, entries, replace_all=replace_all)
     else:
         parcel = json.dumps({"secrets": entries, "everything": replace_all}).encode()
         run_on(node, "cibsecret", "receive", data=parcel)

@@ -15,14 +15,17 @@ from ha.cli.render.terminal import Styled
 from ha.client.adoption import dlm, node
 from ha.client.adoption.model import OTHER, Concern, Manager
 from ha.client.adoption.move import END_MAINTENANCE, Move, way_out
-from ha.client.adoption.peers import SERVER, Peers
 from ha.client.adoption.survey import Survey, survey
 from ha.client.adoption.tools import Tools
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.peers import Peers
+from ha.client.remote_shell import Shell
 from ha.client.workers import require_running_cluster
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.root import Root
+
+SERVER = ("cluster", "serve-move")
 
 
 def _move_options(command: Command) -> Command:
@@ -63,13 +66,13 @@ def hand_back(check: bool, dry_run: bool, timeout: float, root: Root) -> None:
 @root_option
 def serve_move(root: Root) -> None:
     """Serve one request of adopt or hand-back, from standard input."""
-    terminal.print_file(f"\n{node.answer(root, sys.stdin.buffer.read()).decode()}\n")
+    terminal.print_file(node.answer(root, sys.stdin.buffer.read()))
 
 
 def _move(root: Root, target: Manager, timeout_s: float, *, only_check: bool) -> None:
     require_running_cluster("changing the cluster manager")
     node.require_own_machine(root)
-    peers = Peers(_own_name(root), timeout_s)
+    peers = Peers(Shell(root, _own_name(root)), SERVER, timeout_s)
     with terminal.progress("checking all nodes"):
         found = survey(peers, target)
     _show_survey(found)

@@ -14,7 +14,6 @@ step looks at the present state first. So an interrupted move can be repeated or
     node          on each node: serves the requests
     leftovers     on each node: the files that one manager leaves for the other
     tools         runs cibadmin and the other tools of either manager
-    peers         sends requests to the nodes
     survey        the check
     move          the steps, in order
 """

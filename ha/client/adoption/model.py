@@ -147,10 +147,3 @@ class TryConnection(Struct, frozen=True, tag=True):
 
 
 Request: TypeAlias = GetState | GetCib | Check | Store | Stop | Switch | Start | TryConnection
-
-
-class Reply(Struct, frozen=True):
-    """The answer to a request, or the exit code and the text of its failure."""
-
-    answer: object = None
-    failure: tuple[int, str] | None = None

@@ -25,11 +25,11 @@ from ha.client.adoption.model import (
     Switch,
     TryConnection,
 )
-from ha.client.adoption.peers import Peers
 from ha.client.adoption.survey import Survey
 from ha.client.adoption.tools import Tools, parsed, view
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.peers import Peers
 from ha.client.plan.model import Step
 from ha.client.proposals import enumerate_names
 from ha.pe.model.cluster import Cluster

@@ -23,11 +23,12 @@ from ha.cib.io.pacemaker_folder import FOLDER
 from ha.client import command_names, lifecycle, remote_nodes
 from ha.client.adoption import leftovers, maintenance, model, node_check
 from ha.client.adoption.carried import epochs_of
-from ha.client.adoption.model import Epochs, Manager, NodeState, Record, Reply, Request
+from ha.client.adoption.model import Epochs, Manager, NodeState, Record, Request
 from ha.client.adoption.tools import TIMEOUT_S, Tools, parsed, run, view
 from ha.client.command_names import Installation
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.peers import reply_to
 from ha.environment.files import read_environment
 from ha.environment.settings import START_STATE, value_of
 from ha.rmd.io.pacemaker import running_pacemaker
@@ -45,21 +46,15 @@ class _Stored(msgspec.Struct, frozen=True):
     record: Record
 
 
-def answer(root: Root, data: bytes) -> bytes:
-    """Serve a request in JSON, and return the Reply in JSON. Raises ClientError for an invalid call."""
-    try:
-        request = msgspec.json.decode(data, type=Request)
-    except msgspec.MsgspecError as error:
-        raise ClientError(Exit.PROTOCOL, f"invalid request for release {__version__}: {error}") from error
-    require_own_machine(root)
-    try:
+def answer(root: Root, data: bytes) -> str:
+    """Serve a request in JSON, and return the reply. Raises ClientError for an invalid call."""
+
+    def serve(request: Request) -> object:
+        require_own_machine(root)
         with _one_at_a_time(root):
-            reply = Reply(_serve(root, request))
-    except ClientError as error:
-        reply = Reply(failure=(error.code, str(error)))
-    except OSError as error:
-        reply = Reply(failure=(Exit.IO_ERROR, str(error)))
-    return msgspec.json.encode(reply)
+            return _serve(root, request)
+
+    return reply_to(data, Request, serve)
 
 
 def require_own_machine(root: Root) -> None:

@@ -23,10 +23,10 @@ from ha.client.adoption.model import (
     Record,
     blocker,
 )
-from ha.client.adoption.peers import Peers
 from ha.client.adoption.tools import parsed, view
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.peers import Peers
 from ha.client.remote_shell import SSH_VARIABLE
 from ha.masking import mask
 

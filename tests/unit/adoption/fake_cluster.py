@@ -12,15 +12,17 @@ from ha import __version__
 from ha.client.adoption import maintenance, model, readiness
 from ha.client.adoption.model import OTHER, Membership, NodeReport, NodeState
 from ha.client.adoption.move import Move
-from ha.client.adoption.peers import Peers
 from ha.client.adoption.survey import survey
 from ha.client.adoption.tools import parsed, view
 from ha.client.errors import ClientError
+from ha.client.peers import Peers, Reply
 from ha.client.plan.prediction import predict, step_of
+from ha.client.remote_shell import Shell
 from ha.client.sbd_move import SbdFacts
 from ha.client.source.file import CibFile
 from ha.pe.core.engine import decide_on
 from ha.pe.simulate.edited_cib import EditedCib
+from ha.root import Root
 
 NODES = ("n1", "n2")
 MEMBERSHIP = Membership(size=2, has_two_node=False, has_quorum_device=False, skew_ms=13_200)
@@ -150,7 +152,7 @@ def plan_of(cib):
 
 class _Peers(Peers):
     def __init__(self, cluster, own):
-        super().__init__(own, timeout_s=0)
+        super().__init__(Shell(Root(""), own), (), timeout_s=0)
         self._cluster = cluster
 
     def ask_each(self, requests, kind):
@@ -163,7 +165,7 @@ class _Peers(Peers):
 
     def _exchange(self, node, data):
         answer = self._cluster.serve(node, msgspec.json.decode(data, type=model.Request))
-        return b"Welcome!\n" + msgspec.json.encode(model.Reply(answer)) + b"\n"
+        return b"Welcome!\n" + msgspec.json.encode(Reply(answer)) + b"\n"
 
 
 class _Tools:
