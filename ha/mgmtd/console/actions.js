@@ -1,38 +1,16 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The action dialog: choose the options, read the plan, confirm it, see the outcome.
+// The verbs come with the session, from the table in ha/mgmtd/verbs.py.
 
 import { request, url } from "./api.js";
-import { button, errorNotice, field, loading, notice, openDialog } from "./components.js";
+import { button, checkbox, errorNotice, field, loading, notice, openDialog, select } from "./components.js";
 import { fill, h } from "./dom.js";
-import { outcomeView, planView } from "./plan.js";
-import { may, store } from "./store.js";
+import { outcomeView, planView, remarksView } from "./plan.js";
+import { store } from "./store.js";
 
-const ACTIONS = {
-  resources: {
-    move: { label: "Move", about: "Move it to another node, until the move expires or is cleared." },
-    start: { label: "Start", about: "Let the cluster run it." },
-    stop: { label: "Stop", about: "Stop it and what depends on it, and keep it stopped.", kind: "danger" },
-    restart: { label: "Restart", about: "Stop it and what depends on it, then start them again.", kind: "danger" },
-    clear: { label: "Clear", about: "Remove its moves and bans, so that the cluster places it again." },
-    cleanup: { label: "Clean up", about: "Forget its failures, so that the cluster tries again." },
-  },
-  nodes: {
-    standby: { label: "Standby", about: "Move all resources off the node, and keep them off." },
-    maintenance: { label: "Maintenance", about: "Leave its resources as they are, without monitoring or recovery." },
-    online: { label: "Online", about: "End standby and maintenance." },
-  },
-};
-const LIFETIMES = [["", "Until cleared"], ["10min", "10 minutes"], ["1h", "1 hour"], ["8h", "8 hours"], ["24h", "24 hours"]];
-
-function select(name, options) {
-  return h("select", { name }, options.map(([value, text]) => h("option", { value }, text)));
-}
-
-function moveFields() {
-  const nodes = (store.status?.nodes ?? []).filter((node) => node.state === "online");
-  return h("div", { class: "options" },
-    field("To node", select("node", [["", "Any other"], ...nodes.map(({ name }) => [name, name])])),
-    field("For", select("for", LIFETIMES)));
+function questionField({ option, label, choices, nodes }) {
+  const offered = (store.status?.nodes ?? []).filter((node) => nodes === "all" || nodes === node.state);
+  return field(label, select({ name: option }, [...Object.entries(choices), ...offered.map(({ name }) => [name, name])]));
 }
 
 class ActionDialog {
@@ -40,12 +18,15 @@ class ActionDialog {
   #planned = null;
   #planning = new AbortController();
 
-  constructor(collection, name, verb) {
-    const { label, about, kind = "primary" } = ACTIONS[collection][verb];
-    const { dialog, body, footer } = openDialog(collection === "nodes" ? `${label}: ${name}` : `${label} ${name}`);
-    this.path = url`/v1/${collection}/${name}/${verb}`;
+  constructor(change) {
+    const { title, about, questions = [], acknowledgement, kind = "primary" } = change;
+    const { dialog, body, footer } = openDialog(title);
+    this.change = { method: "POST", view: planView, ...change };
+    this.dialog = dialog;
     this.form = h("form", { class: "stack", onchange: () => this.plan() },
-      h("p", { class: "muted" }, about), verb === "move" && moveFields());
+      h("p", { class: "muted" }, about), questions.length > 0 && h("div", { class: "options" }, questions.map(questionField)));
+    this.tick = h("input", { type: "checkbox", onchange: () => { this.confirm.disabled = !this.tick.checked; } });
+    this.acknowledgement = acknowledgement ? checkbox(acknowledgement, this.tick) : null;
     this.result = h("div", { class: "stack", "aria-live": "polite" });
     this.cancel = button("Cancel", () => dialog.close());
     this.confirm = button("Confirm", () => this.carryOut(), { kind });
@@ -59,24 +40,27 @@ class ActionDialog {
     this.#planning.abort();
     this.#planning = new AbortController();
     const { signal } = this.#planning;
+    const { method, path, view } = this.change;
     const json = Object.fromEntries([...new FormData(this.form)].filter(([, value]) => value));
     this.confirm.disabled = true;
     fill(this.result, remark, loading("Planning…"));
     try {
-      const { data, etag } = await request("POST", `${this.path}?dry_run=true`, { json, signal });
+      const { data, etag } = await request(method, `${path}?dry_run=true`, { json, signal });
       this.#planned = { json, ifMatch: etag };
-      fill(this.result, remark, planView(data));
-      this.confirm.disabled = false;
+      fill(this.result, remark, view(data), this.acknowledgement);
+      this.confirm.disabled = this.acknowledgement !== null && !this.tick.checked;
     } catch (error) {
       if (!signal.aborted) fill(this.result, errorNotice(error, "Nothing was changed"));
     }
   }
 
   async carryOut() {
+    const { method, path, onDone } = this.change;
     this.showControls(false);
     fill(this.result, loading("The cluster is carrying out the plan. Closing this dialog does not stop it."));
     try {
-      fill(this.result, outcomeView((await request("POST", this.path, this.#planned)).data));
+      fill(this.result, outcomeView((await request(method, path, this.#planned)).data));
+      onDone?.(this.dialog);
     } catch (error) {
       if (error.status === 412) {
         this.showControls(true);
@@ -95,17 +79,32 @@ class ActionDialog {
   }
 }
 
-/** Open the dialog of one action. `collection` is "resources" or "nodes". */
-export function openAction(collection, name, verb) {
-  new ActionDialog(collection, name, verb).plan();
+/** Open the dialog for a route that plans with ?dry_run=true. `onDone(dialog)` is called when the change is made. */
+export function openChange(change) {
+  new ActionDialog(change).plan();
+}
+
+function verbsOf(collection) {
+  return store.session.verbs.filter((entry) => entry.collection === collection);
+}
+
+function openAction({ collection, verb, label, about, questions, acknowledgement, danger, fences }, name) {
+  openChange({
+    title: collection === "nodes" ? `${label}: ${name}` : `${label} ${name}`,
+    path: url`/v1/${collection}/${name}/${verb}`,
+    kind: danger ? "danger" : "primary",
+    view: fences ? remarksView : planView,
+    about, questions, acknowledgement,
+  });
 }
 
 /** Let the user choose an action, then open its dialog. */
 export function chooseAction(collection, name) {
   const { dialog, body, footer } = openDialog(`Actions for ${name}`);
-  const choices = Object.entries(ACTIONS[collection]).map(([verb, { label, about }]) => {
+  const choices = verbsOf(collection).map((entry) => {
+    const { label, about } = entry;
     const choose = () => {
-      dialog.addEventListener("close", () => openAction(collection, name, verb));
+      dialog.addEventListener("close", () => openAction(entry, name));
       dialog.close();
     };
     return button([h("strong", null, label), " ", h("span", { class: "muted" }, about)], choose, { kind: "choice" });
@@ -115,8 +114,11 @@ export function chooseAction(collection, name) {
   choices[0].focus();
 }
 
-/** Return a button for each action on a resource, or none for a viewer. */
+/** Return a button for each verb that the user may apply to an object of "resources", "constraints" or "nodes". */
+export function verbButtons(collection, name) {
+  return verbsOf(collection).map((entry) => button(entry.label, () => openAction(entry, name)));
+}
+
 export function resourceButtons(id) {
-  if (!may("operator")) return [];
-  return Object.entries(ACTIONS.resources).map(([verb, { label }]) => button(label, () => openAction("resources", id, verb)));
+  return verbButtons("resources", id);
 }

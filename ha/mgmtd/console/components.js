@@ -82,6 +82,19 @@ export function field(label, control) {
   return h("div", { class: "field" }, h("label", { for: control.id }, label), control);
 }
 
+export function checkbox(label, control) {
+  return h("label", { class: "checkbox" }, control, " ", label);
+}
+
+/** Each option is [value, text]. */
+export function select(attributes, options) {
+  return h("select", attributes, options.map(([value, text]) => h("option", { value }, text)));
+}
+
+export function nodeLink(name) {
+  return h("a", { href: url`#/nodes/${name}` }, name);
+}
+
 export function resourceLink(id) {
   return h("a", { href: url`#/resources/${id}` }, id);
 }

@@ -13,6 +13,14 @@ function section(title, ...children) {
   return h("section", { class: "plan-part" }, h("h3", null, title), children);
 }
 
+function paragraph(text) {
+  return h("p", { class: "lines" }, prose(text));
+}
+
+function warningNotice(text) {
+  return notice("warning", "Warning", paragraph(text));
+}
+
 function differenceItem({ action, kind, name, details }) {
   return h("li", null,
     badge(DIFFERENCE_TONES[action], action, action),
@@ -28,7 +36,7 @@ function stepRow({ operation, resource, node }, index) {
 export function planView({ differences, steps, rests, warnings = [], notes = [] }) {
   const major = steps.filter((step) => !step.is_probe && !MINOR_OPERATIONS.includes(step.operation));
   return h("div", { class: "stack" },
-    warnings.map((text) => notice("warning", "Warning", h("p", { class: "lines" }, prose(text)))),
+    warnings.map(warningNotice),
     section("Configuration", differences.length
       ? h("ul", { class: "plain differences" }, differences.map(differenceItem))
       : h("p", { class: "muted" }, "The configuration stays as it is.")),
@@ -36,7 +44,12 @@ export function planView({ differences, steps, rests, warnings = [], notes = [] 
       ? table("Planned actions", ["Step", "Action", "Resource", "Node"], major.map(stepRow))
       : h("p", { class: "muted" }, "No resource starts, stops or moves.")),
     !rests && h("p", null, "More actions may follow these."),
-    notes.map((text) => h("p", { class: "lines" }, prose(text))));
+    notes.map(paragraph));
+}
+
+/** Return only the warnings and notes of a plan. */
+export function remarksView({ warnings, notes }) {
+  return [warnings.map(warningNotice), notes.map(paragraph)];
 }
 
 const OUTCOMES = {
@@ -50,6 +63,6 @@ export function outcomeView({ outcome, placements, failures }) {
   const places = (nodes) => nodes.join(", ") || "stopped";
   const rows = placements.map(({ resource, before, after }) => [resource, places(before), places(after)]);
   return h("div", { class: "stack" },
-    notice(...OUTCOMES[outcome], failures.map((text) => h("p", { class: "lines" }, prose(text)))),
+    notice(...OUTCOMES[outcome], failures.map(paragraph)),
     rows.length > 0 && table("Outcome", ["Resource", "Before", "Now"], rows));
 }

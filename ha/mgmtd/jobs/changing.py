@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs plans and changes. One change writes at a time; several may wait for the cluster."""
+"""Runs plans and changes. One change writes at a time; several may wait for the cluster.
+
+Fencing does not queue behind changes: it is the remedy for a change that waits for a stop that hangs.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ import asyncio
 import contextlib
 import logging
 
-from ha.mgmtd.jobs.model import Answer, ChangeJob, PlanJob, Writing, Written
+from ha.mgmtd.jobs.model import Answer, ChangeJob, Operation, PlanJob, Writing, Written
 from ha.mgmtd.jobs.running import Turns, answer_of, receive_in_time, started
 from ha.mgmtd.node import Node
 
@@ -25,6 +28,7 @@ class Changes:
         self._planning = Turns(MAX_PLANS, "too many plans are being made")
         self._changing = Turns(MAX_CHANGES, f"{MAX_CHANGES} changes are in progress, and nothing was changed", 409)
         self._writing = Turns(1, "another change is being written, and nothing was changed", 409)
+        self._fencing = Turns(MAX_CHANGES, f"{MAX_CHANGES} fencing requests are in progress", 409)
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def plan(self, job: PlanJob) -> Answer:
@@ -54,8 +58,10 @@ class Changes:
                 answer.set_exception(error)
 
     async def _follow(self, job: ChangeJob, answer: asyncio.Future[Answer]) -> Answer:
-        async with self._changing.turn(), contextlib.AsyncExitStack() as writing:
-            await writing.enter_async_context(self._writing.turn())
+        fences = isinstance(job.subject, Operation) and job.subject.fences
+        async with (self._fencing if fences else self._changing).turn(), contextlib.AsyncExitStack() as writing:
+            if not fences:
+                await writing.enter_async_context(self._writing.turn())
             async with started(self._node.root(), job) as child:
                 message = await receive_in_time(child)
                 while isinstance(message, Writing):  # again if it lost a race with a writer outside mgmtd

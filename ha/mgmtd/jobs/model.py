@@ -3,13 +3,12 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Any, Literal
 
 from msgspec import Raw, Struct
 
 from ha.client.plan.model import Difference, Step
 
-Verb = Literal["start", "stop", "restart", "move", "clear", "cleanup", "standby", "online", "maintenance"]
 Tags = tuple[str, ...] | None
 """The entity tags of which the configuration must have one, or None if any configuration will do."""
 
@@ -43,13 +42,13 @@ class Change(Struct, frozen=True, kw_only=True):
 
 
 class Operation(Struct, frozen=True, tag=True):
-    """A verb on a resource or a node."""
+    """A change that the call `planner(root, name, **options)` plans. The call returns a Proposal or an Intent."""
 
-    verb: Verb
-    name: str
-    node: str | None = None
-    lifetime: str | None = None
-    on: bool = True
+    planner: str
+    """MODULE:FUNCTION. It never comes from a request."""
+    name: str | list[str]
+    options: dict[str, Any] = {}
+    fences: bool = False
 
 
 class Yaml(Struct, frozen=True, tag=True):
@@ -88,7 +87,15 @@ class RehearsalJob(Struct, frozen=True, tag=True):
     lose: int
 
 
-Job = PlanJob | ChangeJob | ExportJob | RehearsalJob
+class ReadJob(Struct, frozen=True, tag=True):
+    """Ends with the Document that `reader(root, cib, *arguments)` returns. The reader masks the secrets."""
+
+    reader: str
+    """MODULE:FUNCTION. It never comes from a request."""
+    arguments: tuple[Any, ...] = ()
+
+
+Job = PlanJob | ChangeJob | ExportJob | ReadJob | RehearsalJob
 
 
 class Writing(Struct, frozen=True, tag=True):
@@ -113,6 +120,11 @@ class Exported(Struct, frozen=True, tag=True):
     etag: str
 
 
+class Document(Struct, frozen=True, tag=True):
+    json: Raw
+    etag: str
+
+
 class Progress(Struct, frozen=True, tag=True):
     done: int
     total: int
@@ -130,4 +142,4 @@ class Refused(Struct, frozen=True, tag=True):
     text: str
 
 
-Message = Writing | Written | Answer | Exported | Progress | Rehearsed | Refused
+Message = Writing | Written | Answer | Exported | Document | Progress | Rehearsed | Refused

@@ -3,13 +3,17 @@
 
 from __future__ import annotations
 
+import pkgutil
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from msgspec.structs import replace
 
-from ha.client import configuration, nodes, resources
-from ha.client.proposals import Goal, Proposal, Proposer
+from ha.client import changes, configuration, resources
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.fencing import by_hand, requests
+from ha.client.proposals import Goal, Proposal, Proposer, enumerate_names
 from ha.config.form.reading import Form
 from ha.mgmtd.jobs.model import Operation
 from ha.root import Root
@@ -33,35 +37,55 @@ def propose(root: Root, subject: Operation | Form, *, for_writing: bool) -> Inte
         plan, warnings = configuration.plan_form(root, subject, for_writing=for_writing)
         assert not plan.secrets, "a remote form has no sources of secrets"
         return Intent(Proposal(plan, warnings), awaits_stop=plan.awaits_stop)
-    name, node = subject.name, subject.node
-    if subject.verb == "restart":
-        return _restart(root, name, node)
-    if subject.verb == "cleanup":
-        return _cleanup(root, name, node)
-    proposal = {
-        "start": lambda: resources.start(root, [name]),
-        "stop": lambda: resources.stop(root, [name]),
-        "move": lambda: resources.move(root, name, node, lifetime=subject.lifetime),
-        "clear": lambda: resources.clear(root, name, node),
-        "standby": lambda: nodes.standby(root, [name]),
-        "online": lambda: nodes.online(root, [name]),
-        "maintenance": lambda: nodes.maintenance(root, [name], on=subject.on),
-    }[subject.verb]()
+    proposal: Proposal | Intent = pkgutil.resolve_name(subject.planner)(root, subject.name, **subject.options)
+    if isinstance(proposal, Intent):
+        return proposal
     notes = (f"The transient attribute {each.name} of {each.node} is removed." for each in proposal.transient)
-    return Intent(proposal, tuple(notes))
+    return Intent(proposal, tuple(notes), awaits_stop=proposal.plan.awaits_stop)
 
 
-def _restart(root: Root, name: str, node: str | None) -> Intent:
+def restart(root: Root, name: str, node: str | None) -> Intent:
+    """Plan the restart of a resource."""
     proposal = replace(resources.propose_restart(root, name, node), goals=(Goal("running", name),))
     proposal = replace(proposal, plan=replace(proposal.plan, forecast=None))
     note = "Then this change is undone, and the stopped resources start again."
     return Intent(proposal, (note,), lambda: resources.restart(root, name, node, wait=False), awaits_stop=True)
 
 
-def _cleanup(root: Root, name: str, node: str | None) -> Intent:
+def cleanup(root: Root, name: str, node: str | None) -> Intent:
+    """Plan the cleanup of a resource."""
     failed = resources.failed_operations(root, name, node)
     notes = [f"The fail counts of {name} are reset, and failed resources are probed and started again."]
     for each in failed[:MAX_LISTED_FAILURES]:
         notes.append(f"Forgets the failed {each.operation} of {each.resource} on {each.node}: {each.reason}")
     goals = dict.fromkeys(Goal("running", each.resource) for each in failed)
     return Intent(Proposer(root).propose(*goals), tuple(notes), lambda: resources.cleanup(root, name, node, wait=False))
+
+
+def fence(root: Root, name: str, action: Literal["reboot", "off"] | None) -> Intent:
+    """Plan the fencing of a node."""
+    target = by_hand.target(root, name)
+    node, chosen = target.node, action or target.action
+    if not target.levels:
+        raise ClientError(Exit.UNSATISFIED, f"no device can fence {node}; add a fence device first")
+    devices = ", else ".join(" + ".join(each) for each in target.levels)
+    warning = f"{node} is fenced ({chosen}) by {devices}. Data that it has not written to disk is lost."
+    if node == root.node_name():
+        warning += " This request goes through that node, so its outcome may not be reported."
+    return _recovery(root, target, warning, lambda: requests.fence(root, node, chosen, program=changes.author()))
+
+
+def confirm(root: Root, name: str) -> Intent:
+    """Plan the confirmation that a lost node is powered off."""
+    target = by_hand.target(root, name, must_be_lost=True)
+    warning = (
+        f"Nothing checks or switches the power of {target.node}. If it still runs, its resources run twice, "
+        "which can destroy shared data."
+    )
+    return _recovery(root, target, warning, lambda: requests.confirm(root, target.node, program=changes.author()))
+
+
+def _recovery(root: Root, target: by_hand.Target, warning: str, act: Callable[[], object]) -> Intent:
+    names = enumerate_names(target.resources)
+    note = f"The cluster then recovers {names}." if names else "No resource is active there."
+    return Intent(Proposal(replace(Proposer(root).propose().plan, forecast=None), (warning,)), (note,), act)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import os
+import pkgutil
 import signal
 import socket
 import threading
@@ -78,11 +79,14 @@ class Work:
         except ClientError as error:
             self._send(model.Refused(error.code, self._masked(str(error))))
 
-    def _read(self, job: PlanJob | model.ExportJob | model.RehearsalJob) -> Message:
+    def _read(self, job: PlanJob | model.ExportJob | model.ReadJob | model.RehearsalJob) -> Message:
         self._end_with_mgmtd()
         cib = self._current(job.tags if isinstance(job, PlanJob) else None)
         if isinstance(job, model.ExportJob):
             return model.Exported(masked_yaml(self._root, cib, group_lists=job.group_lists), etag_of(cib))
+        if isinstance(job, model.ReadJob):
+            document = pkgutil.resolve_name(job.reader)(self._root, cib, *job.arguments)
+            return model.Document(msgspec.Raw(msgspec.json.encode(document)), etag_of(cib))
         if isinstance(job, PlanJob):
             intent, cib = self._plan(self._subject(job.subject, cib), job.tags, for_writing=False)
             return Answer(self._shown(intent), etag_of(cib))

@@ -18,6 +18,7 @@ from ha.mgmtd.security.exchange import Exchange
 from ha.mgmtd.security.gate import SESSION_PATH, visit_of
 from ha.mgmtd.security.limits import SESSION_LIFETIME_S
 from ha.mgmtd.security.logins import Login, Logins
+from ha.mgmtd.verbs import MenuEntry, menu
 
 
 class Credentials(Struct):
@@ -31,6 +32,8 @@ class SessionInfo(Struct):
     """The value for the header X-CSRF-Token. Empty for a bearer token, which needs none."""
     node: str
     playground: bool
+    verbs: list[MenuEntry]
+    """The verbs that the role may use."""
 
 
 def session_routes(node: Node, logins: Logins) -> Router:
@@ -38,7 +41,8 @@ def session_routes(node: Node, logins: Logins) -> Router:
 
     def info(login: Login) -> SessionInfo:
         csrf = "" if login.session is None else login.session.csrf
-        return SessionInfo(login.token.name, login.token.role, csrf, node.root().node_name(), bool(node.playground))
+        name, role = login.token.name, login.token.role
+        return SessionInfo(name, role, csrf, node.root().node_name(), bool(node.playground), menu(role))
 
     @post(opt=PUBLIC, status_code=200, summary="Log in with a token, and get a session cookie")
     async def log_in(request: Request[Any, Any, Any], data: Annotated[Credentials, Body()]) -> Response[SessionInfo]:

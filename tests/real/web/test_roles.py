@@ -32,9 +32,11 @@ ROUTES = {
     **{f"GET /v1/resources/{{id}}/{name}": ("viewer", 404) for name in ("explain", "dependencies")},
     **{
         f"POST /v1/resources/{{name}}/{verb}": ("operator", 400)
-        for verb in ("start", "stop", "restart", "move", "clear", "cleanup")
+        for verb in ("start", "stop", "restart", "move", "ban", "clear", "cleanup")
     },
     **{f"POST /v1/nodes/{{name}}/{verb}": ("operator", 400) for verb in ("standby", "online", "maintenance")},
+    **{f"POST /v1/nodes/{{name}}/{verb}": ("admin", 400) for verb in ("fence", "confirm")},
+    **{f"POST /v1/{kind}/{{name}}/delete": ("admin", 400) for kind in ("resources", "constraints")},
     "GET /v1/playground": ("operator", 200),
     "POST /v1/playground/partition": ("operator", 400),
     "POST /v1/playground/heal": ("operator", 200),
@@ -77,6 +79,15 @@ def test_a_route_admits_its_role_and_the_higher_ones(mgmtd, tokens, route):
     assert found == [401, 403, 403][:refused] + [admitted] * (len(CALLERS) - refused)
 
 
+@pytest.mark.parametrize("role", CALLERS[1:])
+def test_the_menus_offer_the_verbs_that_the_role_may_use(mgmtd, tokens, role):
+    with mgmtd.client(tokens[role]) as client:
+        verbs = client.get("/v1/session").json()["verbs"]
+    allowed = (route for route, (least, _) in ROUTES.items() if CALLERS.index(least) <= CALLERS.index(role))
+    offered = {f"POST /v1/{each['collection']}/{{name}}/{each['verb']}" for each in verbs}
+    assert offered == {route for route in allowed if re.match(r"POST /v1/(resources|constraints|nodes)/", route)}
+
+
 def test_the_document_names_each_route_with_its_role(mgmtd):
     with mgmtd.client() as client:
         paths = client.get("/openapi.json").json()["paths"]
@@ -87,14 +98,15 @@ def test_the_document_names_each_route_with_its_role(mgmtd):
 
 @pytest.mark.parametrize("examples", [2, pytest.param(60, marks=pytest.mark.slow)])
 def test_schemathesis_finds_no_server_error(mgmtd, tokens, tmp_path, examples):
-    """/health answers 503 by design, /v1/events never ends, and the playground's routes would stop the cluster."""
+    """/health answers 503 by design, /v1/events never ends, and fencing and the playground's routes stop nodes."""
     checks = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
     run = subprocess.run(
         [
             sys.executable, "-m", "schemathesis.cli", "run", f"{mgmtd.url}/openapi.json", "--seed=1",
             f"--max-examples={examples}", "--phases=fuzzing" if examples < 10 else "--phases=examples,coverage,fuzzing",
             f"--checks={checks}", f"--header=Authorization: Bearer {tokens['admin']}", "--rate-limit=40/s",
-            "--exclude-path-regex=^/(health/|v1/events|v1/playground/)", "--request-timeout=120", "--no-color",
+            "--exclude-path-regex=^/(health/|v1/events|v1/playground/|v1/nodes/.*/fence)", "--request-timeout=120",
+            "--no-color",
         ],
         cwd=tmp_path, capture_output=True, text=True, check=False, env={"NO_PROXY": "*"},
     )  # fmt: skip

@@ -144,7 +144,7 @@ def test_a_syntax_error_does_not_repeat_a_secret(planned, value):
 @pytest.mark.parametrize(
     "ask",
     [
-        lambda guess: Operation("move", "db", node=f"a {guess} b"),
+        lambda guess: Operation("ha.client.resources:move", "db", {"node": f"a {guess} b"}),
         lambda guess: SHOWN.replace('password: "******"', f"password: {guess}"),
         lambda guess: SHOWN.replace("log in with ******", f"log in with {guess}"),
         lambda guess: SHOWN.replace("user: ", f"state: a {guess} b\n      user: "),

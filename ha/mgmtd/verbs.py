@@ -1,0 +1,155 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The table of verbs. A row gives the route POST /v1/COLLECTION/NAME/VERB, its job, and its entry in the menus."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from msgspec import Meta, Struct, field
+
+from ha.client.roles import Role
+
+
+class NoOptions(Struct, forbid_unknown_fields=True):
+    """The verb has no options."""
+
+
+class OnNode(NoOptions):
+    """Limits the verb to one node."""
+
+    node: Annotated[str, Meta(min_length=1)] | None = None
+
+
+class MoveOptions(OnNode):
+    """Without `node`, the resource moves away from its node. `for` is a duration such as 1h."""
+
+    lifetime: str | None = field(default=None, name="for")
+
+
+class BanOptions(MoveOptions):
+    """Without `node`, the ban is for the resource's node. With `promoted`, only that role is banned."""
+
+    promoted: bool = False
+
+
+class MaintenanceOptions(NoOptions):
+    """`on: false` ends the maintenance."""
+
+    on: bool = True
+
+
+class FenceOptions(NoOptions):
+    """Without `action`, the cluster option stonith-action decides."""
+
+    action: Literal["reboot", "off"] | None = None
+
+
+class Question(Struct, frozen=True):
+    """An option that the console asks for."""
+
+    option: str
+    label: str
+    choices: dict[str, str]
+    """The label of each value. The empty value leaves the option out."""
+    nodes: Literal["none", "online", "all"] = "none"
+    """The nodes that are further choices."""
+
+
+class MenuEntry(Struct, frozen=True):
+    """A verb as the console offers it."""
+
+    collection: str
+    verb: str
+    label: str
+    about: str
+    questions: tuple[Question, ...] = ()
+    danger: bool = False
+    acknowledgement: str = ""
+    """A statement that the user must tick before confirming."""
+    fences: bool = False
+    """It is a request to stonithd. Its plan has only warnings and notes, and it does not wait for other changes."""
+
+
+class Verb(MenuEntry, frozen=True, kw_only=True):
+    """A row of the table."""
+
+    planner: str
+    """MODULE:FUNCTION, see `jobs.model.Operation`. It is a name, because only the job's process may import it."""
+    takes_list: bool = False
+    """The planner takes a list of names."""
+    options: type[NoOptions] = NoOptions
+    role: Role = Role.OPERATOR
+
+
+_FOR = Question(
+    "for", "For", {"": "Until cleared", "10min": "10 minutes", "1h": "1 hour", "8h": "8 hours", "24h": "24 hours"}
+)
+
+VERBS = (
+    Verb(
+        "resources", "move", "Move", "Move it to another node, until the move expires or is cleared.",
+        planner="ha.client.resources:move", options=MoveOptions,
+        questions=(Question("node", "To node", {"": "Any other"}, "online"), _FOR),
+    ),
+    Verb(
+        "resources", "ban", "Ban", "Keep it off a node, until the ban expires or is cleared.",
+        planner="ha.client.resources:ban", options=BanOptions,
+        questions=(Question("node", "From node", {"": "Where it runs"}, "all"), _FOR),
+    ),
+    Verb(
+        "resources", "start", "Start", "Let the cluster run it.",
+        planner="ha.client.resources:start", takes_list=True,
+    ),
+    Verb(
+        "resources", "stop", "Stop", "Stop it and what depends on it, and keep it stopped.",
+        planner="ha.client.resources:stop", takes_list=True, danger=True,
+    ),
+    Verb(
+        "resources", "restart", "Restart", "Stop it and what depends on it, then start them again.",
+        planner="ha.mgmtd.jobs.proposing:restart", options=OnNode, danger=True,
+    ),
+    Verb(
+        "resources", "clear", "Clear", "Remove its moves and bans, so that the cluster places it again.",
+        planner="ha.client.resources:clear", options=OnNode,
+    ),
+    Verb(
+        "resources", "cleanup", "Clean up", "Forget its failures, so that the cluster tries again.",
+        planner="ha.mgmtd.jobs.proposing:cleanup", options=OnNode,
+    ),
+    Verb(
+        "resources", "delete", "Delete", "Stop it, and remove it with everything that refers to it.",
+        planner="ha.client.resources:delete", takes_list=True, role=Role.ADMIN, danger=True,
+    ),
+    Verb(
+        "constraints", "delete", "Delete", "Remove the constraint.",
+        planner="ha.client.constraints:delete", takes_list=True, role=Role.ADMIN, danger=True,
+    ),
+    Verb(
+        "nodes", "standby", "Standby", "Move all resources off the node, and keep them off.",
+        planner="ha.client.nodes:standby", takes_list=True,
+    ),
+    Verb(
+        "nodes", "maintenance", "Maintenance", "Leave its resources as they are, without monitoring or recovery.",
+        planner="ha.client.nodes:maintenance", takes_list=True, options=MaintenanceOptions,
+    ),
+    Verb(
+        "nodes", "online", "Online", "End standby and maintenance.",
+        planner="ha.client.nodes:online", takes_list=True,
+    ),
+    Verb(
+        "nodes", "fence", "Fence", "Cut its power, without a shutdown.",
+        planner="ha.mgmtd.jobs.proposing:fence", options=FenceOptions, role=Role.ADMIN, danger=True, fences=True,
+        questions=(Question("action", "Action", {"": "As configured", "reboot": "Reboot", "off": "Power off"}),),
+    ),
+    Verb(
+        "nodes", "confirm", "Confirm off", "Declare a lost node powered off, so that its resources are recovered.",
+        planner="ha.mgmtd.jobs.proposing:confirm", role=Role.ADMIN, danger=True, fences=True,
+        acknowledgement="I have checked that this machine is powered off",
+    ),
+)  # fmt: skip
+
+
+def menu(role: Role) -> list[MenuEntry]:
+    """Return the verbs that a role may use."""
+    allowed = (verb for verb in VERBS if role.includes(verb.role))
+    return [MenuEntry(*(getattr(verb, name) for name in MenuEntry.__struct_fields__)) for verb in allowed]
