@@ -13,25 +13,28 @@ from lxml.etree import _Element as Element
 from msgspec import Struct
 
 from ha.cib.language.element import Element as Node
+from ha.cib.language.parse import parse
 from ha.client import changes
 from ha.client.constraints import Constraint, configured
 from ha.client.definitions import Value, as_text, given, require_unused, with_added
-from ha.client.editing import failures, moves, references
+from ha.client.editing import failures, fence_guard, moves, references
 from ha.client.editing import restart as restarting
 from ha.client.editing.editor import Editor
+from ha.client.editing.operations import Operations, change
 from ha.client.editing.values import META, PARAMETERS, Values, find_pair
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
 from ha.client.plan.outcome import Progress
-from ha.client.proposals import Goal, Proposal, Proposer, Result, commit, proposes
+from ha.client.proposals import Goal, Proposal, Proposer, Result, commit, enumerate_names, proposes
 from ha.client.source.cib import open_cib
 from ha.client.source.durations import DurationError
 from ha.client.status.model import ResourceStatus
 from ha.client.status.remote_nodes import is_implicit
 from ha.client.status.resources import resource_statuses
 from ha.client.workers import require_running_cluster
-from ha.config.form.export import resource_data
+from ha.config.agents import Catalog
+from ha.config.form.export import configuration_of, resource_data
 from ha.config.without_effect import ONLY_FOR_CLONES
 from ha.pe import view
 from ha.pe.model.cluster import Resource
@@ -85,16 +88,21 @@ def details(root: Root, name: str) -> Details:
 def create(
     root: Root, name: str, agent: str, parameters: Mapping[str, Value] | None = None, *, group: str | None = None,
     clone: bool = False, promotable: bool = False, monitor: str | None = None, meta: Mapping[str, Value] | None = None,
+    operations: Mapping[str, Value] | None = None, stopped: bool = False,
 ) -> Proposal:  # fmt: skip
     """Add a resource. With a new `group`, `clone` and `promotable` apply to the group.
 
-    Of `meta`, a clone's options, such as clone-max, are set on the clone.
+    Of `meta`, a clone's options, such as clone-max, are set on the clone. `operations`, such as
+    `{"stop.timeout": "2min"}`, change those that the agent advises. A `stopped` resource is disabled, and until it is
+    started its failures fence no node.
     """
     proposer = Proposer(root)
     cib = proposer.before
     require_unused(cib, name)
     of_clone = {key: value for key, value in (meta or {}).items() if key in _CLONE_OPTIONS and (clone or promotable)}
     own = {key: value for key, value in (meta or {}).items() if key not in of_clone}
+    if stopped and str(own.setdefault("target-role", "Stopped")).lower() != "stopped":
+        raise ClientError(Exit.USAGE, f"{name} cannot be both stopped and have target-role={own['target-role']}")
     primitive = given(agent=agent, params=dict(parameters or {}), meta=own, monitor=monitor)
     wrapper: dict[str, object] = {"promotable": of_clone} if promotable else {"clone": of_clone} if clone else {}
     if group is None:
@@ -111,7 +119,26 @@ def create(
         parent = _group(configuration, group)
         assert parent is not None, "nothing was deleted"
         parent.extend(each for each in configuration.findall("resources/primitive") if each.get("id") == name)
+    if operations:
+        _change_operations(configuration, name, operations, None, proposer.catalog)
+    if stopped:
+        fence_guard.add(configuration, _primitive(configuration, name))
     return proposer.propose(configuration=configuration, check=True)
+
+
+def _primitive(configuration: Element, name: str) -> Element:
+    return next(each for each in configuration.iterfind("resources//primitive") if each.get("id") == name)
+
+
+def _change_operations(
+    configuration: Element, name: str, settings: Mapping[str, Value | None], monitor: str | None, catalog: Catalog
+) -> None:
+    primitive = _primitive(configuration, name)
+    is_guarded = fence_guard.is_guarded(primitive)
+    fence_guard.release(configuration, primitive)
+    change(Operations(configuration, primitive), settings, monitor, catalog)
+    if is_guarded:
+        fence_guard.add(configuration, primitive)
 
 
 def _group(configuration: Element | None, name: str) -> Element | None:
@@ -135,7 +162,25 @@ def start(root: Root, names: Sequence[str]) -> Proposal:
                     if is_stopped or (pair is None and outer is resource and view.disabled(resource)):
                         meta.set(element, "target-role", "Started")
             outer = outer.parent
-    return proposer.propose(*(Goal("running", each.id) for each in resources))
+    configuration = _edited(proposer)
+    _release_enabled(configuration, proposer.editor, names)
+    return proposer.propose(*(Goal("running", each.id) for each in resources), configuration=configuration)
+
+
+def _edited(proposer: Proposer) -> Element:
+    """Return a copy of the <configuration> with the editor's writes."""
+    return configuration_of(parse(proposer.editor.cib.read()))
+
+
+def _release_enabled(configuration: Element, editor: Editor, names: Sequence[str]) -> None:
+    """Remove the fence guards of what is now enabled, in the groups and clones of these resources."""
+    guarded = {each.get("id"): each for each in configuration.iter("primitive") if fence_guard.is_guarded(each)}
+    if not guarded:
+        return
+    editor.reload()
+    for part in view.primitives([editor.resource(name).outermost for name in names]):
+        if part.xml_id in guarded and not view.disabled(part):
+            fence_guard.release(configuration, guarded[part.xml_id])
 
 
 @proposes
@@ -152,9 +197,13 @@ def stop(root: Root, names: Sequence[str]) -> Proposal:
 
 @proposes
 def set_values(
-    root: Root, name: str, parameters: Mapping[str, Value | None], meta: Mapping[str, Value | None] | None = None
-) -> Proposal:
-    """Set parameters and meta attributes of a resource. The value None removes one."""
+    root: Root, name: str, parameters: Mapping[str, Value | None], meta: Mapping[str, Value | None] | None = None,
+    *, operations: Mapping[str, Value | None] | None = None, monitor: str | None = None,
+) -> Proposal:  # fmt: skip
+    """Set parameters, meta attributes and settings of operations, such as "stop.timeout". The value None removes one.
+
+    `monitor` is the interval of the monitor.
+    """
     proposer = Proposer(root)
     editor = proposer.editor
     for tag, wanted in ((PARAMETERS, parameters), (META, meta or {})):
@@ -176,7 +225,22 @@ def set_values(
                     values.delete(element, key)
                 else:
                     values.set(element, key, as_text(value))
-    return proposer.propose(check=True)
+    configuration = _edited(proposer)
+    if operations or monitor is not None:
+        _change_operations(configuration, _only_primitive(editor, name), operations or {}, monitor, proposer.catalog)
+    if "target-role" in (meta or {}):
+        _release_enabled(configuration, editor, [name])
+    return proposer.propose(configuration=configuration, check=True)
+
+
+def _only_primitive(editor: Editor, name: str) -> str:
+    """Return the primitive whose operations `name` stands for: itself, or the one that it clones."""
+    definition = _configured(editor, name).orig_xml
+    members = [str(each.get("id")) for each in definition.iter("primitive")]
+    if len(members) != 1 or any(True for _ in definition.iter("group")):
+        remedy = f"; name one of its members: {enumerate_names(members)}" if members else ""
+        raise ClientError(Exit.USAGE, f"{name} is a {definition.tag} and has no operations{remedy}")
+    return members[0]
 
 
 def _with_clone(holders: list[Node], resource: Resource, key: str) -> list[Node]:

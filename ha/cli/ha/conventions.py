@@ -118,13 +118,13 @@ def examples(*commands: str) -> str:
     return "\n".join(("\b", "Examples:" if len(commands) > 1 else "Example:", *(f"  {each}" for each in commands)))
 
 
-def key_values(words: Iterable[str]) -> dict[str, str]:
+def key_values(words: Iterable[str], form: str = "KEY=VALUE") -> dict[str, str]:
     """Parse KEY=VALUE arguments. Raises click.UsageError for another form or a repeated key."""
     pairs: dict[str, str] = {}
     for word in words:
         key, equals, value = word.partition("=")
         if not key or not equals:
-            raise click.UsageError(f"invalid argument {word!r}: expected KEY=VALUE")
+            raise click.UsageError(f"invalid argument {word!r}: expected {form}")
         if key in pairs:
             raise click.UsageError(f"{key!r} is given twice")
         if not value:
@@ -133,9 +133,11 @@ def key_values(words: Iterable[str]) -> dict[str, str]:
     return pairs
 
 
-def changed_values(words: Iterable[str], removed: Iterable[str], option: str) -> dict[str, str | None]:
+def changed_values(
+    words: Iterable[str], removed: Iterable[str], option: str, form: str = "KEY=VALUE"
+) -> dict[str, str | None]:
     """Return the values of KEY=VALUE arguments, and None for each key that `option`, such as --unset, removes."""
-    values, removals = key_values(words), dict.fromkeys(removed)
+    values, removals = key_values(words, form), dict.fromkeys(removed)
     for key in removals.keys() & values.keys():
         terminal.warn(f"{option} {key} has no effect, because {key} is also set")
     return {**removals, **values}

@@ -27,11 +27,18 @@ from ha.config.form.export import with_listed_groups
 from ha.config.form.writing import to_yaml
 from ha.root import Root
 
+_OP_FORM = "ACTION.KEY=VALUE"
+
 _name = click.argument("name")
 _names = click.argument("names", metavar="NAME...", nargs=-1, required=True)
 _words = click.argument("words", metavar="[KEY=VALUE]...", nargs=-1)
 _node = click.argument("node", required=False)
 _meta = click.option("--meta", metavar="KEY=VALUE", multiple=True, help="Set a meta attribute. May be repeated.")
+_op = click.option(
+    "--op", "operations", metavar=_OP_FORM, multiple=True,
+    help="Set a key of an operation, such as stop.timeout=2min. May be repeated. monitor:ROLE or monitor:INTERVAL "
+    "selects one of several monitors.",
+)  # fmt: skip
 _for = click.option("--for", "lifetime", metavar="TIME", help="End by itself after this time, such as 30min or 2h.")
 
 
@@ -43,6 +50,7 @@ def resource() -> None:
 @resource.command(epilog=examples(
     "ha resource create vip IPaddr2 ip=192.0.2.100 cidr_netmask=24 --group web",
     "ha resource create nginx systemd:nginx --group web --monitor 5s",
+    "ha resource create db systemd:postgresql --op stop.timeout=2min --stopped",
 ))  # fmt: skip
 @_name
 @click.argument("agent")
@@ -51,12 +59,14 @@ def resource() -> None:
 @click.option("--clone", is_flag=True, help="Run an instance on every node.")
 @click.option("--promotable", is_flag=True, help="Like --clone, with one instance promoted.")
 @click.option("--monitor", metavar="TIME", help="The monitor's interval (default: as the agent advises).")
+@_op
+@click.option("--stopped", is_flag=True, help="Do not start it. Until it is started, its failures fence no node.")
 @_meta
 @change_options
 @root_option
 def create(
     name: str, agent: str, words: tuple[str, ...], group: str | None, clone: bool, promotable: bool,
-    monitor: str | None, meta: tuple[str, ...], mode: Mode, root: Root,
+    monitor: str | None, operations: tuple[str, ...], stopped: bool, meta: tuple[str, ...], mode: Mode, root: Root,
 ) -> None:  # fmt: skip
     """Create a resource and start it.
 
@@ -65,9 +75,10 @@ def create(
     """
     proposal = resources.create(
         root, name, agent, key_values(words), group=group, clone=clone, promotable=promotable, monitor=monitor,
-        meta=key_values(meta),
+        meta=key_values(meta), operations=key_values(operations, _OP_FORM), stopped=stopped,
     )  # fmt: skip
-    carry_out(root, proposal, mode, f"created {name}" + (f" in group {group}" if group else ""))
+    done = f"created {name}" + (f" in group {group}" if group else "")
+    carry_out(root, proposal, mode, done + (f", stopped. To test it, run: ha resource try {name}" if stopped else ""))
 
 
 @resource.command(name="list", epilog=examples("ha resource list", "ha resource list --node n1 --output-as json"))
@@ -130,29 +141,34 @@ def _failures(found: list[resources.FailedOperation]) -> None:
 
 @resource.command(name="set", epilog=examples(
     "ha resource set vip ip=192.0.2.101", "ha resource set web --meta migration-threshold=3",
-    "ha resource set vip --unset nic",
+    "ha resource set vip --unset nic", "ha resource set db --monitor 5s --op stop.timeout=2min",
 ))  # fmt: skip
 @_name
 @_words
 @_meta
+@click.option("--monitor", metavar="TIME", help="Set the monitor's interval.")
+@_op
 @click.option("--unset", metavar="KEY", multiple=True, help="Remove a parameter.")
 @click.option("--unset-meta", metavar="KEY", multiple=True, help="Remove a meta attribute.")
+@click.option("--unset-op", metavar="ACTION[.KEY]", multiple=True, help="Remove an operation, or one of its keys.")
 @change_options
 @root_option
 def set_values(
     name: str, words: tuple[str, ...], meta: tuple[str, ...], unset: tuple[str, ...], unset_meta: tuple[str, ...],
-    mode: Mode, root: Root,
+    monitor: str | None, operations: tuple[str, ...], unset_op: tuple[str, ...], mode: Mode, root: Root,
 ) -> None:  # fmt: skip
-    """Change parameters or meta attributes.
+    """Change parameters, meta attributes or operations.
 
     A changed parameter usually restarts the resource; --dry-run shows whether it does.
     """
     parameters = changed_values(words, unset, "--unset")
     attributes = changed_values(meta, unset_meta, "--unset-meta")
-    if not parameters and not attributes:
-        raise click.UsageError("give KEY=VALUE, --meta, --unset or --unset-meta")
-    done = f"changed {', '.join([*parameters, *attributes])} of {name}"
-    carry_out(root, resources.set_values(root, name, parameters, attributes), mode, done, unchanged="nothing to change")
+    settings = changed_values(operations, unset_op, "--unset-op", _OP_FORM)
+    changed = [*parameters, *attributes, *(["monitor"] if monitor else []), *settings]
+    if not changed:
+        raise click.UsageError("give KEY=VALUE, --meta, --monitor, --op, --unset, --unset-meta or --unset-op")
+    proposal = resources.set_values(root, name, parameters, attributes, operations=settings, monitor=monitor)
+    carry_out(root, proposal, mode, f"changed {', '.join(changed)} of {name}", unchanged="nothing to change")
 
 
 @resource.command(epilog=examples("ha resource start web"))

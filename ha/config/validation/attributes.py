@@ -23,6 +23,7 @@ from ha.config.validation.finding import Finding, Kind, Severity
 from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
 from ha.config.without_effect import OPTIONS_OF_AGENTS
 from ha.lrm.model.limits import LIMITS, LimitError, read_limits
+from ha.pe.model.operation_rules import ON_FAIL_WHEN_ENABLED, TRIAL
 
 META = "meta_attributes"
 META_WORDS = {
@@ -32,9 +33,11 @@ META_WORDS = {
 }
 RESOURCE_META = frozenset({
     *types.RESOURCE_META, *META_WORDS, *LIMITS, "container", "container-attribute-target", "description", "external-ip",
-    "provides", "remote-addr", "remote-node", "restart-type",
+    "provides", "remote-addr", "remote-node", "restart-type", TRIAL,
 })  # fmt: skip
-OPERATION_META = frozenset({*types.OPERATION, *LIMITS, "description", "on-fail", "requires", "role", "OCF_CHECK_LEVEL"})
+OPERATION_META = frozenset({
+    *types.OPERATION, *LIMITS, "description", "on-fail", ON_FAIL_WHEN_ENABLED, "requires", "role", "OCF_CHECK_LEVEL",
+})  # fmt: skip
 ALERT_META = frozenset({*types.ALERT_META, "description", "timestamp-format"})
 _KNOWN_META = {
     **dict.fromkeys((*RESOURCE_TAGS, "rsc_defaults"), RESOURCE_META),

@@ -17,6 +17,13 @@ _FALLBACK_NAMES = {"migrate_to": "migrate", "migrate_from": "migrate"}
 INHERITING_TASKS = ("demote", *_FALLBACK_NAMES)
 """The tasks that can take their on-fail from an <op> element with another name."""
 
+ON_FAIL_WHEN_ENABLED = "on-fail-when-enabled"
+"""An extension: this meta attribute replaces an operation's on-fail, unless the resource is disabled or on trial."""
+DEFAULT_ON_FAIL = "default"
+"""The value of on-fail-when-enabled that stands for an <op> element without on-fail."""
+TRIAL = "trial"
+"""The meta attribute of a resource on trial. It names the process of `ha resource try`."""
+
 _STOP_ON_FAIL_REFUSED = ("standby", "demote", "stop")
 _PROMOTED_NAMES = ("promoted", "master")
 _ON_FAIL_WORDS = {

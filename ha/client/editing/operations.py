@@ -1,0 +1,219 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Changes single settings of a primitive's operations, which are named ACTION.KEY, such as `stop.timeout`.
+
+`monitor:Promoted` or `monitor:30s` selects one of several operations by its role or interval. The YAML form checks the
+keys and values.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Mapping, Sequence
+
+from lxml import etree
+from lxml.etree import _Element as Element
+
+from ha.cib.language.values import interval_ms
+from ha.cib.model.upgrade import FreeIds
+from ha.client.definitions import Value, as_text, with_added
+from ha.client.editing.values import META, PARAMETERS
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.config.agents import Catalog
+
+_SETS = {"params": PARAMETERS, "meta": META}
+_IDENTIFYING_KEYS = ("id", "id-ref", "name")
+_ROLES = {"": "unpromoted", "started": "unpromoted", "slave": "unpromoted", "master": "promoted"}
+"""The other names of a role. An operation without a role applies to every active instance that is not promoted."""
+
+
+def role_of(operation: Element) -> str:
+    """Return "promoted", "unpromoted" or "stopped"."""
+    word = operation.get("role", "").lower()
+    return _ROLES.get(word, word)
+
+
+def interval_of(operation: Element) -> int:
+    return interval_ms(operation.get("interval"))
+
+
+class Operations:
+    """The <op> elements of one primitive or template, changed in place. Raises ClientError if others share them."""
+
+    def __init__(self, configuration: Element, primitive: Element) -> None:
+        self.primitive = primitive
+        self.name = primitive.get("id", "")
+        self._ids = FreeIds(configuration)
+        templates = configuration.iterfind("resources/template")
+        self.template = next((each for each in templates if each.get("id") == primitive.get("template")), None)
+        referred = {each.get("id-ref") for each in configuration.iter("operations", "op")} - {None}
+        parts = [
+            part for each in (primitive, self.template) if each is not None for part in each.iter("operations", "op")
+        ]
+        if any(part.get("id-ref") or part.get("id") in referred for part in parts):
+            text = (
+                f"{self.name} shares operations with another resource by id-ref; give it its own with: ha config edit"
+            )
+            raise ClientError(Exit.UNSAFE, text)
+
+    def own(self) -> list[Element]:
+        return self.primitive.findall("operations/op")
+
+    def inherited(self) -> list[Element]:
+        """Return the template's operations that no operation of the same name and role overrides."""
+        overridden = {(each.get("name"), role_of(each)) for each in self.own()}
+        offered = [] if self.template is None else self.template.findall("operations/op")
+        return [each for each in offered if (each.get("name"), role_of(each)) not in overridden]
+
+    def named(self, action: str, *id_words: str) -> list[Element]:
+        """Return the operations of this name. Inherited ones are first copied, so that they can be changed."""
+        for each in self.inherited():
+            if each.get("name") == action:
+                self.add(each, *id_words)
+        return [each for each in self.own() if each.get("name") == action]
+
+    def add(self, model: Element, *id_words: str) -> Element:
+        """Append a copy of an operation, with new ids that contain `id_words`."""
+        block = self.primitive.find("operations")
+        block = etree.SubElement(self.primitive, "operations") if block is None else block
+        block.append(operation := copy.deepcopy(model))
+        interval = [operation.get("interval", "")] if interval_of(operation) else []
+        operation.set("id", identity := self._ids.claim(self.name, *id_words, operation.get("name", ""), *interval))
+        for part in operation.iterfind(".//*[@id]"):
+            part.set("id", self._ids.claim(identity, part.get("name") or part.tag))
+        return operation
+
+    def set_pair(self, operation: Element, tag: str, name: str, value: str) -> None:
+        """Set a parameter or a meta attribute of an operation."""
+        pairs = pairs_named(operation, tag, name)
+        if not pairs:
+            block = next((each for each in operation.iterfind(f"{tag}[@id]") if each.find("rule") is None), None)
+            if block is None:
+                block = etree.SubElement(operation, tag, id=self._ids.claim(operation.get("id", ""), tag))
+            pairs = [etree.SubElement(block, "nvpair", id=self._ids.claim(block.get("id", ""), name), name=name)]
+        pairs[0].set("value", value)
+
+
+def pairs_named(holder: Element, tag: str, name: str) -> list[Element]:
+    return [each for each in holder.iterfind(f"{tag}/nvpair") if each.get("name") == name]
+
+
+def remove(element: Element) -> None:
+    """Remove an <op> or an <nvpair>, and its container if that is then empty."""
+    container = element.getparent()
+    assert container is not None
+    container.remove(element)
+    if not len(container) and (holder := container.getparent()) is not None:
+        holder.remove(container)
+
+
+def change(operations: Operations, settings: Mapping[str, Value | None], monitor: str | None, catalog: Catalog) -> None:
+    """Apply the `monitor` interval, then the settings. None removes a key, or with a bare ACTION the operation."""
+    if monitor is not None:
+        _set_monitor(operations, monitor, catalog)
+    by_selector: dict[str, dict[str, str | None]] = {}
+    for word, value in settings.items():
+        selector, dot, key = word.partition(".")
+        if not all(selector.split(":")) or (not key and (dot or value is not None)):
+            raise ClientError(Exit.USAGE, f"invalid setting {word!r}: expected ACTION.KEY, such as stop.timeout")
+        if key in _IDENTIFYING_KEYS:
+            raise ClientError(Exit.USAGE, f"invalid setting {word!r}: an operation's {key} cannot be changed")
+        by_selector.setdefault(selector, {})[key] = None if value is None else as_text(value)
+    for selector in sorted(by_selector, key=lambda each: ":" in each):  # the more specific setting wins
+        _change_selected(operations, selector, by_selector[selector], catalog)
+    for action in {each.partition(":")[0] for each in by_selector} | ({"monitor"} if monitor else set()):
+        intervals = [interval_of(each) for each in operations.own() if each.get("name") == action]
+        if len(set(intervals)) < len(intervals):
+            text = f"two {action} operations of {operations.name} would have the same interval; each needs its own"
+            raise ClientError(Exit.CONFIGURATION, text)
+
+
+def _set_monitor(operations: Operations, interval: str, catalog: Catalog) -> None:
+    """Set the interval as the YAML key `monitor` does, where it can also be true or false."""
+    model = _read(operations, "monitor", interval, catalog)
+    monitors = operations.named("monitor")
+    recurring = [each for each in monitors if interval_of(each)]
+    if not interval_of(model):
+        for each in recurring:
+            remove(each)
+        if len(recurring) == len(monitors):
+            operations.add(model)
+    elif any(role_of(each) == "unpromoted" for each in recurring):
+        _ordinary(operations, recurring, "interval").set("interval", model.get("interval", ""))
+    else:
+        operations.add(model)
+
+
+def _change_selected(operations: Operations, selector: str, values: Mapping[str, str | None], catalog: Catalog) -> None:
+    action, _, which = selector.partition(":")
+    selecting = {} if not which else {"role": which.capitalize()} if which.isalpha() else {"interval": which}
+    wanted = _read(operations, action, selecting, catalog)
+    model = _read(operations, action, {**selecting, **_as_form(values)}, catalog)
+    selected = operations.named(action)
+    if "interval" in selecting:
+        selected = [each for each in selected if interval_of(each) == interval_of(wanted)]
+    elif "role" in selecting:
+        selected = [each for each in selected if role_of(each) == role_of(wanted)]
+    selected = [each for each in selected if interval_of(each)] or selected
+    if not selected and None in values.values():
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"{operations.name} has no operation {selector}")
+    if "" in values and len(values) > 1:
+        raise ClientError(Exit.USAGE, f"the operation {selector} cannot be both removed and changed")
+    selected = selected or [operations.add(model)]
+    for key, value in values.items():
+        kind, _, name = key.partition(".")
+        if value is None:
+            if not sum(_unset(each, key) for each in selected):
+                raise ClientError(Exit.NO_SUCH_OBJECT, f"{selector}.{key} of {operations.name} is not set")
+            continue
+        for each in [_ordinary(operations, selected, key)] if key in ("interval", "role") else selected:
+            if kind in _SETS:
+                operations.set_pair(each, _SETS[kind], name, value)
+            else:
+                each.set(key, model.get(key, value))
+
+
+def _unset(operation: Element, key: str) -> bool:
+    """Remove a key, or for the key "" the operation. Return False if there is no such key."""
+    kind, _, name = key.partition(".")
+    if key == "interval":
+        raise ClientError(Exit.USAGE, "an operation needs an interval; to remove the operation, name it without a key")
+    if key in operation.keys():  # noqa: SIM118 - `in` on an element looks at its children
+        del operation.attrib[key]
+        return True
+    found = [operation] if not key else pairs_named(operation, _SETS[kind], name) if kind in _SETS else []
+    for each in found:
+        remove(each)
+    return bool(found)
+
+
+def _ordinary(operations: Operations, selected: Sequence[Element], key: str) -> Element:
+    """Return the operation that is meant by a key which several cannot share."""
+    ordinary = [each for each in selected if role_of(each) == "unpromoted"] or selected
+    if len(ordinary) > 1:
+        choices = " or ".join(f"{each.get('name')}:{each.get('interval')}.{key}" for each in ordinary)
+        raise ClientError(Exit.USAGE, f"{operations.name} has several such operations; set {choices}")
+    return ordinary[0]
+
+
+def _as_form(values: Mapping[str, str | None]) -> dict[str, object]:
+    plain: dict[str, object] = {}
+    nested: dict[str, dict[str, str]] = {}
+    for key, value in values.items():
+        kind, _, name = key.partition(".")
+        if kind in _SETS and not name:
+            raise ClientError(Exit.USAGE, f"invalid key {key!r}: expected {kind}.NAME")
+        if value is not None and kind in _SETS:
+            nested.setdefault(kind, {})[name] = value
+        elif value is not None:
+            plain[key] = value
+    return {**plain, **nested}
+
+
+def _read(operations: Operations, action: str, form: object, catalog: Catalog) -> Element:
+    """Return the <op> that the YAML form makes of one operation. Raises ClientError (78) with its mistakes."""
+    defining = operations.primitive if operations.template is None else operations.template
+    agent = {key: value for key in ("class", "provider", "type") if (value := defining.get(key))}
+    empty = etree.Element("cib", {"validate-with": "none"})
+    resource = {"agent": agent, **({"monitor": form} if action == "monitor" else {"operations": {action: form}})}
+    return next(with_added(empty, {"resources": {operations.name: resource}}, catalog).iter("op"))
