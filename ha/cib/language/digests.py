@@ -3,7 +3,7 @@
 
 The controller records up to three with each result, and the scheduler computes them again from the configuration:
 
-    op-digest           all parameters, and the timeout of a recurring operation
+    op-digest           all parameters, and the timeout and the check of a recurring operation
     op-restart-digest   only the parameters listed in op-force-restart: those that the agent declares and cannot reload
     op-secure-digest    all parameters except those listed in op-secure-params
 
@@ -19,10 +19,12 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from hashlib import md5
 
+from ha.cib.language.checks import IN_OPERATION
 from ha.cib.language.values import MEMO_SIZE, integer
 
 META_PREFIX = "CRM_meta_"
 TIMEOUT = "CRM_meta_timeout"
+CHECK = META_PREFIX + IN_OPERATION
 _BOOKKEEPING = frozenset(("id", "crm_feature_set", "op-digest", "on_node", "on_node_uuid", "pcmk_external_ip"))
 _MARKUP = {ord("&"): "&amp;", ord("<"): "&lt;", ord(">"): "&gt;", ord('"'): "&quot;"}
 _ESCAPES = {**_MARKUP, **{code: f"&#x{code:02X};" for code in (*range(32), 127)}}
@@ -53,9 +55,9 @@ def _md5_of_element(parameters: Mapping[str, str], escape: Callable[[str], str])
 
 
 def digested_parameters(
-    parameters: Mapping[str, str], interval_ms: int = 0, timeout: str | None = None
+    parameters: Mapping[str, str], interval_ms: int = 0, timeout: str | None = None, check: str | None = None
 ) -> dict[str, str]:
-    """Return what op-digest covers: no meta-attributes or bookkeeping, but the timeout of a recurring operation."""
+    """Return what op-digest covers: of the meta-attributes, only a recurring operation's timeout and check."""
     kept = {
         name: value
         for name, value in parameters.items()
@@ -63,12 +65,15 @@ def digested_parameters(
     }
     if interval_ms > 0 and timeout is not None:
         kept[TIMEOUT] = timeout
+    if interval_ms > 0 and check is not None:
+        kept[CHECK] = check
     return kept
 
 
 def digested_attributes(attributes: Mapping[str, str]) -> dict[str, str]:
     """Return what op-digest covers of an action whose parameters and meta-attributes are in one mapping."""
-    return digested_parameters(attributes, integer(attributes.get("CRM_meta_interval")) or 0, attributes.get(TIMEOUT))
+    interval_ms = integer(attributes.get("CRM_meta_interval")) or 0
+    return digested_parameters(attributes, interval_ms, attributes.get(TIMEOUT), attributes.get(CHECK))
 
 
 def restart_parameters(digested: Mapping[str, str], force_restart: str | None) -> dict[str, str]:
@@ -80,8 +85,8 @@ def restart_parameters(digested: Mapping[str, str], force_restart: str | None) -
 
 
 def public_parameters(digested: Mapping[str, str], secure_params: str) -> dict[str, str]:
-    """Return what op-secure-digest covers, given the text of op-secure-params. The timeout never counts."""
-    private = {*secure_params.split(" "), TIMEOUT}
+    """Return what op-secure-digest covers, given the text of op-secure-params. The timeout and check never count."""
+    private = {*secure_params.split(" "), TIMEOUT, CHECK}
     return {name: value for name, value in digested.items() if name not in private}
 
 

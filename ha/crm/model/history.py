@@ -10,6 +10,7 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 
 from ha.cib.language.characters import NOT_XML
+from ha.cib.language.checks import IN_OPERATION
 from ha.cib.language.digests import (
     digested_parameters,
     name_list,
@@ -243,9 +244,7 @@ def pending_entry(request: RunOperation, node: str, number: int, now_s: int) -> 
         "last-rc-change": str(now_s),
         "exec-time": "0",
         "queue-time": "0",
-        "op-digest": operation_digest(
-            digested_parameters(request.parameters, request.interval_ms, request.meta.get("timeout"))
-        ),
+        "op-digest": operation_digest(_digested(request)),
         **_migration(request.operation, request.meta),
     }
 
@@ -285,7 +284,7 @@ def recorded_task(result: OperationResult) -> str:
 def _attributes(result: OperationResult, node: str, metadata: AgentTraits | None) -> dict[str, str]:
     status = STATUS_CODES[result.status]
     task = recorded_task(result)
-    parameters = digested_parameters(result.parameters, result.interval_ms, result.meta.get("timeout"))
+    parameters = _digested(result)
     return {
         "operation_key": operation_key(result.resource.id, task, result.interval_ms),
         "operation": task,
@@ -306,6 +305,11 @@ def _attributes(result: OperationResult, node: str, metadata: AgentTraits | None
         **_migration(result.operation, result.meta),
         **_metadata_digests(parameters, metadata, result.interval_ms),
     }
+
+
+def _digested(operation: RunOperation | OperationResult) -> dict[str, str]:
+    meta = operation.meta
+    return digested_parameters(operation.parameters, operation.interval_ms, meta.get("timeout"), meta.get(IN_OPERATION))
 
 
 def _migration(operation: str, meta: Mapping[str, str]) -> dict[str, str]:
