@@ -17,6 +17,7 @@ from ha.cib.schema import load as load_schema
 from ha.cli.ha.adoption import adopt, hand_back, serve_move
 from ha.cli.ha.conventions import Verbs, examples, warn_if_given
 from ha.cli.ha.lifecycle import start, stop
+from ha.cli.ha.roll import finish_roll, roll
 from ha.cli.render import json_answer, terminal
 from ha.client import configuration
 from ha.client.errors import ClientError
@@ -100,7 +101,7 @@ def cluster() -> None:
     """
 
 
-for verb in (start, stop, adopt, hand_back, serve_move):
+for verb in (start, stop, roll, adopt, hand_back, serve_move, finish_roll):
     cluster.add_command(verb)
 
 

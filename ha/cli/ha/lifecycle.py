@@ -22,26 +22,38 @@ from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 
 
-class _Playground:
+class Playground:
     """Starts and stops the nodes of a playground. A node is started by powering it on."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
 
     def start(self, node: str) -> None:
-        try:
-            control.order(layout.load(self._folder), f"on {node}")
-        except PlaygroundError as error:
-            raise ClientError(Exit.UNAVAILABLE, str(error)) from error
+        self._switch(f"on {node}")
 
     def stop(self, node: str) -> None:
         lifecycle.stop_local(Root.choose(self._folder / node))
 
+    def power_cycle(self, node: str) -> None:
+        self._switch(f"off {node}")
+        self._switch(f"on {node}")
 
-def _machines(root: Root) -> lifecycle.Machines:
+    def _switch(self, command: str) -> None:
+        try:
+            control.order(layout.load(self._folder), command)
+        except PlaygroundError as error:
+            raise ClientError(Exit.UNAVAILABLE, str(error)) from error
+
+
+def playground_of(root: Root) -> Playground | None:
+    """Return the playground to which the node belongs, if any."""
     folder = Path(root.prefix).parent
     is_playground = root.path(PLAYGROUND_MARKER).exists() and (folder / "playground.json").exists()
-    return _Playground(folder) if is_playground else lifecycle.Hosts(root)
+    return Playground(folder) if is_playground else None
+
+
+def _machines(root: Root) -> lifecycle.Machines:
+    return playground_of(root) or lifecycle.Hosts(root)
 
 
 @click.command(epilog=examples("ha cluster start", "ha cluster start --all"))

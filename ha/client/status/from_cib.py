@@ -11,6 +11,7 @@ from ha.client.status.model import Status
 from ha.client.status.nodes import node_problems, node_statuses
 from ha.client.status.remote_nodes import bundle_statuses
 from ha.client.status.resources import resource_problems, resource_statuses
+from ha.client.status.roll import roll_problems
 from ha.client.status.shutdowns import shutdown_problems
 from ha.client.status.tickets import ticket_problems
 from ha.pe.model.cluster import Cluster
@@ -30,6 +31,7 @@ def status_of(
     problems = (
         *(membership_problems(corosync) if corosync else ()),
         *cluster_problems(cluster, corosync, has_tie_breaker=has_tie_breaker),
+        *roll_problems(cluster),
         *ticket_problems(cluster),
         *node_problems(cluster, fences or {}, skip=awaited_peer(cluster)),
         *shutdown_problems(cluster),

@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`ha cluster roll`."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+
+import click
+
+from ha.cli.ha.conventions import Duration, examples, root_option
+from ha.cli.ha.lifecycle import playground_of
+from ha.cli.render import json_answer, terminal
+from ha.cli.render.terminal import Styled
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.remote_shell import Shell
+from ha.client.roll import finishing
+from ha.client.roll.cluster import LiveCluster
+from ha.client.roll.hosts import Hosts
+from ha.client.roll.job import Job
+from ha.client.roll.run import Roll, RollPlan
+from ha.client.roll.turn import Event, Turns
+from ha.client.source.roll_record import ABANDON
+from ha.client.workers import require_running_cluster
+from ha.rmd.io.mode import haresources_mode
+from ha.root import Root
+
+
+@click.command(context_settings={"allow_interspersed_args": False}, epilog=examples(
+    "ha cluster roll --reboot -- apt-get --yes upgrade",
+    "ha cluster roll --reboot --ready /usr/local/sbin/replica-is-current",
+    "ha cluster roll --in-place -- apt-get install --yes /root/heartbeat-ha.deb",
+))  # fmt: skip
+@click.option("--reboot", is_flag=True, help="Reboot each node, instead of reloading Heartbeat.")
+@click.option("--in-place", is_flag=True, help="Move no resource: for an upgrade of Heartbeat itself.")
+@click.option("--ready", metavar="COMMAND", help="Repeat this shell command on each node until it succeeds.")
+@click.option("--accept-problems", is_flag=True, help="Continue a roll that has stopped for a new problem.")
+@click.option("--abandon", is_flag=True, help="Forget an unfinished roll, and do nothing else.")
+@click.option("--dry-run", is_flag=True, help="Check all nodes, print the steps, and change nothing.")
+@click.option("--timeout", type=Duration(), default="30min", show_default=True, help="How long to wait for each step.")
+@click.argument("command", nargs=-1, metavar="[-- COMMAND...]")
+@root_option
+def roll(
+    reboot: bool, in_place: bool, ready: str | None, accept_problems: bool, abandon: bool, dry_run: bool,
+    timeout: float, command: tuple[str, ...], root: Root,
+) -> None:  # fmt: skip
+    """Patch, reboot or upgrade one node after another, under running services.
+
+    For each node, the command rehearses its absence, moves its resources away, runs COMMAND there by ssh (or HA_SSH),
+    and reboots it or reloads Heartbeat. The next node follows when this one is back, `ha status` shows no new problem,
+    and the --ready command succeeds. A COMMAND of one argument is a line for the shell.
+
+    This node comes last, and another node rolls it. After a failure or an interruption, run the same command again: it
+    skips the nodes that are done.
+    """
+    if reboot and in_place:
+        raise click.UsageError("--in-place excludes --reboot, which would stop the resources on the node")
+    if abandon and (reboot or in_place or ready or accept_problems or command):
+        raise click.UsageError("--abandon only forgets an unfinished roll: give it alone")
+    if command and not command[0].strip():
+        raise click.UsageError("COMMAND is empty, as from an unset shell variable")
+    require_running_cluster("ha cluster roll")
+    if haresources_mode(root):
+        raise ClientError(Exit.UNIMPLEMENTED, "a roll needs the CRM; with haresources, use hb_standby for each node")
+    job = Job(command, reboot, in_place, ready or "", timeout)
+    cluster, shell = LiveCluster(root), Shell(root, root.node_name())
+    hosts = _hosts(root, shell, job)
+    whole = Roll(cluster, hosts, finishing.Finisher(root, shell))
+    with hosts.locked():
+        if abandon:
+            _abandon(whole, dry_run)
+            return
+        with terminal.progress("checking all nodes"):
+            plan = whole.plan(job)
+        _show_plan(plan, hosts.own, dry_run)
+        if not dry_run:
+            _run(whole, plan, lambda report: Turns(job, cluster, hosts, report), accept_problems)
+
+
+@click.command(finishing.SERVER[-1], hidden=True, epilog=examples(f"ha {' '.join(finishing.SERVER)}"))
+@root_option
+def finish_roll(root: Root) -> None:
+    """Roll the node on which `ha cluster roll` runs, by its request on standard input."""
+
+    def take(request: finishing.Request, report: Callable[[Event], None]) -> None:
+        hosts = _hosts(root, Shell(root, root.node_name()), request.job)
+        with hosts.locked():
+            Turns(request.job, LiveCluster(root), hosts, report).take(request.node)
+
+    finishing.serve(sys.stdin.buffer.read(), take)
+
+
+def _hosts(root: Root, shell: Shell, job: Job) -> Hosts:
+    playground = playground_of(root)
+    return Hosts(root, shell, job.timeout_s, playground.power_cycle if playground else None)
+
+
+def _abandon(whole: Roll, dry_run: bool) -> None:
+    if dry_run:
+        terminal.line("An unfinished roll would be forgotten, and all nodes would stay as they are.")
+        return
+    for node in whole.abandon():
+        terminal.warn(f"{node} stays in standby; to end that, run: ha node online {node}")
+    terminal.line("No roll is unfinished now. The next one takes all nodes.")
+
+
+def _show_plan(plan: RollPlan, own: str, dry_run: bool) -> None:
+    job = plan.job
+    json_answer.add_fields(order=plan.order, done=plan.record.done, finisher=plan.finisher, finished=False)
+    for warning in plan.warnings:
+        terminal.warn(warning)
+    if plan.record.done:
+        terminal.line(f"Already done: {', '.join(plan.record.done)}.")
+    if not dry_run:
+        return
+    steps = {
+        "move its resources away": not job.in_place,
+        "run the command": job.command,
+        "reboot it" if job.reboot else "reload Heartbeat": True,
+        "wait until it is back, with no new problem": True,
+        "wait until the --ready command succeeds": job.ready,
+    }
+    terminal.line(f"For each of {', '.join(plan.order) or 'no nodes'}, in this order, the roll would:")
+    for number, step in enumerate((text for text, is_taken in steps.items() if is_taken), 1):
+        terminal.line(f"{number}. {step}", indent=2)
+    if plan.finisher:
+        terminal.line(f"{plan.finisher} would take these steps for {own}.")
+
+
+def _run(whole: Roll, plan: RollPlan, turns: Callable[[Callable[[Event], None]], Turns], accept_problems: bool) -> None:
+    done = list(plan.record.done)
+
+    def report(event: Event) -> None:
+        if event.kind == "output":
+            terminal.line(event.text.expandtabs(), indent=4)
+        else:
+            terminal.line(Styled(f"{event.node}: ", "bold"), event.text)
+        if event.kind == "done":
+            done.append(event.node)
+            json_answer.add_fields(done=done)
+
+    try:
+        is_finished = whole.run(plan, turns(report), report, accept_problems=accept_problems)
+    except (ClientError, KeyboardInterrupt) as error:
+        code, text = (error.code, str(error)) if isinstance(error, ClientError) else (Exit.ERROR, "interrupted")
+        left = ", ".join(name for name in plan.order if name not in done)
+        way_out = f"To continue, run the same command again. To give up, run: {ABANDON}"
+        raise ClientError(code, f"{text}\nNot done: {left}. {way_out}") from error
+    json_answer.add_fields(finished=is_finished)
+    if is_finished:
+        terminal.line("All nodes are done.")
+    else:
+        terminal.line(f"This machine reboots now, and {plan.finisher} finishes the roll. For the outcome: ha status")

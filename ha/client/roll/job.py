@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a roll does to each node, and in which order it takes the nodes."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable
+
+import msgspec
+from msgspec.structs import replace
+
+from ha.client.source.roll_record import Record
+
+
+class Job(msgspec.Struct, frozen=True):
+    """The arguments of `ha cluster roll`. A node of a later release has to read them, so fields are only added."""
+
+    command: tuple[str, ...] = ()
+    """A program with its arguments, or one line for the shell."""
+    reboot: bool = False
+    in_place: bool = False
+    ready: str = ""
+    """A line for the shell, which succeeds when the next node may follow."""
+    timeout_s: float = 1800
+    """For each step."""
+
+    @property
+    def digest(self) -> str:
+        """Equal for two jobs that change a node in the same way."""
+        return hashlib.sha256(msgspec.json.encode((self.command, self.reboot, self.in_place))).hexdigest()[:12]
+
+
+def continued(earlier: Record | None, job: Job) -> Record:
+    """Return the record with which a job begins.
+
+    The same job continues an unfinished roll. Another one takes all nodes again, and first the node that was left.
+    """
+    if earlier is None:
+        return Record(job.digest)
+    if earlier.job == job.digest:
+        return replace(earlier, failure="")
+    return Record(job.digest, earlier.serial, turn=earlier.turn and replace(earlier.turn, step="command", boot_id=""))
+
+
+def pending(record: Record, nodes: Iterable[str], own: str) -> list[str]:
+    """Return the nodes that are not done: first the one whose turn has begun, and otherwise `own` last."""
+    begun = record.turn and record.turn.node
+    return sorted(set(nodes) - set(record.done), key=lambda name: (name != begun, name == own, name))
