@@ -151,19 +151,20 @@ def _constraint(element: Element) -> Constraint:
     elif "node" in attributes:
         text = f"{' '.join(parts)} {'avoids' if is_negative else 'prefers'} {attributes['node']}"
     else:
-        text = f"{' '.join(parts)} by rule: {'; '.join(map(_rule, element.iterfind('rule')))}"
+        text = f"{' '.join(parts)} by rule: {'; '.join(map(rule_text, element.iterfind('rule')))}"
     details = ", ".join(f"{key} {value}" for key, value in attributes.items() if key not in _TOLD_IN_THE_TEXT)
     resources = (*named, *(name for each in sets for name in each))
     return Constraint(attributes.get("id", ""), kind, resources, f"{text} ({details})" if details else text, attributes)
 
 
-def _rule(rule: Element) -> str:
+def rule_text(rule: Element) -> str:
+    """Return a <rule> in words."""
     terms = []
     for term in rule.iterchildren("*"):
         keys = ("attribute", "operation", "value", "start", "end")
         words = " ".join(value for key in keys if (value := term.get(key)))
         terms.append(
-            f"({_rule(term)})" if term.tag == "rule" else words if term.tag == "expression" else f"date {words}"
+            f"({rule_text(term)})" if term.tag == "rule" else words if term.tag == "expression" else f"date {words}"
         )
     score = rule.get("score") or rule.get("score-attribute")
     text = f" {rule.get('boolean-op', 'and')} ".join(terms) or str(rule.get("id-ref"))

@@ -60,7 +60,7 @@ def read_logs(
     Peers skip files that were not written within the last `since_s` seconds. Raises ClientError if no local file can
     be read.
     """
-    paths = [*(path for root in roots for path in _own_paths(root)), *files]
+    paths = [*(path for root in roots for path in own_paths(root)), *files]
     if len(paths) > MAX_LOGS:
         raise ClientError(Exit.USAGE, f"too many logs ({len(paths)}): at most {MAX_LOGS} are read at once")
     if not paths:
@@ -70,7 +70,7 @@ def read_logs(
         try:
             found.append(read_log(path))
         except OSError as error:
-            unreadable.append(_cannot_read(path, error))
+            unreadable.append(cannot_read(path, error))
     if not found:
         raise ClientError(Exit.NO_INPUT, "; ".join(unreadable))
     fetched, unasked = _of_members(roots[0], since_s) if ask_members else ([], [])
@@ -78,16 +78,18 @@ def read_logs(
     return Logs(found, unasked, unreadable)
 
 
-def _own_paths(root: Root) -> list[Path]:
+def own_paths(root: Root) -> list[Path]:
+    """Return this node's log files, oldest first. Raises ClientError."""
     try:
         return list(own_logs(root))
     except ConfigError as error:
         raise ClientError(Exit.CONFIGURATION, str(error)) from error
     except OSError as error:
-        raise ClientError(Exit.NO_INPUT, _cannot_read(error.filename, error)) from error
+        raise ClientError(Exit.NO_INPUT, cannot_read(error.filename, error)) from error
 
 
-def _cannot_read(path: Path, error: OSError) -> str:
+def cannot_read(path: Path, error: OSError) -> str:
+    """Return the message for a log file that cannot be read."""
     remedy = "; run as root or, unless enable-acl is set, as a member of group haclient"
     return f"cannot read {path}: {error.strerror or error}{remedy if isinstance(error, PermissionError) else ''}"
 
@@ -112,7 +114,7 @@ def follow(root: Root, *, all_nodes: bool = False, sleep: Callable[[float], None
 
     A node that cannot be asked is reported once. Raises ClientError if this node's log cannot be read.
     """
-    if not _own_paths(root):
+    if not own_paths(root):
         read_logs([root])  # raises the error that explains why
     own, peers = _OwnLog(root), _PeerLogs(root)
     while True:
@@ -130,7 +132,7 @@ class _OwnLog:
 
     def read(self) -> list[LogFile]:
         found, offsets = [], {}
-        for path in _own_paths(self._root):
+        for path in own_paths(self._root):
             try:
                 with path.open("rb") as file:
                     status = os.fstat(file.fileno())
@@ -139,7 +141,7 @@ class _OwnLog:
             except FileNotFoundError:
                 continue  # it is being rotated: the next round finds it under its new name
             except OSError as error:
-                raise ClientError(Exit.NO_INPUT, _cannot_read(path, error)) from error
+                raise ClientError(Exit.NO_INPUT, cannot_read(path, error)) from error
             found.append(log)
         self._offsets = dict(list((self._offsets | offsets).items())[-MAX_LOGS:])
         return found
