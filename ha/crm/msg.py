@@ -13,6 +13,7 @@ import msgspec
 import ha.machine
 from ha.ccm.msg import ViewId
 from ha.cib.msg import Version
+from ha.heartbeat.msg import NodeLine
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationLine, OperationResult, RecurringLine, RunOperation
 from ha.remote.msg import RemoteHistory, SessionBegun
 from ha.rmd.msg import WorkerLine
@@ -37,6 +38,8 @@ class GetState(Message, frozen=True, kw_only=True):
     node: str = ""
     with_report: bool = False
     """The State is to include a NodeReport. Releases 0.1.0 and 0.2.0 ignore this, and answer without one."""
+    with_links: bool = False
+    """The NodeReport is to include `peers`."""
 
 
 class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
@@ -53,6 +56,8 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     operations: tuple[OperationLine, ...] = ()
     remote_nodes: tuple[str, ...] = ()
     """The remote and guest nodes whose operations are included."""
+    peers: tuple[NodeLine, ...] | None = None
+    """The nodes and links as heartbeat sees them, if the request has `with_links` and heartbeat has answered."""
 
 
 class RestartLoop(msgspec.Struct, frozen=True, kw_only=True):

@@ -147,7 +147,7 @@ class ModuleStatus(Message, frozen=True, kw_only=True):
 
 
 class GetNodes(Message, frozen=True, kw_only=True):
-    """A client's request for the state of all nodes and links. The reply is Nodes."""
+    """A client's or a worker's request for the state of all nodes and links. The reply is Nodes."""
 
 
 class LongSilence(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.LongSilence"):

@@ -56,6 +56,16 @@ def test_a_report_has_the_age_of_the_last_run_although_its_result_is_unchanged(l
     assert ask(cluster, "n1").report.recurring == ()
 
 
+@pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
+def test_a_report_has_the_links_of_its_node_on_request(layer):
+    cluster = cluster_with([], layer=layer)
+    cluster.world.run_for(5_000)
+    request = GetState(request_id=cluster.request_id(), node="n2", with_report=True, with_links=True)
+    peers = cluster.ask("n3", "crmd", request, State).report.peers
+    assert {line.node: set(line.links.values()) for line in peers} == {"n1": {True}, "n2": set(), "n3": {True}}
+    assert ask(cluster, "n2").report.peers is None
+
+
 def test_running_operations_have_their_age():
     cluster = cluster_with(WEB)
     cluster.misbehave(Misbehaviour("hangs", "web", ""))

@@ -38,7 +38,9 @@ class MemberReport(Struct, frozen=True):
         return None if self.state is None else self.state.report
 
 
-def member_reports(root: Root, nodes: Collection[str], timeout_ms: int = ANSWER_TIMEOUT_MS) -> dict[str, MemberReport]:
+def member_reports(
+    root: Root, nodes: Collection[str], timeout_ms: int = ANSWER_TIMEOUT_MS, *, with_links: bool = False
+) -> dict[str, MemberReport]:
     """Return an entry for each of these cluster nodes, within about `timeout_ms`. A failure becomes an entry's gap."""
     states: dict[str, State] = {}
     own, deadline_s = root.node_name(), time.monotonic() + timeout_ms / 1000
@@ -46,7 +48,7 @@ def member_reports(root: Root, nodes: Collection[str], timeout_ms: int = ANSWER_
         with Connection.open(root, "crmd", program="ha", timeout_ms=timeout_ms) as crmd:
             asked = {crmd.new_request_id(): node for node in dict.fromkeys([own, *nodes])}
             for request_id, node in asked.items():
-                crmd.send(GetState(request_id=request_id, node=node, with_report=True))
+                crmd.send(GetState(request_id=request_id, node=node, with_report=True, with_links=with_links))
             while asked:
                 answer = crmd.receive(int((deadline_s - time.monotonic()) * 1000))
                 if isinstance(answer, State) and answer.request_id in asked:

@@ -22,7 +22,7 @@ from ha.crm.core.member.member import Member
 from ha.crm.core.member.request_router import Call, Request
 from ha.crm.core.member.role_changes import DcLost, Deposed, Elected, Following, RoleChange
 from ha.crm.core.member.shutdown import QUERY_ID
-from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeStatus
+from ha.heartbeat.msg import LinkStatus, ModuleStatus, Nodes, NodeStatus
 from ha.log_events import DcElected, NodeFenced
 from ha.lrm.msg import Account, AgentChanged, Cancelled, Forgotten, History, Metadata, OperationResult
 from ha.machine import (
@@ -417,7 +417,8 @@ class Controller:
         router, request = self.member.router, call.request
         if isinstance(request, msg.GetState) and request.with_report:
             self.member.node_reports.collect(
-                lambda report: router.answer(call, replace(self.state(request.request_id), report=report))
+                lambda report: router.answer(call, replace(self.state(request.request_id), report=report)),
+                with_links=request.with_links,
             )
         elif isinstance(request, msg.GetState):
             router.answer(call, self.state(request.request_id))
@@ -463,7 +464,8 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ),
     ("lrmd", Account): lambda member, m: member.node_reports.on_account("lrmd", m),
     ("connectd", Account): lambda member, m: member.node_reports.on_account("connectd", m),
-    ("rmd", Workers): lambda member, m: member.node_reports.on_workers(m),
+    ("rmd", Workers): lambda member, m: member.node_reports.on_listing("rmd", m),
+    ("heartbeat", Nodes): lambda member, m: member.node_reports.on_listing("heartbeat", m),
     ("connectd", RemoteHistories): lambda member, m: member.join.on_remote_histories(m),
     ("stonithd", ResetYourself): lambda member, m: member.lease.reset_node(m.reason),
     ("rmd", WatchdogArmed): Member.on_watchdog,

@@ -252,6 +252,8 @@ class Heartbeat:
                 self.workers.transmit(sender.module, message)
             elif isinstance(message, Backlog):
                 self.workers.on_backlog(sender.module, message.congested)
+            elif isinstance(message, GetNodes):
+                self.context.send(sender, Nodes(nodes=self._node_lines()))
             elif isinstance(message, NothingRuns) and sender.module in MANAGERS:
                 self.workers.on_nothing_runs()
             elif isinstance(message, NodeFenced) and sender.module == CCM:

@@ -180,6 +180,8 @@ class Transport:
                 self._workers.transmit(module, message)
             case msg.Backlog():
                 self._workers.on_backlog(module, message.congested)
+            case msg.GetNodes():
+                self._outbox.send(Local(module), msg.Nodes(nodes=self._node_lines(), cluster_layer="corosync"))
             case msg.NothingRuns() if module == CRMD:
                 self._workers.on_nothing_runs()
             case _:

@@ -16,13 +16,15 @@ import ha
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.executor import Executor
 from ha.crm.msg import NodeReport
+from ha.heartbeat.msg import GetNodes, Nodes
 from ha.lrm.msg import Account, GetAccount
 from ha.rmd.msg import GetWorkers, Workers
 
 ANSWER_TIMEOUT_MS = 1_500
 """A program waits longer than this for the crmd, so that a hung lrmd is not taken for a hung crmd."""
 
-Answers: TypeAlias = Mapping[str, Workers | Account]
+Answer: TypeAlias = Workers | Nodes | Account
+Answers: TypeAlias = Mapping[str, Answer]
 """By worker."""
 
 
@@ -30,7 +32,7 @@ class _Collection(Struct):
     deliver: Callable[[NodeReport], None]
     asked: tuple[str, ...]
     awaited: set[str]
-    answers: dict[str, Workers | Account] = {}
+    answers: dict[str, Answer] = {}
 
 
 class NodeReports:
@@ -44,18 +46,21 @@ class NodeReports:
         has_remote_nodes = self._executor.connections or self._context.is_linked("connectd")
         return ("rmd", "lrmd", "connectd") if has_remote_nodes else ("rmd", "lrmd")
 
-    def collect(self, deliver: Callable[[NodeReport], None]) -> None:
+    def collect(self, deliver: Callable[[NodeReport], None], *, with_links: bool = False) -> None:
         """Ask the workers, and call `deliver` when all have answered or the time is up."""
         context, asked = self._context, self.sources()
         serial, awaited = context.next_serial(), {worker for worker in asked if context.is_linked(worker)}
         self._collections[serial] = _Collection(deliver, asked, awaited)
         for worker in asked:
             context.send_to_worker(worker, GetWorkers() if worker == "rmd" else GetAccount(serial=serial))
+        if with_links and context.is_linked("heartbeat"):
+            awaited.add("heartbeat")
+            context.send_to_worker("heartbeat", GetNodes())
         context.arm_in(f"node-reports/{serial}", ANSWER_TIMEOUT_MS if awaited else 0)
 
-    def on_workers(self, message: Workers) -> None:
-        for serial in list(self._collections):  # rmd's answer does not name its request
-            self._on_answer(serial, "rmd", message)
+    def on_listing(self, worker: str, message: Workers | Nodes) -> None:
+        for serial in list(self._collections):  # these answers do not name their requests
+            self._on_answer(serial, worker, message)
 
     def on_account(self, worker: str, message: Account) -> None:
         self._on_answer(message.serial, worker, message)
@@ -67,7 +72,7 @@ class NodeReports:
     def on_timer(self, timer: str) -> None:
         self._finish(int(timer.partition("/")[2]))
 
-    def _on_answer(self, serial: int, worker: str, answer: Workers | Account | None) -> None:
+    def _on_answer(self, serial: int, worker: str, answer: Answer | None) -> None:
         collection = self._collections.get(serial)
         if collection is None or worker not in collection.awaited:
             return
@@ -93,4 +98,5 @@ def report_of(asked: Collection[str], answers: Answers) -> NodeReport:
         recurring=tuple(line for account in accounts for line in account.recurring),
         operations=tuple(line for account in accounts for line in account.operations),
         remote_nodes=tuple(node for account in accounts for node in account.remote_nodes),
+        peers=next((tuple(answer.nodes) for answer in answers.values() if isinstance(answer, Nodes)), None),
     )
