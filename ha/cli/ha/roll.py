@@ -67,6 +67,7 @@ def roll(
     cluster, shell = LiveCluster(root), Shell(root, root.node_name())
     hosts = _hosts(root, shell, job)
     whole = Roll(cluster, hosts, finishing.Finisher(root, shell))
+    cluster.online()  # on a machine without a cluster, this fails before the lock is created
     with hosts.locked():
         if abandon:
             _abandon(whole, dry_run)

@@ -22,7 +22,7 @@ def obstacles_to_absence(baseline: Baseline, node: str) -> list[str]:
     cib.set_transient(cib.node_state(node), "standby", "on")
     end = simulator.converge(cib)
     if left := [each.xml_id for host in end.cluster.nodes if host.name == node for each in host.running]:
-        return [f"the cluster cannot move {listed(left)}: a resource is unmanaged, in maintenance or blocked"]
+        return [f"the cluster cannot move {listed(left)} (unmanaged, in maintenance or blocked)"]
     if others := [name for name in baseline.nodes if name != node]:
         survivors = Survivors(baseline.settings, others, [node])
         if not survivors.have_quorum(is_fenced=True) and end.cluster.no_quorum_policy not in ("ignore", "freeze"):
@@ -38,5 +38,5 @@ def _explained(down: list[Outcome], cib: EditedCib, now_s: int, absent: set[str]
     sentences = []
     for outcome in down[:MAX_EXPLAINED]:
         reasons = "; ".join(each.text for each in reasons_of(judged, instances[outcome.resource], absent))
-        sentences.append(f"{outcome.resource} would be {outcome.result}: {reasons or 'no other node can take over'}")
+        sentences.append(f"{outcome.resource} would be {outcome.result} ({reasons or 'no other node can take over'})")
     return sentences + [f"and {len(down) - MAX_EXPLAINED} more"] * (len(down) > MAX_EXPLAINED)

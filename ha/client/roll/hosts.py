@@ -31,7 +31,7 @@ echo; ! is_held {_ROLL_LOCK} || printf 'roll '; ! is_held {_COMMAND_LOCK} || pri
 _RUN = f"""
 mkdir -p -m 700 "$HA_ROOT{FOLDER}" && : >"$HA_ROOT{OUTPUT}" || exit
 tail --lines=+1 --follow --sleep-interval=0.1 --pid=$$ "$HA_ROOT{OUTPUT}" &
-exec setsid --wait flock --close "$HA_ROOT{_COMMAND_LOCK}" "$@" </dev/null >>"$HA_ROOT{OUTPUT}" 2>&1
+exec setsid --fork --wait flock --close "$HA_ROOT{_COMMAND_LOCK}" "$@" </dev/null >>"$HA_ROOT{OUTPUT}" 2>&1
 """
 """The command writes to a file, so that a lost connection does not end it in the middle of an upgrade."""
 _BOOT_ID = f'echo; cat "$HA_ROOT/run/heartbeat/boot_id" 2>/dev/null || cat {KERNEL_BOOT_ID}'

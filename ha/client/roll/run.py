@@ -58,7 +58,7 @@ class Roll:
         obstacles = {} if is_begun else self._cluster.rehearse(order)  # a node in standby would falsify the result
         if obstacles and not job.in_place:
             raise _refusal(describe_obstacles(obstacles))
-        warnings += [f"the reload must not fail: {line}" for line in describe_obstacles(obstacles).splitlines()]
+        warnings += [f"if a reload fails, {line}" for line in describe_obstacles(obstacles).splitlines()]
         return RollPlan(job, record, tuple(order), self._finisher_for(job, record, order, nodes), tuple(warnings))
 
     def _finisher_for(self, job: Job, record: Record, order: list[str], nodes: list[str]) -> str | None:

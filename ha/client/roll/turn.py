@@ -40,8 +40,8 @@ class Clock(Protocol):
 
 
 def describe_obstacles(obstacles: Mapping[str, Sequence[str]]) -> str:
-    """Return the result of `LiveCluster.rehearse` as text."""
-    return "\n".join(f"without {node}, {reason}" for node, reasons in obstacles.items() for reason in reasons)
+    """Return the result of `LiveCluster.rehearse`, with one line for each node."""
+    return "\n".join(f"a service would stay down without {node}: {'; '.join(why)}" for node, why in obstacles.items())
 
 
 class Turns:

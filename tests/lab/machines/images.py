@@ -213,6 +213,7 @@ def build_all() -> None:
         lambda: with_source(first_release()),
         lambda: with_packages(debian(), "lintian"),
         lambda: with_packages(debian(), "ansible-core", "python3-apt"),
+        lambda: with_product(with_packages(debian(), "msmtp-mta")),
         lambda: with_product(corosync()),
         lambda: with_product(corosync(), "0.2.0"),
         lambda: with_product(quorum_device()),
