@@ -27,6 +27,10 @@ function differenceItem({ action, kind, name, details }) {
     h("div", null, `${kind} `, h("strong", null, name), details.map((line) => h("p", { class: "muted lines" }, line))));
 }
 
+export function differenceList(differences) {
+  return h("ul", { class: "plain differences" }, differences.map(differenceItem));
+}
+
 function stepRow({ operation, resource, node }, index) {
   const look = INTERRUPTIONS.includes(operation) ? ["warning", operation] : ["ok", operation, "arrow"];
   return [h("span", { class: "muted" }, index + 1), badge(...look), resource, node];
@@ -38,7 +42,7 @@ export function planView({ differences, steps, rests, warnings = [], notes = [] 
   return h("div", { class: "stack" },
     warnings.map(warningNotice),
     section("Configuration", differences.length
-      ? h("ul", { class: "plain differences" }, differences.map(differenceItem))
+      ? differenceList(differences)
       : h("p", { class: "muted" }, "The configuration stays as it is.")),
     section(major.length ? `The cluster will take ${count(major.length, "action")}` : "Actions", major.length
       ? table("Planned actions", ["Step", "Action", "Resource", "Node"], major.map(stepRow))
