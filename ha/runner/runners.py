@@ -69,7 +69,7 @@ class Runners:
             return
         self._attach(job_id, pidfd, on_end)
 
-    def adopt(self, *, kill: str, let_end: tuple[str, ...] = ()) -> Adopted:
+    def adopt(self, *, kill: str | tuple[str, ...], let_end: tuple[str, ...] = ()) -> Adopted:
         """Return the records and jobs that earlier workers have left since this machine booted.
 
         Jobs whose ids begin with `kill` are killed, and those that begin with one of `let_end` may finish. Both kinds
@@ -81,7 +81,7 @@ class Runners:
         records, complaints = self.spool.records()
         jobs = []
         for job_id in self.spool.jobs():
-            if job_id.startswith((kill, *let_end)):
+            if job_id.startswith(kill) or job_id.startswith(let_end):
                 self._abandon(job_id, kill=job_id.startswith(kill))
                 continue
             try:

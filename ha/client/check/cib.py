@@ -11,7 +11,9 @@ from collections.abc import Iterator
 
 from ha.cib.language.options import ClusterOptions
 from ha.client.check.finding import Finding
+from ha.client.check.resource_checks import ResourceChecks
 from ha.client.source.cib import chosen_file
+from ha.client.source.member_reports import member_reports
 from ha.config import validation
 from ha.config.agents import installed_catalog
 from ha.config.cib_traps import traps
@@ -42,6 +44,9 @@ def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Fin
         )  # fmt: skip
     yield from (Finding("error", error, code="value") for error in value_errors(cluster))
     yield from (Finding("error", error, code="constraint") for error in constraint_errors(cluster))
+    checks = ResourceChecks(cluster)
+    yield from checks.value_errors()
+    yield from checks.command_errors(root) if chosen_file() is None else ()
     for configuration in cluster.document.root.findall("configuration") if chosen_file() is None else ():
         found = validation.validate_agents(configuration, installed_catalog(root, quick=quick))
         active = _active(cluster) if found else set()
@@ -63,6 +68,11 @@ def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Finding]:
             if not _is_reported(each) and not _is_error(each, active):
                 yield _finding(each, is_error=False)
     yield from (Finding("warning", what, remedy) for what, remedy in (*traps(cluster), *fence_traps(data)))
+    checks = ResourceChecks(cluster)
+    yield from checks.remote_warnings()
+    if checks.valid and chosen_file() is None:
+        members = [node.name for node in cluster.nodes if node.online and not node.is_remote_kind]
+        yield from checks.release_warnings(member_reports(root, members))
 
 
 def _is_reported(finding: validation.Finding) -> bool:

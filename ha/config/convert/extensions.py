@@ -8,6 +8,7 @@ from typing import Any
 
 from lxml import etree
 
+from ha.cib.language import checks
 from ha.cib.language.option import Option
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.language.values import boolean
@@ -70,6 +71,13 @@ def remark_on_limits(root: etree._Element, remarks: Remarks) -> None:
         if pair.get("name") in LIMITS:
             what = f"{pair.get('name')}={pair.get('value')}: Pacemaker does not limit what a resource uses"
             remarks.lost(pair, what, "run the service as a systemd unit with that limit")
+
+
+def remark_on_checks(root: etree._Element, remarks: Remarks) -> None:
+    for pair in root.iterfind("configuration/resources//meta_attributes/nvpair"):
+        if pair.get("name") in map(checks.ATTRIBUTES.get, checks.KINDS) and pair.get("value"):
+            what = f"{pair.get('name')}: Pacemaker ignores the check, so a start does not wait for it"
+            remarks.lost(pair, f"{what} and a hung service counts as healthy", "use an agent that tests the service")
 
 
 def remark_on_later_settings(root: etree._Element, remarks: Remarks) -> None:

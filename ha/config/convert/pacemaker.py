@@ -58,6 +58,7 @@ def convert(
             _address(primitive, remarks)
     extensions.remark_on_agents(root, remarks)
     extensions.remark_on_limits(root, remarks)
+    extensions.remark_on_checks(root, remarks)
     extensions.remark_on_later_settings(root, remarks)
     for node in list(root.iterfind("configuration/nodes/node")):
         _node(node, nodeids or {}, remarks)

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from ha.cib.language.ids import derive_id
 from ha.cib.language.values import boolean
 from ha.config.form.attribute_sets import META, PARAMS, UTILIZATION, pair_drafts, plain_set_schema
+from ha.config.form.checks import CheckField
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.fields import (
     TEXT,
@@ -245,9 +246,10 @@ class _Content(Field):
 _DESCRIPTION = Attribute("description")
 SETTINGS = (PARAMS, META, UTILIZATION, _Operations())
 _PRIMITIVE = Kind(
-    "primitive", implied_id(), _DESCRIPTION, _Agent(), Attribute("template"), *SETTINGS, needs=["agent|template"]
-)
-_TEMPLATE = Kind("template", implied_id(), _DESCRIPTION, _Agent(), *SETTINGS, needs=["agent"])
+    "primitive", implied_id(), _DESCRIPTION, _Agent(), Attribute("template"), *SETTINGS, CheckField(),
+    needs=["agent|template"],
+)  # fmt: skip
+_TEMPLATE = Kind("template", implied_id(), _DESCRIPTION, _Agent(), *SETTINGS, CheckField(), needs=["agent"])
 _GROUP = Kind("group", implied_id(), _DESCRIPTION, PARAMS, META, _Members("group"))
 
 _CONTAINER = attributes("image replicas replicas-per-host promoted-max masters run-command network options")

@@ -16,6 +16,7 @@ from ha.config.validation.abilities import ability_findings
 from ha.config.validation.alerts import alert_findings
 from ha.config.validation.attributes import meta_findings, option_findings, value_findings
 from ha.config.validation.characters import character_findings
+from ha.config.validation.checks import check_findings
 from ha.config.validation.conflicts import conflict_findings
 from ha.config.validation.constraints import colocated_tags, cyclic_orders, unused_templates
 from ha.config.validation.effects import effect_findings
@@ -83,6 +84,7 @@ def _findings(
     yield from about_agents
     yield from meta_findings(tree, catalog)
     yield from value_findings(tree)
+    yield from check_findings(tree)
     yield from resource_findings(tree)
     yield from alert_findings(configuration)
     yield from colocated_tags(configuration)

@@ -12,6 +12,7 @@ from fnmatch import fnmatchcase
 
 from msgspec.structs import replace
 
+from ha.cib.language import checks
 from ha.cib.language import value_types as types
 from ha.cib.language.element import Element, within
 from ha.cib.language.invalid_values import InvalidValue, invalid_configuration_values
@@ -33,7 +34,7 @@ META_WORDS = {
 }
 RESOURCE_META = frozenset({
     *types.RESOURCE_META, *META_WORDS, *LIMITS, "container", "container-attribute-target", "description", "external-ip",
-    "provides", "remote-addr", "remote-node", "restart-type", TRIAL,
+    "provides", "remote-addr", "remote-node", "restart-type", *checks.ATTRIBUTES.values(), TRIAL,
 })  # fmt: skip
 OPERATION_META = frozenset({
     *types.OPERATION, *LIMITS, "description", "on-fail", ON_FAIL_WHEN_ENABLED, "requires", "role", "OCF_CHECK_LEVEL",

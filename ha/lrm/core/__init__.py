@@ -12,6 +12,7 @@
     jobs             starts agents and tracks them while they run
     forwarding       passes the operations of fence devices to stonithd, and those of connections to connectd
     completion       reports and saves results
+    checks           holds back the success of a start or monitor until the resource's check has decided
     recurring        schedules recurring operations
     watches          runs a monitor at once when the resource's process exits
     stop_escalation  saves evidence and kills processes after a failed stop

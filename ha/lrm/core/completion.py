@@ -6,6 +6,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.log_events import OperationFinished
+from ha.lrm.core.checks import Checks
 from ha.lrm.core.cleanup import Cleanup
 from ha.lrm.core.forwarding import Forwarding
 from ha.lrm.core.jobs import GUARD_MARGIN_MS, Jobs
@@ -18,6 +19,7 @@ from ha.lrm.core.watches import Watches
 from ha.lrm.model import codes
 from ha.lrm.model.execution import (
     AgentResult,
+    CheckResult,
     EvidenceKept,
     ProcessesKilled,
 )
@@ -53,21 +55,36 @@ class Completion:
         self._watches = watches
         self._forwarding = forwarding
         self._escalation = StopEscalation(outbox, jobs)
+        self._checks = Checks(outbox, resources, jobs)
         self._wall_offset_ms = 0
 
     def on_wall_clock(self, offset_ms: int) -> None:
         self._wall_offset_ms = offset_ms
 
     def on_job_ended(self, job: str, outcome: AgentResult) -> None:
-        """Handle the outcome of a job: report it, run the task again if it was revoked, or escalate a failed stop."""
+        """Handle the outcome of a job: report it, run a revoked task again, begin a check, or escalate a stop."""
         task = self._jobs.find(job)
         assert task is not None
         if task.interrupted and outcome.status != "done":
             self.finish(job, replace(outcome, status="cancelled", exit_reason=URGENT_STOP))
         elif outcome.revoked:
             self._requeue_revoked(self._jobs.release(job), task)
-        elif task.discard or not self._escalation.escalate(job, task, outcome):
+        elif task.discard or not (self._checks.hold(task, outcome) or self._escalation.escalate(job, task, outcome)):
             self.finish(job, self._escalation.final_result(task, outcome))
+
+    def on_check_result(self, attempt: str, result: CheckResult) -> None:
+        if ending := self._checks.on_result(attempt, result):
+            self.finish(*ending)
+
+    def on_check_timer(self, job: str) -> None:
+        if ending := self._checks.on_timer(job):
+            self.finish(*ending)
+
+    def cancel_unwanted_check(self) -> bool:
+        """Finish one operation that must no longer wait for its check. Return False if there is none."""
+        if ending := self._checks.cancel_unwanted():
+            self.finish(*ending)
+        return ending is not None
 
     def on_evidence_saved(self, job: str, evidence: EvidenceKept | OSError) -> None:
         """Pass the event to the stop escalation, and report the failed stop if the escalation ends here."""

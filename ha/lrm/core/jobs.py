@@ -53,7 +53,7 @@ class Jobs:
         """Start the queue's first task: run its agent, wait for its adopted job, or forward it."""
         task = queue.waiting[0]
         adopted = task.job != ""
-        job = task.job or self._new_job_id()
+        job = task.job or self.new_job_id()
         queue.begin(job, self._outbox.now)
         self._slots.reconsider(queue)
         self._queues[job] = queue
@@ -77,7 +77,7 @@ class Jobs:
         queue = self._queues.pop(job)
         task = queue.running
         assert task is not None
-        task.job, task.attempt = self._new_job_id(), attempt
+        task.job, task.attempt = self.new_job_id(), attempt
         self._queues[task.job] = queue
         # The old job is dropped first, so that a request never has two. If lrmd dies in between, the request is
         # unanswered and the crmd repeats it.
@@ -128,7 +128,7 @@ class Jobs:
         self._slots.release(queue.running)
         return queue
 
-    def _new_job_id(self) -> str:
+    def new_job_id(self) -> str:
         self._serial += 1
         return f"{self._incarnation}.{self._serial}"
 

@@ -26,6 +26,7 @@ from ha.lrm.model.execution import (
     AdoptAgents,
     AgentResult,
     AgentsFound,
+    CheckResult,
     Done,
     EvidenceKept,
     FindAgents,
@@ -135,6 +136,8 @@ class ResourceManager:
                 self._forwarding.on_connectd_lost()
             case Connected() | Lost() | Stopping():
                 pass  # a peer that reconnects repeats its requests, and runners outlive lrmd
+        while self._completion.cancel_unwanted_check():
+            self._emergency_stop.proceed()
         return self._outbox.take()
 
     def _on_timer(self, timer: str) -> None:
@@ -150,6 +153,8 @@ class ResourceManager:
         kind, _, name = timer.partition(" ")
         if kind == "guard":
             self._completion.on_overdue(name)
+        elif kind == "check":
+            self._completion.on_check_timer(name)
         elif kind == "answer":
             self._completion.answer_without_worker(name)
         elif kind == "delay":
@@ -243,6 +248,9 @@ class ResourceManager:
             case "run", AgentResult():
                 self._jobs.check_agent_version(name, outcome.agent_stamp)
                 self._completion.on_job_ended(name, outcome)
+                self._emergency_stop.proceed()
+            case "check", CheckResult():
+                self._completion.on_check_result(name, outcome)
                 self._emergency_stop.proceed()
             case "alert", AgentResult():
                 self._alerts.on_job_ended(name, outcome)

@@ -32,6 +32,7 @@ class RecurringOperations:
             self.withdraw(queue, former)
         known = Recurring(request, call_id, due_at=self._outbox.now + request.start_delay_ms)
         queue.recurring[known.key] = known
+        queue.check_failures = 0  # a new monitor follows every start, and every change of the check
         self._resources.save(queue)
         if request.start_delay_ms > 0:
             self._outbox.arm_in(recurring_timer(queue, known), request.start_delay_ms)
@@ -101,7 +102,9 @@ class RecurringOperations:
 
     def schedule_next_run(self, queue: ResourceQueue, known: Recurring) -> None:
         """Note that a run has ended, and arm the timer of the next."""
-        known.alive_at = known.ended_at = self._outbox.now
+        known.ended_at = self._outbox.now
+        if not queue.check_failures:
+            known.alive_at = known.ended_at
         known.due_at = self._outbox.now + known.request.interval_ms
         self._outbox.arm_in(recurring_timer(queue, known), 0 if known.is_due_again else known.request.interval_ms)
         known.is_due_again = False

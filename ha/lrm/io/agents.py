@@ -12,10 +12,12 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from ha.cib.io.read_once import newest_xml
+from ha.cib.language.checks import IN_OPERATION
 from ha.cib.model.stop_chain import StopOrder, stop_order
 from ha.lrm.io.agent_secrets import AgentSecrets
 from ha.lrm.io.alerts import ALERT_JOB_PREFIX, alert_job
 from ha.lrm.io.cgroups import Cgroups
+from ha.lrm.io.checks import CheckAdapter
 from ha.lrm.io.members import MARK, Members
 from ha.lrm.io.processes import ProcessWatcher, offered_pid_file
 from ha.lrm.io.results import agent_result
@@ -23,6 +25,7 @@ from ha.lrm.io.units import UnitAdapter
 from ha.lrm.model import codes
 from ha.lrm.model.classes import CallError, Surroundings, call
 from ha.lrm.model.execution import (
+    CHECK_JOB_PREFIX,
     AdoptAgents,
     AgentResult,
     AgentsFound,
@@ -41,6 +44,7 @@ from ha.lrm.model.execution import (
     ReadStopOrder,
     RunAgent,
     RunAlertAgent,
+    RunCheck,
     UnwatchProcess,
     WatchProcess,
 )
@@ -78,7 +82,7 @@ class AgentAdapter:
 
     requests: tuple[type, ...] = (
         RunAgent, AwaitAgent, KillAgent, DropJob, KeepRecord, AdoptAgents, ReadMetadata, FindAgents, RunAlertAgent,
-        FindProcess, WatchProcess, UnwatchProcess, GatherEvidence, KillProcesses, ReadStopOrder,
+        FindProcess, WatchProcess, UnwatchProcess, GatherEvidence, KillProcesses, ReadStopOrder, RunCheck,
     )  # fmt: skip
 
     def __init__(self, root: Root, spool: Spool, places: AgentPlaces | None = None) -> None:
@@ -100,6 +104,7 @@ class AgentAdapter:
         self._state_directory = environment["HA_RSCTMP"]
         self._owner = cluster_owner(self._root)  # once, because a user lookup can be slow
         self._runners = Runners(self._spool, loop)
+        self._checks = CheckAdapter(self._root, loop.node, self._runners, environment)
         self._secrets = AgentSecrets(loop, lambda path: self._ask_agent("ocf", Path(path), lambda _read: None))
         self._cgroups = Cgroups(self._root, loop.node)
         if self._cgroups.directory is None:
@@ -124,9 +129,11 @@ class AgentAdapter:
                 )
             case RunAlertAgent():
                 self._run_alert(operation, request)
+            case RunCheck():
+                self._checks.run(request, lambda result: self._loop.finish(operation, result))
             case AwaitAgent(job=job):
                 agent_class = request.resource.agent_class
-                # A systemd unit never has a job in the spool.
+                # A systemd unit never has a result in the spool.
                 agent_class = "lsb" if agent_class == "service" else agent_class
                 adopted_job = spooled_job(self._spool, job)
                 self._runners.await_end(
@@ -144,7 +151,7 @@ class AgentAdapter:
                 self._loop.finish(operation, failed or Done())
             case AdoptAgents():
                 # Alert agents that the previous lrmd started may finish, since their recipients still want the alert.
-                adopted = self._runners.adopt(kill=METADATA_JOB_PREFIX, let_end=(ALERT_JOB_PREFIX,))
+                adopted = self._runners.adopt(kill=(METADATA_JOB_PREFIX, CHECK_JOB_PREFIX), let_end=(ALERT_JOB_PREFIX,))
                 self._loop.finish(operation, adopted)
             case ReadMetadata():
                 self._choose_class(
@@ -196,13 +203,7 @@ class AgentAdapter:
         """Start the agent for a request. `resource` is the request's, with the class "service" already resolved."""
         agent_class = resource.agent_class
         if agent_class == "systemd":
-            return self._units.run(
-                request.job,
-                resource.agent_type,
-                request.operation,
-                request.timeout_ms,
-                lambda result: self._loop.finish(operation, result),
-            )
+            return self._run_unit(operation, request)
         directories = self._directories(agent_class)
         path = find(directories, resource.agent_type, resource.provider if agent_class == "ocf" else "")
         if path is None:
@@ -254,6 +255,25 @@ class AgentAdapter:
         except (OSError, SpoolError) as error:
             self._fail(operation, codes.ERR_GENERIC, "error", f"cannot write the job file: {error}")
         return None
+
+    def _run_unit(self, operation: str, request: RunAgent) -> None:
+        """Run an operation on a systemd unit.
+
+        A start with a check leaves a job in the spool that no runner claims, so that a restarted lrmd repeats the
+        start. Otherwise a probe could find the unit active before the check has passed.
+        """
+        if request.operation == "start" and IN_OPERATION in request.meta:
+            try:
+                self._spool.write_job(Job(id=request.job, argv=("",), timeout_ms=0, ticket=request.ticket))
+            except (OSError, SpoolError) as error:
+                return self._fail(operation, codes.ERR_GENERIC, "error", f"cannot write the job file: {error}")
+        return self._units.run(
+            request.job,
+            request.resource.agent_type,
+            request.operation,
+            request.timeout_ms,
+            lambda result: self._loop.finish(operation, result),
+        )
 
     def _group_of(self, resource_id: str, request: RunAgent) -> str:
         """Create the resource's control group, apply its limits and return its path, or "" if the action runs without

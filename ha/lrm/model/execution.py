@@ -2,6 +2,7 @@
 """The I/O requests of lrmd's core (effect Execute), and their outcomes (event Finished).
 
     RunAgent, AwaitAgent, RunAlertAgent  -> AgentResult
+    RunCheck                             -> CheckResult
     KillAgent, DropJob, UnwatchProcess   -> Done
     KeepRecord                           -> Done or OSError
     AdoptAgents                          -> Adopted
@@ -21,7 +22,10 @@ from __future__ import annotations
 
 import msgspec
 
+from ha.cib.language.checks import Check
 from ha.lrm.msg import ExecutionStatus, Resource
+
+CHECK_JOB_PREFIX = "check-"
 
 
 class RunAgent(msgspec.Struct, frozen=True, kw_only=True):
@@ -77,6 +81,22 @@ class RunAlertAgent(msgspec.Struct, frozen=True, kw_only=True):
     timestamp_format: str
     at_ms: int
     environment: dict[str, str]
+
+
+class RunCheck(msgspec.Struct, frozen=True, kw_only=True):
+    """Run one attempt of a check. The job is dropped automatically, and a restarted lrmd kills it."""
+
+    job: str
+    """Begins with CHECK_JOB_PREFIX."""
+    resource_id: str
+    check: Check
+
+
+class CheckResult(msgspec.Struct, frozen=True, kw_only=True):
+    failure: str = ""
+    """Why the attempt has failed, or "" if it has passed."""
+    is_permanent: bool = False
+    """The check cannot run on this node, so a start need not wait for it."""
 
 
 class KillAgent(msgspec.Struct, frozen=True, kw_only=True):

@@ -146,6 +146,8 @@ class ResourceQueue(Struct, eq=False):
 
     The same agent must stop it, since another would wrongly report it as stopped.
     """
+    check_failures: int = 0
+    """How often the resource's check has failed in a row, since a monitor was last requested."""
 
     # Tasks -----------------------------------------------------------------------------------------------------------
 
@@ -337,6 +339,7 @@ class ResourceQueue(Struct, eq=False):
             call_id=self.last_call_id,
             runs_with=self.runs_with,
             runs_by=self.runs_by,
+            check_failures=self.check_failures,
         )
 
     @classmethod
@@ -344,6 +347,7 @@ class ResourceQueue(Struct, eq=False):
         queue = cls(record.resource, last=record.last, last_failure=record.last_failure, last_call_id=record.call_id)
         queue.recent.extend(record.recent)
         queue.runs_with, queue.runs_by = record.runs_with, record.runs_by
+        queue.check_failures = record.check_failures
         if record.runs_with is None:
             for result in record.recent:  # an older lrmd, upgraded in place, saved the parameters only there
                 queue._remember_parameters(result)

@@ -56,6 +56,7 @@ class ResourceRecord(msgspec.Struct, frozen=True, kw_only=True):
     call_id: int = 0
     runs_with: dict[str, str] | None = None
     runs_by: Resource | None = None
+    check_failures: int = 0
 
 
 def encode(value: Ticket | ResourceRecord | RunOperation | ViewId | int) -> bytes:

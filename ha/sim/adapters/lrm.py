@@ -2,6 +2,7 @@
 """A fake of `ha.lrm.io` and its runners. Agents outlive lrmd, and their results wait for the restarted lrmd.
 
 Not simulated: the output of agents, watching the processes of resources, detailed metadata, and missing agents.
+The check of a resource always passes.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from ha.lrm.model.execution import (
     AgentResult,
     AgentsFound,
     AwaitAgent,
+    CheckResult,
     Done,
     DropJob,
     EvidenceKept,
@@ -30,6 +32,7 @@ from ha.lrm.model.execution import (
     ReadStopOrder,
     RunAgent,
     RunAlertAgent,
+    RunCheck,
 )
 from ha.runner.model import Adopted, AdoptedJob
 from ha.sim.adapters.cib import segments
@@ -121,6 +124,8 @@ def serve(world: World, process: Process, operation: str, request: object) -> No
             process.finish(
                 operation, stop_order(shared.kept[shared.newest].xml) if shared.newest else FileNotFoundError()
             )
+        case RunCheck():
+            process.finish(operation, CheckResult())
         case RunAlertAgent():
             _alert(process, operation, request)
         case _:
@@ -210,7 +215,7 @@ def _keep(found: Spool, request: KeepRecord) -> None:
 
 REQUESTS: tuple[type, ...] = (
     RunAgent, AwaitAgent, KillAgent, DropJob, KeepRecord, AdoptAgents, ReadMetadata, FindAgents, RunAlertAgent,
-    FindProcess, GatherEvidence, ReadStopOrder,
+    FindProcess, GatherEvidence, ReadStopOrder, RunCheck,
 )  # fmt: skip
 
 SERVICES: dict[type, Service] = dict.fromkeys(REQUESTS, serve)

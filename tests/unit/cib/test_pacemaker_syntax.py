@@ -192,6 +192,7 @@ def test_what_pacemaker_3_dropped_is_lost_only_where_that_is_installed() -> None
         ("<tags/>", [], []),
         (REWRITTEN["boolean"], [], ["changed"]),
         (option("takeover-grace"), [], ["lost"]),
+        (primitive(pairs("check-tcp", "127.0.0.1:80")), [], ["lost"]),
         (primitive(pairs("memory-max", "1G")), [], ["lost"]),
         (option("fencing-watchdog-timeout", "10"), ["crm_config stonith-watchdog-timeout"], []),
         (primitive("", 'class="ocf" provider="heartbeat" type="Address"'), ["primitive p"], []),

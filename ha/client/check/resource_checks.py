@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Finds the checks of resources that are invalid, or that cannot run on a node on which their resource can."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from functools import cached_property
+
+from lxml import etree
+
+from ha.cib.language.checks import ATTRIBUTES, Check, CheckError, read_check
+from ha.client.check.finding import Finding
+from ha.client.source.member_reports import MemberReport
+from ha.pe.core.constraints.location import apply_locations
+from ha.pe.core.constraints.section import read_constraints
+from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.view import primitives, view_of
+from ha.root import Root
+from ha.runner.check_commands import CommandError, find_command
+
+CODE = "check"
+
+
+class ResourceChecks:
+    """The checks in one view of a cluster."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self.valid: dict[str, Check] = {}
+        """By the id of the primitive."""
+        self._invalid: dict[str, CheckError] = {}
+        for resource in filter(_may_have_check, primitives(cluster.resources)):
+            own: dict[str, str] = {}
+            cluster.read_attributes(resource.xml, "meta_attributes", own)
+            try:
+                if check := read_check(own):
+                    self.valid[resource.xml_id] = check
+            except CheckError as error:
+                self._invalid[resource.xml_id] = error
+
+    def value_errors(self) -> Iterator[Finding]:
+        for name, error in self._invalid.items():
+            remedy = f"ha resource set {name} --meta {ATTRIBUTES[error.key]}=VALUE"
+            yield Finding("error", f"resource {name} runs without its check: {error}", remedy, CODE)
+
+    def command_errors(self, root: Root) -> Iterator[Finding]:
+        """Yield an error for each command that this node needs and would not run."""
+        for name, check in self.valid.items():
+            if check.kind != "command":
+                continue
+            try:
+                find_command(root, check.target)
+            except CommandError as error:
+                is_hidden = isinstance(error.__cause__, PermissionError)  # only from this user
+                node = self._cluster.node(root.node_name())
+                if not is_hidden and node is not None and self._may_run(name, node):
+                    remedy = "install it on every node that may run the resource, with owner root and mode 755"
+                    yield Finding("error", f"the check of {name} fails on this node: {error}", remedy, CODE)
+
+    def remote_warnings(self) -> Iterator[Finding]:
+        """Yield a warning for each resource with a check that may run on a remote or guest node."""
+        remote = [node for node in self._cluster.nodes if node.remote and not node.remote.outermost.is_bundle]
+        for name in self.valid:
+            if nodes := ", ".join(node.name for node in remote if self._may_run(name, node)):
+                what = f"the check of {name} does not run on remote and guest nodes, and {name} may run on {nodes}"
+                yield Finding("warning", what, "ban it from them, or use an agent that tests the service", CODE)
+
+    def release_warnings(self, reports: Mapping[str, MemberReport]) -> Iterator[Finding]:
+        """Yield a warning for each member whose release has no checks."""
+        for node in (each.node for each in reports.values() if each.gap == "earlier release"):
+            what = f"{node} has an earlier release, so no check runs there, nor on any node while it is the DC"
+            yield Finding("warning", f"{what}; that concerns {', '.join(self.valid)}", f"upgrade {node}", CODE)
+
+    def _may_run(self, name: str, node: Node) -> bool:
+        """Return True if the primitive runs on the node, or if no location constraint keeps it away."""
+        return any(_is_allowed(each, node) for each in self._located if each.xml_id == name)
+
+    @cached_property
+    def _located(self) -> list[Resource]:
+        """Return the primitives of a copy of the cluster to which the location constraints are applied."""
+        cluster = view_of(etree.tostring(self._cluster.document.root), self._cluster.now)
+        read_constraints(cluster)
+        apply_locations(cluster)
+        return list(filter(_may_have_check, primitives(cluster.resources)))
+
+
+def _may_have_check(resource: Resource) -> bool:
+    """Return False also where a check never has an effect, which validation reports."""
+    if resource.meta.keys().isdisjoint(ATTRIBUTES.values()):
+        return False
+    return not (resource.fence_device or resource.is_remote_connection or resource.outermost.is_bundle)
+
+
+def _is_allowed(resource: Resource, node: Node) -> bool:
+    if any(each.id == node.id for each in resource.active):
+        return True
+    if node.id not in resource.allowed or (node.remote is not None and "remote-node" in resource.meta):
+        return False
+    entries = (each.allowed.get(node.id) for each in (resource, resource.parent or resource, resource.outermost))
+    return all(entry is None or entry.score >= 0 for entry in entries)
