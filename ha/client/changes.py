@@ -33,6 +33,7 @@ from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
 from ha.cib.model.version import COUNTERS, counters, version_of
+from ha.client.editing import fence_guard
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.idle import STALLED_AFTER_S, Stalled, await_idle, is_idle_at
@@ -116,6 +117,7 @@ def plan_between(before: bytes, after: bytes, now_s: int, root: Root | None = No
 
 
 def _planned(root: Root | None, before: Element, after: Element, now_s: int, *, stops_deleted: bool) -> Plan:
+    fence_guard.check_change(before, after, now_s)
     planner = Planner(before, now_s, partial(differences, root=root))
     is_running = root is not None and is_live()
     is_idle = root is not None and is_running and is_idle_at(root, version_of(before).epoch)

@@ -20,6 +20,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.client import changes
+from ha.client.editing import fence_guard
 from ha.client.editing.draft import Draft
 from ha.client.editing.editor import Editor
 from ha.client.editing.transient import set_transient
@@ -203,7 +204,9 @@ def commit(
     placements = [Placement(name, former.get(name, ()), after.get(name, ())) for name in {**former, **after}]
     failures = [failure.text for failure in outcome.failures]
     failures = failures or [text for goal in proposal.goals for text in _misses(goal, cluster)]
-    changed = tuple(each for each in placements if each.before != each.after)
+    blocked = fence_guard.blocked(each for each in view.primitives(cluster.resources) if not former.get(each.xml_id))
+    failures += blocked.values() if failures else ()
+    changed = tuple(each for each in placements if each.before != each.after and each.resource not in blocked)
     return Result(changed, tuple(dict.fromkeys(failures)), outcome.stopped, outcome.notes, replanned)
 
 

@@ -6,11 +6,12 @@ All functions raise ClientError.
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
+from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.cib.language.element import Element as Node
 from ha.cib.language.parse import parse
@@ -26,12 +27,14 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
 from ha.client.plan.outcome import Progress
-from ha.client.proposals import Goal, Proposal, Proposer, Result, commit, enumerate_names, proposes
+from ha.client.proposals import Goal, Proposal, Proposer, Result, commit, enumerate_names, proposes, read_cluster
 from ha.client.source.cib import open_cib
 from ha.client.source.durations import DurationError
 from ha.client.status.model import ResourceStatus
 from ha.client.status.remote_nodes import is_implicit
 from ha.client.status.resources import resource_statuses
+from ha.client.trial import settings as trial_settings
+from ha.client.trial.planning import ended_claims, parts_of
 from ha.client.workers import require_running_cluster
 from ha.config.agents import Catalog
 from ha.config.form.export import configuration_of, resource_data
@@ -120,7 +123,7 @@ def create(
         assert parent is not None, "nothing was deleted"
         parent.extend(each for each in configuration.findall("resources/primitive") if each.get("id") == name)
     if operations:
-        _change_operations(configuration, name, operations, None, proposer.catalog)
+        change_operations(configuration, name, operations, None, proposer.catalog)
     if stopped:
         fence_guard.add(configuration, _primitive(configuration, name))
     return proposer.propose(configuration=configuration, check=True)
@@ -130,9 +133,10 @@ def _primitive(configuration: Element, name: str) -> Element:
     return next(each for each in configuration.iterfind("resources//primitive") if each.get("id") == name)
 
 
-def _change_operations(
+def change_operations(
     configuration: Element, name: str, settings: Mapping[str, Value | None], monitor: str | None, catalog: Catalog
 ) -> None:
+    """Change a primitive's operations in place. A fence guard stays, and covers the new settings."""
     primitive = _primitive(configuration, name)
     is_guarded = fence_guard.is_guarded(primitive)
     fence_guard.release(configuration, primitive)
@@ -150,6 +154,7 @@ def _group(configuration: Element | None, name: str) -> Element | None:
 def start(root: Root, names: Sequence[str]) -> Proposal:
     """Let resources run. A stopped group or clone around one of them is started too."""
     proposer = Proposer(root)
+    _clear_trials(proposer, names)
     meta = Values(proposer.editor, META)
     resources = [_configured(proposer.editor, name) for name in names]
     for resource in resources:
@@ -170,6 +175,17 @@ def start(root: Root, names: Sequence[str]) -> Proposal:
 def _edited(proposer: Proposer) -> Element:
     """Return a copy of the <configuration> with the editor's writes."""
     return configuration_of(parse(proposer.editor.cib.read()))
+
+
+def _clear_trials(proposer: Proposer, names: Iterable[str]) -> None:
+    """Remove what ended trials have left in the groups and clones of these resources. Refuse (75) if one still runs."""
+    editor, before = proposer.editor, configuration_of(proposer.before)
+    if ended := [each for name in names for each in ended_claims(proposer.root, before, _configured(editor, name))]:
+        configuration = _edited(proposer)
+        for claim in ended:
+            trial_settings.clear(configuration, claim.id)
+        editor.write("replace", etree.tostring(configuration, encoding="unicode"), scope="configuration")
+        editor.reload()
 
 
 def _release_enabled(configuration: Element, editor: Editor, names: Sequence[str]) -> None:
@@ -206,6 +222,8 @@ def set_values(
     """
     proposer = Proposer(root)
     editor = proposer.editor
+    if "target-role" in (meta or {}):
+        _clear_trials(proposer, [name])
     for tag, wanted in ((PARAMETERS, parameters), (META, meta or {})):
         values = Values(editor, tag)
         for key, value in wanted.items():
@@ -227,7 +245,7 @@ def set_values(
                     values.set(element, key, as_text(value))
     configuration = _edited(proposer)
     if operations or monitor is not None:
-        _change_operations(configuration, _only_primitive(editor, name), operations or {}, monitor, proposer.catalog)
+        change_operations(configuration, _only_primitive(editor, name), operations or {}, monitor, proposer.catalog)
     if "target-role" in (meta or {}):
         _release_enabled(configuration, editor, [name])
     return proposer.propose(configuration=configuration, check=True)
@@ -354,10 +372,8 @@ def delete(root: Root, names: Iterable[str]) -> Proposal:
     """Delete resources with everything that refers to them. Committing stops them first."""
     proposer = Proposer(root)
     names = list(names)
-    for name in names:
-        _configured(proposer.editor, name)
-    configuration = copy.deepcopy(proposer.before.find("configuration"))
-    assert configuration is not None, "a resource was found in it"
+    _clear_trials(proposer, names)
+    configuration = _edited(proposer)
     references.delete_with_references(configuration, "resources", names)
     return proposer.propose(configuration=configuration)
 
@@ -408,13 +424,26 @@ def cleanup(
 ) -> Result:  # fmt: skip
     """Forget the failures of a resource's whole group or clone (None: of all), so that the cluster tries again.
 
-    The result has a failure for each of these resources that fails again and does not run.
+    The result has a failure for each of these resources that fails again and does not run. With `wait`, the
+    settings that a failed trial has left are removed.
     """
     require_running_cluster("a cleanup")
     proposer = Proposer(root)
     failed = dict.fromkeys(each.resource for each in _failed_operations(proposer.editor, name, node))
     proposal = proposer.propose(*(Goal("running", each) for each in failed))
-    return commit(
+    result = commit(
         root, proposal, wait=wait, timeout_s=timeout_s, on_progress=on_progress,
         action=lambda: failures.forget(root, proposer.editor, name, node),
     )  # fmt: skip
+    if wait and (guarded := fence_guard.guarded_ids(proposer.before).intersection(failed)):
+        if blocked := fence_guard.blocked(parts_of(read_cluster(root), guarded)):
+            return replace(result, failures=(*result.failures, *blocked.values()))
+        commit(root, _without_trials(root, sorted(guarded)), wait=False)
+    return result
+
+
+@proposes
+def _without_trials(root: Root, names: Sequence[str]) -> Proposal:
+    proposer = Proposer(root)
+    _clear_trials(proposer, names)
+    return proposer.propose()

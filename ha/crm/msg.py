@@ -14,7 +14,15 @@ import ha.machine
 from ha.ccm.msg import ViewId
 from ha.cib.msg import Version
 from ha.heartbeat.msg import NodeLine
-from ha.lrm.msg import CancelOperation, ForgetResource, OperationLine, OperationResult, RecurringLine, RunOperation
+from ha.lrm.msg import (
+    CancelOperation,
+    ForgetResource,
+    OperationLine,
+    OperationResult,
+    RecurringLine,
+    Resource,
+    RunOperation,
+)
 from ha.remote.msg import RemoteHistory, SessionBegun
 from ha.rmd.msg import WorkerLine
 
@@ -175,6 +183,36 @@ class Phase(ha.machine.Message, frozen=True, kw_only=True, tag="crm.Phase"):
 class Timeline(Message, frozen=True, kw_only=True):
     request_id: str
     phases: list[Phase]
+
+
+class Validation(msgspec.Struct, frozen=True):
+    """The call of an agent's validate-all."""
+
+    resource: Resource
+    timeout_ms: int
+    parameters: dict[str, str]
+    meta: dict[str, str]
+
+
+class FollowTrial(Message, frozen=True, kw_only=True):
+    """`ha resource try` asks the crmd of `node` to run validations, and to keep the results of these primitives.
+
+    Answered by TrialResults. Releases 0.1.0 and 0.2.0 do not know this request, and must not be sent it.
+    """
+
+    request_id: str
+    node: str
+    trial: str
+    resources: tuple[str, ...]
+    validations: tuple[Validation, ...] = ()
+
+
+class TrialResults(Message, frozen=True, kw_only=True):
+    """The oldest results that a trial has not fetched yet, or why the node could not be asked."""
+
+    request_id: str
+    results: list[OperationResult] = []
+    failure: str = ""
 
 
 # Between crmds -------------------------------------------------------------------------------------------------------
@@ -391,9 +429,9 @@ class Relay(Message, frozen=True, kw_only=True):
     """A crmd forwards a program's request to the crmd that can answer it. Answered by Relayed with the same serial."""
 
     serial: int
-    request: GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline
+    request: GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline | FollowTrial
 
 
 class Relayed(Message, frozen=True, kw_only=True):
     serial: int
-    answer: State | Done | Timeline
+    answer: State | Done | Timeline | TrialResults

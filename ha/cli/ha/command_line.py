@@ -6,6 +6,7 @@
   ban the resource from the node on which it runs.
 * An option that is given twice with different values gets a warning, because only the last one counts.
 * A negative score, such as -100 or -INFINITY, is an operand and not an option.
+* A command in the words of pcs or crmsh is answered with the right one.
 * A verb that would work on this cluster is refused while CIB_server or CIB_port addresses another.
 """
 
@@ -16,6 +17,7 @@ from collections.abc import Sequence
 
 import click
 
+from ha.cli.ha import foreign_words
 from ha.cli.ha.conventions import OUTPUT_HELP
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.json_answer import OPTION
@@ -58,6 +60,8 @@ def normalized(root: click.Context, arguments: Sequence[str]) -> list[str]:
     context, path = _find_verb(root, words)
     rest = words[len(path) :]
     json_answer.set_command(" ".join(("ha", *path)))
+    if answer := foreign_words.answer_to(words, len(path)):
+        raise click.UsageError(answer, context)
     if isinstance(context.command, click.Group):
         return words if rest or form is None else [*words, "--"]  # a short error instead of the whole help
     options, operands = _split(context.command, rest)

@@ -17,12 +17,14 @@ from ha.cli.ha.conventions import (
     output_option,
     root_option,
 )
+from ha.cli.ha.resource_trial import try_resource
 from ha.cli.render import terminal
 from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Style, Styled
 from ha.client import resources
 from ha.client.signals import unwound_by_signals
 from ha.client.status.model import ResourceStatus
+from ha.client.trial import abandoning
 from ha.config.form.export import with_listed_groups
 from ha.config.form.writing import to_yaml
 from ha.root import Root
@@ -171,12 +173,15 @@ def set_values(
     carry_out(root, proposal, mode, f"changed {', '.join(changed)} of {name}", unchanged="nothing to change")
 
 
+resource.add_command(try_resource)
+
+
 @resource.command(epilog=examples("ha resource start web"))
 @_names
 @change_options
 @root_option
 def start(names: tuple[str, ...], mode: Mode, root: Root) -> None:
-    """Start resources that `ha resource stop` has stopped."""
+    """Start resources that are stopped or were created with --stopped."""
     named = ", ".join(names)
     carry_out(root, resources.start(root, names), mode, f"enabled {named}", unchanged=f"already enabled: {named}")
 
@@ -294,12 +299,22 @@ def cleanup(name: str | None, node: str | None, mode: Mode, root: Root) -> None:
 
 @resource.command(epilog=examples("ha resource delete nginx", "ha resource delete web --dry-run"))
 @_names
+@click.option(
+    "--abandon", is_flag=True, help="For a resource that is blocked after --stopped or a trial: do not stop it."
+)
 @change_options
 @root_option
-def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
+def delete(names: tuple[str, ...], abandon: bool, mode: Mode, root: Root) -> None:
     """Stop resources and delete them.
 
     Their constraints and all other references to them are deleted too. A group is deleted with its members.
     """
+    if abandon and mode.dry_run:
+        show_plan(abandoning.propose(root, names))
+        terminal.line(f"Then {', '.join(names)} would be forgotten on all nodes, and deleted without a stop.")
+        return
+    if abandon:
+        with waiting():
+            abandoning.abandon(root, names, timeout_s=mode.timeout_s)
     proposal = resources.delete(root, names)
     carry_out(root, proposal, mode, deleted(proposal))

@@ -8,12 +8,18 @@ that. Each operation keeps its former value in the meta attribute on-fail-when-e
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.client.editing.operations import Operations, interval_of, pairs_named, remove
 from ha.client.editing.values import META
-from ha.pe.model.operation_rules import DEFAULT_ON_FAIL, ON_FAIL_WHEN_ENABLED
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.pe.model.cluster import Node, Resource
+from ha.pe.model.operation_rules import DEFAULT_ON_FAIL, ON_FAIL_WHEN_ENABLED, guard_on_fail, has_guard
+from ha.pe.view import running_nodes, view_of
 
 _ID_WORD = "guard"
 """Follows the resource's name in the id of an operation that only the guard needs."""
@@ -23,6 +29,11 @@ _IMPLIED_ACTIONS = ("start", "monitor", "demote")
 
 def is_guarded(primitive: Element) -> bool:
     return any(pairs_named(each, META, ON_FAIL_WHEN_ENABLED) for each in primitive.iterfind("operations/op"))
+
+
+def guarded_ids(cib: Element) -> set[str]:
+    marks = cib.iterfind(f"configuration/resources//op/{META}/nvpair[@name='{ON_FAIL_WHEN_ENABLED}']")
+    return {each.get("id", "") for mark in marks for each in mark.iterancestors("primitive")}
 
 
 def add(configuration: Element, primitive: Element) -> None:
@@ -40,7 +51,7 @@ def add(configuration: Element, primitive: Element) -> None:
         for each in named:
             if action == "stop" or _may_cost_node(each) or (by_default and each.get("on-fail") is None):
                 operations.set_pair(each, META, ON_FAIL_WHEN_ENABLED, each.get("on-fail", DEFAULT_ON_FAIL))
-                each.set("on-fail", _safe_reaction(each))
+                each.set("on-fail", guard_on_fail(action))
 
 
 def release(configuration: Element, primitive: Element) -> None:
@@ -48,7 +59,7 @@ def release(configuration: Element, primitive: Element) -> None:
     inherited = configuration.findall("resources/template/operations/op")
     for operation in primitive.findall("operations/op") if is_guarded(primitive) else ():
         for pair in pairs_named(operation, META, ON_FAIL_WHEN_ENABLED):
-            if operation.get("on-fail") == _safe_reaction(operation):
+            if operation.get("on-fail") == guard_on_fail(operation.get("name", "")):
                 operation.set("on-fail", pair.get("value", DEFAULT_ON_FAIL))
             if operation.get("on-fail") == DEFAULT_ON_FAIL:
                 del operation.attrib["on-fail"]
@@ -58,8 +69,41 @@ def release(configuration: Element, primitive: Element) -> None:
             remove(operation)
 
 
-def _safe_reaction(operation: Element) -> str:
-    return "block" if operation.get("name") == "stop" else "restart"
+def check_change(before: Element, after: Element, now_s: int) -> None:
+    """Raise ClientError (107) if a change of the <cib> lets a failure that a guard has contained cost a node."""
+    guarded = guarded_ids(before)
+    failed = view_of(etree.tostring(before), now_s).failed if guarded else []
+    contained = [each for each in failed if each.resource_id.partition(":")[0] in guarded and not _is_lost(each.node)]
+    if not contained:
+        return
+    changed = view_of(etree.tostring(after), now_s)
+    for failure in contained:
+        if (node := changed.node(failure.node.name)) is not None and _is_lost(node):
+            name, effect = failure.resource_id.partition(":")[0], "fenced" if node.unclean else "put into standby"
+            text = f"{name} has failed on {node.name}, and with this change the node would be {effect} for that"
+            raise ClientError(Exit.UNSAFE, f"{text}. The change is not made.\n{_way_out(name)}")
+
+
+def _is_lost(node: Node) -> bool:
+    return node.unclean or node.fail_standby
+
+
+def blocked(parts: Iterable[Resource]) -> dict[str, str]:
+    """Return a message with the remedy for each of these primitives that is guarded, and blocked by a failure."""
+    return {
+        part.xml_id: f"{part.xml_id} is blocked on {', '.join(running_nodes(part))}, where it has failed and may still "
+        f"be active. No node is fenced for it.\n{_way_out(part.xml_id)}"
+        for part in parts
+        if part.blocked and part.failed and has_guard(part.operations)
+    }
+
+
+def _way_out(name: str) -> str:
+    """Return the advice for a guarded resource that is blocked."""
+    return (
+        f"Correct its parameters or stop it by hand. Afterwards run: ha resource cleanup {name}\n"
+        f"To give it up once nothing of it runs, run: ha resource delete {name} --abandon"
+    )
 
 
 def _may_cost_node(holder: Element) -> bool:

@@ -11,6 +11,8 @@ from ha.client.editing.editor import Editor
 from ha.pe.model.cluster import Resource
 
 PARAMETERS, META, UTILIZATION = "instance_attributes", "meta_attributes", "utilization"
+TRIAL_ID_PREFIX = "ha-trial-"
+"""Begins the id of a set that `ha resource try` has added, and will remove with all its values."""
 
 
 def find_pair(element: Element, tag: str, name: str) -> Element | None:
@@ -74,7 +76,7 @@ class Values:
 
     def _sets(self, element: Element) -> list[Element]:
         """Return the resource's own sets. A set with an id-ref is another resource's."""
-        sets = children(element, self._tag)
+        sets = (each for each in children(element, self._tag) if not str(each.get("id")).startswith(TRIAL_ID_PREFIX))
         return [block for block in sets if block.get("id") and self._set_id in (None, block.get("id"))]
 
     def _find(self, element: Element, name: str) -> tuple[Element | None, Element | None]:

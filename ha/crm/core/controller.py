@@ -422,6 +422,8 @@ class Controller:
             )
         elif isinstance(request, msg.GetState):
             router.answer(call, self.state(request.request_id))
+        elif isinstance(request, msg.FollowTrial):
+            router.answer(call, self.member.trials.follow(request))
         elif isinstance(request, msg.WatchTimeline):
             router.answer(call, msg.Timeline(request_id=request.request_id, phases=list(self.member.timeline.phases)))
         else:

@@ -6,7 +6,7 @@ These functions take XML and no cluster, so that a scheduler run and `blocking` 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from ha.cib.language.element import Element, attribute_values
 from ha.cib.language.values import boolean, interval_ms
@@ -36,6 +36,16 @@ _ON_FAIL_WORDS = {
     "restart": OnFail.RESTART,
     "demote": OnFail.DEMOTE,
 }
+
+
+def has_guard(operations: Iterable[Element]) -> bool:
+    """Return True if one of these <op> elements has on-fail-when-enabled."""
+    return any(pair.get("name") == ON_FAIL_WHEN_ENABLED for each in operations for pair in each.iter("nvpair"))
+
+
+def guard_on_fail(task: str) -> str:
+    """Return the on-fail that goes with on-fail-when-enabled. Any other value has been set since, and is kept."""
+    return "block" if task == "stop" else "restart"
 
 
 def is_enabled(operation: Element) -> bool:

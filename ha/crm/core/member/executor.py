@@ -16,6 +16,7 @@ from ha.crm.core.member.alerts import Alerts
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.reports import Reports
 from ha.crm.core.member.role import Role
+from ha.crm.core.member.trials import Trials, is_validation
 from ha.crm.msg import OrderDone, OrderSeen
 from ha.lrm.model import codes
 from ha.lrm.model.results import unconnected_result
@@ -32,7 +33,9 @@ _Operation: TypeAlias = tuple[str, str, str, int]
 class Executor:
     """Tracks the actions that have not finished, and the last result of each operation."""
 
-    def __init__(self, context: Context, role: Role, reports: Reports, metadata: MetadataCache, alerts: Alerts) -> None:
+    def __init__(
+        self, context: Context, role: Role, reports: Reports, metadata: MetadataCache, alerts: Alerts, trials: Trials
+    ) -> None:
         self._context, self._role, self._reports, self._metadata, self._alerts = (
             context,
             role,
@@ -40,6 +43,7 @@ class Executor:
             metadata,
             alerts,
         )
+        self._trials = trials
         self._pending: dict[str, LrmRequest] = {}
         self._keys: dict[_Operation, list[str]] = {}
         """The keys of the pending requests for each operation, oldest first."""
@@ -139,6 +143,10 @@ class Executor:
 
         The DC that has requested the cleanup knows that too, but its successor does not.
         """
+        if not self._is_known(result):
+            self._trials.on_result(result)
+        if is_validation(result):
+            return
         if (result.node, result.resource.id) in self._cleanups.values():
             result = replace(result, deleted=True)
         was_pending = self._finish(result)

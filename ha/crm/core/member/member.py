@@ -35,6 +35,7 @@ from ha.crm.core.member.shutdown import Phase, Shutdown
 from ha.crm.core.member.standby_writes import StandbyWrites
 from ha.crm.core.member.start_state import StartState
 from ha.crm.core.member.timeline import Timeline
+from ha.crm.core.member.trials import Trials, without_validations
 from ha.crm.core.member.voter import Voter
 from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.msg import JoinAck, Leave, Order, SetAlerts
@@ -57,7 +58,8 @@ class Member:
         self.sbd = SbdGuard(context)
         self.reports = Reports(context, role)
         self.metadata = MetadataCache(context)
-        self.executor = Executor(context, role, self.reports, self.metadata, self.alerts)
+        self.trials = Trials(context)
+        self.executor = Executor(context, role, self.reports, self.metadata, self.alerts, self.trials)
         self.remote_sessions = RemoteSessions(context, self.reports, self.executor)
         self.standby_writes = StandbyWrites(context, membership, role)
         self.start_state = StartState(context, self.standby_writes)
@@ -190,6 +192,7 @@ class Member:
 
         Missed results are reported first, so that the DC knows them before this node leaves or confirms its join.
         """
+        history = without_validations(history)
         self.executor.on_history(history.results, goes_to_dc=self.join.owes_history)
         self.executor.read_connections(history)
         self._review_precedence()

@@ -19,6 +19,7 @@ from ha.crm.msg import (
     Cleanup,
     Done,
     FailResource,
+    FollowTrial,
     GetState,
     NodeReport,
     Relay,
@@ -26,12 +27,13 @@ from ha.crm.msg import (
     RemoveNode,
     State,
     Timeline,
+    TrialResults,
     WatchTimeline,
 )
 from ha.machine import Client, Local
 
-Request: TypeAlias = GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline
-Answer: TypeAlias = State | Done | Timeline
+Request: TypeAlias = GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline | FollowTrial
+Answer: TypeAlias = State | Done | Timeline | TrialResults
 
 RELAY_WAIT_MS = 5_000
 MAX_RELAYED = 256
@@ -98,7 +100,7 @@ class RequestRouter:
     def on_relay(self, sender: str, message: Relay) -> Call | None:
         """Return the call that a peer has forwarded. If it needs the DC and this node is not, refuse it instead."""
         call = Call(RemoteCaller(sender, message.serial), message.request)
-        if isinstance(message.request, GetState | WatchTimeline) or self._role.is_dc:
+        if isinstance(message.request, GetState | WatchTimeline | FollowTrial) or self._role.is_dc:
             return call
         self._refuse(call, f"{self._context.node} is not DC")
         return None
@@ -133,6 +135,8 @@ class RequestRouter:
             if request.node == THE_DC and THE_DC not in self._membership.nodes:
                 return self._role.dc_node
             return request.node or self._context.node
+        if isinstance(request, FollowTrial):
+            return request.node
         if isinstance(request, WatchTimeline):
             return self._role.dc_node or self._context.node
         return self._role.dc_node
@@ -142,5 +146,7 @@ class RequestRouter:
         if isinstance(request, GetState):
             dc = self._role.dc_node
             self.answer(call, State(request_id=request.request_id, node=request.node, fsm="", dc=dc, absence=absence))
+        elif isinstance(request, FollowTrial):
+            self.answer(call, TrialResults(request_id=request.request_id, failure=reason))
         else:
             self.answer(call, Done(request_id=request.request_id, rc=RC_NO_DC, reason=reason))

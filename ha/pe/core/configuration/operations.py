@@ -10,14 +10,18 @@ from ha.pe.model.action import OnFail
 from ha.pe.model.cluster import Place, Resource
 from ha.pe.model.enums import Requires
 from ha.pe.model.operation_rules import (
+    DEFAULT_ON_FAIL,
+    ON_FAIL_WHEN_ENABLED,
+    TRIAL,
     default_reaction,
+    guard_on_fail,
     is_enabled,
     match_operation,
     named_reaction,
     own_meta,
     settle_on_fail,
 )
-from ha.pe.model.roles import Role
+from ha.pe.model.roles import Role, parse_role
 
 DEFAULT_TIMEOUT_MS = 20_000
 """The timeout of an operation that has none configured."""
@@ -76,6 +80,13 @@ def _read_meta(
     given.op_name = task
     given.op_interval_ms = interval
     meta = own_meta(config, lambda holder, values: cluster.read_attributes(holder, "meta_attributes", values, given))
+    usual = meta.pop(ON_FAIL_WHEN_ENABLED, None)
+    if usual is not None and meta.get("on-fail") == guard_on_fail(task) and _is_in_service(resource):
+        own_sets: dict[str, str] = {}
+        cluster.read_attributes(config, "meta_attributes", own_sets, given)
+        del meta["on-fail"]
+        if on_fail := own_sets.get("on-fail") if usual == DEFAULT_ON_FAIL else usual:
+            meta["on-fail"] = on_fail
     if is_probe(task, interval) and "timeout" not in meta:
         monitor = _most_frequent_monitor(resource)
         timeout = None if monitor is None else monitor.get("timeout")
@@ -98,6 +109,11 @@ def _read_meta(
     settle_on_fail(resource.operations, task, config, meta)
     _set_start_delay(resource, interval, meta)
     return meta
+
+
+def _is_in_service(resource: Resource) -> bool:
+    """Return True if the resource is neither disabled nor on trial."""
+    return TRIAL not in resource.meta and parse_role(resource.meta.get("target-role")) is not Role.STOPPED
 
 
 def _set_start_delay(resource: Resource, interval: int, meta: dict[str, str]) -> None:

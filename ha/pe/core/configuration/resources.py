@@ -11,6 +11,7 @@ from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.placement.node_scores import SYMMETRIC_DEFAULT, add_score_everywhere
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.enums import MultiplyActive
+from ha.pe.model.operation_rules import has_guard
 from ha.pe.model.resource_rules import (
     INSTANCE_NUMBER,
     inherit_meta,
@@ -122,6 +123,8 @@ def _read_flags(resource: Resource) -> bool:
     cluster, meta, xml = resource.cluster, resource.meta, resource.xml
     critical = meta.get("critical")
     resource.critical = critical is None or is_true(critical)
+    if parse_role(meta.get("target-role")) is Role.STOPPED and has_guard(resource.operations):
+        resource.critical = False  # an extension: the failed probe of an unproven member must not move its group
     resource.notify = is_true(meta.get("notify"))
     guest = remote = False
     if contains_remote_connection(xml):

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Answers a command in the words of pcs or crmsh with the command that does the same here."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import product
+
+_ANSWERS = {
+    "resource enable": "ha resource start NAME",
+    "resource disable|safe-disable": "ha resource stop NAME",
+    "resource migrate|relocate|move-with-constraint|promote": "ha resource move NAME NODE",
+    "resource demote": "ha resource ban NAME --promoted",
+    "resource unmigrate|unmove|unban": "ha resource clear NAME",
+    "resource remove|rm": "ha resource delete NAME",
+    "resource add": "ha resource create NAME AGENT",
+    "resource update|param": "ha resource set NAME KEY=VALUE",
+    "resource meta": "ha resource set NAME --meta KEY=VALUE",
+    "resource op": "ha resource set NAME --op ACTION.KEY=VALUE",
+    "resource op remove|delete": "ha resource set NAME --unset-op ACTION",
+    "resource op defaults": "ha config edit",
+    "resource manage": "ha resource set NAME --meta is-managed=true",
+    "resource unmanage": "ha resource set NAME --meta is-managed=false",
+    "resource maintenance": "ha resource set NAME --meta maintenance=true",
+    "resource trace": "ha resource set NAME trace_ra=1",
+    "resource untrace": "ha resource set NAME --unset trace_ra",
+    "resource status|locate": "ha resource list",
+    "resource config|failcount|operations": "ha resource show NAME",
+    "resource failcount reset": "ha resource cleanup NAME",
+    "resource refresh|reprobe": "crm_resource --refresh",
+    "resource constraints|relations": "ha constraint list NAME",
+    "resource scores": "ha explain NAME",
+    "resource secret": "cibsecret set NAME KEY VALUE",
+    "resource debug-start|debug-stop|debug-monitor": "ha resource try NAME",
+    "resource agents|providers|standards": "ha agent list",
+    "resource|stonith|fencing describe": "ha agent describe AGENT",
+    "resource|configure|config group": "ha resource create NAME AGENT --group GROUP",
+    "resource|configure|config clone": "ha resource create NAME AGENT --clone",
+    "resource|configure|config promotable|master|ms": "ha resource create NAME AGENT --promotable",
+    "resource ungroup|unclone|bundle|defaults": "ha config edit",
+    "resource|node utilization": "ha config edit",
+    "node|cluster unstandby": "ha node online NODE",
+    "node unmaintenance|ready": "ha node maintenance NODE --off",
+    "node status|show|server": "ha node list",
+    "node status-attr": "ha node attribute NODE --transient",
+    "node|cluster remove": "ha node delete NODE",
+    "node|stonith fence": "ha fencing fence NODE",
+    "node clearstate": "ha fencing confirm NODE",
+    "cluster status|health|pcsd-status": "ha status",
+    "cluster setup": "ha cluster init NAME --node NODE",
+    "cluster standby": "ha node standby NODE",
+    "cluster node": "ha node",
+    "cluster node add": "ha node add NODE",
+    "cluster node add-remote": "ha node add NODE --remote",
+    "cluster node remove|delete|remove-remote|delete-remote": "ha node delete NODE",
+    "cluster enable": "systemctl enable heartbeat",
+    "cluster disable": "systemctl disable heartbeat",
+    "cluster cib|config": "ha config export",
+    "cluster cib-push": "ha apply FILE",
+    "cluster|configure edit": "ha config edit",
+    "cluster|configure|config verify": "ha config check",
+    "cluster report": "ha report FILE",
+    "cluster|host auth": "ha cluster invite",
+    "stonith|fence": "ha fencing",
+    "stonith|fencing create": "ha fencing add NAME AGENT",
+    "stonith|fencing delete|remove": "ha fencing delete NAME",
+    "stonith|fencing status|config|show|sbd": "ha fencing status",
+    "fencing list": "ha fencing status",
+    "stonith list": "ha agent list stonith",
+    "stonith|fencing update": "ha resource set NAME KEY=VALUE",
+    "stonith|fencing enable": "ha resource start NAME",
+    "stonith|fencing disable": "ha resource stop NAME",
+    "stonith|fencing cleanup": "ha resource cleanup NAME",
+    "stonith confirm": "ha fencing confirm NODE",
+    "stonith history": "ha fencing history",
+    "stonith level": "ha fencing level",
+    "constraint show|config|ref": "ha constraint list",
+    "constraint remove": "ha constraint delete ID",
+    "constraint ticket|rule": "ha config edit",
+    "configure": "ha config",
+    "configure|config show|save": "ha config export",
+    "configure|config load|commit": "ha apply FILE",
+    "configure|config primitive": "ha resource create NAME AGENT",
+    "configure|config delete": "ha resource delete NAME",
+    "configure|config monitor": "ha resource set NAME --monitor TIME",
+    "configure|config location": "ha constraint location NAME NODE",
+    "configure|config colocation": "ha constraint colocation NAME with OTHER",
+    "configure|config order": "ha constraint order FIRST then NAME",
+    "configure|config property": "ha option set KEY=VALUE",
+    "configure|config fencing_topology": "ha fencing level",
+    "configure|config rsc_defaults|op_defaults|rename|tag": "ha config edit",
+    "configure|config ptest|simulate": "ha plan --file FILE",
+    "config checkpoint": "ha config history",
+    "config checkpoint diff": "ha config diff OLD NEW",
+    "config checkpoint restore": "ha config restore NUMBER",
+    "property|options": "ha option",
+    "property|option list|show|config": "ha option list",
+    "property set": "ha option set KEY=VALUE",
+    "property unset": "ha option unset KEY",
+    "maintenance": "ha option set maintenance-mode=true",
+    "maintenance off": "ha option set maintenance-mode=false",
+    "ra": "ha agent list",
+    "ra|agent info|meta": "ha agent describe AGENT",
+    "acl|tag": "ha config edit",
+    "cib": "ha plan --edit",
+    "history": "ha timeline",
+    "history log": "ha log show",
+    "verify": "ha config check",
+    "quorum|corosync": "ha status",
+    "quorum unblock|expected-votes": "ha membership go-on-without NODE",
+    "status resources|groups": "ha resource list",
+    "status nodes": "ha node list",
+    "status full|cluster|quorum|corosync": "ha status --full",
+    "status xml": "crm_mon --output-as xml",
+}
+
+ANSWERS = {
+    words: answer
+    for pattern, answer in _ANSWERS.items()
+    for words in product(*(choices.split("|") for choices in pattern.split()))
+}
+"""By the words that follow `ha`."""
+
+
+def answer_to(words: Sequence[str], known: int) -> str | None:
+    """Return the error message for a command of which only the first `known` words exist, or None if there is none."""
+    for length in range(min(len(words), max(map(len, ANSWERS))), known, -1):
+        if answer := ANSWERS.get(tuple(words[:length])):
+            return f"No such command {words[known]!r}. Use: {answer}"
+    return None
