@@ -34,7 +34,7 @@ from ha.client.status.model import ResourceStatus
 from ha.client.status.remote_nodes import is_implicit
 from ha.client.status.resources import resource_statuses
 from ha.client.trial import settings as trial_settings
-from ha.client.trial.planning import ended_claims, parts_of
+from ha.client.trial.planning import ended_claims, parts_of, primitive_ids
 from ha.client.workers import require_running_cluster
 from ha.config.agents import Catalog
 from ha.config.form.export import configuration_of, resource_data
@@ -425,7 +425,7 @@ def cleanup(
     """Forget the failures of a resource's whole group or clone (None: of all), so that the cluster tries again.
 
     The result has a failure for each of these resources that fails again and does not run. With `wait`, the
-    settings that a failed trial has left are removed.
+    settings that a failed or killed trial has left are removed.
     """
     require_running_cluster("a cleanup")
     proposer = Proposer(root)
@@ -435,10 +435,20 @@ def cleanup(
         root, proposal, wait=wait, timeout_s=timeout_s, on_progress=on_progress,
         action=lambda: failures.forget(root, proposer.editor, name, node),
     )  # fmt: skip
-    if wait and (guarded := fence_guard.guarded_ids(proposer.before).intersection(failed)):
-        if blocked := fence_guard.blocked(parts_of(read_cluster(root), guarded)):
-            return replace(result, failures=(*result.failures, *blocked.values()))
+    guarded = fence_guard.guarded_ids(proposer.before)
+    if name:
+        guarded &= set(primitive_ids(proposer.editor.resource(name).outermost))
+    return _after_cleanup(root, result, guarded) if wait and guarded else result
+
+
+def _after_cleanup(root: Root, result: Result, guarded: set[str]) -> Result:
+    """Report the guarded primitives that are still blocked. If there is none, remove what ended trials have left."""
+    if blocked := fence_guard.blocked(parts_of(read_cluster(root), guarded)):
+        return replace(result, failures=tuple(dict.fromkeys((*result.failures, *blocked.values()))))
+    try:
         commit(root, _without_trials(root, sorted(guarded)), wait=False)
+    except ClientError as error:
+        return replace(result, notes=(*result.notes, f"the settings of a trial stay: {error}"))
     return result
 
 

@@ -12,7 +12,7 @@ def test_a_resource_that_cannot_stop_is_blocked_and_the_way_out_fences_nobody():
     with running("corosync") as cluster:
 
         def refused(line, code):
-            done = cluster["n1"].run(f"ha resource {line}", check=False, timeout_s=TIMEOUT_S)
+            done = cluster["n1"].run(f"ha resource {line}", check=False, timeout=TIMEOUT_S)
             assert done.returncode == code, done.stdout + done.stderr
             return done.stdout + done.stderr
 

@@ -18,8 +18,8 @@ from ha.client.editing.values import META
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.pe.model.cluster import Node, Resource
-from ha.pe.model.operation_rules import DEFAULT_ON_FAIL, ON_FAIL_WHEN_ENABLED, guard_on_fail, has_guard
-from ha.pe.view import running_nodes, view_of
+from ha.pe.model.operation_rules import DEFAULT_ON_FAIL, ON_FAIL_WHEN_ENABLED, TRIAL, guard_on_fail, has_guard
+from ha.pe.view import disabled, primitives, running_nodes, view_of
 
 _ID_WORD = "guard"
 """Follows the resource's name in the id of an operation that only the guard needs."""
@@ -70,11 +70,17 @@ def release(configuration: Element, primitive: Element) -> None:
 
 
 def check_change(before: Element, after: Element, now_s: int) -> None:
-    """Raise ClientError (107) if a change of the <cib> lets a failure that a guard has contained cost a node."""
-    guarded = guarded_ids(before)
-    failed = view_of(etree.tostring(before), now_s).failed if guarded else []
-    contained = [each for each in failed if each.resource_id.partition(":")[0] in guarded and not _is_lost(each.node)]
-    if not contained:
+    """Refuse a change of the <cib> that removes a guard which is still needed. Raises ClientError.
+
+    The code is 107 if a failure would then cost a node, and 75 if the stop of a trial is still to come.
+    """
+    if not (guarded := guarded_ids(before)):
+        return
+    cluster, released = view_of(etree.tostring(before), now_s), guarded - guarded_ids(after)
+    failed = [each for each in cluster.failed if each.resource_id.partition(":")[0] in guarded]
+    contained = [each for each in failed if not _is_lost(each.node)]
+    on_trial = released & {each.xml_id for each in primitives(cluster.resources) if each.active and TRIAL in each.meta}
+    if not contained and not on_trial:
         return
     changed = view_of(etree.tostring(after), now_s)
     for failure in contained:
@@ -82,6 +88,10 @@ def check_change(before: Element, after: Element, now_s: int) -> None:
             name, effect = failure.resource_id.partition(":")[0], "fenced" if node.unclean else "put into standby"
             text = f"{name} has failed on {node.name}, and with this change the node would be {effect} for that"
             raise ClientError(Exit.UNSAFE, f"{text}. The change is not made.\n{_way_out(name)}")
+    enabled = {each.xml_id for each in primitives(changed.resources) if not (each.removed or disabled(each))}
+    if stopping := sorted(on_trial - enabled):
+        text = f"{stopping[0]} is still active from a trial, and with this change a failed stop would fence its node"
+        raise ClientError(Exit.TRY_AGAIN, f"{text}; try again when it has stopped")
 
 
 def _is_lost(node: Node) -> bool:

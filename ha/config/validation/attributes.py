@@ -83,6 +83,10 @@ def _meta_value_findings(holder: Element, pair: Pair) -> Iterator[Finding]:
     if words and pair.value.lower() not in map(str.lower, words):
         expected = f"one of {', '.join(words)}"
         yield _invalid(InvalidValue(place_of(holder), pair.name, pair.value, expected, label(holder)), words)
+    if pair.name == TRIAL:
+        text = f"{place_of(holder)} has the settings of a trial, so a failed stop blocks it and fences no node"
+        remedy = f"when the trial has ended, run: ha resource cleanup {label(holder)}"
+        yield Finding("warning", "meta", label(holder), pair.name, text, remedy=remedy)
     if pair.name in LIMITS:
         try:
             read_limits({pair.name: pair.value})

@@ -10,7 +10,10 @@ from ha.client.editing import fence_guard
 from ha.client.trial import settings
 from ha.client.trial.planning import allowed_nodes
 from ha.client.trial.settings import Claim, Setup
+from ha.config.agents import installed_catalog
+from ha.config.validation import validate
 from ha.pe.view import view_of
+from ha.root import Root
 from tests.unit.cli.test_verbs import file as file
 from tests.unit.cli.test_verbs import ha
 from tests.unit.pe.small_cib import DUMMY, NOW, absent, cib, operation, plan, primitive, running
@@ -81,6 +84,14 @@ def test_the_resource_stops_when_the_lease_expires():
     settings.put(tree[0], CLAIM, SETUP, "running")
     assert not plan(etree.tostring(tree)).executed()
     assert plan(etree.tostring(tree), CLAIM.until_s).executed() == {"x_stop_0@n1"}
+
+
+def test_the_guard_of_a_killed_trial_stays_until_the_resource_has_stopped(file):
+    tree = etree.fromstring(cib(resources=X, history=[running("x", "n1"), absent("x", ["n2"])]))
+    settings.put(tree[0], Claim(CLAIM.id, "n2", 1, 0), SETUP, "running")
+    file.write_bytes(etree.tostring(tree))
+    assert "still active from a trial" in ha("resource delete x", 75)
+    assert any("settings of a trial" in str(each) for each in validate(tree[0], installed_catalog(Root.choose(None))))
 
 
 TEMPLATE = (
