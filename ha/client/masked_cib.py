@@ -76,7 +76,8 @@ def secrets_of_form(form: Form, declared: Collection[str]) -> set[str]:
         if isinstance(node.value, str):
             yield name, node.value
         elif isinstance(node.value, list):
-            yield from (found for item in node.value for found in walk(item, RECIPIENT * (name == "recipients")))
+            inner = RECIPIENT if name in ("recipients", "webhook") else ""
+            yield from (found for item in node.value for found in walk(item, inner))
         elif node.value is not None:
             given = node.value.get("name", Node(None)).value
             for key, item in node.value.items():

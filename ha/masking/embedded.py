@@ -27,6 +27,7 @@ _UNESCAPED_USER = re.compile(r"[^/:?#@\[]*:(?!\d+[/?#]).*(?=@)")
 """User information whose password has a character that should have been escaped, such as a slash."""
 _ADDRESS = re.compile(r"(?P<host>[^/?#]*)/?(?P<path>[^?]*)\??(?P<query>.*)")
 _WEBHOOK = re.compile(r"hook", re.IGNORECASE)
+_WITHOUT_SCHEME = re.compile(r"(?:https?:?/+)?[\w-]+(?:\.[\w-]+)+(?::\d+)?[/?#](?P<path>\S+)")
 _TOKEN = re.compile(
     r"(?<![\w-])(?:(?=[\w-]*[A-Z])(?=[\w-]*[a-z])[\w-]{12,}|[\w-]*[^\W_]{16}[\w-]*|[0-9a-f-]{36})", re.A
 )
@@ -62,6 +63,8 @@ def find(text: str, *, is_webhook: bool = False) -> Iterator[Found]:
     """Yield the secret parts of a text, which may overlap. `is_webhook` makes the path of every URL a secret."""
     if is_webhook and _is_token(text) and re.fullmatch(r"[\w:-]+", text):
         yield Found(0, len(text), (text,))
+    if is_webhook and (mistyped := _WITHOUT_SCHEME.fullmatch(text)):
+        yield Found(*mistyped.span("path"), ())
     offset = 0
     for line in text.split("\n"):
         if any(map(line.lower().__contains__, _SIGNS)):
@@ -106,6 +109,8 @@ def _in_address(rest: str, host_at: int, start: int, is_webhook: bool) -> Iterat
         yield Found(start + address.start("path"), start + len(rest), (*last, *tokens, *in_query))
     elif query:
         yield Found(start + address.start("query"), start + len(rest), in_query)
+    elif is_webhook and not host_at and not path:  # some services put the token into the host's name
+        yield Found(start, start + len(rest), ())
 
 
 def _is_token(text: str) -> bool:

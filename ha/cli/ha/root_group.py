@@ -36,6 +36,7 @@ class LazyGroup(click.Group):
 
     COMMANDS = {
         "agent": ("ha.cli.ha.agent", "agent", "List the installed agents, and describe their parameters."),
+        "alert": ("ha.cli.ha.alert", "alert", "Send mail or call a webhook when something needs attention."),
         "apphb": ("ha.cli.ha.apphb", "apphb", "Watch applications on this node, and show their state."),
         "apply": ("ha.cli.ha.plan", "apply", "Make a YAML file or a saved plan the configuration."),
         "cluster": ("ha.cli.ha.cluster", "cluster", "Create, join, start and stop a cluster, or adopt Pacemaker's."),

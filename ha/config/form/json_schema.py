@@ -15,7 +15,7 @@ _DESCRIPTIONS = {
     "resources": "What the cluster runs, by name.",
     "constraints": "Where, with what and in which order resources run.",
     "tags": "Names for lists of resources.",
-    "alerts": "Programs that are called on events.",
+    "alerts": "Mail and webhooks for problems, and programs that are called on events.",
     "acls": "Roles, and the users and groups that have them.",
     "expect": "What must run after a failure. Not stored in the CIB.",
 }

@@ -39,7 +39,7 @@ from ha.runner import secrets
 
 __all__ = ["Expectation", "Merged", "Secret", "add", "merge"]
 
-_APPENDABLE = ("resources", "constraints", "fencing", "nodes")
+_APPENDABLE = ("resources", "constraints", "fencing", "nodes", "alerts")
 _CLONES = ("clone", "master")
 
 
@@ -82,7 +82,7 @@ def merge(form: Form, cib: Element, advice: Catalog | None = None) -> Merged:
 
 
 def add(form: Form, cib: Element, advice: Catalog | None = None) -> Merged:
-    """Like `merge`, but append the form's resources, constraints, fencing and connections, and delete nothing."""
+    """Like `merge`, but append resources, constraints, fencing, connections and alerts, and delete nothing."""
     assert set(form.sections) <= set(_APPENDABLE), form.sections.keys()
     return _merge(form, cib, advice, is_adding=True)
 

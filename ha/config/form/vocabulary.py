@@ -8,7 +8,8 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from ha.cib.language.values import exact_milliseconds
-from ha.config.form.attribute_sets import META, PARAMS, UTILIZATION, Sets
+from ha.config.form.alerts import ALERT
+from ha.config.form.attribute_sets import UTILIZATION, Sets
 from ha.config.form.constraints import CONSTRAINTS
 from ha.config.form.drafts import Item
 from ha.config.form.fields import (
@@ -20,7 +21,6 @@ from ha.config.form.fields import (
     Kind,
     Named,
     Tagged,
-    Wrapped,
     attributes,
     names,
 )
@@ -45,20 +45,6 @@ _LEVEL = Kind(
     id_words=["fl", "@target", "@target-attribute", "@target-value", "@index"],
 )  # fmt: skip
 _TAG = Kind("tag", names("resources", "obj_ref"), needs=["resources"], short="resources")
-
-_WATCHED = Kind("attribute", Id(), Attribute("name"), needs=["name"], id_words=["@name"], short="name")
-_EVENTS = {
-    **{word: Kind(f"select_{word}") for word in ("fencing", "nodes", "resources")},
-    "attributes": Kind("select_attributes", Children("names", _WATCHED), short="names"),
-}
-_RECIPIENT = Kind(
-    "recipient", Id(), *attributes("value description"), PARAMS, META,
-    needs=["value"], id_words=["recipient"], short="value",
-)  # fmt: skip
-_ALERT = Kind(
-    "alert", *attributes("description path"), PARAMS, META, Wrapped("select", Tagged("select", _EVENTS)),
-    Children("recipients", _RECIPIENT), needs=["path"],
-)  # fmt: skip
 
 _PERMISSION = Kind(
     "acl_permission", Id(), *attributes("kind xpath reference object-type attribute description"),
@@ -94,7 +80,7 @@ PARTS = (
     Part("fencing", Kind("fencing-topology", Children("levels", _LEVEL)), is_nested=True),
     Part("constraints", Kind("constraints", CONSTRAINTS)),
     Part("tags", Kind("tags", Named("tags", _TAG))),
-    Part("alerts", Kind("alerts", Named("alerts", _ALERT))),
+    Part("alerts", Kind("alerts", Named("alerts", ALERT))),
     Part("acls", _ACLS, is_nested=True),
 )
 NESTED_KEYS: Mapping[str, tuple[str, ...]] = {

@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Finds alerts whose agent has a relative path, which Pacemaker's tools and ours accept."""
+"""Finds mistakes in alerts that Pacemaker's tools and ours accept: a relative path, or an unusable recipient."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from ha.cib.language.element import Element
+from ha.config.alert_addresses import address_fault
 from ha.config.validation.finding import Finding
 from ha.config.validation.tree import label
+from ha.lrm.model.alerts import SHIPPED_NAMES
 
 
 def alert_findings(configuration: Element) -> Iterator[Finding]:
@@ -15,3 +17,18 @@ def alert_findings(configuration: Element) -> Iterator[Finding]:
         if not (path := alert.get("path", "")).startswith("/"):
             text = f"alert {label(alert)}: invalid path {path!r}: expected an absolute path"
             yield Finding("error", "parameter-value", label(alert), "path", text, value=path)
+        elif path in SHIPPED_NAMES:
+            yield from _of_shipped(alert, SHIPPED_NAMES[path])
+
+
+def _of_shipped(alert: Element, agent: str) -> Iterator[Finding]:
+    name, addresses = label(alert), alert.findall("recipient")
+    if not addresses:
+        yield Finding("error", "parameter-value", name, agent, f"alert {name} has no recipient, so it sends nothing")
+    senders = alert.findall(".//instance_attributes/nvpair[@name='from']") if agent == "mail" else []
+    for each in (*addresses, *senders):
+        if fault := address_fault(agent, each.get("value", "")):
+            yield Finding("error", "parameter-value", name, agent, f"alert {name}: {fault}", value=each.get("id", ""))
+    if alert.findall("select/*"):
+        text = f"alert {name}: select has no effect, because {agent} reports problems and not single events"
+        yield Finding("warning", "no-effect", name, "select", text)

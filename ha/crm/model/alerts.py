@@ -2,7 +2,8 @@
 """Reads the alerts section of the CIB, and builds the variables that an alert agent gets for an event.
 
 Names and meanings are those of "Alerts" in Pacemaker Explained. An agent is called once for each recipient, or once if
-it has none. Without <select> it gets node, fencing and resource events, but no attribute events.
+it has none. Without <select> it gets node, fencing and resource events, but no attribute events. The shipped agents
+`mail` and `webhook` get none of these, but the kinds "review" and "test".
 """
 
 from __future__ import annotations
@@ -16,12 +17,14 @@ from msgspec import Struct
 from ha.cib.language.attribute_sets import read_sets
 from ha.cib.language.rules import RuleInput
 from ha.cib.language.values import boolean, interval_ms
+from ha.crm.model import COMPATIBLE_WITH
 from ha.crm.model.history import STATUS_CODES, target_rc
-from ha.lrm.msg import OperationResult
+from ha.lrm.model.alerts import SHIPPED_NAMES
+from ha.lrm.msg import OperationResult, RunAlert
 from ha.pe.model.document import Document
 from ha.stonith.msg import Fenced
 
-Kind = Literal["node", "fencing", "resource", "attribute"]
+Kind = Literal["node", "fencing", "resource", "attribute", "review", "test"]
 DEFAULT_KINDS: frozenset[Kind] = frozenset(("node", "fencing", "resource"))
 SELECTORS: Mapping[str, Kind] = {
     "select_nodes": "node",
@@ -30,6 +33,8 @@ SELECTORS: Mapping[str, Kind] = {
     "select_attributes": "attribute",
 }
 DEFAULT_TIMEOUT_MS = 30_000
+REVIEW_TIMEOUT_MS = 90_000
+"""The time that a shipped agent has to examine the cluster. Its configured timeout is for the receiver."""
 DEFAULT_TIMESTAMP_FORMAT = "%H:%M:%S.%06N"
 MAX_AGENTS = 100
 """The most calls for one event, counting each recipient of each alert. Further ones are skipped."""
@@ -73,9 +78,15 @@ class AlertAgent(Struct, frozen=True):
     timestamp_format: str = DEFAULT_TIMESTAMP_FORMAT
     parameters: Mapping[str, str] = {}
     """Its instance attributes, which become environment variables with the same names."""
+    recipient_id: str = ""
+    """Set only for a shipped agent."""
+
+    @property
+    def is_shipped(self) -> bool:
+        return self.path in SHIPPED_NAMES
 
     def wants(self, event: AlertEvent) -> bool:
-        if event.kind not in self.kinds:
+        if self.is_shipped or event.kind not in self.kinds:
             return False
         return (
             event.kind != "attribute" or self.attributes is None or event.variables["attribute_name"] in self.attributes
@@ -135,7 +146,24 @@ def _agent(
         timeout_ms=interval_ms(meta.get("timeout")) or DEFAULT_TIMEOUT_MS,
         timestamp_format=meta.get("timestamp-format") or DEFAULT_TIMESTAMP_FORMAT,
         parameters=parameters,
+        recipient_id=recipient.get("id", "") if recipient is not None and alert.get("path") in SHIPPED_NAMES else "",
     )
+
+
+def call_of(agent: AlertAgent, event: AlertEvent, sequence: int) -> RunAlert:
+    """Return the request with which lrmd calls the agent for this event."""
+    variables = {"version": COMPATIBLE_WITH, "node_sequence": str(sequence), "kind": event.kind, **event.variables}
+    timeout_ms = agent.timeout_ms
+    if agent.recipient is not None:
+        variables["recipient"] = agent.recipient
+    if agent.is_shipped:
+        variables |= {"receiver": f"{agent.alert}/{agent.recipient_id}", "timeout": str(timeout_ms)}
+        timeout_ms += REVIEW_TIMEOUT_MS
+    return RunAlert(
+        alert=agent.alert, path=agent.path, timeout_ms=timeout_ms, at_ms=event.at_ms,
+        timestamp_format=agent.timestamp_format,
+        environment={**agent.parameters, **{f"CRM_alert_{name}": value for name, value in variables.items()}},
+    )  # fmt: skip
 
 
 # Events --------------------------------------------------------------------------------------------------------------

@@ -3,6 +3,9 @@
 
 Alerts have their own queue and their own limit, so an alert agent that hangs never delays a resource. If the queue is
 full, further alerts are dropped and their number is logged.
+
+The reviews of the shipped agents have a second queue. At most one runs and one waits for each receiver, so a receiver
+that hangs takes one place, and gets its messages in order.
 """
 
 from __future__ import annotations
@@ -15,6 +18,7 @@ from ha.machine import Execute, Level, Outbox
 from ha.masking import RECIPIENT, mask_value
 
 MAX_PARALLEL = 4
+MAX_PARALLEL_REVIEWS = 8
 MAX_WAITING = 1_000
 MAX_TIMEOUT_MS = 24 * 3_600_000
 GUARD_MARGIN_MS = 5_000
@@ -28,6 +32,7 @@ class Alerts:
         self._incarnation = ""
         self._serial = 0
         self._waiting: deque[RunAlert] = deque()
+        self._waiting_reviews: dict[str, RunAlert] = {}
         self._running: dict[str, RunAlert] = {}
         self._dropped = 0
 
@@ -36,6 +41,10 @@ class Alerts:
 
     def run(self, message: RunAlert) -> None:
         """Queue a call of an alert agent, or drop it if the queue is full."""
+        if receiver := _receiver(message):
+            self._waiting_reviews[receiver] = message
+            self._start_waiting()
+            return
         if len(self._waiting) >= MAX_WAITING:
             self._dropped += 1
             if self._dropped > 1:
@@ -47,10 +56,16 @@ class Alerts:
         self._waiting.append(message)
         self._start_waiting()
 
+    def _take_next(self) -> RunAlert | None:
+        """Remove and return a queued call that may start now."""
+        reviewing = set(map(_receiver, self._running.values())) - {""}
+        if self._waiting and len(self._running) - len(reviewing) < MAX_PARALLEL:
+            return self._waiting.popleft()
+        ready = [receiver for receiver in self._waiting_reviews if receiver not in reviewing]
+        return self._waiting_reviews.pop(ready[0]) if ready and len(reviewing) < MAX_PARALLEL_REVIEWS else None
+
     def _start_waiting(self) -> None:
-        """Start queued alerts until MAX_PARALLEL are running."""
-        while self._waiting and len(self._running) < MAX_PARALLEL:
-            message = self._waiting.popleft()
+        while (message := self._take_next()) is not None:
             self._serial += 1
             job = f"alert-{self._incarnation}.{self._serial}"
             self._running[job] = message
@@ -89,6 +104,11 @@ class Alerts:
         text = f"alert {alert}: killing its runner, which has not responded {GUARD_MARGIN_MS} ms after the timeout"
         self._outbox.log("error", text)
         self._outbox.emit(Execute(f"kill {job}", KillAgent(job=job)))
+
+
+def _receiver(message: RunAlert) -> str:
+    """Return the receiver of a review, or "" for the call of another agent."""
+    return message.environment.get("CRM_alert_receiver", "")
 
 
 def _log_line(message: RunAlert, outcome: AgentResult) -> tuple[Level, str]:

@@ -10,7 +10,9 @@ from __future__ import annotations
 import datetime
 import re
 
+from ha.lrm.model.alerts import SHIPPED_NAMES
 from ha.lrm.model.execution import RunAlertAgent
+from ha.root import shipped
 from ha.runner.model import Job
 
 ALERT_JOB_PREFIX = "alert-"
@@ -51,9 +53,10 @@ def alert_job(request: RunAlertAgent, surroundings: dict[str, str], owner: tuple
         for name, value in environment.items()
         if name.startswith("CRM_alert_")
     }
+    name = SHIPPED_NAMES.get(request.path)
     return Job(
         id=request.job,
-        argv=(request.path,),
+        argv=(str(shipped("resource.d") / "alerts" / name) if name else request.path,),
         environment=environment,
         timeout_ms=request.timeout_ms,
         max_stdout_bytes=MAX_OUTPUT_BYTES,

@@ -24,8 +24,9 @@ from ha.crm.model.alerts import (
     resource_event,
 )
 from ha.crm.model.change import AttributeChange, impact_of
+from ha.lrm.model.alerts import SHIPPED_PATHS
 from ha.lrm.msg import ExecutionStatus, OperationResult, Resource, RunAlert
-from ha.machine import Connected, Effect, Fired, Local, Lost, Note, Received, Remote, Send
+from ha.machine import Arm, Connected, Effect, Fired, Local, Lost, Note, Received, Remote, Send
 from ha.stonith.msg import Fenced
 from tests.unit.crm.test_controller import VIEW, crmd, sent, view
 
@@ -397,3 +398,17 @@ def test_an_alerts_section_beyond_the_limit_disables_alerts_with_an_error() -> N
 def test_an_agent_without_attribute_names_gets_every_attribute_event() -> None:
     agent = AlertAgent("a", "/a", frozenset(("attribute",)))
     assert agent.wants(AlertEvent("attribute", 0, {"attribute_name": "any"}))
+
+
+def test_many_failures_cause_one_review_by_a_shipped_agent() -> None:
+    machine = elected()
+    configure(machine, PAGER.replace("/bin/page", SHIPPED_PATHS["mail"]))
+    machine.dc.alert_reviews.finish_step()
+    (review,) = called(machine.step(Fired("reviews"), 9))
+    assert review.environment["CRM_alert_kind"] == "review"
+    for _ in range(300):
+        machine.member.alerts.on_operation_result(result("start", 1))
+        machine.member.timeline.on_failure("n1", result("start", 1))
+        machine.dc.alert_reviews.finish_step()
+    effects = machine.member.context.take()
+    assert (called(effects), [each.timer for each in effects if isinstance(each, Arm)]) == ([], ["reviews"])

@@ -193,3 +193,15 @@ def test_the_environment_is_clean_and_the_timestamp_cannot_be_overridden() -> No
     assert job.environment == {"PATH": "/bin", "debug": "1", **variables}
     assert (job.argv, job.timeout_ms, job.owner) == (("/bin/page",), 5, (1, 2))
     assert "HOME" in os.environ  # set in the worker, but not passed to the agent
+
+
+def test_a_receiver_that_hangs_has_one_review_running_and_one_waiting_and_delays_no_other() -> None:
+    machine = lrm()
+    for number in range(MAX_PARALLEL):
+        machine.step(Received(CRMD, alert(number)), 2)
+    begun: list[Effect] = []
+    for number, receiver in enumerate("aaaaab"):
+        begun += machine.step(Received(CRMD, alert(number, CRM_alert_receiver=receiver)), 2)
+    assert numbers(begun) == [0, 5]
+    ended = Finished(next(iter(calls(begun))), AgentResult(rc=1, status="timeout", started_ms=2))
+    assert numbers(machine.step(ended, 3)) == [4]

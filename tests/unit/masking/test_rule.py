@@ -64,6 +64,7 @@ def test_other_values_stay(value):
 
 @pytest.mark.parametrize(("recipient", "shown"), [
     ("https://chat.example/in/abcdef", f"https://chat.example/{MASK}"), ("0a1b2c3d4e5f60718293a4b5", MASK),
+    ("https://eo1x2.relay.example/", f"https://{MASK}"), ("chat.example/in/abcdef", f"chat.example/{MASK}"),
     ("root@example.org", "root@example.org"), ("/var/log/alerts.log", "/var/log/alerts.log"),
 ])  # fmt: skip
 def test_recipients(recipient, shown):

@@ -10,6 +10,7 @@ from ha.cib.msg import Answer
 from ha.crm.core.dc.aborts import Aborts
 from ha.crm.core.dc.absent_peer import AbsentPeer
 from ha.crm.core.dc.alert_distribution import AlertDistribution
+from ha.crm.core.dc.alert_reviews import AlertReviews
 from ha.crm.core.dc.cib_follower import CibFollower
 from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.cleanups import Cleanups
@@ -51,8 +52,8 @@ from ha.stonith.msg import Fenced
 from ha.te.msg import GuestFenced, MaintenanceChanged, TransitionDone
 
 TIMERS = (
-    "actions", "alerts", "audit", "cib", "courier", "fail-counts", "fencing", "grace", "join", "peer", "schedule",
-    "status", "transition",
+    "actions", "alerts", "audit", "cib", "courier", "fail-counts", "fencing", "grace", "join", "peer", "reviews",
+    "schedule", "status", "transition",
 )  # fmt: skip
 """The first words of the names of the DC's timers."""
 
@@ -92,6 +93,7 @@ class Dc:
         self.joins = Joins(m.context, m.membership, m.role)
         self.courier = courier = Courier(m.context, m.membership, m.role, self.joins)
         self.alerts = AlertDistribution(m.context, m.membership, m.role, m.alerts, self.cib, self.joins)
+        self.alert_reviews = AlertReviews(m.context, m.timeline, m.alerts)
         self.migrations = Migrations(m.membership, self.status, self.joins, self.triggers)
         self.cleanups = Cleanups(m.context, m.transitions, courier, self.history, self.migrations)
         self.restarts = Restarts()
@@ -189,7 +191,7 @@ class Dc:
         self.transition.abort(reason)
         for part in (
             self.scheduler, self.dispatcher, self.aborts, self.joins, self.fail_counts, self.fencing, self.recovery,
-            self.courier, self.alerts, self.status, self.cib, self.fenced_peer, self.audit,
+            self.courier, self.alerts, self.alert_reviews, self.status, self.cib, self.fenced_peer, self.audit,
         ):  # fmt: skip
             part.close()
 
@@ -205,6 +207,7 @@ class Dc:
         self.commitments.follow_status()
         if self.scheduler.is_run_due and self._is_ready_to_schedule():
             self.scheduler.run(self._member.subscription.generation)
+        self.alert_reviews.finish_step()
 
     def _is_ready_to_schedule(self) -> bool:
         """Return True if the CIB shows everything that the DC knows, and nothing is about to change it."""
@@ -476,6 +479,8 @@ class Dc:
             self.courier.on_timer(timer)
         elif owner == "status":
             self.status.on_timer()
+        elif owner == "reviews":
+            self.alert_reviews.on_timer()
         elif owner == "alerts":
             self.alerts.send()
         elif not self._member.role.is_dc:

@@ -7,6 +7,8 @@ DC keeps the section that it has.
 
 Every member learns of a fencing. If the DC is its target, or there is no DC, the member that is elected next alerts.
 
+The shipped agents get no events. The DC calls them at the times that `dc.alert_reviews` chooses.
+
 The cluster never waits for an alert. An alert is lost if crmd or lrmd dies, and it is never sent twice.
 """
 
@@ -19,10 +21,10 @@ from lxml import etree
 
 from ha.cib.language.parse import parse_own
 from ha.crm.core.member.context import Context
-from ha.crm.model import COMPATIBLE_WITH
-from ha.crm.model.alerts import MAX_AGENTS, AlertAgent, AlertEvent, fencing_event, read_alerts, resource_event
+from ha.crm.model.alerts import MAX_AGENTS, AlertAgent, AlertEvent, call_of, fencing_event, read_alerts, resource_event
 from ha.crm.msg import AlertsHeld
-from ha.lrm.msg import OperationResult, RunAlert
+from ha.lrm.model.alerts import SHIPPED_NAMES
+from ha.lrm.msg import OperationResult
 from ha.stonith.msg import Fenced
 
 MAX_WAITING = 1_000
@@ -35,6 +37,10 @@ MAX_SECTION_LENGTH = 1_000_000
 class Alerts:
     def __init__(self, context: Context) -> None:
         self._context = context
+        self.shipped_since_ms: dict[str, int] = {}
+        """When this crmd first saw each alert with a shipped agent. Earlier failures are not reported to it."""
+        self.changes = 0
+        """Counts the events of nodes and fencing, and the changes of the section."""
         self.section_text = ""
         """The alerts section as XML, or "" if no alert is configured."""
         self._section: etree._Element | None = None
@@ -54,6 +60,10 @@ class Alerts:
         """Use this alerts section from now on. Raises etree.XMLSyntaxError."""
         self._section = parse_own(section_text) if section_text else None
         self.section_text = section_text
+        alerts = () if self._section is None else self._section.iterfind("alert")
+        shipped = (each.get("id", "") for each in alerts if each.get("path") in SHIPPED_NAMES)
+        self.shipped_since_ms = {name: self.shipped_since_ms.get(name, self._context.unix_ms()) for name in shipped}
+        self.changes += 1
 
     def on_section_from_dc(self, dc: str, text: str) -> None:
         if len(text) > MAX_SECTION_LENGTH:
@@ -93,9 +103,18 @@ class Alerts:
             if dc == self._context.node:
                 self.add(event)
 
+    def review(self) -> None:
+        """Call the shipped agents."""
+        for agent in self._agents():
+            if agent.is_shipped:
+                since = str(self.shipped_since_ms[agent.alert])
+                self._run(agent, AlertEvent("review", self._context.unix_ms(), {"since": since}))
+
     def add(self, event: AlertEvent) -> None:
         if self._section is None:
             return
+        if event.kind in ("node", "fencing"):
+            self.changes += 1
         if len(self._waiting) >= MAX_WAITING:
             self._dropped_events += 1
             return
@@ -133,17 +152,4 @@ class Alerts:
 
     def _run(self, agent: AlertAgent, event: AlertEvent) -> None:
         self._sequence += 1
-        environment = {
-            **agent.parameters,
-            "CRM_alert_version": COMPATIBLE_WITH,
-            "CRM_alert_node_sequence": str(self._sequence),
-            "CRM_alert_kind": event.kind,
-            **{f"CRM_alert_{name}": value for name, value in event.variables.items()},
-        }
-        if agent.recipient is not None:
-            environment["CRM_alert_recipient"] = agent.recipient
-        request = RunAlert(
-            alert=agent.alert, path=agent.path, timeout_ms=agent.timeout_ms, at_ms=event.at_ms,
-            timestamp_format=agent.timestamp_format, environment=environment,
-        )  # fmt: skip
-        self._context.send_to_worker("lrmd", request)
+        self._context.send_to_worker("lrmd", call_of(agent, event, self._sequence))

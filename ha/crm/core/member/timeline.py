@@ -40,6 +40,8 @@ class Timeline:
     def __init__(self, context: Context, membership: Membership) -> None:
         self._context, self._membership = context, membership
         self.phases: deque[Phase] = deque(maxlen=MAX_PHASES)
+        self.milestones = 0
+        """Counts the losses, the failures and the ends of recoveries."""
         self._recovery = Recovery.NONE
         self._doubt_ms: int | None = None
         self._affected: dict[str, bool] = {}
@@ -165,6 +167,8 @@ class Timeline:
     def _add(self, what: str, detail: str, event: log_events.RecoveryPhase) -> None:
         self.phases.append(Phase(at_ms=event.at_ms, what=what, detail=detail))
         self._context.log("notice", log_events.RECOVERY_PREFIX + detail, event)
+        if what in ("loss-seen", "done"):
+            self.milestones += 1
 
 
 def _not_running(wanted: Mapping[str, bool], members: Collection[NodeRecord]) -> list[str]:

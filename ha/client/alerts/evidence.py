@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a review knows: the failures in the DC's time line, and the errors of `ha status`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Sequence
+
+from msgspec import Struct
+
+from ha import log_events as logged
+from ha.cib.language.node_names import node_key
+from ha.client.alerts.model import Case, Cause
+from ha.client.status.model import Problem, Status
+from ha.client.timeline.causality import CALM_MARGIN_MS
+from ha.client.timeline.events import Event
+from ha.client.timeline.incidents import Incident
+from ha.pe.core.status.failcounts import base_name
+
+MAX_TRACKED = 200
+"""The most errors, and the most failed resources of one case. It bounds the ledger."""
+
+_QUANTITY = re.compile(r"(?<!\S)[\d.]+ (ms|s|min|times)\b")
+
+
+class Evidence(Struct, frozen=True):
+    node: str
+    now_ms: int
+    status: Status
+    incidents: Sequence[Incident] = ()
+
+    def causes_after(self, since_ms: int) -> list[Cause]:
+        """Return the failures after this time, except those of a resource that need not run, as in a trial."""
+        wanted = {each.id for each in self.status.resources if each.wanted}
+        events = (event for incident in self.incidents for event in incident.events() if event.at_ms > since_ms)
+        return [cause for event in events for cause in _causes(event, wanted)]
+
+    def errors(self, known_offline: Collection[str]) -> dict[str, Problem]:
+        """Return the errors by a key that stays the same as they age, except the mere absence of these nodes."""
+        absences = tuple(
+            f"{each.name} is offline" for each in self.status.nodes if node_key(each.name) in known_offline
+        )
+        errors = (each for each in self.status.problems if each.severity == "error")
+        found = [each for each in errors if not each.text.startswith(absences)]
+        return {_QUANTITY.sub("", each.text): each for each in found[:MAX_TRACKED]}
+
+    def incidents_of(self, case: Case) -> list[Incident]:
+        """Return the incidents that have a cause of the case. An earlier DC may have dated that cause."""
+        times = [case.began_ms, *(cause.at_ms for cause in case.causes)]
+        first, last = min(times) - CALM_MARGIN_MS, max(times) + CALM_MARGIN_MS
+        return [each for each in self.incidents if each.ends_ms >= first and each.begins_ms <= last]
+
+    @property
+    def lost_nodes(self) -> set[str]:
+        return {node_key(each.name) for each in self.status.nodes if each.lost or "pending-recovery" in each.flags}
+
+    @property
+    def missing_resources(self) -> list[str]:
+        return [each.id for each in self.status.resources if each.is_missing]
+
+    @property
+    def is_changing(self) -> bool:
+        status = self.status
+        return status.is_busy or status.dc is None or any(each.state == "pending" for each in status.nodes)
+
+
+def _causes(event: Event, wanted: Collection[str]) -> Iterator[Cause]:
+    match event.logged:
+        case logged.RecoveryNodesLost(_, nodes):
+            yield from (Cause("node", node_key(node), f"{node} was lost", event.at_ms) for node in nodes)
+        case logged.RemoteNodeLost(node):
+            yield Cause("node", node_key(node), f"{node} was lost", event.at_ms)
+        case logged.NodeFenced(node):
+            yield Cause("node", node_key(node), f"{node} was fenced", event.at_ms)
+        case logged.FencingFailed(node):
+            yield Cause("fencing", node_key(node), f"fencing of {node} failed", event.at_ms)
+        case logged.RecoveryResourceFailed(_, resource, operation, node):
+            if (name := base_name(resource)) in wanted or operation == "stop":
+                yield Cause("resource", name, f"{operation} of {name} failed on {node}", event.at_ms)

@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A recipient's ledger, and its messages. Times are Unix milliseconds.
+
+The next DC, which may run another release, reads the ledger: only add fields, and give them defaults.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+State = Literal["problem", "update", "over", "test"]
+
+
+class Notice(Struct, frozen=True, kw_only=True):
+    """One message. Its fields are the JSON that a webhook receives."""
+
+    text: str
+    """The whole message for people. Its first line is the subject."""
+    state: State
+    cluster: str
+    node: str
+    """The node that wrote it."""
+    id: str
+    """The same in each attempt to deliver this message."""
+    incident: str
+    """The same in all messages about one problem."""
+    at_ms: int
+    cause: str = ""
+    effect: str = ""
+    duration_ms: int | None = None
+
+    @property
+    def subject(self) -> str:
+        return self.text.partition("\n")[0]
+
+
+class Cause(Struct, frozen=True):
+    """A failure in the time line. Those of one kind and subject are reported once."""
+
+    kind: Literal["node", "fencing", "resource"]
+    subject: str
+    text: str
+    at_ms: int
+
+    @property
+    def key(self) -> tuple[str, str]:
+        return self.kind, self.subject
+
+
+class Case(Struct):
+    """A problem that has been reported and is not over."""
+
+    title: str
+    began_ms: int
+    causes: list[Cause] = []
+    errors: set[str] = set()
+    """The keys of the errors for whose end it waits. Empty while the cluster is still recovering."""
+    mentioned: set[str] = set()
+    """The keys of the errors that its messages have covered."""
+
+
+class Ledger(Struct):
+    """What has been reported to one recipient."""
+
+    cases: list[Case] = []
+    settled_ms: int = 0
+    """The failures up to this time have been dealt with."""
+    first_seen_ms: dict[str, int] = {}
+    """When each current error appeared, by its key."""
+    offline: set[str] = set()
+    """The nodes whose loss has been reported, and which have not returned."""
+    unsent: list[Notice] = []
+    """The oldest first."""

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""One review for one recipient: reads the cluster, updates the ledger, and sends the messages that are due.
+
+The ledger is a private attribute in attrd, of a node name that no machine can have. So every member has a copy, no
+fencing clears it, it can be written without quorum, and after a partition the side with quorum wins.
+
+A message is stored before it is sent and removed afterwards. If the DC fails in between, the next one sends it again.
+"""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import hashlib
+import time
+import zlib
+from collections.abc import Callable
+
+import msgspec
+
+from ha.attrd.msg import UpdateAttribute
+from ha.client.alerts.cases import reviewed
+from ha.client.alerts.evidence import Evidence
+from ha.client.alerts.model import Ledger, Notice
+from ha.client.audit import AuditLog
+from ha.client.source import attributes
+from ha.client.status.reading import read_status
+from ha.client.timeline.incidents import Incident, incidents_in
+from ha.client.timeline.log_lines import own_logs, read_log
+from ha.directives import ConfigError
+from ha.ipc.client import Connection
+from ha.machine import Level
+from ha.root import Root
+
+PROGRAM = "alerts"
+LEDGER_NODE = "#alerts"
+ATTRD_TIMEOUT_MS = 20_000
+MAX_UNSENT = 20
+RETRY_FOR_MS = 3_600_000
+LOOK_BACK_MS = 600_000
+"""An older failure in this node's log is from a time when another node was the DC, and is not reported."""
+MAX_LOG_BYTES = 2 * 1024 * 1024
+
+
+class Review:
+    """`receiver` has the ids of the alert and of the recipient."""
+
+    def __init__(self, root: Root, receiver: str) -> None:
+        self._root, self._receiver = root, receiver
+        self._attribute = hashlib.sha256(receiver.encode()).hexdigest()[:32]
+
+    def run(self, since_ms: int, send: Callable[[Notice], None]) -> None:
+        """Report what has happened after `since_ms`. Raises ClientError, NotConnected, and what `send` raises."""
+        stored, now_ms = self._load(), time.time_ns() // 1_000_000
+        # The log is read last, so that it has the cause of each error in the status.
+        status = read_status(self._root)
+        incidents = self._incidents(min([now_ms, *(case.began_ms for case in stored.cases)]) - LOOK_BACK_MS)
+        evidence = Evidence(self._root.node_name(), now_ms, status, incidents)
+        ledger = reviewed(stored, evidence, max(since_ms, now_ms - LOOK_BACK_MS))
+        while ledger.unsent and (len(ledger.unsent) > MAX_UNSENT or now_ms - ledger.unsent[0].at_ms > RETRY_FOR_MS):
+            self._log("error", f"discarding a message that could not be delivered: {ledger.unsent.pop(0).subject}")
+        if ledger != stored:
+            self._store(ledger)
+        while ledger.unsent:
+            send(notice := ledger.unsent.pop(0))
+            self._store(ledger)
+            self._log("notice", f"sent {notice.subject}")
+
+    def _incidents(self, since_ms: int) -> list[Incident]:
+        try:
+            paths = [path for path in own_logs(self._root) if path.stat().st_mtime * 1000 >= since_ms]
+            logs = [read_log(path, containing=[b'"name"'], max_bytes=MAX_LOG_BYTES) for path in paths]
+        except (OSError, ConfigError) as error:
+            self._log("warning", f"only lasting errors are reported, because the log cannot be read: {error}")
+            return []
+        return incidents_in(line for log in logs for line in log.lines if line.at_ms >= since_ms)
+
+    def _load(self) -> Ledger:
+        with Connection.open(self._root, "attrd", program=PROGRAM) as attrd:
+            found = attributes.query(attrd, LEDGER_NODE, self._attribute, ATTRD_TIMEOUT_MS)
+        if not found:
+            return Ledger()
+        try:
+            return msgspec.json.decode(zlib.decompress(base64.urlsafe_b64decode(found[0].value)), type=Ledger)
+        except (ValueError, zlib.error, msgspec.DecodeError) as error:
+            self._log("warning", f"the record of earlier messages is damaged, so some may be repeated: {error}")
+            return Ledger()
+
+    def _store(self, ledger: Ledger) -> None:
+        value = base64.urlsafe_b64encode(zlib.compress(msgspec.json.encode(ledger))).decode()
+        with Connection.open(self._root, "attrd", program=PROGRAM) as attrd:
+            request = UpdateAttribute(
+                request_id=attrd.new_request_id(), node=LEDGER_NODE, name=self._attribute, value=value, private=True
+            )
+            attributes.update(attrd, request, ATTRD_TIMEOUT_MS)
+
+    def _log(self, level: Level, text: str) -> None:
+        with contextlib.closing(AuditLog(self._root, PROGRAM)) as log:
+            log.write(f"alert {self._receiver}: {text}", level=level)

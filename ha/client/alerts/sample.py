@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Runs alert agents on this node with a sample, as the user and with the environment that lrmd gives them."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+
+from ha.client import changes
+from ha.client.alerts.configuration import require_alerts
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.crm.model.alerts import AlertAgent, AlertEvent, call_of, node_event, read_alerts
+from ha.lrm.io.alerts import alert_job
+from ha.lrm.io.results import agent_result
+from ha.lrm.model.execution import RunAlertAgent
+from ha.masking import RECIPIENT, mask_value
+from ha.rmd.io.directories import cluster_owner
+from ha.root import Root
+from ha.runner import process
+from ha.runner.output import secrets_of
+from ha.runner.places import agent_environment
+
+
+class Sample(Struct, frozen=True):
+    """The outcome for one recipient."""
+
+    alert: str
+    recipient: str
+    """With a mask for its secret."""
+    sent: bool
+    error: str = ""
+
+
+def send_samples(root: Root, names: Sequence[str] = (), *, dry_run: bool = False) -> Iterator[Sample]:
+    """Send a sample to each recipient of these alerts, or of all enabled ones. Raises ClientError.
+
+    An agent that is not shipped gets the event that this node is a member. The calling process acts as the agent's
+    runner, so it must have no other children.
+    """
+    cib = changes.current_cib(root)
+    require_alerts(cib, names)
+    enabled = [each for part in cib.iterfind("configuration/alerts") for each in read_alerts(part, int(time.time()))]
+    for name in names:
+        if all(each.alert != name for each in enabled):
+            raise ClientError(Exit.CONFIGURATION, f"alert {name} is disabled by its meta attribute `enabled`")
+    if not enabled:
+        raise ClientError(Exit.NO_SUCH_OBJECT, "there is no enabled alert; to add one, run: ha alert add")
+    if not (dry_run or root.prefix or os.geteuid() == 0):
+        raise ClientError(Exit.NO_PRIVILEGE, "only root can run an alert agent as the cluster's user")
+    node = root.node_name()
+    ids = {each.get("uname", "").lower(): each.get("id", "") for each in cib.iterfind("configuration/nodes/node")}
+    for agent in (each for each in enabled if not names or each.alert in names):
+        now_ms = time.time_ns() // 1_000_000
+        event = node_event(node, ids.get(node, ""), "member", now_ms)
+        error = "" if dry_run else _run(root, agent, AlertEvent("test", now_ms, {}) if agent.is_shipped else event)
+        yield Sample(agent.alert, mask_value(RECIPIENT, agent.recipient or ""), not (dry_run or error), error)
+
+
+def _run(root: Root, agent: AlertAgent, event: AlertEvent) -> str:
+    """Run the agent, and return why it failed, or ""."""
+    call = call_of(agent, event, 0)
+    request = RunAlertAgent(
+        job="sample", path=call.path, timeout_ms=call.timeout_ms, timestamp_format=call.timestamp_format,
+        at_ms=call.at_ms, environment=call.environment,
+    )  # fmt: skip
+    job = alert_job(request, agent_environment(root, root.node_name()), cluster_owner(root), "ha alert test")
+    result = agent_result("ocf", "alert", process.call(job), secrets_of(job))
+    if result.status == "done" and result.rc == 0:
+        return ""
+    return result.exit_reason or result.output.rpartition("\n")[2] or f"the agent has exited with {result.rc}"

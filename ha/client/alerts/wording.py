@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The text of the messages."""
+
+from __future__ import annotations
+
+import datetime
+import hashlib
+from collections.abc import Iterable, Iterator, Sequence
+
+from ha.client.alerts.evidence import Evidence
+from ha.client.alerts.model import Case, Notice, State
+from ha.client.status.model import Problem
+from ha.client.timeline.incidents import Incident
+from ha.config.name_lists import listed
+from ha.escaping import printable
+from ha.masking import mask
+
+MAX_IN_TITLE = 3
+MAX_PROBLEMS = 6
+MAX_LINE_LENGTH = 400
+
+
+def title(texts: Iterable[str]) -> str:
+    return _line(listed(texts, MAX_IN_TITLE))
+
+
+def notice(state: State, case: Case, headline: str, errors: Sequence[Problem], evidence: Evidence) -> Notice:
+    """Return a message about a case, which lists `errors` and then the warnings of the status."""
+    status, incidents = evidence.status, evidence.incidents_of(case)
+    effect = _line("; ".join(_effects(incidents, evidence)))
+    duration_ms, duration = _duration(case, incidents, evidence.now_ms) if state == "over" else (None, "")
+    if state == "over" and evidence.lost_nodes:
+        headline += f" (still offline: {listed(sorted(evidence.lost_nodes))})"
+    began = datetime.datetime.fromtimestamp(case.began_ms // 1000, datetime.UTC)
+    lines = [
+        f"[{status.cluster}] {state.upper()}: {headline}", "",
+        f"Cause: {case.title}", f"Effect: {effect}", f"Began: {began:%Y-%m-%d %H:%M:%S} UTC",
+        *([f"Duration: {duration}"] if duration else []),
+        *_problem_lines([*errors, *(each for each in status.problems if each.severity == "warning")]),
+        "", f"Sent by {evidence.node}. For more, run there: ha status; ha timeline --last",
+    ]  # fmt: skip
+    text, incident = "\n".join(map(_line, lines)), _digest(status.cluster, case.began_ms)
+    return Notice(
+        text=text, state=state, cluster=status.cluster, node=evidence.node, id=_digest(text, evidence.now_ms),
+        incident=incident, at_ms=evidence.now_ms, cause=case.title, effect=effect, duration_ms=duration_ms,
+    )  # fmt: skip
+
+
+def sample(cluster: str, node: str, now_ms: int) -> Notice:
+    """Return the message of `ha alert test`."""
+    subject = _line(f"[{cluster}] TEST: a sample alert from {node}")
+    text, name = f"{subject}\n\nThis message was sent with `ha alert test`, and needs no action.", _digest(node, now_ms)
+    return Notice(text=text, state="test", cluster=cluster, node=node, id=name, incident=name, at_ms=now_ms)
+
+
+def _effects(incidents: Sequence[Incident], evidence: Evidence) -> Iterator[str]:
+    events = [event for incident in incidents for event in incident.events()]
+    missing = evidence.missing_resources
+    if not evidence.status.quorum:
+        yield "there is no quorum"
+    if missing:
+        yield f"not running: {listed(missing)}"
+    if fenced := [event.subject[0] for event in events if event.kind == "fenced"]:
+        yield f"fenced: {listed(fenced)}"
+    starts = [event.subject for event in events if event.kind == "started" and event.is_phase]
+    for node in dict.fromkeys(node for _, node in starts):
+        yield f"started on {node}: {listed(name for name, where in starts if where == node)}"
+    if not missing:
+        yield "all resources run"
+
+
+def _duration(case: Case, incidents: Sequence[Incident], now_ms: int) -> tuple[int, str]:
+    """Return the outage as `ha timeline` measures it, or the age of the case if this node's log lacks its end."""
+    outages = [outage for each in incidents if (outage := each.outage) is not None]
+    if not outages or any(each.duration_ms is None for each in outages) or case.errors:
+        age_ms = max(0, now_ms - case.began_ms)
+        return age_ms, f"about {_span(age_ms)}"
+    total_ms = sum(each.duration_ms or 0 for each in outages)
+    qualifier = "" if all(each.accuracy == "measured" for each in outages) else "about "
+    return total_ms, qualifier + _span(total_ms)
+
+
+def _span(ms: int) -> str:
+    if ms < 120_000:
+        return f"{ms} ms" if ms < 1_000 else f"{ms / 1000:.1f} s"
+    hours, minutes = divmod(ms // 60_000, 60)
+    return f"{hours} h {minutes} min" if hours else f"{minutes} min"
+
+
+def _problem_lines(problems: Sequence[Problem]) -> Iterator[str]:
+    if problems:
+        yield ""
+    for each in problems[:MAX_PROBLEMS]:
+        yield from (f"{each.severity}: {each.text}", f"  {each.remedy}")
+    if len(problems) > MAX_PROBLEMS:
+        yield f"and {len(problems) - MAX_PROBLEMS} more"
+
+
+def _line(text: str) -> str:
+    shown = printable(mask(text))
+    return shown if len(shown) <= MAX_LINE_LENGTH else f"{shown[:MAX_LINE_LENGTH]} ..."
+
+
+def _digest(text: str, at_ms: int) -> str:
+    return hashlib.sha256(f"{at_ms} {text}".encode()).hexdigest()[:16]

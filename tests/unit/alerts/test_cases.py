@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Which messages follow from a series of reviews."""
+
+import msgspec
+import pytest
+
+from ha import log_events as logged
+from ha.client.alerts.cases import reviewed
+from ha.client.alerts.evidence import Evidence
+from ha.client.alerts.model import Ledger
+from ha.client.status.model import Action, NodeStatus, ResourceStatus, Restarting, Status, error
+from ha.client.timeline.incidents import incidents_in
+from ha.client.timeline.log_lines import LogLine
+
+
+class Story:
+    def __init__(self):
+        self.now_ms, self.ledger, self.lines, self.sent = 1_700_000_000_000, Ledger(), [], []
+
+    def log(self, event):
+        self.lines.append(LogLine(self.now_ms, "n1", "crmd", 1, "notice", "", event))
+
+    def lose(self, *nodes):
+        self.log(logged.RecoveryNodesLost(self.now_ms, nodes))
+
+    def fail(self, resource):
+        self.log(logged.RecoveryResourceFailed(self.now_ms, resource, "monitor", "n1", 100))
+
+    def recover(self, resource):
+        self.log(logged.RecoveryStartSent(self.now_ms, resource, "n1"))
+        self.now_ms += 300
+        self.log(logged.RecoveryStarted(self.now_ms, resource, "n1"))
+        self.log(logged.RecoveryDone(self.now_ms, "idle", True, (), 0))
+
+    def after(self, seconds, *errors, down=(), lost=(), standby=(), quorum=True, dc="n1", **more):
+        """Review a status with these errors, and return the subjects of the new messages."""
+        self.now_ms += seconds * 1000
+        states = dict.fromkeys(standby, "standby") | dict.fromkeys(lost, "offline")
+        nodes = tuple(NodeStatus(name, states.get(name, "online"), lost=name in lost) for name in ("n1", "n2", "n3"))
+        resources = tuple(ResourceStatus(name, "started", (), running=int(name not in down)) for name in ("web", "db"))
+        texts = (*errors, *(f"{name} is offline" for name in lost), *(f"{name} is not running" for name in down))
+        status = Status("lab", quorum, dc, nodes, resources, tuple(error(text, "") for text in texts), **more)
+        ledger = reviewed(self.ledger, Evidence("n1", self.now_ms, status, incidents_in(self.lines)), 0)
+        new, ledger.unsent = ledger.unsent, []
+        self.sent += new
+        self.ledger = msgspec.json.decode(msgspec.json.encode(ledger), type=Ledger)
+        return [each.subject.removeprefix("[lab] ") for each in new]
+
+
+@pytest.fixture
+def story():
+    return Story()
+
+
+def test_each_quick_recovery_gives_both_messages(story):
+    for _ in range(2):
+        story.fail("web")
+        story.recover("web")
+        assert story.after(2) == ["PROBLEM: monitor of web failed on n1"]
+        assert story.after(4) == ["OVER: monitor of web failed on n1"]
+        assert (story.sent[-1].effect, story.sent[-1].duration_ms) == ("started on n1: web; all resources run", 400)
+        assert story.after(8) == []
+    assert story.sent[0].incident == story.sent[1].incident != story.sent[2].incident
+
+
+def test_the_loss_of_a_node_is_over_without_the_node(story):
+    story.lose("n2")
+    assert story.after(2, "n2 is unclean", down=["web"], planned=2) == ["PROBLEM: n2 was lost"]
+    story.log(logged.NodeFenced("n2"))
+    assert story.after(30, lost=["n2"], down=["web"], planned=1) == []
+    story.recover("web")
+    assert story.after(2, lost=["n2"]) == ["OVER: n2 was lost (still offline: n2)"]
+    assert story.after(3600, lost=["n2"]) == story.after(3600, lost=["n2"]) == story.after(60) == []
+
+
+def test_failed_fencing_and_the_loss_of_quorum_are_reported_once_each(story):
+    story.lose("n2")
+    assert story.after(2, "n2 is unclean", planned=1) == ["PROBLEM: n2 was lost"]
+    for expected in (["UPDATE: fencing of n2 failed"], [], []):
+        story.log(logged.FencingFailed("n2"))
+        assert story.after(400, "n2 is unclean", planned=1) == expected
+    story.lose("n3")
+    assert story.after(2, "no quorum", quorum=False, down=["db"]) == ["UPDATE: n3 was lost"]
+    assert story.sent[-1].effect == "there is no quorum; not running: db"
+    assert story.after(60, "no quorum", quorum=False, down=["db"]) == []
+    assert story.after(60) == ["OVER: n2 was lost, fencing of n2 failed, n3 was lost"]
+
+
+def test_a_problem_that_stays_hides_no_other(story):
+    story.lose("n2")
+    assert story.after(2, "n2 is unclean", planned=1) == ["PROBLEM: n2 was lost"]
+    assert story.after(4, down=["db"]) == []
+    assert story.after(30, down=["db"]) == ["UPDATE: db is not running"]
+    story.lose("n2")
+    assert story.after(9, down=["db"]) == ["PROBLEM: n2 was lost", "OVER: n2 was lost"]
+    assert story.after(60) == ["OVER: n2 was lost"]
+    assert story.sent[-1].incident == story.sent[0].incident
+
+
+def test_another_dc_ends_the_case_without_the_first_ones_log(story):
+    story.fail("db")
+    assert story.after(2, down=["db"]) == ["PROBLEM: monitor of db failed on n1"]
+    story.lines.clear()
+    assert story.after(60, down=["db"]) == []
+    assert story.after(7200) == ["OVER: monitor of db failed on n1"]
+    assert "Duration: about 2 h 1 min" in story.sent[-1].text
+
+
+def test_a_resource_that_keeps_restarting_is_one_problem(story):
+    for _ in range(5):
+        story.fail("web")
+        story.after(20, restarting=(Restarting("web", "n1", 3, 60_000, "monitor"),))
+    story.after(60)
+    assert [each.state for each in story.sent] == ["problem", "over"]
+
+
+@pytest.mark.parametrize("work", [{"planned": 1}, {"standby": ["n2"]}, {"lost": ["n2", "n3"], "quorum": False}])
+def test_an_error_during_work_is_reported_after_ten_minutes(story, work):
+    assert [len(story.after(60, down=["web"], **work)) for _ in range(12)] == [0] * 10 + [1, 0]
+
+
+def test_a_long_start_and_a_failure_of_a_resource_that_need_not_run_are_not_reported(story):
+    story.fail("tried")
+    start = (Action("db", "start", "n1", 900_000, 3_600_000),)
+    assert story.after(2, down=["db"], actions=start) == story.after(900, down=["db"], actions=start) == []
+
+
+def test_an_error_without_a_failure_is_reported_if_it_lasts(story):
+    told = [story.after(60, f"overdue by {age} s") for age in (1, 61, 121)]
+    assert told == [[], ["PROBLEM: overdue by 61 s"], []]
+    assert story.after(60) == ["OVER: overdue by 61 s"]
+
+
+def test_the_status_of_the_lost_dc_ends_nothing(story):
+    story.lose("n2")
+    assert story.after(9, dc="n2") == ["PROBLEM: n2 was lost"]
+
+
+def test_the_failure_of_a_resource_that_was_down_before_is_not_over_until_it_runs(story):
+    assert story.after(1, down=["db"], planned=1) == story.after(30, down=["db"], planned=1) == []
+    story.fail("db")
+    assert story.after(9, down=["db"], planned=1) == ["PROBLEM: monitor of db failed on n1"]
+    assert story.after(9) == ["OVER: monitor of db failed on n1"]
+
+
+def test_a_clock_that_was_set_back_hides_no_failure(story):
+    story.fail("db")
+    story.after(9)
+    story.now_ms -= 3_600_000
+    story.fail("web")
+    assert story.after(2) == ["PROBLEM: monitor of web failed on n1"]

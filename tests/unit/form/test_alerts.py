@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The keys `mail` and `webhook`."""
+
+import jsonschema
+import pytest
+
+from ha.client.configuration import parse_form
+from ha.client.masked_cib import masked, merge_remote
+from ha.config.form.export import export_data, export_text
+from ha.config.form.json_schema import json_schema
+from ha.config.validation.alerts import alert_findings
+from ha.lrm.model.alerts import SHIPPED_PATHS
+from tests.unit.form.samples import applied, refusal, xml
+
+ALERTS = {
+    "team": {"mail": ["ops@example.org", "root"], "params": {"from": "ha@example.org"}},
+    "pager": {"webhook": "https://chat.example.org/in/hush"},
+    "slow": {"webhook": {"value": "https://hush.example.org", "meta": {"timeout": "1min"}}},
+    "own": {"path": "/etc/ha.d/resource.d/alerts/mail", "recipients": ["root"]},
+    "broken": {"path": SHIPPED_PATHS["mail"], "select": ["nodes"], "recipients": ["-x"]},
+}
+CIB = applied(f"alerts: {ALERTS}")
+
+
+def test_the_export_is_what_was_written_and_changes_nothing():
+    assert export_data(CIB)["alerts"] == ALERTS
+    assert xml(applied(export_text(CIB), CIB)) == xml(CIB)
+    jsonschema.validate(export_data(CIB), json_schema())
+
+
+def test_a_file_without_the_section_keeps_the_alerts():
+    assert export_data(applied("resources: {}", CIB))["alerts"] == ALERTS
+
+
+def test_a_masked_export_hides_the_addresses_and_keeps_them():
+    text = export_text(masked(CIB, ()))
+    assert "hush" not in text
+    merged = merge_remote(parse_form(text.encode(), "request"), CIB, None, (), for_writing=True)
+    assert merged.configuration.xpath(".//recipient/@value") == CIB.xpath(".//recipient/@value")
+
+
+def test_an_unusable_recipient_and_a_selection_are_found():
+    found = [(each.element, each.severity) for each in alert_findings(CIB.find("configuration"))]
+    assert found == [("broken", "error"), ("broken", "warning")]
+
+
+@pytest.mark.parametrize(("alert", "error"), [
+    ("{mail: root, webhook: 'https://a/hush'}", "'webhook' cannot stand beside 'mail'"),
+    ("{mail: root, path: /a}", "'path' cannot stand beside 'mail'"), ("{mail: }", "missing key"),
+    ("{webhook: a.example/hush}", "invalid webhook address"), ("{mail: 'https://a/hush'}", "invalid mail address"),
+    ("'https://a/hush'", "expected settings"), ("{webhook:https://a/hush}", "expected settings"),
+])  # fmt: skip
+def test_mistakes_are_named_without_the_address(alert, error):
+    text = refusal(f"alerts: {{a: {alert}}}")
+    assert error in text
+    assert "hush" not in text
