@@ -157,15 +157,18 @@ def _constraint(element: Element) -> Constraint:
     return Constraint(attributes.get("id", ""), kind, resources, f"{text} ({details})" if details else text, attributes)
 
 
-def rule_text(rule: Element) -> str:
+def rule_text(rule: Element, *, with_score: bool = True) -> str:
     """Return a <rule> in words."""
     terms = []
     for term in rule.iterchildren("*"):
         keys = ("attribute", "operation", "value", "start", "end")
         words = " ".join(value for key in keys if (value := term.get(key)))
-        terms.append(
-            f"({rule_text(term)})" if term.tag == "rule" else words if term.tag == "expression" else f"date {words}"
-        )
+        if term.tag == "rule":
+            terms.append(f"({rule_text(term, with_score=with_score)})")
+        elif term.tag in ("rsc_expression", "op_expression"):
+            terms.append(" and ".join(f"{key!s} is {value!s}" for key, value in term.items() if key != "id"))
+        else:
+            terms.append(words if term.tag == "expression" else f"date {words}")
     score = rule.get("score") or rule.get("score-attribute")
     text = f" {rule.get('boolean-op', 'and')} ".join(terms) or str(rule.get("id-ref"))
-    return f"score {score} if {text}" if score else text
+    return f"score {score} if {text}" if score and with_score else text

@@ -70,7 +70,7 @@ class Revision(msgspec.Struct, frozen=True, kw_only=True):
 def revisions(root: Root, limit: int | None = None) -> list[Revision]:
     """Return the stored configurations that differ from their predecessors, newest first."""
     found: list[Revision] = []
-    cibs = _newest_first(root)
+    cibs = newest_first(root)
     newer: Element | None = next(cibs)
     while newer is not None and (limit is None or len(found) < limit):
         older = next(cibs, None)
@@ -158,7 +158,8 @@ def _number(cib: Element) -> Number:
     return version.admin_epoch, version.epoch
 
 
-def _newest_first(root: Root) -> Iterator[Element]:
+def newest_first(root: Root) -> Iterator[Element]:
+    """Yield the current <cib>, and then the stored ones that are intact."""
     current = changes.current_cib(root)
     yield current
     for _, paths in sorted(_stored(root, _number(current)).items(), reverse=True):

@@ -20,6 +20,8 @@ from ha.mgmtd.process import reporting_to_supervisor
 from ha.mgmtd.routes.configuration import configuration_routes
 from ha.mgmtd.routes.console import console_routes
 from ha.mgmtd.routes.health import health_routes
+from ha.mgmtd.routes.history import history_routes
+from ha.mgmtd.routes.log import log_routes
 from ha.mgmtd.routes.metrics import metrics_routes
 from ha.mgmtd.routes.rehearsal import rehearsal_routes
 from ha.mgmtd.routes.reports import report_routes
@@ -39,6 +41,8 @@ def create_app(node: Node, settings: Settings, tls: Tls | None = None) -> Litest
         console_routes(),
         state_routes(follower),
         report_routes(node, reads),
+        log_routes(node),
+        history_routes(node, changes),
         health_routes(Health(node.home)),
         metrics_routes(node, needs_token=settings.metrics_token),
         verb_routes(changes),

@@ -24,13 +24,15 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import document as fencing_document
 from ha.client.fencing import requests
+from ha.client.log_search import Filter, search_logs
 from ha.client.masked_cib import secrets_of
+from ha.client.node_details import node_details
 from ha.client.source.cib import read_cib
 from ha.client.status.model import Status
 from ha.client.status.reading import read_status
 from ha.client.timeline import document as timeline_document
 from ha.client.timeline.reading import read_timeline
-from ha.masking import mask, occurring
+from ha.masking import is_counter, mask, mask_value, occurring, secrets_in
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 
@@ -96,6 +98,20 @@ def timeline(roots: Sequence[Root], since_s: int | None) -> bytes:
     return _encoded(roots[0], timeline_document.as_document(found))
 
 
+def node(root: Root, name: str) -> bytes:
+    """Return the JSON of a node's details."""
+    found = node_details(root, name)
+    checked = [each for each in found.attributes if not is_counter(each.name, each.value)]
+    secrets = secrets_in((each.name, each.value) for each in checked)
+    shown = {each: replace(each, value=mask_value(each.name, each.value, (), secrets)) for each in checked}
+    return _encoded(root, replace(found, attributes=tuple(shown.get(each, each) for each in found.attributes)))
+
+
+def log(roots: Sequence[Root], wanted: Filter) -> bytes:
+    """Return the JSON of a search in the logs. With one root, the other members are asked for theirs."""
+    return msgspec.json.encode(search_logs(roots, wanted, _secrets(roots[0])))
+
+
 def _require_crm(root: Root) -> None:
     if haresources_mode(root):
         raise ClientError(Exit.UNIMPLEMENTED, "this route needs a CIB, and the cluster runs in haresources mode")
@@ -103,8 +119,12 @@ def _require_crm(root: Root) -> None:
 
 def _encoded(root: Root, document: object) -> bytes:
     gc.collect()  # the scheduler's model of the CIB is large and cyclic
+    return msgspec.json.encode(masked(msgspec.to_builtins(document), _secrets(root)))
+
+
+def _secrets(root: Root) -> set[str]:
     cib = parse_own(b"<cib/>" if haresources_mode(root) else _cib(root))
-    return msgspec.json.encode(masked(msgspec.to_builtins(document), secrets_of(cib, declared_secrets(None, cib))))
+    return secrets_of(cib, declared_secrets(None, cib))
 
 
 def _cib(root: Root) -> bytes:

@@ -20,6 +20,11 @@ class Node:
         """Return the node to use for one request. Does not block."""
         return self._root
 
+    def roots(self) -> tuple[Root, ...]:
+        """Return the nodes whose files are on this machine, beginning with that of `root`."""
+        place = self.playground
+        return tuple(dict.fromkeys([self._root, *(map(place.root, place.nodes) if place else ())]))
+
     def switch_to(self, root: Root) -> None:
         """Use another node of the playground from now on."""
         assert self.playground is not None

@@ -55,6 +55,11 @@ function logOutButton(logOut) {
   }), { kind: "quiet small" });
 }
 
+/** A phone shows only `short`, the beginning of the title. */
+function tabOf({ tab, title, short = title }) {
+  return h("a", { href: tab, "aria-label": short !== title && title }, short, h("span", null, title.slice(short.length)));
+}
+
 async function showView(main, tabs, signal) {
   const { route, params } = resolve(location.hash) ?? {};
   const container = h("div", { class: "stack" });
@@ -75,7 +80,7 @@ async function showView(main, tabs, signal) {
 /** Show the frame and the view that the address names, until `signal` aborts. */
 export function showFrame(container, logOut, signal) {
   const main = h("main", { tabindex: -1 });
-  const tabs = ROUTES.filter((route) => route.tab).map((route) => h("a", { href: route.tab }, route.title));
+  const tabs = ROUTES.filter((route) => route.tab).map(tabOf);
   const clusterName = h("span", null, "Cluster console");
   const { name, role } = store.session;
   fill(container,

@@ -9,4 +9,5 @@ running    in mgmtd: starts a child and reads its messages
 changing   in mgmtd: lets one change write at a time
 work       in the child: does a job through `ha.client`
 proposing  in the child: plans a change
+reading    in the child: reads a resource's details and the history
 """

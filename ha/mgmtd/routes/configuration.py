@@ -25,9 +25,16 @@ GroupForm = Annotated[
     Literal["list", "mapping"],
     QueryParameter(description="The form of a group's members. Only a list keeps its order in tools that sort keys."),
 ]
-_PUT_ANSWERS = changing.CHANGE_ANSWERS | {
+REPLACEMENT_ANSWERS = changing.CHANGE_ANSWERS | {
     428: ResponseSpec(Failure, description="If-Match is missing.", generate_examples=False),
 }
+
+
+def require_if_match(mode: Mode, source: str) -> None:
+    """Raise ApiError if a request would replace the configuration without naming the one that it has seen."""
+    if mode.if_match is None and not mode.dry_run:
+        cause = f"If-Match is missing; send the ETag of {source}, so that no other change is overwritten"
+        raise ApiError(428, "precondition-required", cause)
 
 
 def configuration_routes(node: Node, changes: Changes) -> Router:
@@ -50,12 +57,10 @@ def configuration_routes(node: Node, changes: Changes) -> Router:
 
     @put(
         "/v1/config", summary="Apply a configuration; a mask keeps the stored value", opt=needs(Role.ADMIN),
-        dependencies=changing.MODE, responses=_PUT_ANSWERS, operation_class=YamlBody,
+        dependencies=changing.MODE, responses=REPLACEMENT_ANSWERS, operation_class=YamlBody,
     )  # fmt: skip
     async def apply(request: AnyRequest, mode: NamedDependency[Mode]) -> Response[Change]:
-        if mode.if_match is None and not mode.dry_run:
-            cause = "If-Match is missing; send the ETag of GET /v1/config, so that no other change is overwritten"
-            raise ApiError(428, "precondition-required", cause)
+        require_if_match(mode, "GET /v1/config")
         return await changing.carry_out(changes, Yaml(await request.body()), mode)
 
     return Router("/", route_handlers=[export, plan, apply])

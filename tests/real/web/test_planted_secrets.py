@@ -93,6 +93,13 @@ def answers(cluster, token):
                     ask("GET", filled, may_fail=True)
                 elif "post" in methods and filled != path:
                     ask("POST", f"{filled}?dry_run=true", may_fail=True)
+        ask("GET", "/v1/log?text=repeats&limit=2000")
+        listed = ask("GET", "/v1/config/history").json()["configurations"]
+        former = next(each["number"] for each in listed if "embedded" in str(each["differences"]))
+        ask("GET", f"/v1/config/history/{listed[-1]['number']}/diff?to={former}")
+        ask("POST", f"/v1/config/history/{former}/restore?dry_run=true")
+        assert "db_password" in ask("GET", "/v1/nodes/n1/details").text
+        assert "DB_PASSWORD" in ask("GET", "/v1/resources/box/details").text
         for guess in GUESSES:
             body = {"node": f"a {guess} b"}
             ask("POST", "/v1/resources/named/move?dry_run=true", f" to {guess}", may_fail=True, json=body)
@@ -146,7 +153,8 @@ def files_in(*folders, mode=stat.S_IRUSR):
 
 def test_no_route_shows_a_secret(answers, assert_clean):
     assert_clean({name: text for name, text in answers.items() if not name.endswith(GUESSES)})
-    assert all(REPEATED.search(answers[f"GET /v1/{name}"]) for name in ("status", "events", "fencing"))
+    repeating = ("status", "events", "fencing", "resources/embedded/details", "log?text=repeats&limit=2000")
+    assert all(REPEATED.search(answers[f"GET /v1/{name}"]) for name in repeating)
 
 
 def test_no_route_lets_a_caller_test_a_guess(answers):

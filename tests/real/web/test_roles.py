@@ -29,7 +29,12 @@ ROUTES = {
     "GET /v1/session": ("viewer", 200),
     "DELETE /v1/session": ("viewer", 204),
     **{f"GET /v1/{name}": ("viewer", 200) for name in ("status", "links", "events", "timeline", "fencing", "config")},
-    **{f"GET /v1/resources/{{id}}/{name}": ("viewer", 404) for name in ("explain", "dependencies")},
+    **{f"GET /v1/resources/{{id}}/{name}": ("viewer", 404) for name in ("explain", "dependencies", "details")},
+    "GET /v1/nodes/{name}/details": ("viewer", 404),
+    "GET /v1/log": ("operator", 200),
+    "GET /v1/config/history": ("viewer", 200),
+    "GET /v1/config/history/{number}/diff": ("viewer", 400),
+    "POST /v1/config/history/{number}/restore": ("admin", 400),
     **{
         f"POST /v1/resources/{{name}}/{verb}": ("operator", 400)
         for verb in ("start", "stop", "restart", "move", "ban", "clear", "cleanup")

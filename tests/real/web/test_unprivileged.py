@@ -83,6 +83,9 @@ def exercise(client):
     ask("PUT", "/v1/config", content=changed, headers={"If-Match": exported.headers["ETag"]})
     assert "other" in ha("config", "export")
     wait_for(lambda: "tester" in ha("log", "show"), "the changes are logged with the token's name")
+    assert "tester" in ask("GET", "/v1/log?module=mgmtd").text
+    assert "token tester" in ask("GET", "/v1/config/history").text
+    assert ask("GET", "/v1/nodes/solo/details").json()["unknown"] == []
 
 
 def main():

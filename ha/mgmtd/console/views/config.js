@@ -24,7 +24,7 @@ addEventListener("beforeunload", (event) => draft && event.preventDefault());
 export async function mount(container, { signal }) {
   const subtitle = may("admin") ? "Nothing changes until you have seen the plan and confirmed it." : "Read only: editing needs the role admin.";
   const [actions, body] = [h("div", { class: "row" }), h("div", { class: "stack" }, loading("Loading the configuration…"))];
-  fill(container, pageHeader("Configuration", subtitle, actions), body);
+  fill(container, pageHeader("Configuration", subtitle, h("a", { class: "button", href: "#/config/history" }, "History"), actions), body);
   if (draft?.user !== store.session.name || !may("admin")) draft = null;
   try {
     const base = draft?.base ?? await read(signal);

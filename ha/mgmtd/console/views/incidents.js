@@ -8,7 +8,7 @@ import { incidentChart } from "./incident_chart.js";
 import { beginningOf, eventLook } from "./incident_lanes.js";
 import { keepLoaded } from "./loader.js";
 import { Pager } from "./paging.js";
-import { bullets, figures, moment, recordTable, someNames } from "./parts.js";
+import { bullets, figures, moment, recordTable, someNames, someNodes } from "./parts.js";
 
 const OUTCOMES = {
   recovered: ["ok", "recovered"],
@@ -92,7 +92,7 @@ function incidentView(incident, pages, chart) {
     h("span", { class: "event-number", "data-event": index, tabindex: -1 }, String(index + 1)),
     h("span", { class: "nowrap" }, `${(event.at_ms - begins).toLocaleString("en", { signDisplay: "always" })} ms`),
     badge(...eventLook(event)),
-    someNames([...new Set(event.told_by.map(({ node }) => node))].sort(), 4),
+    someNodes([...new Set(event.told_by.map(({ node }) => node))].sort(), { limit: 4 }),
     h("span", { class: "detail" }, event.detail),
   ]);
   return [

@@ -13,9 +13,12 @@ const PAUSE_FACTOR = 3;
 /**
  * Show `render(data)` of `path` in `region`, and load it again when the cluster's status changes.
  *
+ * With `everyMs`, a visible page also loads it at that interval. While `isLive()` is false, only `reload` loads it again.
+ * `path` may be a function that returns it.
+ *
  * If a request fails, the older data stays below the error. Returns {reload, redraw}; `redraw` makes no request.
  */
-export function keepLoaded(region, path, { render, what, signal }) {
+export function keepLoaded(region, path, { render, what, signal, everyMs, isLive = () => true }) {
   let data = null;
   let failure = null;
   let isBusy = false;
@@ -37,7 +40,7 @@ export function keepLoaded(region, path, { render, what, signal }) {
     clearTimeout(pause);
     const began = performance.now();
     try {
-      data = await get(path, { signal });
+      data = await get(typeof path === "function" ? path() : path, { signal });
       failure = null;
     } catch (error) {
       if (signal.aborted) return;
@@ -52,10 +55,17 @@ export function keepLoaded(region, path, { render, what, signal }) {
     redraw();
   }
 
-  subscribe("status", () => {
+  function reloadSoon() {
+    if (!isLive()) return;
     if (pause === null) reload();
     else isOutdated = true;
-  }, signal);
+  }
+
+  subscribe("status", reloadSoon, signal);
+  if (everyMs && !signal.aborted) {
+    const timer = setInterval(() => document.hidden || reloadSoon(), everyMs);
+    signal.addEventListener("abort", () => clearInterval(timer));
+  }
   if (!isBusy) reload();
   redraw();
   return { reload, redraw };

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Small components that several of these views use.
 
-import { prose, table } from "../components.js";
+import { nodeLink, prose, table } from "../components.js";
 import { h } from "../dom.js";
 import { duration } from "../format.js";
+import { may, store } from "../store.js";
 
 /** Return a row of figures. Each is [label, value], or falsy to be left out. */
 export function figures(...pairs) {
@@ -49,4 +50,26 @@ export function shortDuration(ms) {
 export function someNames(names, limit = 6, total = names.length) {
   const shown = names.slice(0, limit);
   return shown.join(", ") + (total > shown.length ? ` and ${total - shown.length} more` : "");
+}
+
+/** Return names with their values, or the text `nothing`. Each row is [name, value, remark]. */
+export function pairList(label, rows, nothing) {
+  if (!rows.length) return h("p", { class: "muted" }, nothing);
+  return h("dl", { class: "pairs", "aria-label": label }, rows.map(([name, value, remark]) => h("div", null,
+    h("dt", null, name),
+    h("dd", null, h("span", { class: "mono lines" }, value || '""'), remark ? h("small", { class: "muted" }, remark) : null))));
+}
+
+/** Return a link to the log with this filter, if the user may read it. */
+export function logLink(text, filter) {
+  return may("operator") && h("a", { href: `#/log?${new URLSearchParams(filter)}` }, text);
+}
+
+/** Like `someNames`, with a link to the page of each node. A bundle's replica has no page. */
+export function someNodes(names, { limit = 6, promoted = [] } = {}) {
+  const hasPage = (name) => store.status?.nodes.some((node) => node.name === name) ?? true;
+  const shown = names.slice(0, limit).map((name, index) => [
+    index > 0 && ", ", hasPage(name) ? nodeLink(name) : name, promoted.includes(name) && " (promoted)",
+  ]);
+  return [shown, names.length > limit && ` and ${names.length - limit} more`];
 }

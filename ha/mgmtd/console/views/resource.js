@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-// One resource: its state, why it runs where it does, and its dependencies.
+// One resource: its state, settings and past operations, why it runs where it does, and its dependencies.
 
-import { resourceButtons } from "../actions.js";
+import { verbButtons } from "../actions.js";
 import { url } from "../api.js";
 import { badge, button, card, notice, pageHeader, prose, resourceLink, stateBadge } from "../components.js";
 import { fill, h, patch } from "../dom.js";
@@ -10,7 +10,8 @@ import { store, subscribe } from "../store.js";
 import { centreDrawing, dependencyView } from "./dependencies.js";
 import { keepLoaded } from "./loader.js";
 import { Pager } from "./paging.js";
-import { bullets, figures, recordTable, remedy, someNames } from "./parts.js";
+import { bullets, figures, recordTable, remedy, someNodes } from "./parts.js";
+import { detailsView } from "./resource_details.js";
 
 const SEARCH_RESULTS = {
   nothing: "No simple change of the configuration brings it here.",
@@ -19,15 +20,16 @@ const SEARCH_RESULTS = {
 
 export function mount(container, { params: [id], signal }) {
   const region = () => h("div", { class: "stack" });
-  const [state, placement, dependencies] = [region(), region(), region()];
+  const [state, details, placement, dependencies] = [region(), region(), region(), region()];
   const description = h("span");
-  const actions = h("div", { class: "row" }, resourceButtons(id));
+  const actions = h("div", { class: "row" }, verbButtons("resources", id));
   const nodePages = new Pager("nodes", 8, () => explanation.redraw());
   const memberPages = new Pager("members", 10, showState);
   const edgePages = new Pager("dependencies", 25, () => graph.redraw());
-  const refresh = button("Refresh", () => [explanation, graph].forEach((part) => part.reload()), { kind: "small quiet" });
+  const operationPages = new Pager("operations", 8, () => settings.redraw());
+  const refresh = button("Refresh", () => [settings, explanation, graph].forEach((part) => part.reload()), { kind: "small quiet" });
   fill(container,
-    h("a", { class: "back", href: "#/" }, "‹ Cluster"), pageHeader(id, description, actions), state,
+    h("a", { class: "back", href: "#/" }, "‹ Cluster"), pageHeader(id, description, actions), state, details,
     h("div", { class: "columns top-aligned" },
       card(null, h("div", { class: "card-head" }, h("h2", null, "Why here, and not elsewhere"), refresh), placement),
       card("Dependencies", dependencies)));
@@ -36,6 +38,11 @@ export function mount(container, { params: [id], signal }) {
     patch(state, stateCard(id, store.status, memberPages));
   }
 
+  const settings = keepLoaded(details, url`/v1/resources/${id}/details`, {
+    what: "the settings and past operations",
+    signal,
+    render: (answer) => detailsView(answer, operationPages),
+  });
   const explanation = keepLoaded(placement, url`/v1/resources/${id}/explain`, {
     what: "the explanation",
     signal,
@@ -56,8 +63,8 @@ export function mount(container, { params: [id], signal }) {
 }
 
 function whereabouts({ nodes, promoted }) {
-  const names = [...promoted.map((node) => `${node} (promoted)`), ...nodes.filter((node) => !promoted.includes(node))];
-  return someNames(names) || "nowhere";
+  const names = [...new Set([...promoted, ...nodes])];
+  return names.length ? someNodes(names, { promoted }) : "nowhere";
 }
 
 function stateOf(resource) {
@@ -66,7 +73,7 @@ function stateOf(resource) {
 
 function replicasCard({ replicas }, pages) {
   const rows = pages.slice(replicas).map(({ name, state, promoted, node, address, container }) => [
-    name, stateBadge(promoted && state === "started" ? "promoted" : state), node ?? "nowhere", address ?? "", resourceLink(container),
+    name, stateBadge(promoted && state === "started" ? "promoted" : state), node ? someNodes([node]) : "nowhere", address ?? "", resourceLink(container),
   ]);
   return card(null, recordTable("Replicas", ["Replica", "State", "Node", "Address", "Container"], rows), pages.controls());
 }
@@ -106,7 +113,7 @@ function verdictView(verdict) {
   ]);
   return h("li", { class: verdict.chosen ? "chosen" : null, "data-key": verdict.node },
     h("div", { class: "row" },
-      icon("node"), h("h3", null, verdict.node), verdict.chosen ? badge("ok", "chosen") : badge("neutral", "not chosen")),
+      icon("node"), h("h3", null, someNodes([verdict.node])), verdict.chosen ? badge("ok", "chosen") : badge("neutral", "not chosen")),
     h("p", null, verdict.reason),
     terms.length > 0 && h("dl", { class: "scores", "aria-label": `Scores on ${verdict.node}` }, terms),
     bullets(verdict.failures),
