@@ -13,6 +13,7 @@ from ha.cib.language.option import Option
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.language.values import boolean
 from ha.config.convert.model import Remarks
+from ha.lrm.model.alerts import SHIPPED_NAMES
 from ha.lrm.model.limits import LIMITS
 
 OUR_OPTIONS: Mapping[Option[Any], str] = {
@@ -54,7 +55,10 @@ def remark_on_watchdog(pair: etree._Element, remarks: Remarks) -> bool:
 
 
 def remark_on_agents(root: etree._Element, remarks: Remarks) -> None:
-    """Report the resources that Pacemaker cannot run."""
+    """Report the resources and alerts that Pacemaker cannot run."""
+    for alert in root.iterfind("configuration/alerts/alert"):
+        if name := SHIPPED_NAMES.get(alert.get("path", "")):
+            remarks.lost(alert, f"Pacemaker cannot run the alert agent {name}", "use one of its sample alert agents")
     for resource in root.iter("primitive", "template"):
         agent_class, agent = resource.get("class"), resource.get("type", "")
         if agent_class == "heartbeat":
