@@ -33,9 +33,10 @@ fencing:
 resources:
   web:
     group:
-      - vip: {{agent: IPaddr2, params: {{ip: {ADDRESS}, cidr_netmask: 24}}}}
-      - nginx: {{agent: "systemd:nginx"}}
+      vip: {{agent: IPaddr2, params: {{ip: {ADDRESS}, cidr_netmask: 24}}}}
+      nginx: {{agent: "systemd:nginx"}}
 """
+"""The group is a mapping, which release 0.2.0 reads too."""
 
 
 class Gap(NamedTuple):

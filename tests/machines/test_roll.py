@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`ha cluster roll` patches, reboots and upgrades three nodes while a client keeps fetching the page."""
+
+import ha
+from tests.lab.hosts import wait_until
+from tests.machines.cluster import TIMEOUT_S, deliver_package, image_for
+from tests.machines.page import FETCH_TIMEOUT_S, fetching, serving
+
+ROLL_TIMEOUT_S = 600
+NOTE_TIME = "date +%s.%N >>/lab/times"
+PATCH = f"hostname >>/lab/patched && test ! -e /root/broken && ! pgrep nginx && {NOTE_TIME} && apt-get --yes upgrade"
+READY = f"hostname >>/lab/ready && {NOTE_TIME}"
+
+
+def lines_of(cluster, name):
+    return (cluster.machines.shared / name).read_text().split()
+
+
+def has_finished(cluster, node):
+    return not any("roll" in each["text"] for each in cluster.status(node)["problems"])
+
+
+def assert_gaps_are_moves(cluster, client):
+    """Each gap overlaps one move of nginx, and no node was patched or declared ready during a gap."""
+    events = cluster.machines.events(since=client.requests[0][0])
+    assert len(events) >= 4 and [each.action for each in events] == ["stop", "start"] * (len(events) // 2)
+    moves = [(stop.at, start.at) for stop, start in zip(events[::2], events[1::2], strict=True)]
+    print(f"nginx moved in {[round(end - begin, 1) for begin, end in moves]} s")
+    for gap in client.gaps():
+        assert len([begin for begin, end in moves if begin < gap.ended + FETCH_TIMEOUT_S and gap.began < end]) == 1
+        assert not [at for at in map(float, lines_of(cluster, "times")) if gap.began < at < gap.ended]
+
+
+def test_three_nodes_reboot_and_a_failed_command_stops_the_roll(layer):
+    roll = f"ha cluster roll --reboot --ready '{READY}' -- '{PATCH}'"
+    with serving(layer) as cluster:
+        cluster.run("n3", "touch /root/broken && systemctl disable heartbeat")
+        cluster.run("n3", "systemctl stop ssh")
+        assert "on n3" in cluster.run("n1", f"{roll}; test $? = 69")
+        cluster.run("n3", "systemctl start ssh")
+        cluster.witness.check_stops()
+        with fetching(cluster) as client, cluster.disturbing(*cluster.nodes):
+            output = cluster.run("n1", f"! {roll}", ROLL_TIMEOUT_S)
+            assert "stopped at n3: the command failed with exit code 1" in output
+            assert [each.boots for each in cluster.machines] == [1, 2, 1]
+            assert [each["state"] for each in cluster.status("n2")["nodes"]] == ["online", "online", "standby"]
+
+            cluster.run("n3", "rm /root/broken")
+            assert "n2 finishes the roll" in cluster.run("n1", roll, ROLL_TIMEOUT_S)
+            cluster["n1"].await_boot(after=1)
+            wait_until(lambda: has_finished(cluster, "n3"), TIMEOUT_S, every=1, what="the end of the roll")
+        assert [each.boots for each in cluster.machines] == [2, 2, 2]
+        assert lines_of(cluster, "patched") == ["n2", "n3", "n3", "n1"]
+        assert lines_of(cluster, "ready") == ["n2", "n3", "n1"]
+        assert cluster.status("n1")["problems"] == []
+        assert_gaps_are_moves(cluster, client)
+
+
+def test_the_package_of_0_2_0_is_upgraded_in_place():
+    install = "apt-get install --yes /root/heartbeat-ha.deb"
+    with serving("heartbeat", image_for("heartbeat", "0.2.0")) as cluster:
+        for machine in cluster.machines:
+            deliver_package(machine)
+        cluster.run_on_all("mv heartbeat-ha_*.deb heartbeat-ha.deb")
+        with fetching(cluster) as client, cluster.disturbing():
+            cluster.run("n1", install)
+            cluster.run("n1", f"ha cluster roll --in-place -- {install}", ROLL_TIMEOUT_S)
+        assert client.gaps() == [] and len(client.servers()) == 1
+        status = cluster.status("n1")
+        assert [each["release"] for each in status["nodes"]] == [ha.__version__] * 3 and status["problems"] == []

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`ha cluster roll` on two nodes of a playground. tests/machines has real reboots."""
+
+import json
+import os
+import signal
+import subprocess
+
+import pytest
+
+from ha.playground import control
+from tests.real.support.cluster import running
+from tests.real.support.waiting import wait_for
+
+pytestmark = pytest.mark.real
+WORDS = ("a 'b", "$(false)", "; exit 3", "--output-as", "", "größe")
+
+
+def roll(cluster, node, *arguments):
+    return cluster.run(node, "ha", "cluster", "roll", *arguments, check=False, timeout_s=180)
+
+
+def test_the_last_nodes_failure_is_reported_and_its_turn_can_be_repeated():
+    with running(2, "vm") as cluster:
+        cluster.add_recorder("web")
+        broken = cluster.layout.root("n1").path("/broken")
+        broken.touch()
+        script = 'printf "<%s>" "$@"; cat; test ! -e "$HA_ROOT/broken"'
+        arguments = ("--reboot", "--output-as", "json", "--", "sh", "-c", script, "sh", *WORDS)
+        answer = json.loads(roll(cluster, "n1", *arguments).stdout)
+        assert (answer["error"]["code"], answer["done"], answer["finished"]) == (1, ["n2"], False)
+        assert answer["messages"].count("    " + "".join(f"<{word}>" for word in WORDS)) == 2
+        assert cluster.where("web") == ["n2"]
+        assert "roll stopped at n1: the command failed" in cluster.run("n2", "ha", "status").stdout
+
+        broken.unlink()
+        answer = json.loads(roll(cluster, "n1", *arguments).stdout)
+        assert (answer["order"], answer["finished"]) == (["n1"], True)
+        assert json.loads(cluster.run("n2", "ha", "status", "--output-as", "json").stdout)["problems"] == []
+
+
+def test_no_roll_begins_beside_another_or_beside_its_command():
+    with running(2, "vm") as cluster:
+        gate, begun = cluster.folder / "gate", cluster.folder / "begun"
+        command = ["ha", "cluster", "roll", "--", f"touch {begun}; timeout 120 cat {gate}"]
+        os.mkfifo(gate)
+        with subprocess.Popen(command, env=control.environment(cluster.layout, "n1"), process_group=0) as first:
+            wait_for(begun.exists, "the command", 60)
+            for node in ("n1", "n2"):
+                assert "another roll is running on n1" in roll(cluster, node).stderr
+            os.killpg(first.pid, signal.SIGTERM)
+        assert "still runs on n2" in roll(cluster, "n1").stderr
+        gate.write_text("")
+        wait_for(lambda: "n2 stays in standby" in roll(cluster, "n1", "--abandon").stderr, "the command's end", 60)
+        cluster.settle()
+        assert "roll" not in cluster.run("n1", "ha", "status").stdout

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The rehearsal of a node's planned absence, which `ha cluster roll` makes."""
+
+import pytest
+from msgspec.structs import replace
+
+from ha.cib.language.options import ClusterOptions
+from ha.client.rehearsal.absence import obstacles_to_absence
+from ha.client.rehearsal.baseline import settle
+from ha.client.rehearsal.source import read_source
+from ha.pe.simulate.edited_cib import EditedCib
+from ha.root import Root
+from tests.unit.rehearsal.test_rehearsal import DUMMY, NOT_N3, NOW_S, ONLY_ON_N1, form_of, sections
+
+
+def baseline_of(folder, settings=None, **given):
+    source = read_source(Root.choose(str(folder)), form_of(sections(**given)))
+    return settle(source.cib, replace(source.settings, **(settings or {})), NOW_S)
+
+
+@pytest.mark.parametrize(
+    "given",
+    [
+        {"nodes": ("n1", "n2")},
+        {"fencing": NOT_N3},
+        {"resources": {"web": DUMMY, "everywhere": {**DUMMY, "clone": True}}},
+        {"constraints": [{"location": {**each["location"], "resource": "power"}} for each in ONLY_ON_N1]},
+    ],
+)
+def test_a_node_may_leave_if_the_others_can_serve(short_path, given):
+    baseline = baseline_of(short_path, **given)
+    assert baseline.nodes and not any(obstacles_to_absence(baseline, node) for node in baseline.nodes)
+
+
+@pytest.mark.parametrize(
+    ("given", "reason"),
+    [
+        ({"constraints": ONLY_ON_N1}, "web would be stopped"),
+        ({"settings": {"votes": {"n1": 3, "n2": 1, "n3": 1}}}, "quorum would be lost, with 2 of 5 votes left"),
+    ],
+)
+def test_a_needed_node_may_not_leave(short_path, given, reason):
+    baseline = baseline_of(short_path, **given)
+    (found,) = obstacles_to_absence(baseline, "n1")
+    assert found.startswith(reason) and obstacles_to_absence(baseline, "n2") == []
+
+
+def test_maintenance_keeps_a_service_on_its_node(short_path):
+    baseline = baseline_of(short_path)
+    cib = EditedCib(baseline.cib)
+    cib.set_option(ClusterOptions.maintenance_mode.name, "true")
+    (found,) = obstacles_to_absence(replace(baseline, cib=cib.text()), "n1")
+    assert "cannot move" in found and "web" in found

@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The order of a roll's steps, its failures, and its continuation."""
+
+import itertools
+
+import pytest
+
+from ha.client.errors import ClientError
+from ha.client.roll.job import Job
+from ha.client.roll.problems import fingerprints, new_problems
+from ha.client.source.roll_record import Record, newest_record
+from tests.unit.roll.world import BOOT_S, Killed, World
+
+REBOOT = Job(("patch",), reboot=True, ready="caught-up", timeout_s=60)
+ORDER = ["n2", "n3", "n1"]
+
+
+def failing_on(name):
+    def command(node):
+        if node == name:
+            raise ClientError(1, "the command failed\nits output")
+
+    return command
+
+
+def test_a_roll_that_is_killed_after_any_change_reboots_each_node_once():
+    for count in itertools.count(1):
+        world = World()
+        world.state["changes_left"] = count
+        try:
+            world.roll(REBOOT)
+            break
+        except Killed:
+            world.sleep(BOOT_S)
+        turn = world.load().turn
+        assert world.roll(REBOOT, on="n2" if turn and turn.node != "n2" else "n3")
+        assert world.boots == dict.fromkeys(ORDER, 1) and set(world.did("ready")) == set(ORDER)
+        assert (world.standby, world.stopped, world.load()) == (set(), set(), None)
+    assert count > 30 and world.did("command") == world.did("reboot") == ORDER
+
+
+@pytest.mark.parametrize(
+    ("second", "commands"), [(REBOOT, ["n2", "n3", "n1"]), (Job(("other",), reboot=True), ["n2", "n3", "n2", "n1"])]
+)
+def test_only_the_same_command_skips_the_nodes_that_are_done(second, commands):
+    world = World()
+    world.on_command = failing_on("n3")
+    with pytest.raises(ClientError, match=r"(?s)stopped at n3.*n3 stays in standby"):
+        world.roll(REBOOT)
+    assert world.load().failure == "stopped at n3: the command failed" and world.did("reboot") == ["n2"]
+    with pytest.raises(ClientError, match="has to reboot n3 next"):
+        world.roll(second, on="n3")
+    world.on_command = failing_on(None)
+    world.roll(second)
+    assert world.did("command") == commands and world.standby == set()
+
+
+def test_the_operators_standby_stays():
+    world = World()
+    world.standby.add("n3")
+    world.roll(Job(reboot=True))
+    assert world.standby == {"n3"} and world.did("reboot") == ORDER
+
+
+def test_a_service_that_needs_one_node_allows_only_a_roll_in_place():
+    world = World()
+    world.obstacles["n1"] = ["web would be stopped"]
+    with pytest.raises(ClientError, match="without n1: web would be stopped"):
+        world.roll(REBOOT)
+    assert world.log == []
+    world.roll(Job(in_place=True))
+    assert world.did("reload") == ORDER and world.did("standby") == []
+
+
+@pytest.mark.parametrize(
+    ("event", "message", "rebooted"),
+    [
+        (lambda world: world.obstacles.update(n3=["web would be stopped"]), "at n3: a service would stay", ["n2"]),
+        (lambda world: world.stopped.add("n3"), "at n2: not online: n3", []),
+    ],
+)
+def test_what_happens_during_a_command_is_noticed_before_the_next_reboot(event, message, rebooted):
+    world = World()
+    world.on_command = lambda node: event(world)
+    with pytest.raises(ClientError, match=message):
+        world.roll(REBOOT)
+    assert world.did("reboot") == rebooted
+
+
+def test_a_service_that_starts_nowhere_else_gets_its_node_back():
+    world = World()
+    world.needed.add("n2")
+    with pytest.raises(ClientError, match="not taken over: web is not running"):
+        world.roll(REBOOT)
+    assert world.standby == set() and world.did("command") == []
+
+
+def test_a_new_problem_stops_every_run_until_it_is_accepted():
+    world = World()
+    world.troubles.append("fencing is disabled")
+    world.on_command = lambda node: world.troubles.append("start of web failed on n2")
+    for _ in range(2):
+        with pytest.raises(ClientError, match="appeared: start of web failed on n2\n"):
+            world.roll(REBOOT)
+    assert world.did("reboot") == ["n2"]
+    world.roll(REBOOT, accept_problems=True)
+    assert world.did("reboot") == ORDER
+
+
+def test_the_next_node_waits_for_the_ready_command():
+    world = World()
+    world.lag.update(n2=3, n3=1000)
+    with pytest.raises(ClientError, match="stopped at n3: after 60 s, it lags"):
+        world.roll(REBOOT)
+    assert world.did("ready").count("n2") == 4 and world.did("reboot") == ["n2", "n3"]
+
+
+@pytest.mark.parametrize(
+    ("names", "stopped", "can_reboot", "message"),
+    [(ORDER, {"n3"}, True, "not online: n3"), (["n1"], set(), True, "only node"), (ORDER, set(), False, "--root")],
+)
+def test_a_refusal_changes_nothing(names, stopped, can_reboot, message):
+    world = World(names)
+    world.stopped, world.can_reboot = stopped, can_reboot
+    with pytest.raises(ClientError, match=message):
+        world.roll(REBOOT)
+    assert world.log == []
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "is_new"),
+    [
+        ("db-1 was silent for 0.5 s, 50 s ago", "db-1 was silent for 0.5 s, 2 min ago", False),
+        ("start of web failed on db-1, db-2: error", "start of web failed on db-2: error", False),
+        ("start of web failed on db-1: error", "start of web failed on db-1, db-2: error", True),
+        ("web-1 is not running", "web-2 is not running", True),
+        ("only 2 of 3 instances of web are running", "only 1 of 3 instances of web are running", True),
+    ],
+)
+def test_a_lasting_problem_is_not_new(before, after, is_new):
+    nodes = ["db-1", "db-2"]
+    assert new_problems([after], fingerprints([before], nodes), nodes) == [after] * is_new
+
+
+def test_the_last_written_record_counts():
+    old, new = Record("job", 1), Record("job", 2, done=("n2",))
+    assert newest_record([old.to_text(), None, new.to_text(), old.to_text()]) == new
+    with pytest.raises(ClientError, match="#roll is invalid"):
+        newest_record(["on"])

@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The cluster, machines and clock of a roll, in one object. It fails as soon as two nodes are out of service."""
+
+import copy
+from collections import Counter
+
+from ha.client.errors import ClientError
+from ha.client.roll.run import Roll
+from ha.client.roll.turn import Turns
+
+BOOT_S = 5
+
+
+class Killed(BaseException):
+    pass
+
+
+class World:
+    can_reboot = True
+
+    def __init__(self, names=("n1", "n2", "n3")):
+        self.names, self.own = list(names), "n1"
+        self.state = {"record": None, "now": 0.0, "changes_left": -1}
+        self.standby, self.stopped, self.up_at = set(), set(), dict.fromkeys(names, 0.0)
+        self.boots, self.log, self.troubles, self.obstacles, self.needed = Counter(), [], [], {}, set()
+        self.on_command = lambda node: None
+        self.lag = Counter()
+
+    def roll(self, job, on="n1", **options):
+        here = self._seen_from(on)
+        roll = Roll(here, here, here)
+        return roll.run(roll.plan(job), Turns(job, here, here, print, here), print, **options)
+
+    def did(self, action):
+        return [node for each, node in self.log if each == action]
+
+    def _seen_from(self, node):
+        view = copy.copy(self)
+        view.own = node
+        return view
+
+    def _changed(self, action, node=""):
+        self.log.append((action, node))
+        assert len(self.stopped) <= 1
+        self.state["changes_left"] -= 1
+        if self.state["changes_left"] == 0:
+            raise Killed
+
+    # The clock
+
+    def monotonic(self):
+        return self.state["now"]
+
+    def sleep(self, seconds):
+        self.state["now"] += seconds
+
+    # The cluster
+
+    def nodes(self):
+        return self.names
+
+    def online(self):
+        return [name for name in self.names if name not in self.stopped]
+
+    def await_idle(self, timeout_s):
+        assert self.own not in self.stopped
+
+    def problems(self):
+        return [*self.troubles, *(f"{name} is in standby" for name in self.standby)]
+
+    def outages(self):
+        return ["web is not running"] if self.needed & self.standby else []
+
+    def active_on(self, node):
+        return [] if node in self.standby else ["web"]
+
+    def rehearse(self, names):
+        return {name: self.obstacles[name] for name in names if name in self.obstacles}
+
+    def is_in_standby(self, node):
+        return node in self.standby
+
+    def begin_standby(self, node):
+        self.standby.add(node)
+        self._changed("standby", node)
+
+    def end_standby(self, node):
+        self.standby.discard(node)
+        self._changed("online", node)
+
+    def load(self):
+        return self.state["record"]
+
+    def save(self, record):
+        self.state["record"] = record
+        self._changed("save")
+
+    def forget(self):
+        self.state["record"] = None
+
+    # The machines
+
+    def require_free(self, nodes):
+        for node in nodes:
+            self.boot_id(node)
+
+    def run_command(self, node, command, on_line):
+        self.on_command(node)
+        self._changed("command", node)
+
+    def why_not_ready(self, node, command, timeout_s):
+        assert node not in self.standby
+        self.lag[node] -= 1
+        self._changed("ready", node)
+        return "it lags" if self.lag[node] >= 0 else ""
+
+    def reload(self, node):
+        self._changed("reload", node)
+
+    def start(self, node):
+        self.stopped.discard(node)
+        self._changed("start", node)
+
+    def reboot(self, node):
+        assert node in self.standby and node != self.own
+        self.stopped.add(node)
+        self._changed("stop", node)
+        self.boots[node] += 1
+        self.up_at[node] = self.monotonic() + BOOT_S
+        self._changed("reboot", node)
+
+    def boot_id(self, node):
+        if self.monotonic() < self.up_at[node]:
+            raise ClientError(69, f"no route to {node}")
+        return str(self.boots[node])
+
+    def is_booting(self, node):
+        return False
+
+    def errors_on(self, node):
+        return []
+
+    # The finisher
+
+    def choose(self, others):
+        return others[0]
+
+    def hand_over(self, finisher, job, report):
+        there = self._seen_from(finisher)
+        Turns(job, there, there, report, there).take(self.own)
+        return True
