@@ -13,6 +13,7 @@ import time
 from collections.abc import Iterator
 
 from ha import node_config
+from ha.client.alerts.readiness import alert_obstacles
 from ha.client.check import cib, corosync_conf, last_result, node_files, remote_nodes, timing
 from ha.client.check.environment import environment_findings
 from ha.client.check.finding import Finding
@@ -51,6 +52,8 @@ def examine(root: Root) -> Iterator[Finding]:
             cluster = view_of(data, int(time.time()))
             findings += cib_findings(root, data, cluster)
             findings += remote_nodes.connection_findings(root, cluster) if chosen_file() is None else ()
+            for configuration in cluster.document.root.findall("configuration") if chosen_file() is None else ():
+                findings += (Finding("warning", *each, "alert") for each in alert_obstacles(root, configuration))
     except SourceError as error:
         if error.code == Exit.NOT_CONNECTED and chosen_file() is None:
             findings.append(Finding("warning", "the CIB was not checked: the cluster is not running on this node"))
