@@ -17,8 +17,8 @@ from ha.rmd.io.mode import cluster_layer
 from ha.root import Root
 
 CHANGING_KEYS = (
-    "the keys belong to corosync, and authkeys is not used. To change the key, run `corosync-keygen` on one node, "
-    "copy /etc/corosync/authkey to the others, and restart corosync on all; or run: pcs cluster authkey corosync"
+    "the keys belong to corosync, and authkeys is not used. To make corosync's first key, run `corosync-keygen`; "
+    "to change it on all nodes, run: ha keys rotate"
 )
 _RELOAD = "the nodelist of corosync.conf on every node, and run `corosync-cfgtool -R`"
 

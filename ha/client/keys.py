@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from itertools import chain
 from pathlib import Path
 
 from msgspec import Struct
@@ -29,28 +31,30 @@ class AcceptedKey(Struct, frozen=True):
 
 def accepted(root: Root) -> list[AcceptedKey]:
     """Return the keys that this node accepts."""
-    known = _load(root)
+    known = load(root)
     return [AcceptedKey(key.number, key.method, key.number == known.signing, key.encrypts) for key in known.keys]
 
 
 def add(root: Root, method: Method, *, dry_run: bool = False) -> int:
     """Add a random key that does not sign yet, and return its number."""
-    known = _load(root)
-    newest = max(key.number for key in known.keys)
-    numbers = (*range(newest + 1, MAX_KEYS), *range(1, newest))  # reuse a removed key's number as late as possible
-    free: int | None = next((number for number in numbers if known.key(number) is None), None)
-    if free is None:
-        raise ClientError(
-            Exit.EXISTS, f"{root.authkeys}: all {MAX_KEYS - 1} numbers are taken: remove an old key first"
-        )
+    known = load(root)
+    free = free_number({key.number for key in known.keys}, str(root.authkeys))
     if not dry_run:
         write(root.authkeys, replace(known, keys=(*known.keys, new_key(free, method))))
     return free
 
 
+def free_number(taken: Collection[int], source: str) -> int:
+    """Return the number for a new key. A removed key's number is reused as late as possible."""
+    for number in chain(range(max(taken) + 1, MAX_KEYS), range(1, max(taken))):
+        if number not in taken:
+            return number
+    raise ClientError(Exit.EXISTS, f"{source}: all {MAX_KEYS - 1} numbers are taken: remove an old key first")
+
+
 def use(root: Root, number: int, *, dry_run: bool = False) -> int:
     """Sign with this key. Returns the number of the key that signed before."""
-    known = _load(root, number)
+    known = load(root, number)
     if number != known.signing and not dry_run:
         write(root.authkeys, replace(known, signing=number))
     return known.signing
@@ -58,7 +62,7 @@ def use(root: Root, number: int, *, dry_run: bool = False) -> int:
 
 def remove(root: Root, number: int, *, dry_run: bool = False) -> None:
     """Remove a key that does not sign."""
-    known = _load(root, number)
+    known = load(root, number)
     if number == known.signing:
         raise ClientError(Exit.USAGE, f"{root.authkeys}: key {number} signs: choose another one by `ha keys use` first")
     if not dry_run:
@@ -74,7 +78,8 @@ def write(path: Path, keys: AuthKeys) -> None:
         raise ClientError(Exit.CANNOT_CREATE, f"{path}: {error.strerror}") from error
 
 
-def _load(root: Root, required: int | None = None) -> AuthKeys:
+def load(root: Root, required: int | None = None) -> AuthKeys:
+    """Return the keys with their secrets. There must be one with the number `required`."""
     refuse_on_corosync(root, CHANGING_KEYS)
     try:
         known = load_authkeys(root)

@@ -171,6 +171,9 @@ class NodeLine(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.Nod
 class Nodes(Message, frozen=True, kw_only=True):
     nodes: list[NodeLine]
     cluster_layer: Literal["heartbeat", "corosync"] = "heartbeat"
+    signing_key: int | None = None
+    """For a client, the number of the key in use. None on corosync, and from releases before 0.3.0."""
+    accepted_keys: tuple[int, ...] = ()
 
 
 class GetAccusations(Message, frozen=True, kw_only=True):

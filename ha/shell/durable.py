@@ -25,14 +25,18 @@ class DurableError(RuntimeError):
     """The state of an earlier run cannot be read. The message names the file."""
 
 
-def load(folder: Path) -> dict[str, bytes]:
-    """Return all persisted data, sorted by name. A missing directory counts as empty. Raises DurableError, OSError."""
+def load(folder: Path, *, is_owner: bool = True) -> dict[str, bytes]:
+    """Return all persisted data, sorted by name. A missing directory counts as empty. Raises DurableError, OSError.
+
+    The folder's owner also removes the files that a crash has left half written.
+    """
     if not whole_file.exists(folder) or not folder.is_dir():
         return {}
     state: dict[str, bytes] = {}
     for path in sorted(folder.iterdir()):
         if path.name.endswith(whole_file.SUFFIX):
-            path.unlink()  # a crash left it half written; nobody else writes here
+            if is_owner:
+                path.unlink()
             continue
         if not whole_file.exists(path) or not path.is_file():
             continue

@@ -104,6 +104,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("config.form.reading.MAX_FORM_BYTES", "bytes", "a YAML configuration", REFUSED),
         ("config.form.reading.MAX_FORM_NESTING", "levels", "lists and mappings in it", REFUSED),
         ("config.form.reading.MAX_ALIASED_VALUES", "values", "what its aliases repeat", REFUSED),
+        ("client.backup.node_files.MAX_BACKUP_BYTES", "bytes", "a backup of the cluster", REFUSED),
         ("ccm.io.credentials.MAX_CREDENTIALS_BYTES", "bytes", "a tie-breaker's credentials", REFUSED),
         ("runner.secrets.MAX_SECRET_BYTES", "bytes", "a secret of cibsecret", REFUSED),
         ("ipc.limits.MAX_PERSISTED_BYTES", "bytes", "a file of a worker's state", "the worker does not start"),

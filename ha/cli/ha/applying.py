@@ -110,11 +110,15 @@ def _confirm(root: Root, plan: Plan) -> bool:
         "fences": [step.node for step in caused if step.operation == "fence"],
     }
     text = "; it ".join(f"{verb} {listed(names)}" for verb, names in harm.items() if names)
-    if not text:
-        return False
+    if text:
+        ask_to_go_ahead(text)
+    return bool(text)
+
+
+def ask_to_go_ahead(text: str) -> None:
+    """Raise ClientError unless the user agrees on a terminal. `text` continues "This", as in "stops web"."""
     if not sys.stdin.isatty():
         raise ClientError(Exit.UNSAFE, f"nothing was changed, because this {text}. To go ahead, add --yes")
     terminal.line(terminal.Styled(f"This {text}.", "warning"), err=True)
     if not click.confirm("Go ahead?", err=True):
         raise ClientError(Exit.ERROR, "nothing was changed")
-    return True

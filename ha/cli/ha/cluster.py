@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
 import subprocess
 import sys
@@ -15,6 +14,7 @@ import click
 from ha.cib.language.node_names import node_key
 from ha.cib.schema import load as load_schema
 from ha.cli.ha.adoption import adopt, hand_back, serve_move
+from ha.cli.ha.backup import backup, destroy, restore, serve_backup
 from ha.cli.ha.conventions import Verbs, examples, warn_if_given
 from ha.cli.ha.lifecycle import start, stop
 from ha.cli.ha.roll import finish_roll, roll
@@ -34,7 +34,7 @@ from ha.client.setup.invitation import (
 )
 from ha.client.setup.keys import HEADER, new_keys
 from ha.client.setup.own import adapt, adapt_to_newcomer, interface_of
-from ha.client.setup.placing import NewFile, PlacingError, in_the_way, place, place_instead
+from ha.client.setup.placing import NewFile, PlacingError, cib_files, in_the_way, place, place_instead
 from ha.client.setup.plan import Node, PlanError
 from ha.client.setup.virtualization import virtual_platform
 from ha.config.cluster_findings import fences
@@ -47,7 +47,7 @@ from ha.heartbeat.model.ha_cf import PROFILES, HaCf, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.node_config import COROSYNC_HA_CF, load
 from ha.pe.view import view_of
-from ha.rmd.io.directories import DirectoryError, cluster_owner, prepare
+from ha.rmd.io.directories import DirectoryError, prepare
 from ha.rmd.io.mode import cluster_layer, configured_layer
 from ha.rmd.io.pidfile import holder
 from ha.root import Root, RootError
@@ -101,7 +101,7 @@ def cluster() -> None:
     """
 
 
-for verb in (start, stop, roll, adopt, hand_back, serve_move, finish_roll):
+for verb in (start, stop, roll, backup, restore, destroy, adopt, hand_back, serve_backup, serve_move, finish_roll):
     cluster.add_command(verb)
 
 
@@ -153,7 +153,7 @@ def init(
     for warning in (*of_directives, *initial.warnings):
         terminal.warn(warning)
     keeps_cib = force and cib_file is None and os.path.exists(root.cib_dir / "cib.xml")
-    files = [*([] if keeps_cib else _cib_files(root, cib)), *files, *_node_files(root, own.name, ha_cf)]
+    files = [*([] if keeps_cib else cib_files(root, cib)), *files, *_node_files(root, own.name, ha_cf)]
     _write(root, files, dry_run, force)
     if not dry_run:
         if initial.secrets:
@@ -386,15 +386,6 @@ def _verify_fingerprint(invitation: Invitation, given: str | None, *, by_ssh: bo
                      f"--fingerprint {known}", Exit.USAGE)  # fmt: skip
     if not click.confirm(f"Fingerprint {known}: did `ha cluster invite` show the same?", err=True):
         raise Failed("nothing was written", Exit.DIGEST)
-
-
-def _cib_files(root: Root, cib: bytes) -> list[NewFile]:
-    owner, data = cluster_owner(root), cib + b"\n"
-    signature = hashlib.sha256(data).hexdigest() + "\n"
-    return [
-        NewFile(root.cib_dir / "cib.xml.sig", signature.encode(), 0o600, owner),
-        NewFile(root.cib_dir / "cib.xml", data, 0o600, owner),
-    ]
 
 
 def _authkeys_file(root: Root, keys: str) -> NewFile:

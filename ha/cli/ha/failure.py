@@ -20,3 +20,13 @@ def exit_on_error(program: str) -> Iterator[None]:
     except (ClientError, RootError) as error:
         code = error.code if isinstance(error, ClientError) else Exit.USAGE
         raise SystemExit(terminal.error(program, str(error), code)) from error
+
+
+@contextlib.contextmanager
+def repeatable(state: str) -> Iterator[None]:
+    """After a failure or Ctrl-C, also report the `state` that is left, and that the command can be run again."""
+    try:
+        yield
+    except (ClientError, KeyboardInterrupt) as error:
+        code, text = (error.code, str(error)) if isinstance(error, ClientError) else (Exit.ERROR, "interrupted")
+        raise ClientError(code, f"{text}\n{state}. To finish, run the same command again") from error

@@ -3,19 +3,27 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 import click
 
 from ha.cli.ha.conventions import Verbs, examples, output_option, root_option, warn_if_given
+from ha.cli.ha.failure import repeatable
 from ha.cli.ha.remote_node import show_new_key
 from ha.cli.render import json_answer, terminal
 from ha.client import keys as key_file
 from ha.client import remote_nodes
-from ha.client.cluster_layer import CHANGING_KEYS, refuse_on_corosync
+from ha.client.cluster_layer import CHANGING_KEYS, is_corosync, refuse_on_corosync
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.node_lock import require_root
+from ha.client.remote_shell import Shell
+from ha.client.rotation.node import Node
+from ha.client.rotation.requests import SERVER
+from ha.client.rotation.steps import CorosyncRotation, Rotation
 from ha.client.setup.keys import GENERATED, HEADER, new_keys
+from ha.client.workers import require_running_cluster
 from ha.heartbeat.model.authkeys import LEGACY, Method, render
 from ha.remote.io.key import key_path
 from ha.rmd.io.mode import configured_layer
@@ -33,13 +41,51 @@ def keys() -> None:
     """Create and change the cluster's keys (authkeys).
 
     \b
-    To change the key of a running cluster without a missed heartbeat:
+    `ha keys rotate` changes the key of a running cluster. Without ssh:
       1. ha keys add             on one node; copy authkeys to the others
       2. ha keys use NUMBER      on every node, when all have the new key
       3. ha keys remove NUMBER   on every node, to refuse the old key
 
-    A running node notices the changed file within two seconds. A cluster on corosync uses corosync's key instead.
+    A running node notices the changed file within two seconds. On corosync, only rotate and remote apply.
     """
+
+
+@keys.command(epilog=examples("ha keys rotate"))
+@click.option("--method", type=click.Choice(GENERATED), help="The new key's method (default: the present one).")
+@_dry_run
+@root_option
+def rotate(method: Method | None, dry_run: bool, root: Root) -> None:
+    """Give all nodes a new key, without interrupting the cluster.
+
+    All nodes must be online; the others are reached by ssh (or HA_SSH). Afterwards every former key is refused. If the
+    command is interrupted, run it again. The key of the remote nodes stays as it is.
+    """
+    require_running_cluster("ha keys rotate")
+    require_root(root)
+    shell, nodes = Shell(root, root.node_name()), Node(root).all_nodes()
+    rotation: Rotation | CorosyncRotation
+    with terminal.progress("checking all nodes"):
+        if is_corosync(root):
+            warn_if_given("--method", because="on corosync")
+            rotation, key = CorosyncRotation(shell, nodes), "a new key for corosync"
+        else:
+            rotation = Rotation(shell, nodes, method)
+            key = f"key {rotation.key.number} ({rotation.key.method})"
+            json_answer.add_fields(number=rotation.key.number)
+    json_answer.add_fields(nodes=nodes)
+    if dry_run:
+        terminal.line(f"{key} would replace all others on {', '.join(nodes)}")
+        return
+    with repeatable("The former key is still valid"), terminal.progress("changing the key"):
+        rotation.run(terminal.line)
+    terminal.line(f"{key} has replaced all others on {', '.join(nodes)}")
+
+
+@keys.command(SERVER[-1], hidden=True, epilog=examples(f"ha {' '.join(SERVER)}"))
+@root_option
+def serve_rotation(root: Root) -> None:
+    """Serve one request of rotate, from standard input."""
+    terminal.print_file(Node(root).answer(sys.stdin.buffer.read()))
 
 
 @keys.command(epilog=examples("ha keys generate"))

@@ -10,9 +10,13 @@ import socket
 import subprocess
 
 from ha.client.setup.plan import Address, PlanError
+from ha.heartbeat.io import host_names
 from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.ha_cf import HaCf
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.heartbeat.model.medium import Medium
+from ha.root import Root
+from ha.saved_text import decoded
 
 IP_COMMAND_TIMEOUT_S = 10
 LOOPBACK = "lo"
@@ -60,9 +64,31 @@ def adapt(text: str, ha_cf: HaCf, bind: Address | None) -> str:
     if unicast and own_line(ha_cf) is None:
         known = ", ".join(medium.address for medium in unicast)
         raise PlanError(f"this machine has none of the cluster's addresses ({known}): set it up first")
-    ours = {medium.interface: interface_of(Address(medium.address))
-            for medium in unicast if is_own_address(medium.address) and not _is_alias(medium)}  # fmt: skip
+    ours = _own_interfaces(ha_cf)
     return "".join(_renamed(line, ours) for line in _lines(text))
+
+
+def _own_interfaces(ha_cf: HaCf) -> dict[str, str]:
+    """Return this machine's name for each interface whose ucast lines have one of its addresses."""
+    own = (medium for medium in ha_cf.media if medium.peer and is_own_address(medium.address) and not _is_alias(medium))
+    return {medium.interface: interface_of(Address(medium.address)) for medium in own}
+
+
+def with_own_interfaces(root: Root, data: bytes) -> bytes:
+    """Return this node's ha.cf from a former machine, with this machine's interface names in its ucast lines.
+
+    Raises ConfigError, HaCfError and PlanError.
+    """
+    text = decoded(data, "ha.cf")
+    ha_cf = parse(text, "ha.cf")
+    ha_cf = host_names.with_addresses(ha_cf, host_names.resolve(root, ha_cf))
+    present = {name for _, name in socket.if_nameindex()}
+    lost = (
+        medium for medium in ha_cf.media if medium.peer and medium.interface not in present and not _is_alias(medium)
+    )
+    ours = {medium.interface: interface_towards(medium.address) for medium in lost} | _own_interfaces(ha_cf)
+    adapted = "".join(_renamed(line, ours) for line in _lines(text))
+    return data if adapted == text else adapted.encode()
 
 
 def adapt_to_newcomer(text: str, ha_cf: HaCf, bind: Address | None) -> str:
@@ -77,13 +103,13 @@ def adapt_to_newcomer(text: str, ha_cf: HaCf, bind: Address | None) -> str:
     elif any(medium.bind_address for medium in ha_cf.media):
         raise PlanError("the cluster's ha.cf binds to addresses: say this node's with --bind ADDRESS[:PORT]")
     else:
-        ours = {medium.interface: _interface_towards(medium.address)
+        ours = {medium.interface: interface_towards(medium.address)
                 for medium in ha_cf.media if medium.kind in ("ucast", "ucast6")}  # fmt: skip
         text = "".join(_renamed(line, ours) for line in _lines(text))
     return text.rstrip("\n") + "\nautojoin any\n"
 
 
-def _interface_towards(address: str) -> str:
+def interface_towards(address: str) -> str:
     """Return the interface through which the kernel routes packets to this address."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as probe:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 from collections.abc import Sequence
 from itertools import count
@@ -10,6 +11,8 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from ha.rmd.io.directories import cluster_owner
+from ha.root import Root
 from ha.whole_file import sync_folder
 
 
@@ -27,6 +30,16 @@ class NewFile(Struct, frozen=True):
 
 class PlacingError(OSError):
     """A file could not be created, and none was left behind. The message names the file and the cause."""
+
+
+def cib_files(root: Root, cib: bytes) -> list[NewFile]:
+    """Return the files of a node's first CIB."""
+    owner, data = cluster_owner(root), cib + b"\n"
+    signature = hashlib.sha256(data).hexdigest() + "\n"
+    return [
+        NewFile(root.cib_dir / "cib.xml.sig", signature.encode(), 0o600, owner),
+        NewFile(root.cib_dir / "cib.xml", data, 0o600, owner),
+    ]
 
 
 def in_the_way(files: Sequence[NewFile]) -> list[Path]:

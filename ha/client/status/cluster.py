@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.client.backup import hold
 from ha.client.fencing.arming import disarmed_for_s
 from ha.client.status.absent_peer import waiting_with_device, waiting_with_tie_breaker
 from ha.client.status.corosync import Corosync, missing_quorum
@@ -28,7 +29,13 @@ def cluster_problems(
     if not cluster.quorate:
         yield _no_quorum(cluster, corosync, has_tie_breaker)
     yield from _fencing_problems(cluster, "a tie_breaker" if corosync is None else "a quorum device")
-    if cluster.in_maintenance:
+    if cluster.in_maintenance and hold.backup_id_in(cluster.document.root):
+        yield error(
+            "the cluster was restored from a backup, and stays in maintenance mode until that is confirmed: "
+            "no resource starts and no node is fenced",
+            f"make sure that the original cluster is off, then: {hold.CONFIRM}",
+        )
+    elif cluster.in_maintenance:
         yield warning(
             "the cluster is in maintenance mode: it does not start, stop or monitor resources",
             "when the work is done: ha option unset maintenance-mode",

@@ -272,7 +272,8 @@ class Heartbeat:
 
     def _on_client_request(self, client: Client, message: object) -> None:
         if isinstance(message, GetNodes):
-            self.context.reply(client, Nodes(nodes=self._node_lines()))
+            signing, accepted = self.context.keys.signing, tuple(key.number for key in self.context.keys.keys)
+            self.context.reply(client, Nodes(nodes=self._node_lines(), signing_key=signing, accepted_keys=accepted))
         elif isinstance(message, GetStrangers):
             deleted = self.context.node in self.peers.deleted
             strangers = Strangers(unopened=self.reception.recent_auth_failures(), deleted=deleted)

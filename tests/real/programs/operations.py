@@ -206,7 +206,7 @@ class Works:
         """Change the keys while one node is off. That node gets them when it returns."""
         former = self.lab["n3"].read(KEYS)
         self.keys = {host.name: (host.read(KEYS), _notes_of_keys(host)) for host in self.lab}
-        self.follow("Changing the keys", self.await_keys)
+        self.follow("Changing the keys without ssh", self.await_keys)
         self.type("systemctl stop heartbeat", "n3")
         self.lab["n3"].write(KEYS, former, 0o600)
         self.type("systemctl start heartbeat", "n3")
@@ -228,7 +228,7 @@ class Works:
         self.follow("Stopping the whole cluster")
 
     def begin_with_a_copy(self) -> None:
-        self.follow("Backup and restore", self.lose_all)
+        self.follow("Beginning a new cluster from a saved configuration", self.lose_all)
 
     def lose_all(self, command: str, node: str) -> None:
         if command.startswith("cibadmin --query"):
