@@ -7,7 +7,7 @@ from msgspec import Struct
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.config.agents import CLASSES, Action, Agent, AgentError, Catalog, Parameter, installed_catalog
+from ha.config.agents import CLASSES, Action, Agent, AgentError, Catalog, Metadata, Parameter, installed_catalog
 from ha.config.spelling import nearest, with_suggestion
 from ha.root import Root
 
@@ -44,6 +44,12 @@ def list_agents(root: Root, wanted: str = "") -> list[InstalledAgent]:
 
 def describe(root: Root, name: str) -> AgentDescription:
     """Return the metadata of the agent with this short or full name."""
+    agent, found = metadata_of(root, name)
+    return AgentDescription(str(agent), found.summary, found.description, found.parameters, found.actions)
+
+
+def metadata_of(root: Root, name: str) -> tuple[Agent, Metadata]:
+    """Return the installed agent with this short or full name, and all that is known about it."""
     catalog = installed_catalog(root)
     try:
         agent = catalog.resolve(name)
@@ -53,10 +59,9 @@ def describe(root: Root, name: str) -> AgentDescription:
         suggestion = catalog.nearest(agent) or nearest(name, (each.type for each in catalog.agents("stonith")))
         raise ClientError(Exit.NO_SUCH_OBJECT, with_suggestion(f"agent {name!r} is not installed", suggestion))
     try:
-        found = catalog.metadata(agent)
+        return agent, catalog.metadata(agent)
     except AgentError as error:
         raise ClientError(Exit.ERROR, str(error)) from error
-    return AgentDescription(str(agent), found.summary, found.description, found.parameters, found.actions)
 
 
 def _short_name(agent: Agent, catalog: Catalog) -> str:

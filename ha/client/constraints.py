@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""List, add and delete constraints. Functions that return a Proposal change nothing: see `ha.client.proposals`.
+"""List and change constraints. Functions that return a Proposal change nothing: see `ha.client.proposals`.
 
 All functions raise ClientError.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import copy
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from lxml.etree import _Element as Element
 from msgspec import Struct
@@ -41,7 +41,7 @@ class Constraint(Struct, frozen=True):
 def configured(root: Root, resource: str | None = None) -> list[Constraint]:
     """Return all constraints, or those that name a resource or the group or clone around it."""
     proposer = Proposer(root)
-    found = [_constraint(each) for each in proposer.before.iterfind("configuration/constraints/*")]
+    found = [described(each) for each in proposer.before.iterfind("configuration/constraints/*")]
     if resource is None:
         return found
     names, outer = set(), proposer.editor.resource(resource)
@@ -65,7 +65,10 @@ def location(
     known = proposer.editor.cluster.node(node)
     name = known.name if known is not None else proposer.editor.node(node) if changes.is_live() else node
     return _add(
-        proposer, "location", [resource], given(id=id, resource=resource, node=name, score=_score(score), role=role)
+        proposer,
+        "location",
+        [resource],
+        given(id=id, resource=resource, node=name, score=spelled_score(score), role=role),
     )
 
 
@@ -75,7 +78,7 @@ def colocation(
     with_role: str | None = None, id: str | None = None,
 ) -> Proposal:  # fmt: skip
     """Place a resource where `other` runs, or with a negative score elsewhere."""
-    keys = given(id=id, resource=resource, with_=other, score=_score(score), role=role, with_role=with_role)
+    keys = given(id=id, resource=resource, with_=other, score=spelled_score(score), role=role, with_role=with_role)
     return _add(Proposer(root), "colocation", [resource, other], keys)
 
 
@@ -89,7 +92,7 @@ def order(
     return _add(Proposer(root), "order", [first, then], keys)
 
 
-def _score(score: str | int) -> str:
+def spelled_score(score: str | int) -> str:
     """Return a score as the CIB spells it. crmsh's `inf` and `-inf` are accepted in any letter case."""
     text = as_text(score)
     if not text.strip():
@@ -104,38 +107,64 @@ def _add(proposer: Proposer, kind: str, resources: Sequence[str], keys: dict[str
     for name in resources:
         if name not in others:
             proposer.editor.whole_resource(name)
-    if len(set(resources)) < len(resources):
-        raise ClientError(Exit.USAGE, f"a constraint between {resources[0]} and itself has no meaning")
+    _require_distinct(resources)
     if "id" in keys:
         require_unused(cib, str(keys["id"]))
     configuration = with_added(cib, {"constraints": [{kind: keys}]}, proposer.catalog)
     *existing, new = configuration.iterfind("constraints/*")
     for each in existing:
         if _subject(each) == _subject(new) and not str(each.get("id")).startswith("cli-"):
-            text = f"there is such a constraint already: {_constraint(each).text}"
+            text = f"there is such a constraint already: {described(each).text}"
             raise ClientError(Exit.EXISTS, f"{text}. To replace it, first run: ha constraint delete {each.get('id')}")
     return proposer.propose(configuration=configuration, check=True)
+
+
+def _require_distinct(resources: Sequence[str]) -> None:
+    if len(set(resources)) < len(resources):
+        raise ClientError(Exit.USAGE, f"a constraint between {resources[0]} and itself has no meaning")
 
 
 def _subject(constraint: Element) -> tuple[object, ...]:
     return constraint.tag, len(constraint), {k: v for k, v in constraint.items() if k not in ("id", "score")}
 
 
+def definition(cib: Element, name: str) -> Element:
+    """Return the element of a constraint."""
+    known = {each.get("id", ""): each for each in cib.iterfind("configuration/constraints/*")}
+    if name not in known:
+        raise unknown_name("constraint", name, known)
+    return known[name]
+
+
+@proposes
+def set_attributes(root: Root, name: str, attributes: Mapping[str, str | None]) -> Proposal:
+    """Set XML attributes of a constraint. The value None removes one. Its rules and sets stay."""
+    proposer = Proposer(root)
+    cib = copy.deepcopy(proposer.before)
+    element = definition(cib, name)
+    for key, value in attributes.items():
+        if value is None:
+            element.attrib.pop(key, "")
+        else:
+            element.set(key, value)
+    _require_distinct([value for key in _RESOURCE_ATTRIBUTES if (value := element.get(key))])
+    return proposer.propose(configuration=cib.find("configuration"), check=True)
+
+
 @proposes
 def delete(root: Root, ids: Sequence[str]) -> Proposal:
     """Delete constraints by their ids."""
     proposer = Proposer(root)
-    known = [str(each.get("id")) for each in proposer.before.iterfind("configuration/constraints/*")]
     for name in ids:
-        if name not in known:
-            raise unknown_name("constraint", name, known)
+        definition(proposer.before, name)
     configuration = copy.deepcopy(proposer.before.find("configuration"))
     assert configuration is not None, "a constraint was found in it"
     references.delete_with_references(configuration, "constraints", ids)
     return proposer.propose(configuration=configuration)
 
 
-def _constraint(element: Element) -> Constraint:
+def described(element: Element) -> Constraint:
+    """Return the record for a constraint's element."""
     attributes = {str(key): str(value) for key, value in element.items()}
     kind = str(element.tag).removeprefix("rsc_")
     named = [attributes[key] for key in _RESOURCE_ATTRIBUTES if key in attributes]

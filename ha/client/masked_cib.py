@@ -104,9 +104,7 @@ def merge_remote(form: Form, cib: Element, catalog: Catalog, declared: Collectio
         real, seen = stored.get(_identity(element, attribute), (None, None))
         if MASK not in text:
             if not for_writing and text != STORED:
-                name = name_of(element, attribute)
-                had_copy = real is not None and seen != mask_value(name, real, declared) and real != STORED
-                element.set(attribute, MASK if had_copy else mask_value(name, text, declared))
+                element.set(attribute, for_plan(name_of(element, attribute), text, real, seen, declared))
         elif real is not None and text in (seen, MASK):
             element.set(attribute, real)
         elif attribute == "value" or real != seen:
@@ -114,6 +112,12 @@ def merge_remote(form: Form, cib: Element, catalog: Catalog, declared: Collectio
     if mistakes:
         raise FormError(*mistakes[:MAX_MISTAKES])
     return merged
+
+
+def for_plan(name: str, text: str, real: str | None, seen: str | None, declared: Collection[str]) -> str:
+    """Return a remote user's value as a plan takes it. It replaces `real`, which the user was shown as `seen`."""
+    had_copy = real is not None and seen != mask_value(name, real, declared) and real != STORED
+    return MASK if had_copy else mask_value(name, text, declared)
 
 
 def _place(merged: Merged, element: Element, form: Form) -> Place:

@@ -33,7 +33,7 @@ from ha.client.source.cib import CibSource, open_cib
 from ha.client.source.pairs import Pairs
 from ha.config.agents import Catalog, installed_catalog
 from ha.config.name_lists import listed
-from ha.config.validation import validate
+from ha.config.validation import Finding, validate
 from ha.pe import view
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.roles import Role
@@ -43,6 +43,12 @@ MAX_NAMED = 10
 """The most resources that one message lists by name."""
 
 _Arguments = ParamSpec("_Arguments")
+
+
+class InvalidChange(ClientError):
+    """A change would add mistakes to the configuration."""
+
+    findings: Sequence[Finding] = ()
 
 
 class Goal(Struct, frozen=True):
@@ -154,8 +160,10 @@ class Proposer:
     def _check(self, configuration: Element) -> tuple[str, ...]:
         before = self.before.find("configuration")
         findings = validate(configuration, self.catalog, before, offline=not changes.is_live())
-        if errors := [str(each) for each in findings if each.severity == "error"]:
-            raise ClientError(Exit.CONFIGURATION, "\n".join(errors))
+        if errors := [each for each in findings if each.severity == "error"]:
+            refusal = InvalidChange(Exit.CONFIGURATION, "\n".join(map(str, errors)))
+            refusal.findings = errors
+            raise refusal
         return tuple(str(each) for each in findings if not each.existing)
 
 

@@ -42,6 +42,7 @@ class Parameter(Struct, frozen=True):
     deprecated: bool = False
     old_names: tuple[str, ...] = ()
     """Deprecated parameters that this one replaces. Any of them satisfies `required`."""
+    advanced: bool = False
 
     @property
     def must_be_given(self) -> bool:
@@ -118,6 +119,7 @@ def _parameter(element: etree._Element, old_names: list[str]) -> Parameter:
         choices=tuple(option.get("value", "") for option in element.iterfind("content/option")),
         deprecated=is_true(element.get("deprecated")) or element.find("deprecated") is not None,
         old_names=tuple(old_names),
+        advanced=is_true(element.get("advanced")),
     )
 
 

@@ -19,6 +19,7 @@ from ha.mgmtd.playground.routes import playground_routes
 from ha.mgmtd.process import reporting_to_supervisor
 from ha.mgmtd.routes.configuration import configuration_routes
 from ha.mgmtd.routes.console import console_routes
+from ha.mgmtd.routes.forms import form_routes
 from ha.mgmtd.routes.health import health_routes
 from ha.mgmtd.routes.history import history_routes
 from ha.mgmtd.routes.log import log_routes
@@ -45,6 +46,7 @@ def create_app(node: Node, settings: Settings, tls: Tls | None = None) -> Litest
         history_routes(node, changes),
         health_routes(Health(node.home)),
         metrics_routes(node, needs_token=settings.metrics_token),
+        form_routes(node, changes),
         verb_routes(changes),
         configuration_routes(node, changes),
         rehearsal_routes(node),

@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.web_forms.model import FieldError
 
 log = logging.getLogger(__name__)
 
@@ -37,13 +38,15 @@ _BY_EXIT_CODE = {
 _BY_STATUS = {400: "invalid", 401: "unauthorized", 403: "forbidden", 404: "not-found", 413: "too-large"}
 
 
-class Failure(Struct, frozen=True):
+class Failure(Struct, frozen=True, omit_defaults=True):
     """The body of every error."""
 
     error: str
     """A stable code."""
     cause: str
     """A sentence for people."""
+    fields: dict[str, str] = {}
+    """For the values of a form: a sentence by the key of each refused field, and under "" one for the rest."""
 
 
 class ApiError(Exception):
@@ -59,7 +62,10 @@ class ApiError(Exception):
 def from_client_error(error: ClientError) -> ApiError:
     """Return the HTTP error for a failed call of `ha.client`. What has no status of its own is 409."""
     status, code = _BY_EXIT_CODE.get(error.code, (409, "refused"))
-    return ApiError(status, code, str(error))
+    found = ApiError(status, code, str(error))
+    if isinstance(error, FieldError):
+        found.failure = Failure(code, str(error), error.fields)
+    return found
 
 
 def error_response(request: Request[Any, Any, Any], error: Exception) -> Response[Failure]:

@@ -44,6 +44,12 @@ class FenceOptions(NoOptions):
     action: Literal["reboot", "off"] | None = None
 
 
+class FormValues(NoOptions):
+    """The changed values by the keys of a form's fields. An empty value removes the setting."""
+
+    values: dict[str, str] = field(default_factory=dict)
+
+
 class Question(Struct, frozen=True):
     """An option that the console asks for."""
 
@@ -68,6 +74,8 @@ class MenuEntry(Struct, frozen=True):
     """A statement that the user must tick before confirming."""
     fences: bool = False
     """It is a request to stonithd. Its plan has only warnings and notes, and it does not wait for other changes."""
+    has_form: bool = False
+    """Its options come from the form at /v1/forms/edit/COLLECTION/NAME."""
 
 
 class Verb(MenuEntry, frozen=True, kw_only=True):
@@ -117,8 +125,16 @@ VERBS = (
         planner="ha.mgmtd.jobs.proposing:cleanup", options=OnNode,
     ),
     Verb(
+        "resources", "edit", "Edit", "Change its parameters, operations and meta attributes.",
+        planner="ha.client.web_forms.resource_changes:edit", options=FormValues, role=Role.ADMIN, has_form=True,
+    ),
+    Verb(
         "resources", "delete", "Delete", "Stop it, and remove it with everything that refers to it.",
         planner="ha.client.resources:delete", takes_list=True, role=Role.ADMIN, danger=True,
+    ),
+    Verb(
+        "constraints", "edit", "Edit", "Change the constraint.",
+        planner="ha.client.web_forms.constraint_forms:edit", options=FormValues, role=Role.ADMIN, has_form=True,
     ),
     Verb(
         "constraints", "delete", "Delete", "Remove the constraint.",

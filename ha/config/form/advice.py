@@ -12,7 +12,7 @@ from ha.cib.schema.attribute_types import attribute_type
 from ha.config.agents import Action, Agent, AgentError, Catalog
 from ha.config.form.drafts import Draft
 from ha.config.form.fields import Element, is_zero
-from ha.config.form.mistakes import Mistake
+from ha.config.form.mistakes import Mistake, Place
 from ha.config.form.resources import name_op, op_draft
 
 DEFAULT_MONITOR_INTERVAL = "60s"
@@ -110,6 +110,15 @@ def _actions(catalog: Catalog, agent: Agent, old: Element | None) -> list[Action
     if not actions and old is not None and old.get("type") == agent.type:
         keys = ("name", "timeout", "interval", "role")
         actions = [Action(*(op.get(key, "") for key in keys)) for op in old.iterfind("operations/op")]
+    return _usable(actions)
+
+
+def advice_for(actions: Sequence[Action], name: str) -> Action:
+    """Return the times that an agent's actions advise for an operation without a role."""
+    return _advised(_usable(actions), op_draft(Place(""), {"name": name, "interval": ""}))
+
+
+def _usable(actions: Sequence[Action]) -> list[Action]:
     return [
         replace(action, timeout=_duration(action.timeout), interval=_duration(action.interval))
         for action in actions

@@ -9,7 +9,7 @@ from functools import cache
 from ha.cib.language.device_parameters import DEVICE
 from ha.cib.language.element import Element
 from ha.cib.language.value_types import FENCE_ACTIONS, FENCE_DEVICE
-from ha.config.agents import Agent, AgentError, Catalog, Metadata
+from ha.config.agents import Agent, AgentError, Catalog, Metadata, Parameter
 from ha.config.remote_nodes import REMOTE
 from ha.config.spelling import VERY_SIMILAR, nearest
 from ha.config.validation.finding import Finding, Severity
@@ -107,24 +107,35 @@ def _unknown_parameter(resource: str, pair: Pair, agent: Agent, metadata: Metada
         suggestion = nearest(pair.name, current, VERY_SIMILAR) if is_cluster_parameter else nearest(pair.name, current)
         # stonithd passes the target's outlet as `port` even to an agent that does not declare it.
         is_outlet = agent.agent_class == "stonith" and pair.name in PORT
-        is_plugin = agent.agent_class == "stonith" and not agent.type.startswith("fence_")
-        if not is_outlet and (suggestion or not (is_cluster_parameter or is_plugin)):
+        if not is_outlet and (suggestion or not (is_cluster_parameter or _is_plugin(agent))):
             severity = "error"
     return Finding(
         severity, "parameter", resource, pair.name, f"resource {resource}: {text}", suggestion, source_id=pair.id
     )
 
 
-def _missing_parameters(resource: str, agent: Agent, metadata: Metadata, given: dict[str, str]) -> Iterator[Finding]:
+def needed_parameters(agent: Agent, metadata: Metadata) -> list[Parameter]:
+    """Return the parameters without which a new resource is refused."""
+    return [] if _is_plugin(agent) else _missing(agent, metadata, {})
+
+
+def _is_plugin(agent: Agent) -> bool:
+    return agent.agent_class == "stonith" and not agent.type.startswith("fence_")
+
+
+def _missing(agent: Agent, metadata: Metadata, given: dict[str, str]) -> list[Parameter]:
     names = {name for name, value in given.items() if value}
     if agent.agent_class == "stonith":
         names |= {*SET_BY_STONITHD, given.get("pcmk_host_argument", "")}
         if agent.type == FENCE_SBD:
             names.add("devices")  # stonithd takes them from sbd's configuration
-    for parameter in metadata.parameters:
-        if parameter.must_be_given and names.isdisjoint((parameter.name, *parameter.old_names)):
-            summary = f" ({parameter.summary.rstrip('.')})" if parameter.summary else ""
-            text = f"resource {resource}: {agent} requires the parameter {parameter.name!r}{summary}"
-            # cluster-glue marks every parameter of a plug-in as required.
-            is_plugin = agent.agent_class == "stonith" and not agent.type.startswith("fence_")
-            yield Finding("warning" if is_plugin else "error", "missing-parameter", resource, parameter.name, text)
+    required = (each for each in metadata.parameters if each.must_be_given)
+    return [each for each in required if names.isdisjoint((each.name, *each.old_names))]
+
+
+def _missing_parameters(resource: str, agent: Agent, metadata: Metadata, given: dict[str, str]) -> Iterator[Finding]:
+    for parameter in _missing(agent, metadata, given):
+        summary = f" ({parameter.summary.rstrip('.')})" if parameter.summary else ""
+        text = f"resource {resource}: {agent} requires the parameter {parameter.name!r}{summary}"
+        # cluster-glue marks every parameter of a plug-in as required.
+        yield Finding("warning" if _is_plugin(agent) else "error", "missing-parameter", resource, parameter.name, text)

@@ -5,8 +5,12 @@
 import { request, url } from "./api.js";
 import { button, checkbox, errorNotice, field, loading, notice, openDialog, select } from "./components.js";
 import { fill, h } from "./dom.js";
+import { icon } from "./icons.js";
 import { outcomeView, planView, remarksView } from "./plan.js";
-import { store } from "./store.js";
+import { may, store } from "./store.js";
+
+/** Emits "changed" after each change that this page has made. Not every change shows in the status. */
+export const changeEvents = new EventTarget();
 
 function questionField({ option, label, choices, nodes }) {
   const offered = (store.status?.nodes ?? []).filter((node) => nodes === "all" || nodes === node.state);
@@ -31,7 +35,7 @@ class ActionDialog {
     this.cancel = button("Cancel", () => dialog.close());
     this.confirm = button("Confirm", () => this.carryOut(), { kind });
     dialog.addEventListener("close", () => this.#planning.abort());
-    fill(body, this.form, this.result);
+    fill(body, about || questions.length ? this.form : null, this.result);
     fill(footer, this.cancel, this.confirm);
     (this.form.elements[0] ?? this.cancel).focus();
   }
@@ -40,27 +44,36 @@ class ActionDialog {
     this.#planning.abort();
     this.#planning = new AbortController();
     const { signal } = this.#planning;
-    const { method, path, view } = this.change;
-    const json = Object.fromEntries([...new FormData(this.form)].filter(([, value]) => value));
+    const { method, path, view, ifMatch, onRefused } = this.change;
+    const json = this.change.json ?? Object.fromEntries([...new FormData(this.form)].filter(([, value]) => value));
     this.confirm.disabled = true;
     fill(this.result, remark, loading("Planning…"));
     try {
-      const { data, etag } = await request(method, `${path}?dry_run=true`, { json, signal });
+      const { data, etag } = await request(method, `${path}?dry_run=true`, { json, ifMatch, signal });
       this.#planned = { json, ifMatch: etag };
       fill(this.result, remark, view(data), this.acknowledgement);
       this.confirm.disabled = this.acknowledgement !== null && !this.tick.checked;
     } catch (error) {
-      if (!signal.aborted) fill(this.result, errorNotice(error, "Nothing was changed"));
+      if (signal.aborted) return;
+      if (onRefused) {
+        this.dialog.addEventListener("close", () => onRefused(error));
+        this.dialog.close();
+      } else {
+        fill(this.result, errorNotice(error, "Nothing was changed"));
+      }
     }
   }
 
   async carryOut() {
-    const { method, path, onDone } = this.change;
+    const { method, path, onDone, onFinished } = this.change;
     this.showControls(false);
     fill(this.result, loading("The cluster is carrying out the plan. Closing this dialog does not stop it."));
     try {
       fill(this.result, outcomeView((await request(method, path, this.#planned)).data));
+      changeEvents.dispatchEvent(new Event("changed"));
       onDone?.(this.dialog);
+      if (this.dialog.open) this.dialog.addEventListener("close", () => onFinished?.());
+      else onFinished?.();
     } catch (error) {
       if (error.status === 412) {
         this.showControls(true);
@@ -79,7 +92,12 @@ class ActionDialog {
   }
 }
 
-/** Open the dialog for a route that plans with ?dry_run=true. `onDone(dialog)` is called when the change is made. */
+/**
+ * Open the dialog for a route that plans with ?dry_run=true. The request has `json` and `ifMatch`, if they are given.
+ *
+ * `onDone(dialog)` is called when the change is made, and `onFinished()` when the dialog is closed too. With
+ * `onRefused(error)`, the dialog closes if there is no plan, and leaves the error to its caller.
+ */
 export function openChange(change) {
   new ActionDialog(change).plan();
 }
@@ -88,12 +106,17 @@ function verbsOf(collection) {
   return store.session.verbs.filter((entry) => entry.collection === collection);
 }
 
-function openAction({ collection, verb, label, about, questions, acknowledgement, danger, fences }, name) {
+function openAction({ collection, verb, label, about, questions, acknowledgement, danger, fences, has_form: hasForm }, name) {
+  if (hasForm) {
+    location.hash = url`#/edit/${collection}/${name}`;
+    return;
+  }
   openChange({
     title: collection === "nodes" ? `${label}: ${name}` : `${label} ${name}`,
     path: url`/v1/${collection}/${name}/${verb}`,
     kind: danger ? "danger" : "primary",
     view: fences ? remarksView : planView,
+    onFinished: () => verb === "delete" && location.hash === url`#/${collection}/${name}` && location.replace("#/"),
     about, questions, acknowledgement,
   });
 }
@@ -119,6 +142,15 @@ export function verbButtons(collection, name) {
   return verbsOf(collection).map((entry) => button(entry.label, () => openAction(entry, name)));
 }
 
-export function resourceButtons(id) {
-  return verbButtons("resources", id);
+/** Return small buttons that edit and delete the object of a row. */
+export function rowButtons(collection, name) {
+  const entries = verbsOf(collection).filter(({ verb }) => verb === "edit" || verb === "delete");
+  return h("div", { class: "row" }, entries.map((entry) =>
+    button(entry.label, () => openAction(entry, name), { kind: "small", "aria-label": `${entry.label} ${name}` })));
+}
+
+/** Return, for an admin, the link to the form for a new object. A constraint may begin with `resource`. */
+export function addLink(label, kind, resource) {
+  const href = resource ? url`#/new/${kind}/${resource}` : url`#/new/${kind}`;
+  return may("admin") && h("a", { class: "button", href }, icon("add"), label);
 }

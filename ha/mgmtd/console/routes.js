@@ -2,6 +2,7 @@
 // The views by address. A view's module exports mount(container, {params, signal}); `signal` aborts when the user leaves.
 
 import * as cluster from "./cluster/view.js";
+import { FORM_ROUTES } from "./forms/routes.js";
 import * as config from "./views/config.js";
 import * as fencing from "./views/fencing.js";
 import * as history from "./views/history.js";
@@ -12,6 +13,7 @@ import * as rehearsal from "./views/rehearsal.js";
 import * as resource from "./views/resource.js";
 
 export const ROUTES = [
+  ...FORM_ROUTES,
   { pattern: /^\/?$/, title: "Cluster", tab: "#/", view: cluster },
   { pattern: /^\/resources\/(.+)$/, title: "Resource", under: "#/", view: resource },
   { pattern: /^\/nodes\/(.+)$/, title: "Node", under: "#/", view: node },

@@ -42,7 +42,10 @@ class Change(Struct, frozen=True, kw_only=True):
 
 
 class Operation(Struct, frozen=True, tag=True):
-    """A change that the call `planner(root, name, **options)` plans. The call returns a Proposal or an Intent."""
+    """A change that the call `planner(root, name, **options)` plans. The call returns a Proposal or an Intent.
+
+    A planner that takes secrets also has the parameter `for_writing`, which is False if its plan is only shown.
+    """
 
     planner: str
     """MODULE:FUNCTION. It never comes from a request."""
@@ -140,6 +143,8 @@ class Refused(Struct, frozen=True, tag=True):
 
     code: int
     text: str
+    fields: dict[str, str] = {}
+    """Those of a FieldError."""
 
 
 Message = Writing | Written | Answer | Exported | Document | Progress | Rehearsed | Refused

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import inspect
 import pkgutil
 from collections.abc import Callable
 from typing import Literal, NamedTuple
@@ -37,7 +38,9 @@ def propose(root: Root, subject: Operation | Form, *, for_writing: bool) -> Inte
         plan, warnings = configuration.plan_form(root, subject, for_writing=for_writing)
         assert not plan.secrets, "a remote form has no sources of secrets"
         return Intent(Proposal(plan, warnings), awaits_stop=plan.awaits_stop)
-    proposal: Proposal | Intent = pkgutil.resolve_name(subject.planner)(root, subject.name, **subject.options)
+    planner = pkgutil.resolve_name(subject.planner)
+    purpose = {"for_writing": for_writing} if "for_writing" in inspect.signature(planner).parameters else {}
+    proposal: Proposal | Intent = planner(root, subject.name, **subject.options, **purpose)
     if isinstance(proposal, Intent):
         return proposal
     notes = (f"The transient attribute {each.name} of {each.node} is removed." for each in proposal.transient)

@@ -16,6 +16,7 @@ from typing import TypeVar
 import msgspec
 
 from ha.client.errors import ClientError
+from ha.client.web_forms.model import FieldError
 from ha.mgmtd.errors import ApiError
 from ha.mgmtd.jobs.model import ChangeJob, Job, Message, Refused
 from ha.root import Root
@@ -45,7 +46,7 @@ class Child:
             raise ApiError(500, "internal", cause) from error
         message: Message = msgspec.json.decode(line, type=Message)
         if isinstance(message, Refused):
-            raise ClientError(message.code, message.text)
+            raise FieldError(message.fields) if message.fields else ClientError(message.code, message.text)
         return message
 
 

@@ -30,6 +30,7 @@ from ha.client.plan.model import Difference, Plan
 from ha.client.proposals import commit
 from ha.client.rehearsal.run import rehearse
 from ha.client.signals import unwound_by_signals
+from ha.client.web_forms.model import FieldError
 from ha.config.form.reading import Form
 from ha.masking import mask, mask_output
 from ha.mgmtd.jobs import model
@@ -77,7 +78,9 @@ class Work:
         try:
             self._send(self._change(job) if isinstance(job, ChangeJob) else self._read(job))
         except ClientError as error:
-            self._send(model.Refused(error.code, self._masked(str(error))))
+            fields = error.fields if isinstance(error, FieldError) else {}
+            masked = {key: self._masked(text) for key, text in fields.items()}
+            self._send(model.Refused(error.code, self._masked(str(error)), masked))
 
     def _read(self, job: PlanJob | model.ExportJob | model.ReadJob | model.RehearsalJob) -> Message:
         self._end_with_mgmtd()

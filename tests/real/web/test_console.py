@@ -153,7 +153,7 @@ def test_a_large_cluster_shows_trouble_first_and_updates_keep_the_users_place(co
     page.get_by_label("Filter").press_sequentially("service-4")
     show(page, {**status, "problems": status["problems"][1:]})
     page.keyboard.type("99")
-    expect(page.get_by_role("main").get_by_role("link")).to_have_text(["service-499"])
+    expect(page.locator(".resources").get_by_role("link")).to_have_text(["service-499"])
     expect(page.get_by_text("problem 8")).to_be_visible()
 
     page.get_by_label("Filter").clear()

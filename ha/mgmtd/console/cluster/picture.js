@@ -2,7 +2,7 @@
 // The picture of the cluster: nodes on their network, each with its resources.
 
 import { chooseAction } from "../actions.js";
-import { badge, button, lookOf, resourceLink, stateBadge } from "../components.js";
+import { badge, button, lookOf, nodeLink, resourceLink, stateBadge } from "../components.js";
 import { h } from "../dom.js";
 import { count } from "../format.js";
 import { icon } from "../icons.js";
@@ -129,7 +129,7 @@ export function nodeItem(node, { isDc, links, content, footer }) {
       h("header", null,
         icon("node"),
         h("div", { class: "row" },
-          h("h3", null, node.name),
+          h("h3", null, nodeLink(node.name)),
           stateBadge(state),
           isDc && h("span", { class: "tag", title: "Designated coordinator" }, "DC"),
           node.kind !== "cluster" && h("span", { class: "tag" }, node.kind),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The cluster view. Each change of the store renders it again, and `patch` keeps what has not changed.
 
+import { addLink } from "../actions.js";
 import { badge, empty, loading } from "../components.js";
 import { announce, h, patch, recoverFocus } from "../dom.js";
 import { count } from "../format.js";
@@ -91,7 +92,9 @@ class ClusterView {
     return h("section", { class: "stack placement", "data-key": "placement" },
       h("div", { class: "page-header" },
         h("h2", null, "Nodes and resources"),
-        h("input", { type: "search", "aria-label": "Filter", placeholder: "Filter by name, agent or state", value: filter, oninput })),
+        h("div", { class: "row" },
+          status.mode === "crm" && [addLink("Add resource", "resource"), h("a", { class: "button", href: "#/constraints" }, "Constraints")],
+          h("input", { type: "search", "aria-label": "Filter", placeholder: "Filter by name, agent or state", value: filter, oninput }))),
       isLarge && overview(status.nodes, (name) => this.setFilter(filter === name ? "" : name)),
       nodes.length > 0 && h("ul", { class: "plain network", "data-key": "network" }, nodes),
       pingNodes(store.links),

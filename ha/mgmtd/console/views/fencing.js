@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Fencing readiness: whether and by what each node can be fenced, the device tests, and the history.
 
-import { badge, button, card, empty, notice, pageHeader } from "../components.js";
+import { addLink, rowButtons } from "../actions.js";
+import { badge, button, card, empty, nodeLink, notice, pageHeader, resourceLink, stateBadge } from "../components.js";
 import { fill, h } from "../dom.js";
 import { duration } from "../format.js";
+import { store } from "../store.js";
 import { keepLoaded } from "./loader.js";
 import { Pager } from "./paging.js";
 import { moment, recordTable, remedy, shortDuration } from "./parts.js";
@@ -15,15 +17,16 @@ const RESULTS = { success: ["ok", "succeeded"], failed: ["error", "failed"], pen
 
 export function mount(container, { signal }) {
   const body = h("div", { class: "stack" });
-  const [testPages, historyPages] = ["tests", "requests"].map((noun) => new Pager(noun, 10, () => fencing.redraw()));
+  const [testPages, historyPages, devicePages] = ["tests", "requests", "devices"].map((noun) => new Pager(noun, 10, () => fencing.redraw()));
   fill(container,
-    pageHeader("Fencing", "Whether each node could be powered off if it stopped answering.", button("Refresh", () => fencing.reload())),
+    pageHeader("Fencing", "Whether each node could be powered off if it stopped answering.",
+      addLink("Add fence device", "device"), button("Refresh", () => fencing.reload())),
     body);
   const fencing = keepLoaded(body, "/v1/fencing", {
     what: "the state of fencing",
     signal,
     render: (answer) => [
-      h("div", { class: "stack" }, notices(answer)), nodesCard(answer), testsCard(answer, testPages),
+      h("div", { class: "stack" }, notices(answer)), nodesCard(answer), devicesCard(devicePages), testsCard(answer, testPages),
       historyCard(answer.history, historyPages),
     ],
   });
@@ -69,7 +72,7 @@ function nodesCard(answer) {
     const { node, levels, last_fence: last } = entry;
     const devices = [...new Set(levels.flat())];
     return [
-      h("strong", null, node),
+      h("strong", null, nodeLink(node)),
       readiness(entry, answer),
       levels.length ? levels.map((level, index) => h("p", null,
         levels.length > 1 && h("span", { class: "muted" }, `Level ${index + 1}: `), level.join(" + "))) : "nothing",
@@ -78,6 +81,14 @@ function nodesCard(answer) {
     ];
   });
   return card("Nodes", recordTable("Readiness of each node", ["Node", "Readiness", "Fenced by", "Last test", "Last fencing"], rows));
+}
+
+function devicesCard(pages) {
+  const devices = (store.status?.resources ?? []).filter(({ agent }) => agent.startsWith("stonith:"));
+  const items = pages.slice(devices).map(({ id, agent, state }) => h("li", { "data-key": id },
+    h("div", { class: "row" }, resourceLink(id), stateBadge(state), h("span", { class: "muted" }, agent.replace("stonith:", ""))),
+    rowButtons("resources", id)));
+  return card("Devices", items.length ? h("ul", { class: "plain objects" }, items) : empty("No fence device is configured"), pages.controls());
 }
 
 function testsCard({ drills, drill_interval_ms: interval }, pages) {

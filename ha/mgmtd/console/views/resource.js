@@ -5,6 +5,7 @@ import { verbButtons } from "../actions.js";
 import { url } from "../api.js";
 import { badge, button, card, notice, pageHeader, prose, resourceLink, stateBadge } from "../components.js";
 import { fill, h, patch } from "../dom.js";
+import { constraintsCard } from "../forms/constraints.js";
 import { icon } from "../icons.js";
 import { store, subscribe } from "../store.js";
 import { centreDrawing, dependencyView } from "./dependencies.js";
@@ -32,7 +33,8 @@ export function mount(container, { params: [id], signal }) {
     h("a", { class: "back", href: "#/" }, "‹ Cluster"), pageHeader(id, description, actions), state, details,
     h("div", { class: "columns top-aligned" },
       card(null, h("div", { class: "card-head" }, h("h2", null, "Why here, and not elsewhere"), refresh), placement),
-      card("Dependencies", dependencies)));
+      card("Dependencies", dependencies)),
+    constraintsCard(id, signal));
 
   function showState() {
     patch(state, stateCard(id, store.status, memberPages));

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The console's forms for resources, fence devices and constraints. A browser only draws them, and returns values.
+
+model             fields, sections, and the error that names fields
+entries           checks the entered values, and assigns each mistake to its field
+pair_fields       the fields for parameters and meta attributes
+operation_fields  the fields for operations
+resource_forms    the forms for a new and an existing resource
+resource_changes  plans what was entered in those
+constraint_forms  the forms for constraints, and their plans
+"""

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// The addresses of the forms.
+
+import * as constraints from "./constraints.js";
+import { mountEdit, mountNew } from "./page.js";
+
+export const FORM_ROUTES = [
+  { pattern: /^\/constraints$/, title: "Constraints", under: "#/", view: constraints },
+  { pattern: /^\/new\/(device)$/, title: "New", under: "#/fencing", view: { mount: mountNew } },
+  { pattern: /^\/new\/(resource|location|colocation|order)(?:\/(.+))?$/, title: "New", under: "#/", view: { mount: mountNew } },
+  { pattern: /^\/edit\/(resources|constraints)\/(.+)$/, title: "Edit", under: "#/", view: { mount: mountEdit } },
+];

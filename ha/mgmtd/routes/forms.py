@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Routes for the console's forms, and the list of constraints. A form for an existing object is sent to its `edit`."""
+
+from typing import Annotated, Literal
+
+from litestar import Response, Router, get, post
+from litestar.di import NamedDependency
+from litestar.params import FromPath, JSONBody, QueryParameter
+
+from ha.client.roles import Role
+from ha.client.web_forms.model import WebForm
+from ha.mgmtd.jobs.changing import Changes
+from ha.mgmtd.jobs.model import Change, Operation
+from ha.mgmtd.node import Node
+from ha.mgmtd.routes.changing import CHANGE_ANSWERS, MODE, Mode, carry_out
+from ha.mgmtd.routes.responses import JobReader, returns
+from ha.mgmtd.security.access import needs
+from ha.mgmtd.verbs import FormValues
+
+_FORMS = "ha.client.web_forms"
+_WITH_AGENT = ("resource", "device")
+
+Kind = FromPath[Literal["resource", "device", "location", "colocation", "order"]]
+Collection = FromPath[Literal["resources", "constraints"]]
+Name = Annotated[str | None, QueryParameter(max_length=255, pattern=r"^[^\x00-\x1f]*$")]
+
+
+def form_routes(node: Node, changes: Changes) -> Router:
+    """Return /v1/forms and /v1/constraints. Forms are for admins: making one runs the agent for its metadata."""
+    forms, lists = JobReader(node, "forms"), JobReader(node, "the constraints")
+
+    @get(
+        "/v1/constraints", summary="The constraints", responses=returns(list[dict[str, object]]), opt=needs(Role.VIEWER)
+    )
+    async def constraints(resource: Name = None) -> Response[bytes]:
+        return await lists.answer(f"{_FORMS}.constraint_forms:listed", resource)
+
+    @get("/v1/forms/new/{kind:str}", summary="The form for a new object", responses=returns(WebForm))
+    async def new(kind: Kind, agent: Name = None) -> Response[bytes]:
+        if kind in _WITH_AGENT:
+            return await forms.answer(f"{_FORMS}.resource_forms:new", kind, agent or "")
+        return await forms.answer(f"{_FORMS}.constraint_forms:new", kind)
+
+    @get("/v1/forms/edit/{collection:str}/{name:str}", summary="The form for an object", responses=returns(WebForm))
+    async def existing(collection: Collection, name: FromPath[str]) -> Response[bytes]:
+        reader = "resource_forms:existing" if collection == "resources" else "constraint_forms:existing"
+        return await forms.answer(f"{_FORMS}.{reader}", name)
+
+    @post(
+        "/v1/forms/new/{kind:str}", status_code=200, summary="Create a resource, a fence device or a constraint",
+        responses=CHANGE_ANSWERS, dependencies=MODE,
+    )  # fmt: skip
+    async def create(kind: Kind, mode: NamedDependency[Mode], data: JSONBody[FormValues]) -> Response[Change]:
+        planner = "resource_changes:create" if kind in _WITH_AGENT else "constraint_forms:create"
+        return await carry_out(changes, Operation(f"{_FORMS}.{planner}", kind, {"values": data.values}), mode)
+
+    return Router("/", route_handlers=[constraints, new, existing, create], opt=needs(Role.ADMIN))

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The console's forms and verbs, in Chromium against a playground."""
+
+import html
+import re
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.real.support.browser import DESCRIPTION, scrolls_sideways
+from tests.real.support.console_forms import confirm, enter, field, press, submit
+from tests.real.web.test_console import PHONE, button, choose, link, node
+
+pytestmark = pytest.mark.real
+
+
+def test_a_mistake_stands_at_its_field_and_nothing_typed_is_lost(console, page):
+    page.set_viewport_size(PHONE)
+    console.log_in(page)
+    press(page, "Add resource")
+    expect(field(page, "Name")).to_be_focused()
+    page.keyboard.type("shop")
+    page.keyboard.press("Tab")
+    page.keyboard.type("Dumy\n")
+    expect(field(page, "Agent")).to_have_accessible_description(re.compile("not installed.*Dummy"))
+    enter(page, {"Agent": "Dummy", "stop timeout": "soon", "Clone": "clone", "clone-max": "2"})
+    meta = page.get_by_role("region", name="Meta attributes")
+    meta.get_by_text("Add one that is not listed").click()
+    meta.get_by_label("Its name").press_sequentially("owner\n")
+    page.keyboard.type("sales")
+    field(page, "Create stopped").check()
+    press(page, "Review")
+    expect(field(page, "stop timeout")).to_be_focused()
+    expect(field(page, "stop timeout")).to_have_accessible_description(re.compile("expected a duration"))
+    assert not scrolls_sideways(page)
+
+    field(page, "stop timeout").fill("2m")
+    console.ha("resource", "start", "backup")
+    page.keyboard.type("in\n")
+    confirm(page, "timeout 2min")
+    expect(link(page.get_by_role("region", name="Not running"), "shop")).to_be_visible()
+    assert all(text in console.ha("config", "export") for text in ("clone-max", "owner: sales"))
+
+    press(page, "shop")
+    press(page, "Delete")
+    confirm(page, "shop-clone")
+    expect(page).to_have_url(f"{console.url}/#/")
+    assert "shop" not in console.ha("config", "export")
+
+
+def test_an_agents_text_stays_text(cluster, console, page):
+    text = html.escape(DESCRIPTION)
+    parameter = f'<parameter name="{text}"><shortdesc>{text}</shortdesc><longdesc>{text}.</longdesc></parameter>'
+    for name in cluster.layout.nodes:
+        agent = cluster.layout.root(name).path("/usr/lib/ocf/resource.d/own/Marked")
+        agent.parent.mkdir(parents=True, exist_ok=True)
+        agent.write_text(f"#!/bin/sh\necho '<resource-agent><parameters>{parameter}</parameters></resource-agent>'\n")
+        agent.chmod(0o755)
+    console.log_in(page, at="#/new/resource")
+    enter(page, {"Agent": "Marked"})
+    expect(field(page, DESCRIPTION)).to_have_accessible_description(DESCRIPTION)
+    expect(page.get_by_role("main").locator("script, b")).to_have_count(0)
+
+
+def test_an_edit_keeps_a_password_and_does_not_overwrite_a_concurrent_change(console, page):
+    console.ha("resource", "set", "vip", "--meta", "password=hush-hush")
+    console.log_in(page, at="#/resources/vip")
+    with page.expect_response("**/v1/forms/edit/**") as form:
+        press(page, "Edit")
+    assert "hush" not in form.value.text()
+    expect(field(page, "Description")).to_have_value(DESCRIPTION)
+    enter(page, {"priority": "1"})
+    press(page, "Review")
+    expect(button(page, "Confirm")).to_be_enabled()
+    console.ha("resource", "set", "vip", "--meta", "priority=2", "--meta", "failure-timeout=77s")
+    press(page, "Confirm")
+    expect(page.get_by_role("main").get_by_role("alert")).to_contain_text("priority was not set, and is now 2.")
+    expect(field(page, "failure-timeout")).to_have_value("77s")
+    press(page, "Review")
+    confirm(page, "priority: 2 -> 1")
+    assert all(kept in console.ha("config", "export") for kept in ("hush-hush", "77s"))
+
+    press(page, "Edit")
+    field(page, "Remove the stored password").check()
+    press(page, "Review")
+    confirm(page, "(not set)")
+    assert "hush" not in console.ha("config", "export")
+
+
+def test_a_constraint_is_added_edited_and_deleted(console, page):
+    console.log_in(page, at="#/resources/backup")
+    submit(page, "Add order", {"Then": "web", "Kind": "Optional"}, "order-backup-web")
+    submit(page, "Edit order-backup-web", {"Kind": "Serialize"}, "Optional -> Serialize")
+    press(page, "Delete order-backup-web")
+    confirm(page, "order constraint")
+    expect(page.locator(".objects > li")).to_have_text([re.compile("web prefers n1")])
+
+
+def test_an_operator_bans_but_gets_no_form(console, page):
+    console.log_in(page, "operator", at="#/new/resource")
+    expect(page.get_by_role("main")).to_contain_text("needs the role admin")
+    press(page, "Cluster")
+    choose(page, "web", "Ban")
+    confirm(page, "cli-ban-web-on-n1")
+    expect(link(node(page, "n2").or_(node(page, "n3")), "vip")).to_be_visible()
+    expect(link(page, "Add resource")).to_have_count(0)
+
+
+def test_a_node_is_fenced_during_a_hanging_restart_and_confirmed_only_once_it_is_lost(cluster, console, mgmtd, page):
+    cluster.run("n1", "cibadmin", "-C", "-o", "resources", "-X", cluster.recorder("slow"))
+    console.ha("constraint", "location", "slow", "n2")
+    with mgmtd.client(console.token("admin")) as client:
+        hanging = {"values": {"params.stop_delay": "500", "op.stop.timeout": "10min"}}
+        console.ha("resource", "stop", "slow")
+        assert client.post("/v1/resources/slow/edit", json=hanging).status_code == 200
+        console.ha("resource", "start", "slow")
+        assert client.post("/v1/resources/slow/restart?timeout=1").status_code == 202
+    console.log_in(page)
+    expect(choose(page, "n2", "Confirm off")).to_contain_text("n2 is a member")
+    press(page, "Cancel")
+    choose(page, "n2", "Fence").get_by_label("Action").select_option("Power off")
+    confirm(page, "n2 is fenced (off)")
+    expect(node(page, "n2").get_by_text("online", exact=True)).to_have_count(0)
+    expect(choose(page, "n2", "Confirm off")).to_contain_text("can destroy shared data")
+    expect(button(page, "Confirm")).to_be_disabled()
+    page.get_by_label("I have checked").check()
+    confirm(page, "run twice")
+    assert "token console-admin" in console.ha("fencing", "history", "--output-as", "json")
+    press(page, "Fencing")
+    expect(page.get_by_role("region", name="Fencing history")).to_contain_text("an operator")
