@@ -40,7 +40,7 @@ def test_a_resource_that_cannot_stop_is_blocked_and_the_way_out_fences_nobody():
             assert cluster.run("n2", "find /run -name failing-new")
 
             report = refused("create hopeless ocf:test:failing fails=probe,stop --stopped", 1)
-            cluster.run("n1", re.findall("run: (.*)", report)[1])
+            cluster.run("n1", re.findall("run: (.*)", report)[-1])
             assert "hopeless" not in cluster.run("n1", "ha config export")
 
             wait_until(lambda: not cluster.run("n2", "find /run -name failing-new"), TIMEOUT_S, 1, "new is stopped")
