@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """mgmtd's copy of the cluster's tokens, read from shared memory so that it needs no living cib.
 
-While the node is stopped there is no CIB, and the last copy stays in effect.
+While the node is stopped there is no CIB, and the last copy stays in effect. It also outlasts the first CIB after a
+power loss. That one is from the node's disk, and lacks a token's creation or revocation if the disk does not yet mark
+it as committed.
 """
 
 from __future__ import annotations
@@ -18,6 +20,7 @@ from ha.client.tokens import Token, matching_hash, stored_tokens
 from ha.mgmtd.errors import ApiError
 from ha.root import Root
 
+FIRST_GENERATION = 1
 REFRESH_S = 1.0
 REREAD_S = 5.0
 """A node that starts again may reach the same generation with another CIB."""
@@ -59,6 +62,8 @@ class KnownTokens:
             try:
                 with contextlib.closing(CibReader(root)) as reader:
                     generation = (root, reader.generation())
+                if generation[1] <= FIRST_GENERATION and self._tokens is not None:
+                    return
                 if generation != self._generation or began_at - self._read_at > REREAD_S:
                     await asyncio.get_running_loop().run_in_executor(self._thread, self._read, root)
                     self._generation, self._read_at = generation, began_at
