@@ -9,11 +9,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha import __version__
-from ha.cib.language.node_names import find_node_name, node_key
+from ha.cib.language.node_names import node_key
 from ha.client import nodes
-from ha.client.cluster_layer import node_settings
 from ha.client.errors import ClientError
-from ha.client.names import unknown_name
 from ha.client.proposals import Proposer
 from ha.client.source.member_reports import Gap, MemberReport, member_reports
 from ha.client.status.local import down_workers
@@ -21,7 +19,6 @@ from ha.client.status.members import down_on
 from ha.client.status.model import Links, Peer
 from ha.client.workers import ask
 from ha.heartbeat.msg import GetNodes, NodeLine, Nodes
-from ha.rmd.io.mode import haresources_mode
 from ha.rmd.msg import GetWorkers, WorkerLine, Workers
 from ha.root import Root
 
@@ -60,9 +57,7 @@ class NodeDetails(Struct, frozen=True):
 
 
 def node_details(root: Root, name: str) -> NodeDetails:
-    """Return the details of any node. Secrets among its attributes are not masked. Raises ClientError."""
-    if haresources_mode(root):
-        return _completed(root, _of_pair(root, name))
+    """Return the details of any node in the CIB. Secrets among its attributes are not masked. Raises ClientError."""
     editor = Proposer(root).editor
     node = editor.cluster.node(editor.node(name))
     assert node is not None
@@ -87,16 +82,9 @@ def from_report(member: MemberReport) -> NodeDetails:
     return NodeDetails(name, member.release, links=links, workers=workers, unknown=tuple(unknown))
 
 
-def _of_pair(root: Root, name: str) -> NodeDetails:
-    known = list(node_settings(root).nodes)
-    if (found := find_node_name(name, known)) is None:
-        raise unknown_name("node", name, known)
-    return NodeDetails(found, unknown=(_not_known("workers and own links", found, "there is no CRM to report them"),))
-
-
 def _completed(root: Root, found: NodeDetails) -> NodeDetails:
-    """Fill the gaps from this node's heartbeat and rmd, which answer without a crmd."""
-    if found.links is not None:
+    """For a node without a report, ask this node's heartbeat and rmd, which answer without a crmd."""
+    if found.links is not None or found.workers is not None:
         return found
     own, key = root.node_name(), node_key(found.name)
     try:

@@ -100,6 +100,7 @@ def timeline(roots: Sequence[Root], since_s: int | None) -> bytes:
 
 def node(root: Root, name: str) -> bytes:
     """Return the JSON of a node's details."""
+    _require_crm(root)
     found = node_details(root, name)
     checked = [each for each in found.attributes if not is_counter(each.name, each.value)]
     secrets = secrets_in((each.name, each.value) for each in checked)

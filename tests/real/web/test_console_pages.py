@@ -8,8 +8,10 @@ import pytest
 from playwright.sync_api import expect
 
 import ha
+from ha.client import node_details
 from ha.client.audit import AuditLog
 from ha.client.log_search import Filter, search_logs
+from ha.client.source.member_reports import MemberReport
 from tests.real.support.browser import scrolls_sideways
 from tests.real.support.console_history import open_history, plan_restore, restore_configuration
 
@@ -75,6 +77,13 @@ def test_a_node_that_does_not_serve_the_console_shows_its_own_details(console, p
     page.goto(f"{console.url}/#/nodes/n22")
     expect(page.get_by_role("main").get_by_role("alert")).to_contain_text("did you mean 'n2'")
     expect(page.get_by_role("button", name="Standby")).to_have_count(0)
+
+
+def test_the_serving_node_shows_its_workers_and_links_without_its_crmd(cluster, monkeypatch):
+    monkeypatch.setattr(node_details, "member_reports", lambda *_, **__: {"n1": MemberReport("n1", gap="crmd silent")})
+    found = node_details.node_details(cluster.layout.root("n1"), "n1")
+    assert [each.name for each in found.workers if each.is_down] == ["crmd"]
+    assert [each.node for each in found.links.peers] == ["n2", "n3"]
 
 
 def test_the_log_is_filtered_and_followed(console, page):

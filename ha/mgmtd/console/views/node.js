@@ -24,7 +24,7 @@ export function mount(container, { params: [name], signal }) {
   function showState() {
     const { status } = store;
     const node = status.nodes.find((each) => each.name.toLowerCase() === name.toLowerCase());
-    actions.hidden = !node || status.mode !== "crm";
+    actions.hidden = !node;
     patch(kind, node && KINDS[node.kind]);
     patch(state, node && [stateCard(node, status), resourcesCard(node, status, pages)]);
   }
@@ -89,5 +89,5 @@ function workersCard(workers) {
     name, badge(isDown ? "error" : state === "running" ? "ok" : "neutral", state), pid ?? "–", restarts,
   ]);
   return card("Workers", h("div", { class: "compact" }, table("Workers", ["Worker", "State", "PID", "Restarts"], rows)),
-    store.status?.mode === "crm" && h("p", { class: "muted" }, "Some workers run only on the DC, or on demand."));
+    h("p", { class: "muted" }, "Some workers run only on the DC, or on demand."));
 }
