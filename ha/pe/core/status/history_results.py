@@ -76,6 +76,9 @@ def read_operation(resource: Resource, node: Node, recorded: Recorded, findings:
     parent = resource if resource.unique else resource.top
     if entry.execution is Execution.PENDING:
         _record_pending(entry, findings.last_failure)
+        if entry.task == "start" and ("start", node) in resource.in_flight and findings.on_fail is OnFail.RESTART:
+            # An extension. This start is the recovery, and its entry has replaced that of the stop before it.
+            _clear_past_failures(resource, findings)
     elif entry.execution is Execution.DONE:
         _update_role(entry, entry.exit_code, findings)
     elif entry.task == "migrate_from" and has_failed_to_take_over(resource, node, entry.owner):
