@@ -21,6 +21,9 @@ from ha.config.alert_addresses import AddressError
 from ha.ipc.client import NotConnected
 from ha.root import Root
 
+NICENESS = 5
+"""A recovery that is still running has priority over the report about it."""
+
 
 def main(agent: str, environment: Mapping[str, str]) -> int:
     root, recipient = Root.choose(), environment["CRM_alert_recipient"]
@@ -44,4 +47,5 @@ def main(agent: str, environment: Mapping[str, str]) -> int:
 
 
 if __name__ == "__main__":
+    os.nice(NICENESS)
     sys.exit(main(sys.argv[1], os.environ))

@@ -23,13 +23,15 @@ from ha.config.form.fields import (
     attributes,
     one_or_many,
 )
-from ha.lrm.model.alerts import SHIPPED_NAMES, SHIPPED_PATHS
+from ha.config.form.reading import Node
+from ha.lrm.model.alerts import NO_EVENTS, SHIPPED_NAMES, SHIPPED_PATHS
 
 _WATCHED = Kind("attribute", Id(), Attribute("name"), needs=["name"], id_words=["@name"], short="name")
 _EVENTS = {
     **{word: Kind(f"select_{word}") for word in ("fencing", "nodes", "resources")},
     "attributes": Kind("select_attributes", Children("names", _WATCHED), short="names"),
 }
+_SELECT = Wrapped("select", Tagged("select", _EVENTS))
 _RECIPIENT = Kind(
     "recipient", Id(), *attributes("value description"), PARAMS, META,
     needs=["value"], id_words=["recipient"], short="value",
@@ -37,7 +39,7 @@ _RECIPIENT = Kind(
 
 
 class _Shipped(Field):
-    """The keys `mail` and `webhook`. It follows `path` and `recipients`, and replaces them in an export."""
+    """The keys `mail` and `webhook`. It follows `path`, `select` and `recipients`, and replaces them in an export."""
 
     keys = tuple(SHIPPED_PATHS)
     holds_text = True
@@ -46,10 +48,11 @@ class _Shipped(Field):
         agent = next((key for key in self.keys if key in entries), None)
         if agent is None:
             return
-        for other in (*self.keys, "path", "recipients"):
+        for other in (*self.keys, "path", "select", "recipients"):
             if other != agent and other in entries:
                 entries[other].complain(f"'{other}' cannot stand beside '{agent}'; write a second alert")
         draft.set("path", SHIPPED_PATHS[agent], entries[agent].place)
+        _SELECT.read({"select": Item(Node({"attributes": Node(NO_EVENTS)}), draft.place, [])}, draft)
         for item in entries[agent].items():
             recipient = _RECIPIENT.read(item)
             draft.children.append(recipient)
@@ -61,8 +64,10 @@ class _Shipped(Field):
         addresses = [each.get("value", "") for each in element.iterchildren("recipient")]
         if agent is None or not addresses or any(address_fault(agent, each) for each in addresses):
             return
+        if data.get("select") != [{"attributes": [NO_EVENTS]}]:
+            return
         recipients = data.pop("recipients")
-        rest = {key: value for key, value in data.items() if key != "path"}
+        rest = {key: value for key, value in data.items() if key not in ("path", "select")}
         data.clear()
         data.update({agent: recipients[0] if len(recipients) == 1 else recipients, **rest})
 
@@ -80,6 +85,6 @@ class _Alert(Kind):
 
 
 ALERT = _Alert(
-    "alert", *attributes("description path"), PARAMS, META, Wrapped("select", Tagged("select", _EVENTS)),
+    "alert", *attributes("description path"), PARAMS, META, _SELECT,
     Children("recipients", _RECIPIENT), _Shipped(), needs=["path|mail|webhook"],
 )  # fmt: skip

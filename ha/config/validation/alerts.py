@@ -9,7 +9,7 @@ from ha.cib.language.element import Element
 from ha.config.alert_addresses import address_fault
 from ha.config.validation.finding import Finding
 from ha.config.validation.tree import label
-from ha.lrm.model.alerts import SHIPPED_NAMES
+from ha.lrm.model.alerts import NO_EVENTS, SHIPPED_NAMES
 
 
 def alert_findings(configuration: Element) -> Iterator[Finding]:
@@ -29,6 +29,6 @@ def _of_shipped(alert: Element, agent: str) -> Iterator[Finding]:
     for each in (*addresses, *senders):
         if fault := address_fault(agent, each.get("value", "")):
             yield Finding("error", "parameter-value", name, agent, f"alert {name}: {fault}", value=each.get("id", ""))
-    if alert.findall("select/*"):
+    if [each.get("name") for each in alert.findall("select//*")] not in ([], [None, NO_EVENTS]):
         text = f"alert {name}: select has no effect, because {agent} reports problems and not single events"
         yield Finding("warning", "no-effect", name, "select", text)

@@ -10,3 +10,8 @@ SHIPPED_PATHS: Mapping[str, str] = {
 }
 """Their paths in the CIB, which are those of the package. A node that is installed elsewhere runs its own copy."""
 SHIPPED_NAMES: Mapping[str, str] = {path: name for name, path in SHIPPED_PATHS.items()}
+NO_EVENTS = "no-single-events"
+"""Such an alert selects only this attribute, which no node has.
+
+Releases up to 0.2.0 would otherwise call the missing agent for each event, and log a webhook's address with the error.
+"""

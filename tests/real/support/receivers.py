@@ -76,6 +76,6 @@ def parsed_mail(data: bytes) -> email.message.EmailMessage:
 
 def install_sendmail(folder: Path, script: str = 'echo "$@" >"$0.arguments"; cat >"$0.mail"') -> str:
     """Write a sendmail into the folder, and return a PATH that finds it."""
-    (folder / "sendmail").write_text(f"#!/bin/sh\n{script}\n")
+    (folder / "sendmail").write_text(f"#!/bin/sh\nPATH=/usr/bin:/bin\n{script}\n")
     (folder / "sendmail").chmod(0o755)
-    return f"{folder}:/usr/bin:/bin"
+    return str(folder)

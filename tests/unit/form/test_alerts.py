@@ -6,9 +6,12 @@ import pytest
 
 from ha.client.configuration import parse_form
 from ha.client.masked_cib import masked, merge_remote
+from ha.config.convert.extensions import remark_on_agents
+from ha.config.convert.model import Remarks
 from ha.config.form.export import export_data, export_text
 from ha.config.form.json_schema import json_schema
 from ha.config.validation.alerts import alert_findings
+from ha.crm.model.alerts import read_alerts
 from ha.lrm.model.alerts import SHIPPED_PATHS
 from tests.unit.form.samples import applied, refusal, xml
 
@@ -17,6 +20,7 @@ ALERTS = {
     "pager": {"webhook": "https://chat.example.org/in/hush"},
     "slow": {"webhook": {"value": "https://hush.example.org", "meta": {"timeout": "1min"}}},
     "own": {"path": "/etc/ha.d/resource.d/alerts/mail", "recipients": ["root"]},
+    "by-pcs": {"path": SHIPPED_PATHS["mail"], "recipients": ["root"]},
     "broken": {"path": SHIPPED_PATHS["mail"], "select": ["nodes"], "recipients": ["-x"]},
 }
 CIB = applied(f"alerts: {ALERTS}")
@@ -37,6 +41,18 @@ def test_a_masked_export_hides_the_addresses_and_keeps_them():
     assert "hush" not in text
     merged = merge_remote(parse_form(text.encode(), "request"), CIB, None, (), for_writing=True)
     assert merged.configuration.xpath(".//recipient/@value") == CIB.xpath(".//recipient/@value")
+
+
+def test_no_event_is_selected_for_which_an_earlier_release_would_log_the_address():
+    (pager,) = (each for each in read_alerts(CIB.find("configuration/alerts"), 0) if each.alert == "pager")
+    assert (pager.kinds, pager.attributes) == ({"attribute"}, {"no-single-events"})
+
+
+def test_only_the_shipped_agents_are_lost_under_pacemaker():
+    remark_on_agents(applied("alerts: {a: {mail: root}, b: {path: /b}}"), remarks := Remarks())
+    assert [(each.weight, each.what) for each in remarks.made] == [
+        ("lost", "Pacemaker cannot run the alert agent mail")
+    ]
 
 
 def test_an_unusable_recipient_and_a_selection_are_found():
