@@ -14,6 +14,7 @@ from ha.cib.model.document import attributes_of
 from ha.cib.model.edit import PASSING_ATTRIBUTES
 from ha.client.declared_secrets import declared_secrets
 from ha.client.plan.model import Difference
+from ha.lrm.model.alerts import NO_EVENTS, SHIPPED_NAMES
 from ha.masking import MASK, RECIPIENT, STORED, mask_value, secrets_in
 from ha.root import Root
 
@@ -114,6 +115,8 @@ def _objects(parent: Element) -> Iterator[_Object]:
 def _settings_of(element: Element) -> dict[str, str]:
     """Return all settings of an object, keyed by labels that do not depend on XML ids."""
     pairs = list(_settings(element, ""))
+    if element.tag == "alert" and (agent := SHIPPED_NAMES.get(element.get("path", ""))):
+        pairs = [("agent", agent), *(each for each in pairs if each[0] != "path" and each[1] != NO_EVENTS)]
     if members := [child.get("id", "") for child in element if child.tag in RESOURCE_KINDS]:
         pairs.insert(0, ("members", ", ".join(members)))
     return _numbered(pairs)

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from ha.cib.language.characters import unusual_character_note
 from ha.config.alert_addresses import address_fault
 from ha.config.form.attribute_sets import META, PARAMS
 from ha.config.form.drafts import Draft, Item
@@ -79,7 +80,8 @@ class _Alert(Kind):
     def read(self, item: Item) -> Draft:
         # The usual messages would repeat the value or the key, which may be the address of a webhook.
         if isinstance(item.value, str) or any("://" in key for key in item.given_keys()):
-            item.complain("expected settings such as {mail: ADDRESS} or {webhook: URL}")
+            note = unusual_character_note(item.value) if isinstance(item.value, str) else ""
+            item.complain("expected settings such as {mail: ADDRESS} or {webhook: URL}" + note)
             return Draft(self.tag, item.place)
         return super().read(item)
 

@@ -6,6 +6,7 @@ import pytest
 
 from ha.client.configuration import parse_form
 from ha.client.masked_cib import masked, merge_remote
+from ha.client.plan.differences import differences
 from ha.config.convert.extensions import remark_on_agents
 from ha.config.convert.model import Remarks
 from ha.config.form.export import export_data, export_text
@@ -55,6 +56,11 @@ def test_only_the_shipped_agents_are_lost_under_pacemaker():
     ]
 
 
+def test_a_plan_shows_the_agent_and_the_host():
+    (pager,) = (each for each in differences(applied("alerts: {}"), CIB) if each.name == "pager")
+    assert pager.details == ("agent: webhook", "recipient value: https://chat.example.org/******")
+
+
 def test_an_unusable_recipient_and_a_selection_are_found():
     found = [(each.element, each.severity) for each in alert_findings(CIB.find("configuration"))]
     assert found == [("broken", "error"), ("broken", "warning")]
@@ -65,6 +71,7 @@ def test_an_unusable_recipient_and_a_selection_are_found():
     ("{mail: root, path: /a}", "'path' cannot stand beside 'mail'"), ("{mail: }", "missing key"),
     ("{webhook: a.example/hush}", "invalid webhook address"), ("{mail: 'https://a/hush'}", "invalid mail address"),
     ("'https://a/hush'", "expected settings"), ("{webhook:https://a/hush}", "expected settings"),
+    ("'webhook:\u00a0https://a/hush'", "U+00A0"),
 ])  # fmt: skip
 def test_mistakes_are_named_without_the_address(alert, error):
     text = refusal(f"alerts: {{a: {alert}}}")
