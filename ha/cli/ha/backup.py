@@ -12,15 +12,19 @@ from ha.cli.ha.applying import ask_to_go_ahead
 from ha.cli.ha.changing import carry_out, show_plan
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, Mode, examples, root_option, warn_if_given
 from ha.cli.ha.failure import repeatable
+from ha.cli.ha.lifecycle import playground_of
 from ha.cli.render import json_answer, terminal
 from ha.client.backup import archive, destroying, restoring, saving
 from ha.client.backup.hold import CONFIRM
 from ha.client.backup.node import Node
 from ha.client.backup.requests import SERVER
 from ha.client.backup.services import Services
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
 from ha.client.node_lock import require_root
 from ha.client.remote_shell import Shell
 from ha.client.workers import require_running_cluster
+from ha.playground import layout
 from ha.root import Root
 
 _dry_run = click.option("--dry-run", is_flag=True, help="Check the nodes, and change nothing.")
@@ -90,6 +94,7 @@ def _restore_nodes(root: Root, saved: archive.Backup, timeout_s: float, *, seeks
     """Restore the nodes, and return True if they now run."""
     cluster, names = saved.cluster, ", ".join(saved.cluster.nodes)
     json_answer.add_fields(nodes=cluster.nodes, created=saved.created)
+    _require_same_playground(root, saved)
     work = restoring.Restore(saved, _shell(root), timeout_s)
     with terminal.progress(f"checking {names}"):
         unwritten = work.check(seeks_original=seeks_original)
@@ -107,6 +112,18 @@ def _restore_nodes(root: Root, saved: archive.Backup, timeout_s: float, *, seeks
     if cluster.cib is None:
         terminal.line("In haresources mode the resources start with the nodes: systemctl enable --now heartbeat")
     return cluster.cib is not None
+
+
+def _require_same_playground(root: Root, saved: archive.Backup) -> None:
+    if playground_of(root) is None:
+        return
+    try:
+        ports = layout.load(Path(root.prefix).parent).ports
+    except layout.PlaygroundError as error:
+        raise ClientError(Exit.UNAVAILABLE, str(error)) from error
+    if any(each.port != ports.get(name) for name, copy in saved.copies.items() for each in copy.endpoints):
+        text = "a playground restores only its own backups, because ha.cf has the ports of its switch"
+        raise ClientError(Exit.UNIMPLEMENTED, f"{text}; to copy a configuration, use `ha config export` and `ha apply`")
 
 
 def _agrees_to_plan(root: Root) -> bool:

@@ -51,7 +51,14 @@ class Node:
                 with exclusive(self._root):
                     self._services.require_no_pacemaker()
                     return self._serve(request)
-            except (ConfigError, DirectoryError, HaCfError, PlanError, msgspec.DecodeError) as error:
+            except (
+                ConfigError,
+                DirectoryError,
+                HaCfError,
+                PlanError,
+                node_files.PathError,
+                msgspec.DecodeError,
+            ) as error:
                 raise ClientError(Exit.CONFIGURATION, str(error)) from error
 
         return reply_to(data, Request, serve)

@@ -10,6 +10,7 @@ import contextlib
 import grp
 import os
 import pwd
+import re
 import shutil
 import subprocess
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -52,6 +53,10 @@ _INSTALLED = ("/etc/ha.d", "/etc/ha.d/check.d", "/etc/ha.d/shellfuncs", "/var/li
 """What an installation has, even if no package manager lists it."""
 
 
+class PathError(ValueError):
+    """A backup cannot hold a file with this path."""
+
+
 class Entry(Struct, frozen=True):
     path: str
     data: bytes | None
@@ -67,17 +72,18 @@ def is_standard(path: str) -> bool:
 
 
 def check_paths(entries: Sequence[Entry]) -> None:
-    """Raise ValueError unless each entry is in one of the cluster's places, or is a file that its settings name."""
+    """Raise PathError unless each entry is in one of the cluster's places, or is a file that its settings name."""
     settings = (HA_CF, COROSYNC_CONF, "/etc/ha.d/mgmtd.cf", *OWN_FILES, *_OF_OTHER_PROGRAMS)
     text = b"\n".join(each.data or b"" for each in entries if each.path in settings)
+    text = re.sub(rb"/(\.?/)+", b"/", text)
     files = {PurePosixPath(each.path) for each in entries if each.data is not None}
     for each in entries:
         is_plain = each.path == "/" + os.path.normpath(f"/{each.path}").lstrip("/") and "\0" not in each.path
         is_named = each.data is not None and each.path.encode() in text
         if not is_plain or files.intersection(PurePosixPath(each.path).parents):
-            raise ValueError(f"invalid path {each.path!r}")
+            raise PathError(f"invalid path {each.path!r}")
         if not is_standard(each.path) and not is_named:
-            raise ValueError(f"{each.path!r} is not a file of the cluster")
+            raise PathError(f"{each.path!r} is not a file of the cluster")
 
 
 def read(root: Root, layer: ClusterLayer, ha_cf: HaCf | None) -> tuple[Entry, ...]:

@@ -11,11 +11,13 @@ from ha.ccm.msg import NodeList, next_era
 from ha.cib.core.loading import rebuild
 from ha.cib.core.replica import Replica
 from ha.cib.io.files import CibFiles
+from ha.cib.io.pacemaker_folder import PacemakerFolder
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.web_tokens import token_entries
 from ha.cib.model.document import Document
 from ha.cib.model.store import LoadedCib
+from ha.cib.model.version import numbers_of
 from ha.client.backup import hold
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -23,6 +25,7 @@ from ha.client.setup.placing import cib_files, place
 from ha.client.source.cib import read_cib
 from ha.ipc.client import listens
 from ha.machine import Persist
+from ha.rmd.io.mode import cluster_layer
 from ha.root import Root
 from ha.shell import durable
 
@@ -38,7 +41,9 @@ def current_cib(root: Root) -> Element:
         raise ClientError(Exit.DATA_ERROR, "; ".join((f"the stored CIB is damaged: {damaged[0]}", *notes)))
     replica = Replica()
     list(rebuild(replica, LoadedCib(xml=xml, records=records)))
-    return parse(replica.head.to_bytes(), is_own=True)
+    offered = PacemakerFolder(root, "", dict).offered_cib() if cluster_layer(root) == "corosync" else b""
+    found = (parse(each, is_own=True) for each in (replica.head.to_bytes(), offered) if each)
+    return max(found, key=numbers_of)
 
 
 def lasting_part(cib: str) -> Element:

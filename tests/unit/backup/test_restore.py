@@ -2,14 +2,19 @@
 """A backup, and its restore onto other machines."""
 
 import socket
+import tempfile
 from functools import partial
 from itertools import count
+from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from ha.ccm.msg import NodeList
-from ha.client.backup import addresses, hold, saving, stored_state
+from ha.cli.ha.cluster import cluster
+from ha.client.backup import addresses, archive, hold, saving, stored_state
 from ha.client.errors import ClientError
+from ha.playground import layout
 from tests.unit.backup.machines import NAMES, Machines, cib
 
 
@@ -18,7 +23,7 @@ def test_each_node_gets_its_own_files_and_the_newest_configuration(old, new):
     old.write("n2", "/etc/default/heartbeat", "A=b\n")
     old.write("n3", "/etc/pacemaker/authkey", "remote", 0o640)
     certificate = old.write("n3", "/etc/ssl/web.pem", "pem", 0o600)
-    old.write("n3", "/etc/ha.d/mgmtd.cf", f"certificate {certificate}\n")
+    old.write("n3", "/etc/ha.d/mgmtd.cf", f"certificate {certificate.parent}//web.pem\n")
     (old.roots["n3"].config_dir / "link").symlink_to(certificate)
     stored_state.store_cib(old.roots["n2"], cib(epoch=9))
     new.restore(saving.collect(old.shell))
@@ -108,3 +113,18 @@ def test_no_node_starts_in_haresources_mode(old, new):
         old.write(name, "/etc/ha.d/haresources", "n1 web\n")
     new.restore(saving.collect(old.shell))
     assert new.settings() == old.settings() and not new.running()
+
+
+@pytest.mark.parametrize(("epoch", "expected"), [(6, "7"), (8, "8")])
+def test_a_newer_configuration_that_pcs_or_pacemaker_has_left_counts(old, epoch, expected):
+    old.write("n1", "/etc/ha.d/ha.cf", "cluster_layer corosync\n")
+    old.write("n1", "/var/lib/pacemaker/cib/cib.xml", cib(epoch=epoch))
+    assert stored_state.current_cib(old.roots["n1"]).get("epoch") == expected
+
+
+def test_a_playground_refuses_the_backup_of_another(old, tmp_path):
+    archive.write(tmp_path / "file", saving.collect(old.shell))
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder:
+        root = layout.create(Path(folder), 3, "default").root("n1")
+        result = CliRunner().invoke(cluster, ["restore", str(tmp_path / "file"), "--root", root.prefix])
+    assert result.exit_code == 3 and "only its own backups" in result.output
