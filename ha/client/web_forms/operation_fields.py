@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
+from ha.cib.model.document import attributes_of
 from ha.cib.schema.attribute_types import attribute_type
 from ha.client.editing import fence_guard
 from ha.client.editing.operations import Operations, interval_of, role_of
@@ -43,7 +44,7 @@ def stored_section(configuration: Element, primitive: Element, metadata: Metadat
     for name in dict.fromkeys((*_actions(metadata), *(each.get("name", "") for each in stored))):
         named = [each for each in stored if each.get("name") == name]
         for each in named:
-            fields += _fields(*_selector_and_label(each, named), Action(name), dict(each.items()))
+            fields += _fields(*_selector_and_label(each, named), Action(name), attributes_of(each))
         if not named:
             fields += _fields(name, name, Action(name), {})
     about = "An empty field takes the cluster's default. Emptying an interval removes that monitor."

@@ -90,9 +90,12 @@ def clone_section(needs: str = "") -> FormSection:
     return FormSection("Clone options", _fields("meta.", _CLONE), needs=needs)
 
 
-def meta_section() -> FormSection:
+def meta_section(tree: Tree) -> FormSection:
     """Return the meta attributes. target-role is left to the verbs, since a start also removes the fence guard."""
-    table = (each for each in PRIMITIVE_META if each.name not in checks.ATTRIBUTES.values())
+    section = tree.configuration.find("rsc_defaults")
+    defaults = {} if section is None else tree.values(section, META)
+    listed = (each for each in PRIMITIVE_META if each.name not in checks.ATTRIBUTES.values())
+    table = (replace(each, default=defaults.get(each.name, each.default)) for each in listed)
     fields = [
         replace(each, locked="Start and Stop set this") if each.label == "target-role" else each
         for each in _fields("meta.", table, "Advanced meta attributes", _USUAL_META)

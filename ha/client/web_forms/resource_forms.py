@@ -47,12 +47,12 @@ def new(root: Root, cib: Element, kind: str, agent_name: str) -> WebForm:
         flaw = "is not a fence agent" if is_device else "is a fence agent; add a fence device under Fencing"
         raise FieldError({"agent": f"{agent} {flaw}"})
     parameters, operations = pair_fields.parameter_section(agent, metadata), operation_fields.new_section(metadata)
+    meta = pair_fields.meta_section(Tree(configuration_of(cib)))
     if is_device:
-        return WebForm(title, [naming, parameters, operations, pair_fields.meta_section()])
+        return WebForm(title, [naming, parameters, operations, meta])
     return WebForm(title, [
         naming, parameters, FormSection("Placement", [_group_field(cib), _CLONE, _STOPPED]),
-        pair_fields.clone_section(needs=_CLONE.key), operations, pair_fields.check_section(),
-        pair_fields.meta_section(),
+        pair_fields.clone_section(needs=_CLONE.key), operations, pair_fields.check_section(), meta,
     ])  # fmt: skip
 
 
@@ -76,7 +76,7 @@ def existing(root: Root, cib: Element, name: str) -> WebForm:
         sections.append(FormSection("Parameters", [], "Its members inherit them.", prefix="params."))
     if shown.tag in ("clone", "master"):
         sections.append(pair_fields.clone_section())
-    sections = pair_fields.StoredPairs(tree, shown, real, declared).fill([*sections, pair_fields.meta_section()])
+    sections = pair_fields.StoredPairs(tree, shown, real, declared).fill([*sections, pair_fields.meta_section(tree)])
     related = tuple(each.get("id", "") for each in (*shown.iterancestors(*_TAGS), *shown.iterchildren(*_TAGS)))
     return WebForm(f"Edit {name}", sections, "Only the fields that you change are written.", related)
 

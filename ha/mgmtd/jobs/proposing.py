@@ -72,7 +72,7 @@ def fence(root: Root, name: str, action: Literal["reboot", "off"] | None) -> Int
     if not target.levels:
         raise ClientError(Exit.UNSATISFIED, f"no device can fence {node}; add a fence device first")
     devices = ", else ".join(" + ".join(each) for each in target.levels)
-    warning = f"{node} is fenced ({chosen}) by {devices}. Data that it has not written to disk is lost."
+    warning = f"{node} will be fenced ({chosen}) by {devices}. Data that it has not written to disk is lost."
     if node == root.node_name():
         warning += " This request goes through that node, so its outcome may not be reported."
     return _recovery(root, target, warning, lambda: requests.fence(root, node, chosen, program=changes.author()))

@@ -119,7 +119,7 @@ def test_a_node_is_fenced_during_a_hanging_restart_and_confirmed_only_once_it_is
     expect(choose(page, "n2", "Confirm off")).to_contain_text("n2 is a member")
     press(page, "Cancel")
     choose(page, "n2", "Fence").get_by_label("Action").select_option("Power off")
-    confirm(page, "n2 is fenced (off)")
+    confirm(page, "n2 will be fenced (off)")
     expect(node(page, "n2").get_by_text("online", exact=True)).to_have_count(0)
     expect(choose(page, "n2", "Confirm off")).to_contain_text("can destroy shared data")
     expect(button(page, "Confirm")).to_be_disabled()

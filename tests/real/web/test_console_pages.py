@@ -150,7 +150,7 @@ def test_an_admin_fences_a_node_from_its_page(console, page):
     page.get_by_role("button", name="Fence", exact=True).press("Enter")
     dialog = page.get_by_role("dialog")
     dialog.get_by_label("Action").select_option("off")
-    expect(dialog).to_contain_text(re.compile(r"n2 is fenced \(off\).*shop"))
+    expect(dialog).to_contain_text(re.compile(r"n2 will be fenced \(off\).*shop"))
     assert console.cluster.pid_of("n2", "crmd")
     dialog.get_by_role("button", name="Confirm").click()
     expect(dialog).to_contain_text("Done")

@@ -88,7 +88,8 @@ def answers(cluster, token):
         ask("POST", "/v1/rehearse", content=changed)
         for path, methods in ask("GET", "/openapi.json").json()["paths"].items():
             names = ("n2",) if "/nodes/" in path else RESOURCES if "get" in methods else RESOURCES[:1]
-            for filled in {re.sub(r"\{\w+\}", name, path) for name in names} - {"/v1/events"}:
+            pattern = path.replace("{collection}", "resources")
+            for filled in {re.sub(r"\{\w+\}", name, pattern) for name in names} - {"/v1/events"}:
                 if "get" in methods:
                     ask("GET", filled, may_fail=True)
                 elif "post" in methods and filled != path:

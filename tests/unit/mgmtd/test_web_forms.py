@@ -42,7 +42,8 @@ CIB = f"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updat
 <rsc_location id="by-rule" rsc="web">{RULE.format("r2")}</rsc_location>
 <rsc_colocation id="near" rsc="b" with-rsc="web" score="10" influence="false"/>
 <rsc_order id="by-set"><resource_set id="set"><resource_ref id="dbs"/><resource_ref id="web"/></resource_set>
-</rsc_order></constraints></configuration><status/></cib>"""
+</rsc_order></constraints><rsc_defaults><meta_attributes id="d"><nvpair id="d1" name="priority" value="4"/>
+</meta_attributes></rsc_defaults></configuration><status/></cib>"""
 NEW = {"name": "new", "agent": "ocf:test:Shop", "params.home": "/new"}
 
 
@@ -89,6 +90,7 @@ def test_a_new_form_follows_the_metadata(root):
     assert (mode.choices, mode.default, mode.summary, mode.fold) == (("slow", "fast"), "slow", "Speed", "")
     assert (fields["params.old"].fold, fields["params.rare"].fold) == ("Deprecated parameters", "Advanced parameters")
     assert (fields["params.phrase"].type, fields["op.start.timeout"].default) == ("password", "40s")
+    assert fields["meta.priority"].default == "4"
     assert {f"meta.{name}" for name in checks.ATTRIBUTES.values()} <= fields.keys()
 
 

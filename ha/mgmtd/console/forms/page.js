@@ -153,7 +153,9 @@ class FormPage {
 
   async showConflict() {
     const older = this.form;
+    const typed = this.fields.filter((field) => field.isChanged);
     if (!await this.load()) return;
+    const dropped = typed.filter((old) => (this.find(old.spec.key)?.value ?? "") !== old.value).map((old) => old.spec.label);
     const changes = changesBetween(older, this.form);
     for (const [key, text] of changes) {
       if (this.find(key)?.isChanged) this.find(key).showMistake(`${text} Your value would replace that.`);
@@ -161,7 +163,8 @@ class FormPage {
     fill(this.remarks, h("div", { role: "alert" }, notice("warning", "The configuration has changed in the meantime",
       changes.map(([, text]) => h("p", { class: "lines" }, prose(text))),
       !changes.length && h("p", null, "No value on this form differs, but a change of a hidden secret would not show."),
-      h("p", null, "Nothing was written, and your entries are kept. Check them, and review again."))));
+      dropped.length > 0 && h("p", null, `The form no longer takes your entry for ${dropped.join(", ")}.`),
+      h("p", null, "Nothing was written. Check your entries, and review again."))));
     this.remarks.focus();
   }
 }
