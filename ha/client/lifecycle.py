@@ -34,6 +34,7 @@ from ha.root import Root
 
 UNIT = "heartbeat.service"
 POLL_S = 0.1
+REPEAT_S = 2.0
 EXIT_TIMEOUT_S = 15
 """How long a node's processes may take to end once it has left. A node of release 0.1.0 does not end by itself."""
 _NOT_RUNNING = 3
@@ -188,22 +189,35 @@ def _standby_state(node_id: str) -> str:
 
 def stop_others(root: Root, machines: Machines, *, timeout_s: float) -> list[str]:
     """Stop the other members through the cluster, and return their names. `machines` ends those that stay up."""
-    deadline = time.monotonic() + timeout_s
     others = [name for name in _active(root) if name != root.node_name()]
     if not haresources_mode(root):
-        for name in others:
-            set_transient(root, name, "shutdown", str(int(time.time())))
-        while left := [each.name for each in read_cluster(root).nodes if node_key(each.name) in others and each.online]:
-            if time.monotonic() > deadline:
-                raise ClientError(
-                    Exit.TIMEOUT, f"{', '.join(left)} did not leave within {timeout_s:g} s; see ha status"
-                )
-            time.sleep(POLL_S)
+        _shut_down(root, others, timeout_s)
         deadline = time.monotonic() + EXIT_TIMEOUT_S
         while set(others) & set(_active(root)) and time.monotonic() < deadline:
             time.sleep(POLL_S)
     on_all(machines.stop, sorted(set(others) & set(_active(root))))
     return others
+
+
+def _shut_down(root: Root, names: list[str], timeout_s: float) -> None:
+    """Request the shutdown of members, and wait until they have left.
+
+    A new DC cancels the requests that were made for other nodes, so one that is missing from the CIB is repeated.
+    """
+    deadline, unrequested, due_at = time.monotonic() + timeout_s, names, time.monotonic()
+    while True:
+        if unrequested and time.monotonic() >= due_at:
+            for name in unrequested:
+                set_transient(root, name, "shutdown", str(int(time.time())))
+            due_at = time.monotonic() + REPEAT_S
+        left = [each for each in read_cluster(root).nodes if node_key(each.name) in names and each.online]
+        if not left:
+            return
+        if time.monotonic() > deadline:
+            late = ", ".join(each.name for each in left)
+            raise ClientError(Exit.TIMEOUT, f"{late} did not leave within {timeout_s:g} s; see ha status")
+        unrequested = [each.name for each in left if not each.shutdown]
+        time.sleep(POLL_S)
 
 
 def _active(root: Root) -> list[str]:

@@ -83,7 +83,10 @@ def test_all_nodes_reload_stop_restart_and_reboot(layer):
                 lambda: cluster.run_on_all("systemctl stop heartbeat"),
                 lambda: cluster.run_on_all("service heartbeat start"),
             ),
-            (lambda: cluster.run("n1", "ha cluster stop --all"), lambda: cluster.run("n2", "ha cluster start --all")),
+            (
+                lambda: cluster.run(max(set(nodes) - {cluster.status("n1")["dc"]}), "ha cluster stop --all"),
+                lambda: cluster.run("n2", "ha cluster start --all"),
+            ),
         ):
             with cluster.disturbing(*nodes, without=nodes):
                 stop()

@@ -55,3 +55,14 @@ def test_repeated_fencing_failures_end_the_wait_and_report_the_cause(cluster):
     ha(cluster, "resource create web Dummy --no-wait")
     assert "the cluster cannot finish" in ha(cluster, "resource start web", 1)
     assert "web started on" in ha(cluster, "fencing confirm n2")
+
+
+def test_all_nodes_stop_when_the_dc_leaves_first():
+    """The next DC cancels the requests that the first has not carried out."""
+    with running(4, "vm") as cluster:
+        for _ in range(2):
+            dc = cluster.run("n1", "crmadmin", "--dc_lookup").stdout.split()[-1]
+            node = max(set(cluster.layout.nodes) - {dc})
+            cluster.run(node, "ha", "cluster", "stop", "--all", "--timeout", "40s", timeout_s=120)
+            assert all(cluster.run(each, "rmd", "--status", check=False).returncode for each in cluster.layout.nodes)
+            ha(cluster, "cluster start --all")
