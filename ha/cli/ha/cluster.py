@@ -86,7 +86,7 @@ class Group(Verbs):
 
 @click.group(cls=Group)
 def cluster() -> None:
-    """Create, join, start and stop a cluster, or adopt Pacemaker's.
+    """Create, start, patch and back up a cluster, or adopt one.
 
     \b
     On the first node:      ha cluster init mycluster --node alpha=192.0.2.11 --node beta=192.0.2.12

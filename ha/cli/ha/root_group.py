@@ -39,7 +39,7 @@ class LazyGroup(click.Group):
         "alert": ("ha.cli.ha.alert", "alert", "Send mail or call a webhook when something needs attention."),
         "apphb": ("ha.cli.ha.apphb", "apphb", "Watch applications on this node, and show their state."),
         "apply": ("ha.cli.ha.plan", "apply", "Make a YAML file or a saved plan the configuration."),
-        "cluster": ("ha.cli.ha.cluster", "cluster", "Create, join, start and stop a cluster, or adopt Pacemaker's."),
+        "cluster": ("ha.cli.ha.cluster", "cluster", "Create, start, patch and back up a cluster, or adopt one."),
         "commands": ("ha.cli.ha.commands", "commands", "Switch crm_mon and the other names to Heartbeat, or back."),
         "config": ("ha.cli.ha.config", "config", "Check, export, edit and restore the configuration."),
         "constraint": ("ha.cli.ha.constraint", "constraint", "Control where resources run, and in which order."),
