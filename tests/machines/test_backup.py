@@ -4,8 +4,8 @@
 from __future__ import annotations
 
 from tests.lab.machines import power_switch
-from tests.machines.cluster import Cluster
-from tests.machines.page import fetching, serving
+from tests.machines.cluster import Cluster, booted, image_for
+from tests.machines.page import fetching, install, serving
 
 TO_THIS_MACHINE = '#!/bin/sh\nshift\nexec sh -c "$*"\n'
 CONFIGURATION = "cibadmin --query --scope configuration"
@@ -64,6 +64,12 @@ def test_a_backup_with_a_secret_restores_the_cluster_onto_empty_machines():
         cluster.run("n3", f"ip address delete {address}")
 
         destroy(cluster)
+        saved = cluster["n3"].read("/root/saved")
+
+    with booted(image_for("heartbeat")) as cluster:
+        for machine in cluster.machines:
+            install(machine)
+        cluster["n3"].write("/root/saved", saved, 0o600)
         cluster.run("n3", "ha cluster restore saved")
         assert set(cluster.run_on_all("cibsecret get power password")) == {f"{power_switch.PASSWORD}\n"}
         cluster["n3"].power_off()
