@@ -94,4 +94,9 @@ class Peers:
         return on_each(lambda node: self.ask(node, requests[node], kind), requests)
 
     def _exchange(self, node: str, data: bytes) -> bytes:
-        return self._shell.run(node, "ha", *self._server, data=data, timeout_s=self._timeout_s)
+        try:
+            return self._shell.run(node, "ha", *self._server, data=data, timeout_s=self._timeout_s)
+        except ClientError as error:
+            if f"No such command '{self._server[-1]}'" not in str(error):
+                raise
+            raise ClientError(error.code, f"{node} has an earlier release: upgrade it to {__version__}") from error
