@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -14,6 +15,7 @@ from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.real
 WORDS = ("a 'b", "$(false)", "; exit 3", "--output-as", "", "größe")
+STATEFUL = Path("/usr/lib/ocf/resource.d/heartbeat/Stateful")
 
 
 def roll(cluster, node, *arguments):
@@ -54,3 +56,24 @@ def test_no_roll_begins_beside_another_or_beside_its_command():
         wait_for(lambda: "n2 stays in standby" in roll(cluster, "n1", "--abandon").stderr, "the command's end", 60)
         cluster.settle()
         assert "roll" not in cluster.run("n1", "ha", "status").stdout
+
+
+@pytest.mark.skipif(not STATEFUL.exists(), reason="Debian's resource-agents are not installed")
+def test_a_database_is_promoted_on_the_other_node_before_the_command_runs():
+    with running(2, "vm") as cluster:
+        file = cluster.folder / "db.yaml"
+        file.write_text("resources: {db: {agent: 'ocf:heartbeat:Stateful', promotable: {}}}\n")
+        cluster.run("n1", "ha", "apply", str(file), "--yes")
+        states = [cluster.layout.root(node).agents_dir / "Stateful-db.state" for node in ("n1", "n2")]
+
+        def roles():
+            return sorted(state.read_text().strip() for state in states if state.exists())
+
+        wait_for(lambda: roles() == ["master", "slave"], "the promotion", 60)
+        script = 'echo "roles: n1=$(cat "$1" 2>/dev/null) n2=$(cat "$2" 2>/dev/null)"'
+        arguments = ("--output-as", "json", "--", "sh", "-c", script, "sh", *map(str, states))
+        answer = json.loads(roll(cluster, "n1", *arguments).stdout)
+        assert (answer["done"], answer["finished"]) == (["n2", "n1"], True)
+        seen = [line.strip() for line in answer["messages"] if line.startswith("    roles:")]
+        assert seen == ["roles: n1=master n2=", "roles: n1= n2=master"]
+        assert roles() == ["master", "slave"]
