@@ -50,6 +50,8 @@ class PowerSwitch:
         self.has_failed_check = False
         self.tested: set[str] = set()
         """The machines whose power state an agent has read, as a fence device test does."""
+        self.busy_until_us = 0
+        """When all fencing requests so far will have ended."""
 
     def fence(
         self, executor: Host, target: str, action: str, timeout_ms: int, finish: Callable[[SwitchOutcome], None]
@@ -63,6 +65,7 @@ class PowerSwitch:
         ok = not timed_out and not (fault and fault.kind == "fails") and target in self._nodes
         lies = fault is not None and fault.kind == "lies"
         late_ms = fault.extra_ms if fault and fault.kind == "late" else 0
+        self.busy_until_us = max(self.busy_until_us, self._env.agenda.now_us + (duration_ms + late_ms) * MS)
         boot = executor.boot
 
         def act() -> None:

@@ -146,6 +146,8 @@ class Swarm:
         if self.plan.long_partition:
             self._wait_out_partition()
         self._heal()
+        if self._await_fence_agents():
+            self._settle()
         if self._await_agents():
             self._settle()
         self._check_monitors()
@@ -412,6 +414,13 @@ class Swarm:
         calls = [(agents, serial) for agents in all_agents for serial in agents.running]
         self.world.run_while(lambda: any(serial in agents.running for agents, serial in calls), SETTLE_LIMIT_MS)
         return bool(calls)
+
+    def _await_fence_agents(self) -> bool:
+        """Wait for running fence calls, which delay the device's monitor. Return True if there were any."""
+        end_us = self.world.switch.busy_until_us
+        if is_busy := self.world.agenda.now_us < end_us:
+            self.world.run_until_us(end_us)
+        return is_busy
 
     def _check_monitors(self) -> None:
         if self.configuration:

@@ -47,6 +47,7 @@ FOUND = (
     315,  # a view without quorum was split, the next one waited for the tie-breaker, and both sides had a DC
     770,  # a new attrd's request for the tables overtook its predecessor's multicasts
     3850,  # a partitioned node treated a failed stop as successful, and kept petting its watchdog
+    123,  # the simulator's own fault: it expected an idle cluster while a fence agent still hung
     3000122,  # the source of a migration had a late clock: an old stop on the target seemed to have come after it
     3000279,  # a migration was killed for an urgent stop after its guest had moved, and the target was not probed
     3001053,  # a resource that a node was allowed to leave running became managed again before the node had gone
