@@ -2,7 +2,7 @@
 """`python -m tests.bench._decisions FILE [KIND ...]`: print the CPU seconds of each scheduler phase as JSON.
 
 The phases are reading, scheduling and writing the graph. Then a diff of each KIND is scheduled incrementally, as the
-pengine does it, with precomputation timed separately. The last graph of each kind is compared with a full run.
+pengine does it. The last graph of each kind is compared with a full run.
 """
 
 from __future__ import annotations
@@ -53,7 +53,6 @@ def main(arguments: Sequence[str]) -> int:
     gc.collect()
     text = at_rest(text) if kinds else text
     told["diffs"] = {kind: statistics.median(times_after(kind, text)) for kind in kinds}
-    told["ahead"] = steps_ahead(text) if kinds else []
     print(json.dumps(told))
     return 0
 
@@ -94,8 +93,6 @@ def times_after(kind: str, text: bytes) -> list[float]:
     model.schedule(NOW_S)
     times = []
     for number in range(DIFFS):
-        while model.look_ahead(NOW_S):
-            pass
         change = Transaction(sender)
         CHANGES[kind](change, sender, number)
         diff = change.diff()
@@ -110,20 +107,6 @@ def times_after(kind: str, text: bytes) -> list[float]:
             decision = model.schedule(NOW_S)
             times.append(time.process_time() - began)
     assert decision.graph_xml == schedule(etree.tostring(document.root), NOW_S).graph_xml, kind
-    return times
-
-
-def steps_ahead(text: bytes) -> list[float]:
-    """Return the seconds of each precomputation step after the first scheduler run."""
-    model = IncrementalScheduler(Document.from_bytes(text).root)
-    model.schedule(NOW_S)
-    times = []
-    with paused_collector():
-        more = True
-        while more:
-            began = time.process_time()
-            more = model.look_ahead(NOW_S)
-            times.append(time.process_time() - began)
     return times
 
 

@@ -64,7 +64,7 @@ class Row:
     """The results for one size and scenario. A run that exceeded LIMIT_S or could not be made is None.
 
     `spans` are the CPU seconds for reading, scheduling and writing in one process. `diffs` are the incremental runs by
-    kind of diff, and `ahead` the precomputation steps.
+    kind of diff.
     """
 
     size: str
@@ -73,7 +73,6 @@ class Row:
     ours: Run | None
     spans: list[float]
     diffs: dict[str, float] = field(default_factory=dict)
-    ahead: list[float] = field(default_factory=list)
 
     @property
     def n(self) -> int:
@@ -114,9 +113,7 @@ def measure(size: str, scenario: str, kinds: Sequence[str], peer: str | None, fo
     command = [sys.executable, "-m", "tests.bench._decisions", str(cib), *kinds]
     told = json.loads(subprocess.run(command, check=True, capture_output=True, text=True).stdout)
     cib.unlink()
-    return Row(
-        size, scenario, theirs, Run(**told["whole"]) if refused else ours, told["spans"], told["diffs"], told["ahead"]
-    )
+    return Row(size, scenario, theirs, Run(**told["whole"]) if refused else ours, told["spans"], told["diffs"])
 
 
 def large(
@@ -162,8 +159,6 @@ def diffs(rows: Sequence[Row]) -> None:
         told = [row.diffs.get(kind) for kind in DIFFS]
         figures = "".join(f"{'-' if seconds is None else f'{seconds * 1000:.1f}':>12}" for seconds in told)
         print(f"{row.size:8}{SCENARIOS[row.scenario]:16}{figures}")
-        total_ms, longest_ms = sum(row.ahead) * 1000, max(row.ahead) * 1000
-        print(f"{'':8}Before, in quiet hours: {total_ms:.0f} ms in steps of at most {longest_ms:.0f}")
 
 
 def times_slower(rows: Sequence[Row]) -> float | None:

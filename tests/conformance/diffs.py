@@ -80,7 +80,7 @@ def calm(chance: random.Random) -> bytes:
 
 def follow(text: bytes, chance: random.Random, change: Callable[[etree._Element, random.Random], None]) -> Follower:
     follower = Follower(text)
-    follower.model.share, follower.model.many = 1.0, 0
+    follower.model.share = 1.0
     check = follower.check if chance.random() < 0.1 else follower.check_graph
     now_s = NOW
     check(now_s)
@@ -88,8 +88,6 @@ def follow(text: bytes, chance: random.Random, change: Callable[[etree._Element,
         changed = etree.fromstring(follower.text())
         for _ in range(chance.randint(1, 2)):
             change(changed, chance)
-        while chance.random() < 0.9 and follower.model.look_ahead(now_s):
-            pass
         now_s += chance.choice((0, 1, 45, 3600))
         follower.follow(etree.tostring(changed))
         check(now_s)

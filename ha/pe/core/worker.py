@@ -5,35 +5,16 @@
 
 A request that arrives during a run replaces any waiting request. The result of that run is then discarded, unless the
 new request is for the same CIB generation.
-
-In a large cluster, likely future decisions are precomputed while the pengine is idle. Each step is short enough for a
-request to wait for it.
 """
 
 from __future__ import annotations
 
 from ha.cib.msg import CibCopy, CibGone, ReadCib
-from ha.machine import (
-    Connected,
-    Effect,
-    Event,
-    Execute,
-    Finished,
-    Fired,
-    Instant,
-    Local,
-    Lost,
-    Machine,
-    Outbox,
-    Received,
-)
-from ha.pe.model.requests import Decide, Decided, LookAhead, LookedAhead
+from ha.machine import Connected, Effect, Event, Execute, Finished, Instant, Local, Lost, Machine, Outbox, Received
+from ha.pe.model.requests import Decide, Decided
 from ha.pe.msg import Schedule, Scheduled
 
 CRMD = Local("crmd")
-
-QUIET_MS = 1_000
-"""The idle time before precomputation starts. A run is usually followed soon by action results and another run."""
 
 
 class PolicyEngine:
@@ -44,9 +25,6 @@ class PolicyEngine:
         """The request that is being served."""
         self.waiting: Schedule | None = None
         """The newer request that will be served next."""
-        self.looks_ahead = False
-        self.decided_s = 0
-        """The Unix time that the last run used."""
         self.operations = 0
         self._outbox = Outbox()
 
@@ -54,12 +32,8 @@ class PolicyEngine:
         self._outbox.begin(now)
         if isinstance(event, Received):
             self._on_message(event)
-        elif isinstance(event, Finished) and self.looks_ahead:
-            self._on_looked_ahead(event.outcome)
         elif isinstance(event, Finished):
             self._on_finished(event.outcome)
-        elif isinstance(event, Fired) and self.current is None:
-            self._look_ahead()
         elif isinstance(event, Connected | Lost):
             # After reconnecting, the crmd repeats any request that it still needs.
             self.waiting = None
@@ -69,7 +43,7 @@ class PolicyEngine:
         message = event.message
         if event.sender != CRMD or not isinstance(message, Schedule):
             self._outbox.log("warning", f"ignoring unexpected message {type(message).__name__} from {event.sender}")
-        elif self.current is not None or self.looks_ahead:
+        elif self.current is not None:
             self.waiting = message
         else:
             self._start_request(message)
@@ -96,25 +70,7 @@ class PolicyEngine:
             self._execute("decide", Decide(outcome.xml, request.now_s, outcome.generation))
             return
         self.current = None
-        self.decided_s = request.now_s
         self._send_result(request, outcome)
-        if isinstance(outcome, Decided) and outcome.can_look_ahead:
-            self._outbox.arm_in("quiet", QUIET_MS)
-
-    def _look_ahead(self) -> None:
-        self.looks_ahead = True
-        self._execute("look-ahead", LookAhead(self.decided_s))
-
-    def _on_looked_ahead(self, outcome: object) -> None:
-        assert isinstance(outcome, LookedAhead)
-        self.looks_ahead = False
-        if outcome.fault:
-            self._outbox.log("error", f"internal error in the incremental scheduler: {outcome.fault}")
-        if self.waiting is not None:
-            newer, self.waiting = self.waiting, None
-            self._start_request(newer)
-        elif outcome.more:
-            self._look_ahead()
 
     def _send_result(self, request: Schedule, outcome: object) -> None:
         if isinstance(outcome, Decided):

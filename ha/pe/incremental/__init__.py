@@ -11,5 +11,4 @@ node_states, options which changes of nodes and cluster options affect all compo
 excerpt              a CIB reduced to some components
 synapses             the cached transition graph, by component
 probes               probes for stable components, without a scheduler run
-precomputation       work done while idle: `maintenance_switch` and `probe_templates`
 """

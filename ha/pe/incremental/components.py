@@ -12,7 +12,6 @@ checks that condition in a cluster that has just been scheduled.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from collections.abc import Set as AbstractSet
 
 from msgspec import Struct
 
@@ -21,7 +20,7 @@ from ha.pe.core.configuration.operations import is_probe
 from ha.pe.core.kinds import kind_of
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.incremental.node_states import NodeState, is_local_change, state_of
-from ha.pe.incremental.options import Options, has_global_change, has_local_change, options_of
+from ha.pe.incremental.options import Options, has_global_change, options_of
 from ha.pe.incremental.stable_placements import relevant_nodes_of, unprobed_nodes_of
 from ha.pe.model.action import ADDED_TO_GRAPH, OPTIONAL
 from ha.pe.model.assignment_counts import CountChanges
@@ -155,36 +154,7 @@ class Components(Struct):
             if not all(is_local_change(self.nodes[id], nodes[id]) for id in changed):
                 return None
             found |= self.depending_on(changed) | (self.unprobed_on(changed) - asked)
-        if has_local_change(self.options, options_of(cluster)):
-            found |= self.by_number.keys() - self.idle(_online(cluster))
         return found - scheduled
-
-    def idle_if_mode_changed(self, cluster: Cluster) -> set[int]:
-        """Return the idle components if maintenance-mode has changed since the last run, and an empty set otherwise."""
-        return self.idle(_online(cluster)) if has_local_change(self.options, options_of(cluster)) else set()
-
-    def idle(self, online: AbstractSet[str]) -> set[int]:
-        """Return the components that have a stable placement, have been probed on all `online` nodes, and need no
-        action.
-        """
-        reported = {number for number, unprobed in self.unprobed.items() if unprobed.isdisjoint(online)}
-        settled = {number for number, relevant_nodes in self.relevant_nodes.items() if relevant_nodes is not None}
-        return (reported & settled) - self.always_scheduled - self.blocked - self.connected.keys()
-
-    def unstable(self, cluster: Cluster) -> set[int]:
-        """Return the numbers of the connected components that must be scheduled again in the next run.
-
-        These are the components that still need actions, are blocked, or could be placed differently without any change
-        to their own resources.
-        """
-        found = _always_scheduled(cluster, self.number_of) | _blocked(cluster, self.number_of)
-        found |= busy_in(cluster, self.number_of, with_recurring=False)
-        found.update(self.number_of[one.id] for one in cluster.resources if relevant_nodes_of(one) is None)
-        return found
-
-    def fence_devices(self, cluster: Cluster) -> set[int]:
-        """Return the components of `cluster` that contain a fence device."""
-        return {self.number_of[resource.id] for resource in cluster.resources if _has_fence_device(resource)}
 
     def depending_on(self, nodes: set[str]) -> set[int]:
         """Return the components whose placement may depend on one of these nodes."""
@@ -207,7 +177,7 @@ class Components(Struct):
         self.given |= cluster.assignment_counts.given
         self.always_scheduled = (self.always_scheduled - scheduled) | _always_scheduled(cluster, self.number_of)
         self.blocked = (self.blocked - scheduled) | _blocked(cluster, self.number_of)
-        self.with_fence_devices = self.fence_devices(cluster)
+        self.with_fence_devices = {self.number_of[one.id] for one in cluster.resources if _has_fence_device(one)}
         busy = busy_in(cluster, self.number_of, with_recurring=False)
         read = {self.number_of[resource.id] for resource in cluster.resources}
         for number in scheduled:
@@ -330,10 +300,6 @@ def is_plain(definition: Element) -> bool:
         if name.startswith(PER_RESOURCE) or "%" in name:
             return False
     return next(definition.iterfind(".//*[@id-ref]"), None) is None
-
-
-def _online(cluster: Cluster) -> set[str]:
-    return {node.id for node in cluster.nodes if node.online}
 
 
 def _node_states(cluster: Cluster, global_attributes: set[str]) -> dict[str, NodeState]:

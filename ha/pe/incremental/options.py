@@ -31,8 +31,6 @@ COMPARED_ELSEWHERE: Rows = frozenset((
 or they apply only to clusters that always get full runs (`components.is_separable`).
 """
 
-LOCAL_OPTIONS: Rows = frozenset((ClusterOptions.maintenance_mode,))
-"""Options that affect every resource, but an idle one only on its own nodes (`maintenance_switch`)."""
 FENCING_OPTIONS: Rows = frozenset(
     (ClusterOptions.concurrent_fencing, ClusterOptions.fencing_action, ClusterOptions.priority_fencing_delay_ms)
 )
@@ -61,13 +59,6 @@ def options_of(cluster: Cluster) -> Options:
 
 
 def has_global_change(before: Options, after: Options) -> bool:
-    """Return True if an option has changed that is relevant before or after the change, apart from
-    the LOCAL_OPTIONS.
-    """
-    irrelevant = (before.irrelevant & after.irrelevant) | LOCAL_OPTIONS
+    """Return True if an option has changed that is relevant before or after the change."""
+    irrelevant = before.irrelevant & after.irrelevant
     return any(value != before.values[row] and row not in irrelevant for row, value in after.values.items())
-
-
-def has_local_change(before: Options, after: Options) -> bool:
-    """Return True if one of the LOCAL_OPTIONS has changed."""
-    return any(before.values[row] != after.values[row] for row in LOCAL_OPTIONS)

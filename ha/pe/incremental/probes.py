@@ -12,19 +12,19 @@ results arrive. Any other result sends the component to the scheduler.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from itertools import count
 from typing import NamedTuple
 
 from lxml.etree import _Element as Element
 
+from ha.pe.core.actions.probes import schedule_probes
+from ha.pe.core.configuration.changes import handle_changes
 from ha.pe.core.graph.text import Written
+from ha.pe.core.graph.writer import write_graph
 from ha.pe.core.reading import read
 from ha.pe.incremental.components import Components, busy_in
 from ha.pe.incremental.excerpt import excerpt
 from ha.pe.incremental.node_history import NodeHistory
-from ha.pe.incremental.probe_templates import ProbeTemplates, probes_of
 from ha.pe.incremental.stable_placements import unprobed_nodes_of
-from ha.pe.model.cluster import Cluster
 
 
 class ProbePlan(NamedTuple):
@@ -47,13 +47,10 @@ class ProbePlan(NamedTuple):
 class ProbePlanner:
     """Works out the outstanding probes of one CIB tree. `known` has the history of each node_state."""
 
-    def __init__(
-        self, root: Element, components: Components, known: Mapping[Element, NodeHistory], templates: ProbeTemplates
-    ) -> None:
+    def __init__(self, root: Element, components: Components, known: Mapping[Element, NodeHistory]) -> None:
         self._root = root
         self._components = components
         self._known = known
-        self._templates = templates
 
     def plan(self, wanted: set[int], written: Mapping[int, list[Written]], now_s: int) -> ProbePlan:
         """Return the probes that the `wanted` components still need.
@@ -74,56 +71,28 @@ class ProbePlanner:
             elif pending == set():
                 found.remaining[number] = []
         new = found.unprobed.keys() - found.remaining.keys()
-        if new and not self._add_probes(new, reported, found, now_s):
+        if new and not self._add_probes(new, found, now_s):
             return ProbePlan([], need_decision | found.unprobed.keys(), nodes, {}, set(), {})
         return found
 
-    def _add_probes(self, wanted: set[int], reported: Mapping[str, NodeHistory], found: ProbePlan, now_s: int) -> bool:
+    def _add_probes(self, wanted: set[int], found: ProbePlan, now_s: int) -> bool:
         """Add new probes for the `wanted` components to `found`.
 
         Return False if the CIB contains comments, because the cached histories cannot be matched to the excerpt then.
         """
         components = self._components
-        part, histories = excerpt(self._root, components, (), self._known, found.nodes, constrained=False)
+        part, histories = excerpt(self._root, components, wanted, self._known, found.nodes, constrained=False)
         cluster = read(part, now_s, histories=histories)
         if cluster.document.root is not part:
             return False
         found.clean.update(node.id for node in cluster.nodes if not node.unclean)
-        precomputed = self._precomputed(wanted, reported, cluster)
-        self._compute_probes(wanted - precomputed, found, now_s)
-        actions = count(1 + max((one.action for one in found.synapses), default=0))
-        for number in precomputed:
-            unprobed_nodes = components.unprobed[number]
-            found.unprobed[number].update(unprobed_nodes)
-            online = [node for node in cluster.nodes if node.online and node.id in unprobed_nodes]
-            found.synapses.extend(self._templates.instantiate(number, online, actions))
-        return True
-
-    def _precomputed(self, wanted: set[int], reported: Mapping[str, NodeHistory], cluster: Cluster) -> set[int]:
-        """Return the components whose probe templates apply: each unprobed node lacks their history, and is offline or
-        fits.
-        """
-        ready = {node.id for node in cluster.nodes if not node.online or self._templates.fits_template(node)}
-        unprobed = self._components.unprobed
-        return {
-            number
-            for number in wanted
-            if self._templates.has_template(number)
-            and unprobed[number] <= ready
-            and not any(reported[id].of_one(number) for id in unprobed[number] if id in reported)
-        }
-
-    def _compute_probes(self, wanted: set[int], found: ProbePlan, now_s: int) -> None:
-        """Compute the probes of components that have no usable template, and add them to `found`."""
-        if not wanted:
-            return
-        components = self._components
-        part, histories = excerpt(self._root, components, wanted, self._known, found.nodes, constrained=False)
-        cluster = read(part, now_s, histories=histories)
-        found.synapses.extend(probes_of(cluster))
+        handle_changes(cluster)
+        schedule_probes(cluster)
+        found.synapses.extend(write_graph(cluster)[1])
         found.need_decision.update(busy_in(cluster, components.number_of))
         for resource in cluster.resources:
             found.unprobed[components.number_of[resource.id]].update(unprobed_nodes_of(resource))
+        return True
 
 
 def _has_foreign_history(components: Components, number: int, reported: Mapping[str, NodeHistory]) -> bool:

@@ -11,7 +11,6 @@ history, the connected components of the resources, and each component's part of
   or put in standby.
 * A change that can affect all components, such as most options, defaults or a new node, causes a full run. So does any
   change whose effect is in doubt.
-* Switching maintenance-mode is a special case (`maintenance_switch`).
 """
 
 from __future__ import annotations
@@ -28,9 +27,7 @@ from ha.pe.core.reading import read
 from ha.pe.incremental.components import Components, find_components, is_plain
 from ha.pe.incremental.definitions import SECTIONS, Definitions
 from ha.pe.incremental.excerpt import Histories, excerpt
-from ha.pe.incremental.maintenance_switch import SwitchResult
 from ha.pe.incremental.node_history import NodeHistory
-from ha.pe.incremental.precomputation import Precomputation
 from ha.pe.incremental.probes import ProbePlan, ProbePlanner
 from ha.pe.incremental.state_changes import attributes_of, changes_between, text_without_history
 from ha.pe.incremental.synapses import ByComponent, SynapseSorter
@@ -59,8 +56,6 @@ class IncrementalScheduler:
         """The number of decisions so far that scheduled only some of the components."""
         self.share = 0.5
         """The largest fraction of the components for which a partial run is faster than a full one."""
-        self.many = 100
-        """The number of components from which precomputation is worthwhile."""
         self._histories: Histories = {}
         self._texts: dict[Element, bytes] = {}
         """The text of each node_state without its operation history, as of the last run."""
@@ -70,7 +65,6 @@ class IncrementalScheduler:
         self._definitions: Definitions | None = None
         self._touched: dict[Element, None] = {}
         self._altered: set[Element] = set()
-        self._precomputation: Precomputation | None = None
         self._synapses: ByComponent = {}
         self._sorter = SynapseSorter()
         self._changed: set[int] = set()
@@ -104,20 +98,6 @@ class IncrementalScheduler:
         self._find_changed_components()
         decision = self._schedule_partially(now_s) if reporter is None else None
         return self._schedule_fully(now_s, reporter) if decision is None else decision
-
-    @property
-    def can_look_ahead(self) -> bool:
-        """True if the cluster has enough components for precomputation to be worthwhile."""
-        return self._components is not None and len(self._components.by_number) >= self.many
-
-    def look_ahead(self, now_s: int) -> bool:
-        """Precompute a small part of likely future decisions. Return False if there is nothing to do at present.
-
-        Call it while the scheduler is idle. It makes `schedule` faster, and never changes its result.
-        """
-        if self._precomputation is None or self._touched or not self.can_look_ahead:
-            return False
-        return self._precomputation.look_ahead(now_s)
 
     # Changes ---------------------------------------------------------------------------------------------------------
 
@@ -206,8 +186,8 @@ class IncrementalScheduler:
         """
         components = self._components
         status = self.root.find("status")
-        definitions, precomputation = self._definitions, self._precomputation
-        if components is None or definitions is None or precomputation is None or status is None:
+        definitions = self._definitions
+        if components is None or definitions is None or status is None:
             return None
         if self._root_attributes() != self._attributes:
             return None
@@ -217,11 +197,9 @@ class IncrementalScheduler:
         busy = self._busy()
         pending = self._to_probe - self._changed - components.always_scheduled - busy
         written = {number: self._synapses.get(number, []) for number in pending - self._reopened}
-        planner = ProbePlanner(self.root, components, self._node_histories, precomputation.templates)
-        probes = planner.plan(pending, written, now_s)
+        probes = ProbePlanner(self.root, components, self._node_histories).plan(pending, written, now_s)
         probed = self._reopened | (self._to_probe - probes.remaining.keys())
         wanted = self._changed | components.always_scheduled | probes.need_decision | (self._to_probe & busy)
-        switched: SwitchResult | None = None
         while len(wanted := components.with_connected(wanted)) <= self.share * len(components.by_number):
             part, histories = excerpt(self.root, components, wanted, self._node_histories)
             cluster = read(part, now_s, histories=histories)
@@ -238,15 +216,11 @@ class IncrementalScheduler:
                 if missing is not None and any(
                     written.top == "" for written in (*decision.synapses, *self._synapses[None])
                 ):
-                    missing |= (busy | components.blocked | components.idle_if_mode_changed(cluster)) - wanted
+                    missing |= (busy | components.blocked) - wanted
                     if any(node.unclean and node.id in probes.clean for node in decision.cluster.nodes):
                         missing |= probes.unprobed.keys() - wanted  # A node that is to be fenced gets no probes.
                 if missing == set():
-                    idle = components.idle_if_mode_changed(cluster) - wanted
-                    switched = switched or precomputation.maintenance.decide(idle, cluster, now_s)
-                    missing = switched.need_decision - wanted
-                    if not missing:
-                        return self._merge_decision(components, decision, wanted, probes, switched)
+                    return self._merge_decision(components, decision, wanted, probes)
             if missing is None:
                 return None
             wanted |= missing
@@ -264,12 +238,11 @@ class IncrementalScheduler:
         return False
 
     def _merge_decision(
-        self, components: Components, decision: Decision, wanted: set[int], probes: ProbePlan, switched: SwitchResult
+        self, components: Components, decision: Decision, wanted: set[int], probes: ProbePlan
     ) -> Decision:
         """Update the cache from a partial decision, and return the complete one, with the cached actions of all
         components.
         """
-        assert self._precomputation is not None
         self._changed, self._to_probe, self._reopened = set(), set(), set()
         self.partial += 1
         only_probed = probes.unprobed.keys() - wanted
@@ -278,9 +251,7 @@ class IncrementalScheduler:
         for number in only_probed:
             components.unprobed[number] = (components.unprobed[number] - probes.nodes) | probes.unprobed[number]
         self._synapses |= self._sorter.by_component(components, decision.synapses, {None, *wanted})
-        self._synapses |= {number: found for number, found in switched.synapses.items() if number not in wanted}
         components.record_decision(decision.cluster, wanted)
-        self._precomputation.on_decision(decision.cluster, wanted)
         synapses = in_order(chain.from_iterable(self._synapses.values()), components.ranks)
         return Decision(decision.cluster, decision.graph_head, synapses)
 
@@ -313,7 +284,6 @@ class IncrementalScheduler:
         if decision.cluster.document.root is self.root and not decision.cluster.commitments:
             self._components = find_components(decision.cluster)
         self._texts = {}
-        self._precomputation = None
         if self._components is not None:
             of = {None, *self._components.by_number}
             self._synapses = self._sorter.by_component(self._components, decision.synapses, of)
@@ -324,6 +294,4 @@ class IncrementalScheduler:
             self._node_histories = {
                 state: NodeHistory(state, self._components, self._histories.get(state, ())) for state in states
             }
-            self._precomputation = Precomputation(self.root, self._components, self._node_histories, self._sorter)
-            self._precomputation.on_decision(decision.cluster, set())
         return decision

@@ -43,25 +43,9 @@ class CachedCib:
         except CibError:
             raise
         except Exception:
-            self._discard_model()
+            self.fault = traceback.format_exc()
+            self._model = None
             return schedule(request.cib_xml, request.now_s)
-
-    @property
-    def can_look_ahead(self) -> bool:
-        return self._model is not None and self._model.can_look_ahead
-
-    def look_ahead(self, now_s: int) -> bool:
-        """Precompute a small part of likely future decisions. Return True if more remains to be done."""
-        self.fault = ""
-        try:
-            return self._model is not None and self._model.look_ahead(now_s)
-        except Exception:
-            self._discard_model()
-            return False
-
-    def _discard_model(self) -> None:
-        self.fault = traceback.format_exc()
-        self._model = None
 
     def close(self) -> None:
         if self._reader is not None:

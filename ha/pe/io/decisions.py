@@ -13,19 +13,19 @@ from ha.pe.io.cached_cib import CachedCib
 from ha.pe.io.collector import paused_collector
 from ha.pe.io.saved_inputs import SavedInputs
 from ha.pe.model.document import CibError
-from ha.pe.model.requests import Decide, Decided, LookAhead, LookedAhead
+from ha.pe.model.requests import Decide, Decided
 from ha.root import Root
 from ha.shell import Loop
 
 
 class DecisionAdapter:
-    """Executes `Decide` requests, and `LookAhead` requests between them.
+    """Executes `Decide` requests.
 
     With a `root`, it follows the CIB by diffs and uses the incremental scheduler. Without one, every run starts from
     the CIB's text. The results are the same.
     """
 
-    requests: tuple[type, ...] = (Decide, LookAhead)
+    requests: tuple[type, ...] = (Decide,)
 
     def __init__(self, inputs: SavedInputs, root: Root | None = None) -> None:
         self._inputs = inputs
@@ -37,9 +37,6 @@ class DecisionAdapter:
             self._inputs.open()
 
     def execute(self, operation: str, request: object) -> None:
-        if isinstance(request, LookAhead):
-            self._loop.in_thread(operation, look_ahead, request, self._kept)
-            return
         assert isinstance(request, Decide)
         self._loop.in_thread(operation, decide, request, self._inputs, self._kept)
 
@@ -82,10 +79,4 @@ def _decide(request: Decide, inputs: SavedInputs, kept: CachedCib) -> Decided:
         took_ms=(time.monotonic_ns() - began) // 1_000_000,
         fencings=decision.fencings(),
         fault=kept.fault,
-        can_look_ahead=kept.can_look_ahead,
     )
-
-
-def look_ahead(request: LookAhead, kept: CachedCib) -> LookedAhead:
-    with paused_collector():
-        return LookedAhead(kept.look_ahead(request.now_s), kept.fault)

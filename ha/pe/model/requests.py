@@ -29,23 +29,5 @@ class Decided(msgspec.Struct, frozen=True):
     """The reason for each node that is to be fenced, by node name."""
     fault: str = ""
     """The traceback of an error in the incremental scheduler, after which the whole cluster was scheduled."""
-    can_look_ahead: bool = False
-    """Precomputing with `LookAhead` is worthwhile for this cluster."""
     is_too_new: bool = False
     """The CIB was refused because a later release wrote it."""
-
-
-class LookAhead(msgspec.Struct, frozen=True):
-    """Asks the idle adapter to precompute a small part of likely future decisions. The result is `LookedAhead`.
-
-    `now_s` is the time of the last scheduler run.
-    """
-
-    now_s: int
-
-
-class LookedAhead(msgspec.Struct, frozen=True):
-    """The result of one precomputation step: whether `more` remains, and the traceback of any `fault`."""
-
-    more: bool = False
-    fault: str = ""

@@ -457,9 +457,7 @@ def test_resources_move_to_a_preferred_node_when_it_returns() -> None:
     assert b"A_start_0" in follower.model.schedule(NOW).graph_xml
 
 
-def test_toggling_maintenance_does_not_reschedule_stable_resources(monkeypatch: pytest.MonkeyPatch) -> None:
-    """This holds whether their monitors are to be cancelled, are already cancelled or are to be restarted."""
-    looked_at = counted(monkeypatch)
+def test_toggling_maintenance_cancels_and_restarts_the_monitors() -> None:
     follower = Follower(calm())
     follower.model.share = 1.0
     follower.check_graph(NOW)
@@ -473,7 +471,6 @@ def test_toggling_maintenance_does_not_reschedule_stable_resources(monkeypatch: 
         follower.check_graph(NOW)
         tasks.append(follower.model.schedule(NOW).graph_xml.count(b"_monitor_10000"))
     assert [bool(count) for count in tasks] == [True, False, True, False, True]
-    assert looked_at[1::2] == [0, 0, 0, 8, 0], looked_at
 
 
 def test_a_resource_started_manually_in_maintenance_is_rescheduled_afterwards() -> None:

@@ -10,14 +10,14 @@ from pathlib import Path
 import pytest
 
 from ha.cib.msg import CibCopy, CibGone, ReadCib, Version
-from ha.machine import Arm, Connected, Effect, Execute, Finished, Fired, Local, Machine, Note, Received, Send
+from ha.machine import Connected, Effect, Execute, Finished, Local, Note, Received, Send
 from ha.pe.core import build
 from ha.pe.io import decisions, saved_inputs
 from ha.pe.io.cached_cib import CachedCib
 from ha.pe.io.decisions import decide
 from ha.pe.io.saved_inputs import SavedInputs, newest_first
 from ha.pe.model.cluster import Resource
-from ha.pe.model.requests import Decide, Decided, LookAhead, LookedAhead
+from ha.pe.model.requests import Decide, Decided
 from ha.pe.msg import Schedule, Scheduled
 from tests.unit.pe.small_cib import NOW, cib, primitive
 
@@ -75,34 +75,6 @@ def test_a_failed_read_is_an_error() -> None:
     machine = build()
     read = executed(machine.step(ask(1), 0))
     assert answer(machine.step(Finished(read.operation, None), 1)).error
-
-
-def decided_on_many(machine: Machine) -> Arm:
-    """Complete a run that is large enough for precomputation, and return the precomputation timer."""
-    read = executed(machine.step(ask(1), 0))
-    work = executed(machine.step(Finished(read.operation, CibCopy(generation=7, version=VERSION, xml=b"<cib/>")), 1))
-    *_, timer = machine.step(Finished(work.operation, Decided(graph="<g/>", can_look_ahead=True)), 2)
-    assert isinstance(timer, Arm)
-    return timer
-
-
-def test_an_idle_pengine_precomputes_step_by_step() -> None:
-    machine = build()
-    timer = decided_on_many(machine)
-    first = executed(machine.step(Fired(timer.timer), timer.deadline))
-    assert first.request == LookAhead(NOW)
-    second = executed(machine.step(Finished(first.operation, LookedAhead(more=True)), timer.deadline))
-    assert machine.step(Finished(second.operation, LookedAhead(more=False)), timer.deadline) == []
-
-
-def test_a_request_waits_for_at_most_one_precomputation_step() -> None:
-    machine = build()
-    timer = decided_on_many(machine)
-    step = executed(machine.step(Fired(timer.timer), timer.deadline))
-    assert machine.step(ask(2, generation=9), timer.deadline) == []
-    read = executed(machine.step(Finished(step.operation, LookedAhead(more=True)), timer.deadline))
-    assert read.request == ReadCib(generation=9)
-    assert machine.step(Fired(timer.timer), timer.deadline) == []
 
 
 def test_requests_from_other_senders_are_refused() -> None:
