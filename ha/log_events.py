@@ -108,6 +108,16 @@ class Evicted(LogEvent, frozen=True):
 # stonithd, and the crmd and ccm when they receive its results. Unfencing has no event --------------------------------
 
 
+class PowerStatus(LogEvent, frozen=True):
+    """A fence device with detect-power-off has been asked about a silent node."""
+
+    node: str
+    device: str
+    status: str
+    """`on`, `off`, or `unknown` if the agent failed or timed out."""
+    duration_ms: int
+
+
 class FencingRequested(LogEvent, frozen=True):
     node: str
 

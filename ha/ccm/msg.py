@@ -85,6 +85,11 @@ class View(msgspec.Struct, frozen=True):
     """The votes of all nodes of the cluster, members or not."""
     node_list: int = 0
     """The version of the node list that `votes` come from."""
+    early_ms: dict[str, int] = {}
+    """For each absent node that a fence device has reported as off: how much of its deadtime was skipped.
+
+    The report may be wrong, so a wait for that node to stop or reset itself must be longer by this time.
+    """
 
     def names(self) -> tuple[str, ...]:
         return tuple(member.node for member in self.members)
@@ -306,6 +311,8 @@ class Report(msgspec.Struct, frozen=True):
     """The node list change that it has accepted, and that may take effect next."""
     multicasts: bool = False
     """Its release supports Casts."""
+    early_ms: dict[str, int] = {}
+    """As in View, for the nodes that its own heartbeat has declared dead."""
 
 
 class Ended(msgspec.Struct, frozen=True):
@@ -337,6 +344,7 @@ class Propose(Message, frozen=True, kw_only=True):
     base: ViewId | None = None
     """Set if a tie-breaker granted quorum: the view with quorum that this half comes from."""
     node_list: int = 0
+    early_ms: dict[str, int] = {}
 
 
 WINDOW = 256

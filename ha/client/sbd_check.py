@@ -91,7 +91,7 @@ def _nodes(root: Root, configuration: Configuration) -> Iterator[SbdFinding]:
     devices = sbd_devices(configuration)
     if not devices:
         return
-    status = _fencing_status(root)
+    status = fencing_status(root)
     if status is None:
         for device in devices:
             what = f"{device.id} fences only nodes where sbd runs, and no running cluster could be asked which do"
@@ -103,7 +103,7 @@ def _nodes(root: Root, configuration: Configuration) -> Iterator[SbdFinding]:
             yield "error" if is_error else "warning", finding.what, finding.remedy
 
 
-def _fencing_status(root: Root) -> FencingStatus | None:
+def fencing_status(root: Root) -> FencingStatus | None:
     if chosen_file() is not None:
         return None
     try:

@@ -27,6 +27,7 @@ OPERATION_META: Mapping[str, str] = dict.fromkeys(
 """Operation attributes that have no effect among meta attributes and operation defaults."""
 ALERT_META: Mapping[str, str] = {}
 FENCE_DEVICE: Mapping[str, str] = {
+    "detect-power-off": "set it as a meta attribute of the device",
     "priority": "use fencing levels to order devices",
     "provides": "set it as a meta attribute of the device",
     "stonith-timeout": "set pcmk_reboot_timeout or pcmk_off_timeout, or the cluster option",
@@ -44,6 +45,8 @@ SET_THEIR_UTILIZATION = ("VirtualDomain", "Xen")
 """Agents that write their resource's utilization themselves, whatever the placement strategy."""
 ONLY_FOR_GUESTS = frozenset(("remote-addr", "remote-allow-migrate", "remote-connect-timeout", "remote-port"))
 """Meta attributes that have no effect without `remote-node`."""
+ONLY_FOR_FENCE_DEVICES = frozenset(("detect-power-off",))
+"""Meta attributes that have no effect on any other resource, or among the resource defaults."""
 
 OPTIONS_OF_AGENTS = ("*_REPL_INFO", "*_globalPullState", "hana_*")
 """Patterns of the names under which agents keep their state among the cluster options."""

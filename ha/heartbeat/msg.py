@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from typing import Literal
 
+import msgspec
+
 import ha.machine
 
 
@@ -96,6 +98,8 @@ class NodeStatus(Message, frozen=True, kw_only=True):
     """The time within which other silent nodes will either be declared dead too or respond. 0 if there are none."""
     returned_in: int = 0
     """For this node only: the latest generation that began after a clean shutdown in the same boot."""
+    early_ms: int = 0
+    """How long before the end of its deadtime the node was declared dead, because it was reported to be off."""
 
 
 class NodeFenced(Message, frozen=True, kw_only=True):
@@ -105,6 +109,39 @@ class NodeFenced(Message, frozen=True, kw_only=True):
     """
 
     node: str
+
+
+class DetectPowerOff(Message, frozen=True, kw_only=True):
+    """stonithd's request for SilentNodes, because a fence device has detect-power-off. It is void after a reconnect."""
+
+    is_enabled: bool
+
+
+class SilentNode(msgspec.Struct, frozen=True):
+    """One silence of a live node."""
+
+    node: str
+    last_status: tuple[int, int]
+    """The generation and the sequence number of its last status packet."""
+    deadline: ha.machine.Instant
+    """The end of its deadtime."""
+
+
+class SilentNodes(Message, frozen=True, kw_only=True):
+    """The live nodes that have been silent for a small part of the deadtime, sent to stonithd on each change."""
+
+    nodes: tuple[SilentNode, ...] = ()
+    obstacle: str = ""
+    """Why no node is reported even if it falls silent."""
+
+
+class PowerIsOff(Message, frozen=True, kw_only=True):
+    """The answer of `devices` that a silent node is off. Every stonithd receives it, and passes it to its heartbeat."""
+
+    node: str
+    last_status: tuple[int, int]
+    """As in the SilentNode of the node that has asked."""
+    devices: tuple[str, ...]
 
 
 class SetNodes(Message, frozen=True, kw_only=True):

@@ -154,6 +154,7 @@ class Cluster:
         """Remove all injected faults from agents and fence devices."""
         self.world.misbehaviours.clear()
         self.world.switch.faults.clear()
+        self.world.switch.status_faults.clear()
 
     def break_switch(self, fault: SwitchFault) -> None:
         self.world.switch.faults.append(fault)

@@ -11,7 +11,7 @@ from random import Random
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.sim import closed_ports, corosync_faults, targeted_faults
+from ha.sim import closed_ports, corosync_faults, power_status, targeted_faults
 from ha.sim.administrators import ADMINISTRATORS, RESTARTS, WITH_FENCING, fail_during_migration
 from ha.sim.faults import (
     EVERYTHING,
@@ -101,6 +101,9 @@ ROUND_SEEDS = 15_000_000
 ROUNDS = 3
 STICKY = "rsc_defaults resource-stickiness=1000"
 """Without stickiness the scheduler may rebalance at any time, so that every restart would have a cause."""
+
+POWER_OFF_SEEDS = 16_000_000
+"""From this seed on, the cluster has `profile vm` and detect-power-off, and the faults of `ha.sim.power_status`."""
 
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
@@ -192,6 +195,8 @@ class Plan(Struct, frozen=True):
 
     rounds: int = 0
 
+    detects_power_off: bool = False
+
     def monitor(self, interval_s: int) -> str:
         """Return the words that configure a monitor. Intervals are short in rounds, which wait for all monitors."""
         return f"op monitor interval={1 + interval_s % 2 if self.rounds else interval_s}s"
@@ -227,6 +232,8 @@ class Plan(Struct, frozen=True):
         return (closed_ports.HARMLESS + closed_ports.WITH_FENCING * self.fencing) * 3
 
     def _of_its_kind(self) -> tuple[FaultInjector, ...]:
+        if self.detects_power_off:
+            return power_status.UNNOTICED if self.profile == "pauses" else power_status.EVERYTHING
         base = EVERYTHING + WITH_FENCING if self.fencing else SELF_FENCING if self.watchdog_ms else HARMLESS
         if self.targeted_faults:
             given_up = (targeted_faults.give_worker_up,) * 10 * self.gives_up
@@ -273,6 +280,8 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= POWER_OFF_SEEDS:
+        return _with_power_off_detection(chance)
     if seed >= ROUND_SEEDS:
         return _with_rounds(chance)
     if seed >= REMOTE_SEEDS:
@@ -321,6 +330,21 @@ def _drawn(seed: int) -> Plan:
         older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
         tie_breaker=chance.choice(TIE_BREAKER_CHOICES) if nodes % 2 == 0 and seed % 7 in TIE_BREAKER_SEEDS else "",
         detector="adaptive" if seed % 11 in ADAPTIVE_SEEDS else "fixed",
+    )
+
+
+def _with_power_off_detection(chance: Random) -> Plan:
+    nodes = chance.choice((2, 2, 3, 3, 3, 3, 4, MAX_NODES))
+    return Plan(
+        nodes=nodes,
+        fencing=True,
+        detects_power_off=True,
+        times="vm",
+        profile="pauses" if chance.random() < 0.15 else "all",
+        faults=chance.randrange(MIN_FAULTS, MAX_FAULTS + 1),
+        drift_ppm=tuple(chance.choice((0, chance.randrange(-200, 200))) for _ in range(nodes)),
+        tie_breaker="register" if nodes % 2 == 0 and chance.random() < 0.3 else "",
+        promotions=chance.random() < 0.2,
     )
 
 

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The simulated fence device: one power switch, which every node reaches over a separate network.
 
-SwitchFault rules make it fail, hang, answer slowly, or report success without cutting the power.
+SwitchFault rules make it fail, hang, answer slowly, or report success without cutting the power. StatusFault
+rules concern only the power status that it reports.
 """
 
 from __future__ import annotations
@@ -34,6 +35,17 @@ class SwitchFault(Struct):
     """How many more requests the rule applies to. None means all."""
 
 
+StatusFaultKind = Literal["says on", "says off", "fails", "hangs", "late"]
+
+
+class StatusFault(Struct):
+    """A rule for the next power status of `node`. The answer arrives `extra_ms` late; a "late" one was true."""
+
+    kind: StatusFaultKind
+    node: str
+    extra_ms: int = 0
+
+
 class SwitchOutcome(Struct, frozen=True):
     ok: bool
     timed_out: bool
@@ -45,13 +57,14 @@ class PowerSwitch:
         self._env = env
         self._nodes = nodes
         self.faults: list[SwitchFault] = []
+        self.status_faults: list[StatusFault] = []
         self.checks = 0
         """How often an agent has asked whether the switch responds."""
         self.has_failed_check = False
         self.tested: set[str] = set()
         """The machines whose power state an agent has read, as a fence device test does."""
         self.busy_until_us = 0
-        """When all fencing requests so far will have ended."""
+        """When all fencing requests and faulty status requests so far will have ended."""
 
     def fence(
         self, executor: Host, target: str, action: str, timeout_ms: int, finish: Callable[[SwitchOutcome], None]
@@ -100,6 +113,27 @@ class PowerSwitch:
         def end() -> None:
             if executor.is_up_since(boot):
                 finish(SwitchOutcome(ok, hangs, duration_ms))
+
+        self._env.agenda.after(duration_ms * MS, end)
+
+    def status(
+        self, executor: Host, target: str, timeout_ms: int, finish: Callable[[SwitchOutcome, bool], None]
+    ) -> None:
+        """Read the power status of `target`. `finish` gets the outcome, and True if the switch reports it as on."""
+        fault = next((each for each in self.status_faults if each.node == target), None)
+        if fault is None:
+            self.monitor(executor, timeout_ms, lambda outcome: finish(outcome, self._nodes[target].powered))
+            return
+        self.status_faults.remove(fault)
+        self.has_failed_check = True
+        is_on = {"says on": True, "says off": False}.get(fault.kind, self._nodes[target].powered)
+        duration_ms = timeout_ms if fault.kind == "hangs" else min(MONITOR_MS + fault.extra_ms, timeout_ms)
+        timed_out, boot = duration_ms == timeout_ms, executor.boot
+        self.busy_until_us = max(self.busy_until_us, self._env.agenda.now_us + duration_ms * MS)
+
+        def end() -> None:
+            if executor.is_up_since(boot):
+                finish(SwitchOutcome(not timed_out and fault.kind != "fails", timed_out, duration_ms), is_on)
 
         self._env.agenda.after(duration_ms * MS, end)
 

@@ -261,7 +261,8 @@ def swarm_configuration(plan: Plan) -> list[str]:
     tests the wait for the watchdog.
     """
     stop = " op stop timeout=2s" if plan.watchdog_ms else ""
-    fencing = [f"primitive fence stonith:fence_switch {plan.monitor(60)}"] if plan.fencing else []
+    meta = " meta detect-power-off=true" if plan.detects_power_off else ""
+    fencing = [f"primitive fence stonith:fence_switch{meta} {plan.monitor(60)}"] if plan.fencing else []
     return [
         f"property stonith-enabled={'true' if plan.fencing or (plan.watchdog_ms and plan.watchdogs_fence) else 'false'}"
         + (" stonith-watchdog-timeout=-1" if plan.watchdog_ms else ""),

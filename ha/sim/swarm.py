@@ -42,6 +42,7 @@ from ha.sim.programs import Program
 from ha.sim.rings.service import corosync_of
 from ha.sim.verdicts import Verdicts
 from ha.sim.world import Violation, World
+from ha.stonith.core.device_tests import POWER_TEST_DELAY_MS, STAGGER_MS
 from ha.stonith.msg import ConfirmFenced, Fenced
 
 SETTLE_LIMIT_MS = 240_000
@@ -139,6 +140,8 @@ class Swarm:
         for lines in filter(None, [self.configuration, *([line] for line in self.plan.variations)]):
             written = self.cluster.configure(self.counted()[0], to_xml(lines))
             assert written.outcome == "committed", f"the configuration is not accepted: {written.reason}"
+        if self.plan.detects_power_off:  # it begins when the nodes have tested the device
+            self.world.run_for(POWER_TEST_DELAY_MS + self.plan.nodes * STAGGER_MS)
         self._settle()
 
     def _exercise(self) -> None:
@@ -157,7 +160,7 @@ class Swarm:
         chance = self.context.chance
         context = self.context
         watch = self._watcher(NoRestarts)
-        watch.armed = self.plan.profile == "workers" and not (self.plan.newcomers or self.plan.operators)
+        watch.armed = self.plan.profile in ("workers", "pauses") and not (self.plan.newcomers or self.plan.operators)
         struck = chance.randrange(self.plan.faults) if self.plan.disaster else -1
         injectors, pause_us = (
             self.plan.injectors,
@@ -165,6 +168,8 @@ class Swarm:
         )
         if self.plan.profile == "gentle":
             injectors = targeted_faults.GENTLE
+            self.world.watch(targeted_faults.NoNeedlessRecovery())
+        elif self.plan.profile == "pauses":
             self.world.watch(targeted_faults.NoNeedlessRecovery())
         elif self.plan.targeted_faults:
             injectors = targeted_faults.few_of(injectors, chance, promotions=self.plan.promotions)

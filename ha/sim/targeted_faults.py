@@ -304,7 +304,7 @@ class NoNeedlessRecovery(Watcher):
             raise Violation("worker recovery", f"{LIVE} is stopped on {node.name}, although it can move live")
 
     def powered_off(self, node: Node) -> None:
-        raise Violation("worker recovery", f"{node.name} is fenced after faults of workers only")
+        raise Violation("worker recovery", f"{node.name} is fenced after faults that need no fencing")
 
 
 class AgentTrigger(Watcher):

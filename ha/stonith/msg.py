@@ -330,6 +330,8 @@ class DeviceDrill(msgspec.Struct, frozen=True):
     checks: list[DrillCheck]
     proved_at_s: int = 0
     """The Unix time of the last test that passed, or 0."""
+    seen_on: tuple[str, ...] = ()
+    """The nodes that this or an earlier test of the same definition has found on, and no later one wrongly mapped."""
 
     @property
     def ok(self) -> bool:
@@ -409,6 +411,8 @@ class FencingStatus(Message, frozen=True, kw_only=True):
     """The (request id, device, node) of each requested device test that has finished."""
     watchdogs: dict[str, int] = {}
     """For each node with an active watchdog: the milliseconds after its loss at which it counts as reset."""
+    power_off_detection: dict[str, str] = {}
+    """If a device has detect-power-off: for each member, why that has no effect for it, or "" if it has."""
 
 
 def shown_device(device: str) -> str:

@@ -222,6 +222,7 @@ class Agreement:
             members=members,
             quorate=self.view_status.has_quorum(group),
             evidence=next_view.evidence(self.context.state.view, self.context.links, members),
+            early_ms=next_view.early_ms(self.context.state.view, self.context.links, group),
             base=base,
             node_list=self.context.node_list.version,
         )

@@ -36,6 +36,7 @@ class Peer(msgspec.Struct):
     boot: str = ""
     generation: int = 0
     evidence: str = ""
+    early_ms: int = 0
     silent: str = ""
     """The reason, if the node is excluded because its ccm does not respond."""
     held: str = ""
@@ -79,6 +80,7 @@ class Connectivity:
         if message.state in SETTLED:
             peer.active = message.state == "active"
             peer.evidence = message.evidence[:EVIDENCE_LIMIT]
+            peer.early_ms = message.early_ms
         self._groups = None
 
     def set_unresponsive(self, node: str, reason: str) -> None:
@@ -254,6 +256,10 @@ class Connectivity:
         """
         missed = [node for node, peer in self.peers.items() if not self.hears(node) and peer.state in SETTLED]
         return {node: self._reason_missing(node) if number < MAX_REASONS else "" for number, node in enumerate(missed)}
+
+    def early_ms(self) -> dict[str, int]:
+        """Return the nodes that this node's heartbeat has declared dead early, each with the time that it skipped."""
+        return {node: peer.early_ms for node, peer in self.peers.items() if peer.early_ms}
 
     def _reason_missing(self, node: str) -> str:
         peer = self.peers[node]

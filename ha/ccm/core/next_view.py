@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 
 from msgspec.structs import replace
 
@@ -41,11 +41,30 @@ def evidence(base: View | None, links: Connectivity, members: Iterable[Member]) 
     }
 
 
+def early_ms(base: View | None, links: Connectivity, group: Collection[str]) -> dict[str, int]:
+    """Return, for each node outside `group`, the longest part of its deadtime that any member has skipped.
+
+    The entries of `base` carry over, because the member that reported them may be gone.
+    """
+    reports = links.reports()
+    longest: dict[str, int] = {}
+    for known in ({} if base is None else base.early_ms, links.early_ms(), *(reports[each].early_ms for each in group)):
+        longest |= {node: max(skipped_ms, longest.get(node, 0)) for node, skipped_ms in known.items()}
+    return {node: skipped_ms for node, skipped_ms in longest.items() if node in links.peers and node not in group}
+
+
 def build_view(
     previous: View | None, agreed: Propose, node: str, links: Connectivity, votes: Mapping[str, int]
 ) -> View:
     """Return the View for an agreed proposal, with `joined` and `lost` relative to this node's previous view."""
-    view = View(agreed.id, agreed.members, agreed.quorate, votes=dict(votes), node_list=agreed.node_list)
+    view = View(
+        agreed.id,
+        agreed.members,
+        agreed.quorate,
+        votes=dict(votes),
+        node_list=agreed.node_list,
+        early_ms=agreed.early_ms,
+    )
     after = lives(agreed.members)
     return as_seen(view, previous, node, links.ended, lambda n: agreed.evidence.get(n) or links.why_lost(n, after))
 

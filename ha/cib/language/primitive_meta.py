@@ -25,6 +25,7 @@ PRIMITIVE_META = (
     Parameter("failure-timeout", "duration", "0", "Time after the last failure at which all expire, 0 for never"),
     Parameter("multiple-active", "select", "stop_start", "What to do if it runs on several nodes", MULTIPLE_ACTIVE),
     Parameter("allow-migrate", "boolean", "", "Move by live migration: by default only remote connections do"),
+    Parameter("detect-power-off", "boolean", "false", "Ask this fence device whether a silent node is off"),
     Parameter("allow-unhealthy-nodes", "boolean", "false", "Ignore node health when placing the resource"),
     Parameter("container-attribute-target", "string", "", "Whose node attributes count in a bundle: with the value "
               "host, those of the node that runs the container"),

@@ -72,7 +72,7 @@ RESOURCE_META: Mapping[str, ValueType] = {
     **_all(
         BOOLEAN, "allow-migrate allow-unhealthy-nodes collocated critical globally-unique interleave notify ordered"
     ),
-    **_all(BOOLEAN, "promotable remote-allow-migrate"),
+    **_all(BOOLEAN, "detect-power-off promotable remote-allow-migrate"),
     **_all(_or_default(BOOLEAN), "is-managed maintenance"),
     **_all(SCORE, "migration-threshold priority"),
     "resource-stickiness": _or_default(SCORE),

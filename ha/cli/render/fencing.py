@@ -14,7 +14,7 @@ from ha.cib.language.xml_text import as_xml, yes_no
 from ha.cli.render import terminal
 from ha.cli.render.terminal import Styled
 from ha.cli.render.xml_result import XmlResult
-from ha.client.fencing.document import as_document
+from ha.client.fencing.document import as_document, nodes_by_obstacle
 from ha.stonith.msg import DeviceDrill, FencingStatus, NodeFencing
 
 WATCHDOG = "watchdog"
@@ -48,6 +48,10 @@ def show(answer: FencingStatus, now_s: float) -> None:
         terminal.line(
             f"fencing-mass-limit holds back the fencing of {target}; to fence it now: ha fencing fence {target}"
         )
+    for obstacle, nodes in nodes_by_obstacle(answer).items():
+        names = ", ".join(nodes)
+        state = f"not active for {names}: {obstacle}" if obstacle else f"active for {names}"
+        terminal.line(f"Power-off detection is {state}.")
     if not answer.findings:
         terminal.line(Styled("Every node can be fenced, as far as a test without switching can show.", "good"))
         return

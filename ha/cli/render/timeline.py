@@ -24,7 +24,7 @@ WORDS: dict[Kind, str] = {
     "proposed": "view proposed", "view-agreed": "view agreed", "dc": "DC elected", "decided": "decided",
     "fencing": "fencing", "fenced": "fenced", "not-fenced": "FENCING FAILED", "stopped": "stopped",
     "start-ordered": "start sent", "started": "started", "failed": "FAILED", "done": "done",
-    "connected": "connected", "disconnected": "connection lost",
+    "connected": "connected", "disconnected": "connection lost", "power-status": "power status",
 }  # fmt: skip
 _QUALIFIERS: dict[Accuracy, str] = {"measured": "", "estimated": "about ", "at-least": "at least "}
 _BEGINNINGS: dict[Accuracy, str] = {

@@ -17,6 +17,7 @@ from ha.client.alerts.readiness import alert_obstacles
 from ha.client.check import cib, corosync_conf, last_result, node_files, remote_nodes, timing
 from ha.client.check.environment import environment_findings
 from ha.client.check.finding import Finding
+from ha.client.check.power_off import power_off_findings
 from ha.client.cluster_layer import is_corosync
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
@@ -51,6 +52,7 @@ def examine(root: Root) -> Iterator[Finding]:
             data = read_cib(root, "ha")
             cluster = view_of(data, int(time.time()))
             findings += cib_findings(root, data, cluster)
+            findings += power_off_findings(root, ha_cf, data)
             findings += remote_nodes.connection_findings(root, cluster) if chosen_file() is None else ()
             for configuration in cluster.document.root.findall("configuration") if chosen_file() is None else ():
                 findings += (Finding("warning", *each, "alert") for each in alert_obstacles(root, configuration))

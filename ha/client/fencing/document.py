@@ -12,3 +12,11 @@ def as_document(status: FencingStatus) -> dict[str, object]:
     """Return the status without the fields that only the protocol needs."""
     fields = msgspec.to_builtins(status)
     return {name: value for name, value in fields.items() if name not in ("request_id", "orders", "type")}
+
+
+def nodes_by_obstacle(status: FencingStatus) -> dict[str, list[str]]:
+    """Group the members by the reason why detect-power-off has no effect for them. It works for those under ""."""
+    groups: dict[str, list[str]] = {}
+    for node, obstacle in status.power_off_detection.items():
+        groups.setdefault(obstacle, []).append(node)
+    return groups

@@ -16,12 +16,12 @@ from ha.rmd.model import MGMTD
 
 Kind: TypeAlias = Literal[
     "worker", "silent", "in-doubt", "loss-seen", "proposed", "view-agreed", "dc", "decided", "fencing", "fenced",
-    "not-fenced", "stopped", "start-ordered", "started", "failed", "done", "connected", "disconnected",
+    "not-fenced", "stopped", "start-ordered", "started", "failed", "done", "connected", "disconnected", "power-status",
 ]  # fmt: skip
 CAUSAL_RANK: dict[Kind, int] = {
     "worker": 0, "silent": 1, "in-doubt": 2, "loss-seen": 3, "failed": 3, "proposed": 4, "view-agreed": 5, "dc": 6,
     "decided": 7, "fencing": 8, "fenced": 9, "not-fenced": 9, "stopped": 10, "start-ordered": 11, "started": 12,
-    "done": 13, "disconnected": 2, "connected": 12,
+    "done": 13, "disconnected": 2, "connected": 12, "power-status": 0,
 }  # fmt: skip
 """The order of events that have the same timestamp and no known causal order."""
 
@@ -135,6 +135,8 @@ def _of_cluster(event: LogEvent, witness: str) -> _Meaning | None:
     match event:
         case logged.NodeDead(node, was_up=True, shut_down=False):
             meaning = "silent", (node,)
+        case logged.PowerStatus(node, device):
+            meaning = "power-status", (node, device)
         case logged.ViewInDoubt(view):
             meaning = "in-doubt", (str(view),)
         case logged.Evicted():

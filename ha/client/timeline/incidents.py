@@ -128,11 +128,28 @@ def incidents_in(lines: Iterable[LogLine]) -> list[Incident]:
     if len(events) > MAX_EVENTS:
         events = sorted(events, key=lambda event: event.at_ms)[-MAX_EVENTS:]
     ordered, skews = in_order(events)
-    found = _split(_merge(ordered))
+    answers = [event for event in ordered if event.kind == "power-status"]
+    found = _split(_merge([event for event in ordered if event.kind != "power-status"]))
     for incident in found:
+        incident.entries = [each for entry in incident.entries for each in (*_answers_before(entry, answers), entry)]
         nodes = {event.node for event in incident.events()}
         incident.skews = [skew for skew in skews if {skew.slow, skew.fast} <= nodes]
     return found
+
+
+def _answers_before(entry: Entry, answers: list[Event]) -> list[Entry]:
+    """Return what fence devices answered during the silence that ended with this entry's declaration of a dead node.
+
+    The answers about a node that has only paused belong to no incident.
+    """
+    return [
+        Entry([answer])
+        for report in entry.events
+        if isinstance(dead := report.logged, logged.NodeDead)
+        for answer in answers
+        if (answer.node, answer.subject[0]) == (report.node, dead.node)
+        and 0 <= report.at_ms - answer.at_ms <= (dead.silent_ms or 0)
+    ]
 
 
 def _merge(events: list[Event]) -> list[Entry]:

@@ -21,7 +21,8 @@ from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
 _PERCENTAGE = re.compile(r"[0-9]+(\.[0-9]+)? ?%|[1-9][0-9]*")
 _OPERATION_META = {**lists.OPERATION, **lists.OPERATION_META}
 _META_BY_HOLDER = {
-    **dict.fromkeys((*RESOURCE_TAGS, "rsc_defaults"), lists.RESOURCE_META),
+    **dict.fromkeys(RESOURCE_TAGS, lists.RESOURCE_META),
+    "rsc_defaults": {**lists.RESOURCE_META, **dict.fromkeys(lists.ONLY_FOR_FENCE_DEVICES, "set it on the device")},
     **dict.fromkeys(("op", "op_defaults"), _OPERATION_META),
     **dict.fromkeys(("alert", "recipient"), lists.ALERT_META),
 }
@@ -93,6 +94,13 @@ def _misplaced(tree: Tree, resource: Element) -> Iterator[Finding]:
             yield _finding(resource, pair, "the resource is not a group", "remove it, or set it on the group or clone")
         elif pair.name in lists.ONLY_FOR_GUESTS and not is_guest:
             yield _finding(resource, pair, "the resource has no remote-node", "remove it, or set remote-node")
+        elif pair.name in lists.ONLY_FOR_FENCE_DEVICES and not _has_fence_device(tree, resource):
+            yield _finding(resource, pair, "the resource is not a fence device", "set it on the fence device")
+
+
+def _has_fence_device(tree: Tree, resource: Element) -> bool:
+    agents = map(tree.agent_of, resource.iter("primitive"))
+    return any(agent is not None and agent.agent_class == "stonith" for agent in agents)
 
 
 def _inside_clone(resource: Element, pair: Pair, clone: Element) -> Finding:

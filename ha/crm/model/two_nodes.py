@@ -16,9 +16,18 @@ def fences_for_quorum(configuration: Configuration, node_count: int, *, is_quora
 
 
 def peer_delays_ms(
-    configuration: Configuration, own_weight: int, peer_weight: int, deadtime_ms: int, *, was_dc: bool
+    configuration: Configuration,
+    own_weight: int,
+    peer_weight: int,
+    deadtime_ms: int,
+    *,
+    was_dc: bool,
+    is_peer_off: bool = False,
 ) -> tuple[int, int]:
-    """Return the priority delay and the race delay. The race delay applies only if priorities do not decide."""
+    """Return the priority delay and the race delay. The race delay applies only if priorities do not decide.
+
+    There is no race with a peer that its fence device has reported as off.
+    """
     if configuration.priority_fencing_delay_ms and own_weight != peer_weight:
         return (configuration.priority_fencing_delay_ms if peer_weight > own_weight else 0), 0
-    return 0, (0 if was_dc else RACE_DELAY_DEADTIMES * deadtime_ms)
+    return 0, (0 if was_dc or is_peer_off else RACE_DELAY_DEADTIMES * deadtime_ms)

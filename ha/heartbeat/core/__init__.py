@@ -16,6 +16,7 @@ Nodes and failure detection:
     probes           asking a late node for its status
     arrivals         the packet intervals of a link
     suspicion        the adaptive mode: declaring a node dead before deadtime
+    power_off        declaring a node dead before deadtime because its fence device reports it as off
     pings            ping nodes
     failure_reports  who declared which node dead and why; `inquiries` collects that from all nodes
 

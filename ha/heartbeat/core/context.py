@@ -26,6 +26,7 @@ class Context(Outbox):
         self.keys = keys
         self.boot_id = boot_id
         self.state: NodeState = "init"
+        self.detects_power_off = False
         self.armed: dict[str, Instant] = {}
         self.random = random.Random(0)
         self.seq = 0

@@ -43,6 +43,10 @@ class Silence(Struct):
     deadline: Instant
     """The peer is declared dead if no status arrives by then."""
     last_link: str = ""
+    last_status: int = 0
+    """The sequence number of that status."""
+    last_packet: Instant = 0
+    """When the last authentic packet of any type arrived."""
     excused_ms: int = 0
     """How much of the time since `last_heard` this node was itself stalled."""
     longest_ms: int = 0

@@ -15,12 +15,14 @@ from ha.heartbeat.core.inquiries import TIMER as INQUIRY
 from ha.heartbeat.core.inquiries import Inquiries
 from ha.heartbeat.core.legacy import Legacy
 from ha.heartbeat.core.liveness import Liveness
-from ha.heartbeat.core.modules import CCM, HARESOURCES
+from ha.heartbeat.core.modules import CCM, HARESOURCES, STONITHD
 from ha.heartbeat.core.node_list import NodeList
 from ha.heartbeat.core.notifier import Notifier
 from ha.heartbeat.core.own_node import CHANGE_TIMER, OwnNode
 from ha.heartbeat.core.peers import Peers
 from ha.heartbeat.core.pings import Ping, Pings
+from ha.heartbeat.core.power_off import TIMER as POWER_OFF_TIMER
+from ha.heartbeat.core.power_off import PowerOffDetection
 from ha.heartbeat.core.probes import TIMER as PROBE_TIMER
 from ha.heartbeat.core.probes import Probes
 from ha.heartbeat.core.receiver import Receiver
@@ -37,6 +39,7 @@ from ha.heartbeat.msg import (
     Announce,
     ApiFrame,
     Backlog,
+    DetectPowerOff,
     GetAccusations,
     GetNodes,
     GetStrangers,
@@ -45,6 +48,7 @@ from ha.heartbeat.msg import (
     Nodes,
     NothingRuns,
     PortClosed,
+    PowerIsOff,
     ResourcesHeld,
     SetNodes,
     Strangers,
@@ -93,6 +97,7 @@ class Heartbeat:
         reports = FailureReports()
         self.inquiries = Inquiries(context, node, reports, sender.send_to_heartbeat)
         self.liveness = liveness = Liveness(context, peers, sender, notifier, self.punctuality, self.probes, reports)
+        self.power_off = PowerOffDetection(context, peers, liveness)
         self.node_list = NodeList(context, peers, liveness, notifier)
         self.own_node = OwnNode(context, peers, notifier, self.probes, self.run_records)
         self.workers = Workers(
@@ -120,6 +125,8 @@ class Heartbeat:
             self.pings.on_stall(stall_ms)
         _EVENTS[type(event)](self, event)
         if self.began and not self.stopping:
+            if self.power_off.overdue:
+                self.power_off.review()
             self.own_node.announce_changes()
         return context.take()
 
@@ -196,6 +203,9 @@ class Heartbeat:
         if kind == PROBE_TIMER:
             self.probes.on_timer()
             return
+        if kind == POWER_OFF_TIMER:
+            self.power_off.on_timer()
+            return
         if kind == INQUIRY:
             self.inquiries.finish(int(name))
             return
@@ -216,6 +226,7 @@ class Heartbeat:
         self.liveness.check_links()
         self.liveness.watch_deadlines()
         self.probes.watch()
+        self.power_off.watch()
         self.pings.send_requests()
         for node in self.peers.nodes.values():
             if not node.ours:
@@ -228,6 +239,8 @@ class Heartbeat:
 
     def _on_connected(self, event: Connected) -> None:
         self.workers.on_connected(event.peer, has_begun=self.began)
+        if event.peer.module == STONITHD:
+            self.power_off.set_enabled(False)
 
     def _on_lost(self, event: Lost) -> None:
         if isinstance(event.peer, Local) and event.peer.module in self.context.modules.up:
@@ -258,6 +271,10 @@ class Heartbeat:
                 self.workers.on_nothing_runs()
             elif isinstance(message, NodeFenced) and sender.module == CCM:
                 self.liveness.on_fenced(message.node)
+            elif isinstance(message, DetectPowerOff) and sender.module == STONITHD:
+                self.power_off.set_enabled(message.is_enabled)
+            elif isinstance(message, PowerIsOff) and sender.module == STONITHD:
+                self.power_off.on_power_is_off(message)
             elif isinstance(message, SetNodes) and sender.module == CCM:
                 if self.began:  # otherwise ccm sends it again later
                     self.node_list.on_set_nodes(message)

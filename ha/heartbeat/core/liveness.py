@@ -8,7 +8,8 @@ Rule. A status packet with a new sequence number refreshes the node's deadline a
 alive only once the association is established, which needs its answer to a number from this run. It then takes the
 state that it announces, `up` or `active`.
 
-* It is `dead` after deadtime of silence, after a reboot, or when it reports this node as dead.
+* It is `dead` after deadtime of silence, after a reboot, or when it reports this node as dead. `suspicion` and
+  `power_off` may shorten the silence.
 * It stays dead while most of its packets are lost, unless it is needed for a majority. Otherwise it would flap.
 * It has `left` when it sends a leave message.
 
@@ -306,6 +307,13 @@ class Liveness:
             f"{node.generation}, longest earlier silence {worst_ms} "
             f"ms{', port unreachable since ' + closed if closed else ''}{confirmation}",
         )
+
+    def declare_powered_off(self, node: Node, devices: tuple[str, ...]) -> None:
+        """Declare a silent node dead before its deadline, because these fence devices report it as off."""
+        context = self.context
+        node.early_ms = max(node.silence.deadline - context.now, 0)
+        silence = node.silence.evidence(context.now, context.times)
+        self._declare_dead(node, f"off according to fence device {', '.join(devices)}; {silence}")
 
     def _describe_no_contact(self, node: Node) -> str:
         if not node.links:

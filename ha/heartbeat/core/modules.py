@@ -12,6 +12,7 @@ HEARTBEAT = "heartbeat"
 CCM = "ccm"
 HARESOURCES = "haresources"
 CRMD = "crmd"
+STONITHD = "stonithd"
 
 MAX_HELD_MESSAGES = 10_000
 MAX_HELD_BYTES = 128 * 1024 * 1024

@@ -85,6 +85,12 @@ class Node(Struct):
     """Its probes are not answered before this time."""
     suspected: bool = False
     """It has been silent for longer than usual; see `suspicion`."""
+    detects_power_off: bool = False
+    """Its latest status announces that it takes part in power-off detection."""
+    is_reported_off: bool = False
+    """It is still alive, but its fence devices have answered that it is off; see `power_off`."""
+    early_ms: int = 0
+    """While it is dead: how much of its deadtime was skipped because of that answer."""
     closed_ports: dict[str, Instant] = {}
     """By medium, when ICMP first reported its port as closed since its last status."""
     ends: bool = False
@@ -96,6 +102,11 @@ class Node(Struct):
     def alive(self) -> bool:
         return self.state in ALIVE
 
+    @property
+    def is_in_doubt(self) -> bool:
+        """True if this node's status lists it under `suspects`."""
+        return self.suspected or self.is_reported_off
+
     def status(self, evidence: str = "", more_within_ms: int = 0) -> NodeStatus:
         return NodeStatus(
             node=self.name,
@@ -104,6 +115,7 @@ class Node(Struct):
             boot_id=self.boot_id,
             evidence=evidence,
             more_within_ms=more_within_ms,
+            early_ms=self.early_ms,
         )
 
     def forget_addresses(self) -> None:
@@ -116,4 +128,6 @@ class Node(Struct):
         """Change the state and return the old one. A change that TRANSITIONS does not list is a broken invariant."""
         assert state in TRANSITIONS[self.state], f"{self.name}: {self.state} => {state}"
         old, self.state = self.state, state
+        if state != "dead":
+            self.early_ms = 0
         return old

@@ -104,10 +104,12 @@ class OwnNode:
             ("ha", PROTOCOL),
             ("bootid", context.boot_id),
         ]
-        if missed := [node for node in self.peers.nodes.values() if node.state == "dead" or node.suspected]:
+        if missed := [node for node in self.peers.nodes.values() if node.state == "dead" or node.is_in_doubt]:
             items += _complaints(missed)
         if context.transmitter.hears_everywhere(self.peers.nodes.values()):
             items.append(("allup", "1"))
+        if context.detects_power_off:
+            items.append(("power", "1"))
         return items
 
     def _send_status(self) -> None:
@@ -121,7 +123,7 @@ def _complaints(missed: list[Node]) -> list[tuple[str, Value]]:
     dead = [node for node in missed if node.state == "dead"]
     lists = {
         "lost": [f"{node.name}:{node.association.session:x}" for node in dead if node.ours],
-        "suspects": [node.name for node in missed if node.suspected],
+        "suspects": [node.name for node in missed if node.is_in_doubt],
         "unheard": [node.name for node in dead if not node.generation],
     }
     return [(name, " ".join(entries)) for name, entries in lists.items() if entries]

@@ -120,6 +120,7 @@ class Reception:
             self._log_unknown_node(source)
             self.node_list.send_deletion_notice(source)
             return
+        node.silence.last_packet = self.context.now
         if generation < node.generation:
             text = (
                 f"ignoring a packet from node {source} with the old generation {generation} (current: "
@@ -195,6 +196,7 @@ class Reception:
             return
         self.liveness.on_status(node, wire)
         node.uuid, node.hears_everywhere = fields.binary("srcuuid"), "allup" in fields
+        node.silence.last_status, node.detects_power_off = node.sequence.last, "power" in fields
         complaints = fields.text("lost"), fields.text("suspects"), fields.text("unheard")
         if complaints != node.complaints:  # usually unchanged, so skip the parsing
             self._on_lost_nodes(node, *complaints)

@@ -110,7 +110,9 @@ def _run(world: World, process: Process, operation: str, request: RunFenceAgent)
         world.switch.fence(process.host, target, request.action, request.timeout_ms, lambda o: job.end(_result(o)))
     else:
         if request.action == "status" and target in world.computers:
-            world.switch.monitor(process.host, request.timeout_ms, lambda o: job.end(_power(world, o, target)))
+            world.switch.status(
+                process.host, target, request.timeout_ms, lambda o, is_on: job.end(_power(world, o, target, is_on))
+            )
             return
         output = "".join(f"{name},\n" for name in world.computers) if request.action == "list" else ""
         world.switch.monitor(process.host, request.timeout_ms, lambda outcome: job.end(_result(outcome, output)))
@@ -123,10 +125,10 @@ def _result(outcome: SwitchOutcome, output: str = "") -> FenceAgentResult:
     return FenceAgentResult(ok=False, rc=FAILURE, fate=fate, reason=reason, exec_ms=outcome.exec_ms)  # type: ignore[arg-type]
 
 
-def _power(world: World, outcome: SwitchOutcome, target: str) -> FenceAgentResult:
+def _power(world: World, outcome: SwitchOutcome, target: str, is_on: bool) -> FenceAgentResult:
     if outcome.ok:
         world.switch.tested.add(target)
-    if not outcome.ok or world.computers[target].powered:
+    if not outcome.ok or is_on:
         return _result(outcome)
     return FenceAgentResult(ok=False, rc=STATUS_OFF, reason="Status: OFF", exec_ms=outcome.exec_ms)
 

@@ -26,6 +26,7 @@ The node that receives a request is its coordinator. The node that calls a fence
     sbd_reports       which nodes run sbd; without it, fence_sbd does not count
     history           the fencing history
     device_tests      scheduled read-only tests of every fence device
+    power_questions   asks the devices of a silent node whether it is off
     readiness         the findings of `ha fencing status`
     device_resources  start, stop and monitor of fence devices, for lrmd
     started_devices   the nodes on which each device is started

@@ -95,7 +95,7 @@ class Attempts:
         wait_ms = max((self._registry.self_fencing_ms(name, request.target) for name, _, _ in steps), default=0)
         if not wait_ms:
             return
-        request.reserved_ms = wait_ms + SELF_FENCING_MARGIN_MS
+        request.reserved_ms = self._cluster.early_ms.get(request.target, 0) + wait_ms + SELF_FENCING_MARGIN_MS
         request.deadline_ms += request.reserved_ms
         self._outbox.arm_at(f"expire {request.key}", request.deadline_ms)
 

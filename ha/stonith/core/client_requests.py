@@ -12,6 +12,7 @@ from ha.stonith.core.coordinator import Coordinator
 from ha.stonith.core.device_queries import DeviceQueries
 from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.history import FenceLog
+from ha.stonith.core.power_questions import PowerQuestions
 from ha.stonith.core.readiness import findings, node_fencing
 from ha.stonith.core.registry import Registry
 from ha.stonith.msg import (
@@ -39,6 +40,7 @@ class ClientRequests:
         log: FenceLog,
         device_tests: DeviceTests,
         queries: DeviceQueries,
+        power: PowerQuestions,
     ) -> None:
         self._outbox = outbox
         self._cluster = cluster
@@ -48,6 +50,7 @@ class ClientRequests:
         self._log = log
         self._device_tests = device_tests
         self._queries = queries
+        self._power = power
 
     def on_request(self, client: Client, message: Message) -> None:
         match message:
@@ -97,4 +100,5 @@ class ClientRequests:
             held=self._coordinator.held(),
             orders=list(self._device_tests.answered),
             watchdogs=self._registry.armed(),
+            power_off_detection=self._power.obstacles(),
         )

@@ -22,6 +22,8 @@ class Cluster:
         """The members of the last view that ccm reported."""
         self.incarnations: dict[str, str] = {}
         """The latest incarnation of every node that has been a member since this stonithd started."""
+        self.early_ms: dict[str, int] = {}
+        """For each lost node that was reported as off: how much of its deadtime was skipped."""
         self.quorate = False
         self.newest_view: ViewId | None = None
         """The newest view that ccm or any request has named. Requests from older views are rejected."""
@@ -53,7 +55,7 @@ class Cluster:
         self.quorate = view is not None and view.quorate
         if view is not None:
             self.learn_view(view.id)
-            self.members = view.names()
+            self.members, self.early_ms = view.names(), view.early_ms
             self.incarnations.update(lives(view.members))
 
     def learn_view(self, view: ViewId | None) -> None:

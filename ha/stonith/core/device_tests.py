@@ -8,7 +8,8 @@ For an sbd device, the disks' msgwait is read after the monitor, and compared wi
 
 The three calls are read-only. They wait in the device's queue like a monitor, and fencing goes first. The first test
 runs a minute after a device was added or changed, and later ones every `fencing-drill-interval`. The nodes take turns,
-because many devices accept few sessions. Commands, options and messages call a test a "drill".
+because many devices accept few sessions. A device with detect-power-off is tested within seconds if no test has found
+one of its members on yet. Commands, options and messages call a test a "drill".
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from ha.stonith.core.cluster import EVERY_STONITHD, Cluster
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import Device
-from ha.stonith.model.device_test import definition, judge_call, judge_list, judge_status, takes_outlet
+from ha.stonith.model.device_test import definition, judge_call, judge_list, judge_status, reports_off, takes_outlet
 from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.model.records import DRILLS, Drills, RecordError, decode, encode
 from ha.stonith.model.sbd import disks_of, uses_sbd
@@ -31,6 +32,8 @@ from ha.stonith.msg import DeviceDrill, DrillCheck, DrillReport
 
 FIRST_TEST_DELAY_MS = 60_000
 """The wait between configuring a device and its first test, in which the cluster can settle."""
+POWER_TEST_DELAY_MS = 2_000
+"""The same for a device with detect-power-off, which has no effect until the device is tested."""
 STAGGER_MS = 5_000
 """The gap between the first tests of two nodes."""
 CALL_TIMEOUT_MS = 20_000
@@ -55,6 +58,7 @@ class RunningTest(Struct, eq=False):
     checks: list[DrillCheck] = []
     to_ask: list[str] = []
     """The targets whose status has not been read yet."""
+    seen_on: set[str] = set()
 
 
 class DeviceTests:
@@ -74,6 +78,8 @@ class DeviceTests:
         self._due: dict[str, Instant] = {}
         self._definitions: dict[str, str] = {}
         """The digest of each device's definition at the time that its test was scheduled."""
+        self._unseen: set[tuple[str, str, str]] = set()
+        """The (device, definition, member) for which a test has been brought forward."""
         self._interval_ms = 0
         self._serial = 0
 
@@ -107,13 +113,32 @@ class DeviceTests:
                 self._arm(name, self._first_due(name, digest, options.drill_interval_ms))
         self._definitions, self._interval_ms = fresh, options.drill_interval_ms
         self._forget_gone()
+        self.test_unseen_members()
+
+    def test_unseen_members(self) -> None:
+        """Bring forward the test of each device with detect-power-off that has not reported a member as on, once."""
+        devices = [self._registry.configuration.devices[name] for name in self._due]
+        unseen = {
+            (device.id, self._definitions[device.id], member)
+            for device in devices
+            if device.detects_power_off
+            for member in {*self._cluster.members} - {self._node, *self.seen_on(device, self._node)}
+            if self._registry.reach(device, member) is not False
+        }
+        for name in sorted({name for name, _, _ in unseen - self._unseen}):
+            self._arm(name, min(self._due[name], self._own_turn(POWER_TEST_DELAY_MS)))
+        self._unseen = unseen
+
+    def _own_turn(self, delay_ms: int) -> Instant:
+        """Return when this node may test a device, if the first node does so after `delay_ms`."""
+        rank = sorted(self._cluster.members).index(self._node) if self._node in self._cluster.members else 0
+        return self._outbox.now + delay_ms + rank * STAGGER_MS
 
     def _first_due(self, name: str, digest: str, interval_ms: int) -> Instant:
         """Return the time of a device's next test: in a minute, or one interval after its last test if it
         is unchanged.
         """
-        rank = sorted(self._cluster.members).index(self._node) if self._node in self._cluster.members else 0
-        first = self._outbox.now + min(FIRST_TEST_DELAY_MS, interval_ms) + rank * STAGGER_MS
+        first = self._own_turn(min(FIRST_TEST_DELAY_MS, interval_ms))
         last = self.known.get((name, self._node))
         if last is None or last.definition != digest:
             return first
@@ -176,6 +201,7 @@ class DeviceTests:
         )
         targets = [node for node in nodes if self._registry.reach(device, node) is not False][:MAX_TARGETS]
         test = RunningTest(device, self._outbox.now, targets, [request_id] if request_id else [])
+        test.seen_on = set(self.seen_on(device, self._node)).intersection(targets)
         self._running[name] = test
         self._call(test, "monitor", "")
 
@@ -218,7 +244,14 @@ class DeviceTests:
             case _:
                 is_member = target in self._cluster.members
                 test.checks.append(judge_status(device, metadata, target, result, is_member=is_member))
+                self._record_power(test, target, result)
                 self._ask_next(test)
+
+    def _record_power(self, test: RunningTest, target: str, result: FenceAgentResult) -> None:
+        if result.ok:
+            test.seen_on.add(target)
+        elif reports_off(result) and target in self._cluster.members:
+            test.seen_on.discard(target)
 
     def on_msgwait(self, name: str, msgwait_s: int | OSError) -> None:
         """Compare an sbd device's timeouts with its msgwait, and go on with its test."""
@@ -244,6 +277,7 @@ class DeviceTests:
         """Begin to read the status of each target that the list has not ruled out."""
         if "status" in self._registry.metadata(test.device.agent).actions:
             missing = {check.target for check in test.checks if not check.ok}
+            test.seen_on -= missing
             test.to_ask = [target for target in test.targets if target not in missing]
         self._ask_next(test)
 
@@ -265,7 +299,7 @@ class DeviceTests:
         drill = DeviceDrill(
             device=device.id, node=self._node, definition=digest, at_s=at_s,
             exec_ms=sum(check.exec_ms for check in test.checks), checks=test.checks,
-            proved_at_s=at_s if ok else was_proved_s,
+            proved_at_s=at_s if ok else was_proved_s, seen_on=tuple(sorted(test.seen_on)),
         )  # fmt: skip
         request_ids = test.request_ids or [""]
         for check in test.checks:
@@ -300,6 +334,11 @@ class DeviceTests:
         entry = (request_id, drill.device, drill.node)
         if request_id and entry not in self.answered:
             self.answered = [*self.answered[1 - MAX_REQUESTS :], entry]
+
+    def seen_on(self, device: Device, node: str) -> tuple[str, ...]:
+        """Return the targets that the device, as it is defined now, has reported as on in the tests from `node`."""
+        drill = self.known.get((device.id, node))
+        return drill.seen_on if drill is not None and drill.definition == definition(device) else ()
 
     def own_results(self) -> list[DrillReport]:
         """Return this node's latest results, to be sent to a stonithd that has just started."""

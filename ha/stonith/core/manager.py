@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ha.ccm.msg import MembershipEvent
 from ha.cib.msg import Answer, Changed, Subscribe
-from ha.heartbeat.msg import ModuleStatus
+from ha.heartbeat.msg import ModuleStatus, PowerIsOff, SilentNodes
 from ha.machine import (
     Client,
     Connected,
@@ -41,6 +41,7 @@ from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.host_checks import HostChecks
+from ha.stonith.core.power_questions import HEARTBEAT, PowerQuestions
 from ha.stonith.core.registry import CIB, Registry
 from ha.stonith.core.remote_targets import QUERY_PREFIX
 from ha.stonith.core.sbd_monitor import SbdMonitor
@@ -114,9 +115,10 @@ class FenceManager:
         self._device_calls = DeviceCalls(outbox, cluster, registry, log, executor, host_checks, self._self_fencing)
         self._coordinator = Coordinator(outbox, cluster, registry, log, self._device_calls, started)
         self._devices = DeviceResources(outbox, node, executor, registry, started)
+        self._power = PowerQuestions(outbox, cluster, registry, executor, self._device_tests, started)
         queries = DeviceQueries(outbox, node, registry, executor, host_checks)
         self._client_requests = ClientRequests(
-            outbox, cluster, registry, self._coordinator, log, self._device_tests, queries
+            outbox, cluster, registry, self._coordinator, log, self._device_tests, queries, self._power
         )
         self._disarmed = False
         self._asks_self_fencing = False
@@ -151,6 +153,8 @@ class FenceManager:
                 self._sbd.send_to_crmd()
             case Connected(Local("cib")):
                 self._outbox.send(CIB, Subscribe(but_status=True))
+            case Connected(Local("heartbeat")):
+                self._power.on_heartbeat_connected()
             case Fired(timer):
                 self._on_timer(timer)
             case Finished(operation, outcome):
@@ -237,6 +241,8 @@ class FenceManager:
                 is_back = message.up and message.module == "stonithd"
                 if is_back:
                     self._on_peer_started(message.node)
+            case Local("heartbeat"), SilentNodes():
+                self._power.on_silent_nodes(message)
             case Local("heartbeat"), _:
                 pass  # ccm handles the status of nodes and links
             case Local("lrmd"), DeviceOperation():
@@ -273,6 +279,8 @@ class FenceManager:
                 self._send_watchdog_option()
             case ResetYourself():
                 self._outbox.send(CRMD, message)
+            case PowerIsOff():
+                self._outbox.send(HEARTBEAT, message)
             case FenceReport():
                 self._on_fence_report(message, node)
             case KnownFences(events=events):
@@ -340,6 +348,7 @@ class FenceManager:
             self._coordinator.on_first_view()
         self._self_fencing.on_membership_event(message)
         self._coordinator.on_members_changed()
+        self._device_tests.test_unseen_members()
 
     # The configuration -----------------------------------------------------------------------------------------------
 
@@ -353,6 +362,7 @@ class FenceManager:
             if self._executor.find(f"list {device.id}") is None:
                 self._executor.submit(self._list_task(device))
         self._device_tests.on_configuration()
+        self._power.on_configuration()
         self._watch_disarming()
         self._device_calls.run_held()
         self._coordinator.begin_held()

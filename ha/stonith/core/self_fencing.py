@@ -5,6 +5,8 @@
                                         └── it rejoins, quorum is lost, or its watchdog is unknown ──► failed
 
 The wait counts from the last moment at which any member may have seen the target, so it restarts when a node joins.
+If power-off detection has skipped a part of the deadtime, that part is added.
+
 Only a partition with quorum may wait. A node without quorum loses its watchdog lease, and if neither side has quorum,
 neither may assume that the other was reset.
 """
@@ -50,6 +52,7 @@ class SelfFencing:
         self._in_doubt = False
         """ccm has reported that the membership is changing (NOT_PRIMARY)."""
         self._lost_at: dict[str, Instant] = {}
+        self._early_ms: dict[str, int] = {}
         self._last_join_at: Instant = 0
         """The time at which a node last joined. That node may have had the target in its view until then."""
 
@@ -68,6 +71,7 @@ class SelfFencing:
         if members - self._members:
             self._last_join_at = self._outbox.now
         self._lost_at.update(dict.fromkeys(self._members - members, self._outbox.now))
+        self._early_ms = view.early_ms if view is not None else {}
         self._members, self._quorate = members, view is not None and view.quorate
         for wait in list(self._waits.values()):
             self._evaluate(wait)
@@ -94,7 +98,7 @@ class SelfFencing:
             self._outbox.send(Remote(target, "stonithd"), ResetYourself(reason=f"{wait.step.action} requested"))
             self._outbox.arm_in(f"{TIMER} {wait.step.key}", REPEAT_MS)
             return
-        due = max(self._lost_at.get(target, 0), self._last_join_at) + wait_ms
+        due = max(self._lost_at.get(target, 0), self._last_join_at) + self._early_ms.get(target, 0) + wait_ms
         if self._outbox.now >= due and not self._in_doubt:
             self._end(wait, "")
             return

@@ -268,7 +268,10 @@ def fence_result(end: End, codes: Mapping[int, str] = EXIT_CODES, secrets: Colle
 
 def _failure(end: End, fate: str, reason: str, rc: int = FAILURE) -> FenceAgentResult:
     output = end.stdout.decode("utf-8", "replace")
-    return FenceAgentResult(ok=False, rc=rc, fate=fate, reason=reason, output=output, exec_ms=end.exec_ms)  # type: ignore[arg-type]
+    return FenceAgentResult(
+        ok=False, rc=rc, fate=fate, reason=reason, output=output, exec_ms=end.exec_ms,  # type: ignore[arg-type]
+        printed_nothing=not _last_output_line(end),
+    )  # fmt: skip
 
 
 def _last_output_line(end: End) -> str:

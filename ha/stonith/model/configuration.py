@@ -19,12 +19,14 @@ from ha.cib.language.parse import parse_own
 from ha.cib.language.references import References
 from ha.cib.language.rule_input import RuleInput
 from ha.cib.language.scores import INFINITY, parse_or
+from ha.cib.language.values import is_true
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
 from ha.stonith.model.options import DEFAULT_OPTIONS, FencingOptions, fencing_options, invalid_options
 
 MAX_CONFIGURATION_BYTES = 64_000_000
 MAX_REGEX_LENGTH = 1_000
 MIN_LEVEL, MAX_LEVEL = 1, 9
+DETECT_POWER_OFF = "detect-power-off"
 ABSENT: frozenset[str] = frozenset()
 WATCHDOG = Device("watchdog", FENCE_WATCHDOG)
 """The implicit device for watchdog fencing. Source: Pacemaker 2.1, stonith-watchdog-timeout.
@@ -165,8 +167,9 @@ def _devices(configuration: etree._Element, references: References, given: RuleI
             banned |= bans.get(ancestor.get("id", ""), ABSENT)
         unfences = _meta(references, sources, "provides") == "unfencing"
         devices[device_id] = Device(
-            device_id, agent, parameters, banned, provides_unfencing=unfences, sets_with_rules=text
-        )
+            device_id, agent, parameters, banned, provides_unfencing=unfences, sets_with_rules=text,
+            detects_power_off=is_true(_meta(references, sources, DETECT_POWER_OFF)),
+        )  # fmt: skip
     return dict(sorted(devices.items()))
 
 

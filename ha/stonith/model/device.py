@@ -84,6 +84,8 @@ class Device(Struct, frozen=True):
     """The meta attribute provides=unfencing is set, so the device unfences whatever its agent's metadata says."""
     sets_with_rules: str = ""
     """If rules choose the parameters: a description of all sets, which is the same on every node."""
+    detects_power_off: bool = False
+    """The meta attribute detect-power-off is true."""
 
     def is_plugin(self, metadata: AgentCapabilities) -> bool:
         """Return True for a Linux-HA plug-in that is called directly, not through fence_legacy."""

@@ -95,13 +95,21 @@ def judge_list(
     return checks
 
 
+def reports_off(result: FenceAgentResult) -> bool:
+    """Return True if a `status` call has answered "off".
+
+    Invalid arguments have the same exit code, so an agent that prints anything must print that word.
+    """
+    says_off = result.printed_nothing or SAYS_OFF.search(f"{result.output} {result.reason}") is not None
+    return result.shows_power_off and says_off
+
+
 def judge_status(
     device: Device, metadata: AgentCapabilities, target: str, result: FenceAgentResult, *, is_member: bool
 ) -> DrillCheck:
     """Return the check for a `status` call. It fails if the call does, or if the outlet of a member is off."""
     reason, remedy = judge_call(device, "status", result)
-    # Invalid arguments have the same exit code as "off", so the agent's output decides.
-    if result.shows_power_off and SAYS_OFF.search(f"{result.output} {result.reason}"):
+    if reports_off(result):
         outlet = device.outlet(target, metadata)
         reason = f"outlet {outlet} is off, but {target} is running, so the mapping is wrong" if is_member else ""
         remedy = MAP_REMEDY.format(device=device.id) if reason else ""

@@ -60,6 +60,8 @@ class FenceAgentResult(msgspec.Struct, frozen=True, kw_only=True):
     reason: str = ""
     output: str = ""
     exec_ms: int = 0
+    printed_nothing: bool = False
+    """The agent has failed without any output."""
 
     @property
     def shows_power_off(self) -> bool:

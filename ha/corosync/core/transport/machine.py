@@ -32,6 +32,7 @@ from ha.heartbeat.core.inquiries import TIMER as INQUIRY_TIMER
 from ha.heartbeat.core.inquiries import Inquiries
 from ha.heartbeat.core.modules import CRMD, HEARTBEAT, Modules
 from ha.heartbeat.core.throttle import Throttle
+from ha.heartbeat.model.power_off import ON_COROSYNC
 from ha.machine import (
     Client,
     Connected,
@@ -182,6 +183,8 @@ class Transport:
                 self._workers.on_backlog(module, message.congested)
             case msg.GetNodes():
                 self._outbox.send(Local(module), msg.Nodes(nodes=self._node_lines(), cluster_layer="corosync"))
+            case msg.DetectPowerOff():
+                self._outbox.send(Local(module), msg.SilentNodes(obstacle=ON_COROSYNC))
             case msg.NothingRuns() if module == CRMD:
                 self._workers.on_nothing_runs()
             case _:

@@ -248,7 +248,10 @@ class Fencing:
             for each in (self._context.node, peer)
         )
         deadtime_ms, was_dc = self._context.settings.deadtime_ms, self._membership.was_dc_before
-        return peer_delays_ms(configuration, own_weight, peer_weight, deadtime_ms, was_dc=was_dc)
+        is_peer_off = self._losses.by_node[peer].early_ms > 0
+        return peer_delays_ms(
+            configuration, own_weight, peer_weight, deadtime_ms, was_dc=was_dc, is_peer_off=is_peer_off
+        )
 
     def on_timer(self, timer: str, *, is_cib_loaded: bool) -> None:
         """Retry the fencing of the peer, or stop waiting for the fencing of nodes that are back."""

@@ -20,6 +20,7 @@ class Losses:
     def __init__(self) -> None:
         self.by_node: dict[str, Loss] = {}
         self._previous_members: set[str] = set()
+        self._early_ms: dict[str, int] = {}
 
     def on_view(self, view: View, now: Instant) -> None:
         members = set(view.names())
@@ -33,10 +34,14 @@ class Losses:
             self.by_node[node] = replace(loss, was_clean=loss.was_clean or node in view.left)
         for node in members:
             self.by_node.pop(node, None)
+        self._early_ms = view.early_ms
+        for node in view.early_ms.keys() & self.by_node.keys():
+            self.by_node[node] = replace(self.by_node[node], early_ms=view.early_ms[node])
 
     def infer_from_status(self, node: str, now: Instant) -> Loss:
         """Return the loss of a node that the CIB lists as a member. If no view reported it, it counts from now."""
-        return self.by_node.setdefault(node, Loss(now, was_clean=False, is_inferred=True))
+        inferred = Loss(now, was_clean=False, is_inferred=True, early_ms=self._early_ms.get(node, 0))
+        return self.by_node.setdefault(node, inferred)
 
     def set_awaits_fencing(self, node: str, awaits_fencing: bool) -> None:
         self.by_node[node] = replace(self.by_node[node], awaits_fencing=awaits_fencing)

@@ -42,6 +42,8 @@ class Loss(Struct, frozen=True):
     """The automatic takeover grace for the configuration at the time of the loss, or 0 until it is computed."""
     is_inferred: bool = False
     """No view has reported the loss. The CIB lists the node as a member, and it is not one."""
+    early_ms: int = 0
+    """The part of the deadtime that was skipped, because a fence device reported the node as off."""
 
 
 class RecoverySettings(Struct, frozen=True):
@@ -112,8 +114,9 @@ def recovery_verdict(
         return NeedsConfirmation(reason)
     grace_ms = takeover_grace_ms(loss, node, settings)
     left_running = () if accepts_risk else resources_left_running(node, unreachable, settings)
-    if now < loss.since + grace_ms:
-        return WaitUntil(loss.since + grace_ms, grace_ms, left_running)
+    deadline = loss.since + loss.early_ms + grace_ms
+    if now < deadline:
+        return WaitUntil(deadline, grace_ms, left_running)
     return RecoverNow(grace_ms, left_running)
 
 

@@ -6,6 +6,7 @@ import { count } from "../format.js";
 /** Tone, word and icon of each kind of event. */
 const EVENTS = {
   worker: ["warning", "worker"],
+  "power-status": ["info", "power status", "power"],
   silent: ["error", "node silent"],
   disconnected: ["error", "connection lost"],
   connected: ["ok", "connected"],

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Finds the reasons for which detect-power-off has no effect."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.client.check.finding import Finding
+from ha.client.fencing.document import nodes_by_obstacle
+from ha.client.sbd_check import fencing_status
+from ha.client.source.cib import chosen_file
+from ha.heartbeat.model.ha_cf import HaCf
+from ha.heartbeat.model.power_off import ON_COROSYNC, deadtime_obstacle
+from ha.root import Root
+from ha.stonith.model.configuration import DETECT_POWER_OFF, parse_configuration
+from ha.stonith.model.device import AgentCapabilities
+from ha.stonith.model.power_off import device_obstacle
+
+CODE = "power-off"
+
+
+def power_off_findings(root: Root, ha_cf: HaCf | None, data: bytes) -> Iterator[Finding]:
+    """Yield what the files show. If they show nothing, ask stonithd, which also knows the agents and their tests."""
+    if DETECT_POWER_OFF.encode() not in data:
+        return
+    of_layer = ""
+    if ha_cf is not None:
+        of_layer = ON_COROSYNC if ha_cf.cluster_layer == "corosync" else deadtime_obstacle(ha_cf.times)
+    useless = {
+        device.id: obstacle
+        for device in parse_configuration(data).devices.values()
+        if device.detects_power_off and (obstacle := of_layer or device_obstacle(device, AgentCapabilities()))
+    }
+    for name, obstacle in useless.items():
+        yield Finding("warning", f"{DETECT_POWER_OFF} of {name} has no effect: {obstacle}", "remove it", CODE)
+    status = None if useless or chosen_file() else fencing_status(root)
+    for obstacle, nodes in nodes_by_obstacle(status).items() if status else ():
+        if obstacle:
+            what = f"{DETECT_POWER_OFF} has no effect for {', '.join(nodes)}: {obstacle}"
+            yield Finding("warning", what, "correct that if you can, then run: ha fencing drill", CODE)
