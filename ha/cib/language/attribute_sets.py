@@ -18,7 +18,7 @@ def ranked_sets(parent: Element | None, tag: str, resolve: Resolve, first_id: st
     """Return the `tag` sets of `parent` in the order in which they are read. The set `first_id` precedes all others."""
     if parent is None:
         return []
-    sets = [found for child in children(parent, tag) if (found := resolve(child)) is not None]
+    sets = [found for child in parent if child.tag == tag and (found := resolve(child)) is not None]
     if len(sets) > 1:
         sets.reverse()
         sets.sort(key=lambda each: (each.get("id") != first_id, -parse_or(each.get("score"))))

@@ -118,6 +118,8 @@ def _check_shape(root: etree._Element, data: bytes) -> None:
         if text.is_tail and above is not None:
             holder = above
         raise Refusal(Rc.DATA, stray_text_fault(text), describe(holder), line_of_stray_text(data))
+    if b"xmlns" not in data and b"xml:" not in data:
+        return
     namespaced = cast("list[etree._Element]", _namespaced(root))
     if namespaced:
         rule = "namespaces are not accepted"

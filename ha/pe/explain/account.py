@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from ha.cib.language.element import within
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY, readable
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.graph.causes import causes_of
@@ -227,19 +226,14 @@ def cause_in_words(judged: Judgement, cause: str) -> str:
 
 def constraint_named(judged: Judgement, id: str) -> tuple[str, str] | None:
     """Return the kind and a short description of the constraint, rule or set with this id, or None if there is none."""
-    section = judged.cluster.document.section("constraints")
-    if section is None:
+    if id not in judged.scored_elements:
         return None
-    parts = [(c, part) for c in section for part in within(c, "rsc_location", "rsc_colocation", "rule", "resource_set")]
-    for constraint, element in parts:
-        if element.get("id") != id:
-            continue
-        if element.tag == "rsc_colocation" and element.get("rsc"):
-            return "colocation", f" ({element.get('rsc')} with {element.get('with-rsc')})"
-        if element.tag == "rule":
-            return "rule", f" of location {constraint.get('id')}"
-        return str(element.tag).removeprefix("rsc_").replace("_", " "), ""
-    return None
+    element, constraint = judged.scored_elements[id]
+    if element.tag == "rsc_colocation" and element.get("rsc"):
+        return "colocation", f" ({element.get('rsc')} with {element.get('with-rsc')})"
+    if element.tag == "rule":
+        return "rule", f" of location {constraint.get('id')}"
+    return str(element.tag).removeprefix("rsc_").replace("_", " "), ""
 
 
 def _failures(resource: Resource, node: Node) -> Iterator[str]:

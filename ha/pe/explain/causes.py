@@ -94,14 +94,14 @@ def _causes(judged: Judgement, part: Resource) -> Iterator[Cause | Resource]:
     start = newest_action(part, "start")
     if part.assigned is not None and start is not None and not start.has(RUNNABLE):
         yield from _blockers(start)
-        yield from _clones_before(part)
+        yield from _clones_before(judged, part)
         yield from _companions(part)
         for node in nodes:
             if node.pending:  # a start waits for the probe there
                 yield from (replace(cause, nodes=(node.name,)) for cause in _node_state(node))
         return
     if judged.reasons.refusals(part):
-        yield from _clones_before(part)
+        yield from _clones_before(judged, part)
     for node in nodes:
         if _is_candidate(part, node):
             yield from (
@@ -160,7 +160,7 @@ def _of_resource(judged: Judgement, part: Resource) -> Iterator[Cause]:
         role is Role.STOPPED and rule in ("on-fail=stop", "failure") for role, rule in judged.reasons.roles(part)
     ):
         for node in cluster.nodes:
-            yield from (replace(cause, nodes=(node.name,)) for cause in _failures(part, node))
+            yield from (replace(cause, nodes=(node.name,)) for cause in _failures(judged, part, node))
     is_held = cluster.in_maintenance or any(node.maintenance for node in part.active)
     if not (part.managed or part.blocked or is_held or (cluster.fencing_enabled and not cluster.have_fencing)):
         key, value = ("maintenance", "false") if part.maintenance else ("is-managed", "true")
@@ -199,11 +199,11 @@ def _companions(part: Resource) -> Iterator[Resource]:
     return (each.primary for level in lineage(part) for each in level.this_with if each.score >= INFINITY)
 
 
-def _clones_before(part: Resource) -> Iterator[Resource]:
+def _clones_before(judged: Judgement, part: Resource) -> Iterator[Resource]:
     """Yield the resources that must start before the instance's clone."""
-    for ordering in part.cluster.orderings if part.top.is_clone else ():
+    for ordering in judged.orderings_before.get(part.top, ()) if part.top.is_clone else ():
         first = ordering.first_resource
-        is_mandatory = ordering.then_resource is part.top and ordering.flags & _BLOCKING
+        is_mandatory = ordering.flags & _BLOCKING
         if is_mandatory and first is not None and first.outermost is not part.outermost:
             yield first
 
@@ -226,8 +226,8 @@ def _not_promoted(judged: Judgement, part: Resource) -> Iterator[Cause]:
 
 
 def _on_node(judged: Judgement, part: Resource, node: Node) -> Iterator[Cause | Resource]:
-    siblings = (each for each in node.running if each is not part and each.xml_id == part.xml_id)
-    if any(reaches(each, node) for each in siblings):
+    siblings = (each for each in primitives([part.top]) if each is not part and each.xml_id == part.xml_id)
+    if part.top.is_clone and any(node in each.active and reaches(each, node) for each in siblings):
         return  # another instance of the clone has this node
     if node.remote is not None and not node.online:
         yield from filter(None, (node.remote.launcher, node.remote))
@@ -265,9 +265,9 @@ def _of_term(judged: Judgement, part: Resource, node: Node, rule: str) -> Iterat
     """Yield the causes, or the stopped dependencies, behind one negative term of the resource's score on the node."""
     name = part.xml_id
     if rule in _FAILURE_RULES:
-        relatives = [part] if _failures(part, node) else list(primitives([part.outermost]))
+        relatives = [part] if _failures(judged, part, node) else list(primitives([part.outermost]))
         places = judged.cluster.nodes if rule == "fatal error" else [node]
-        failures = [cause for each in relatives for place in places for cause in _failures(each, place)]
+        failures = [cause for each in relatives for place in places for cause in _failures(judged, each, place)]
         yield from failures or [_unrecorded_failure(judged, part, rule)]
     elif rule == GROUP_MEMBERS and part.parent is not None:
         yield from _group_members(judged, part, node, part.parent.children)
@@ -339,19 +339,16 @@ def _of_constraint(judged: Judgement, part: Resource, node: Node, rule: str) -> 
 
 
 def _location_id(judged: Judgement, rule: str) -> str:
-    for location in judged.cluster.document.root.iterfind("configuration/constraints/rsc_location"):
-        if any(each.get("id") == rule for each in location.iter("rule")):
-            return location.get("id", rule)
-    return rule
+    if rule not in judged.scored_elements:
+        return rule
+    element, constraint = judged.scored_elements[rule]
+    return constraint.get("id", rule) if element.tag == "rule" else rule
 
 
-def _failures(part: Resource, node: Node) -> list[Cause]:
-    cluster, name = part.cluster, part.xml_id
+def _failures(judged: Judgement, part: Resource, node: Node) -> list[Cause]:
+    name = part.xml_id
     causes = []
-    for failure in cluster.failed:
-        failed = cluster.find(failure.resource_id) if failure.node is node else None
-        if failed is None or failed.xml_id != name:
-            continue
+    for failure in judged.failures.get((name, node), ()):
         is_unexplained = failure.element.get("rc-code") == str(NOT_INSTALLED) and not failure.element.get("exit-reason")
         if is_unexplained or failure.element.get("op-status") == str(Execution.NOT_INSTALLED.value):
             causes.append(_missing_agent(part))

@@ -4,13 +4,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import NamedTuple
+from functools import cached_property
 
 from lxml.etree import _Element as Element
 
 from ha.pe.core.engine import schedule
 from ha.pe.model.action import OPTIONAL, RUNNABLE, newest_action
-from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.model.cluster import Cluster, FailedOperation, Node, Ordering, Resource
 from ha.pe.model.reasons import Reasons, counting
 from ha.pe.model.resource import with_descendants
 from ha.pe.model.roles import Role
@@ -20,9 +20,38 @@ GROUP_MEMBERS = "#group-members"
 """The id of the implicit colocation between the members of a group."""
 
 
-class Judgement(NamedTuple):
-    cluster: Cluster
-    reasons: Reasons
+class Judgement:
+    """A scheduled cluster and its reasons. The indexes let a caller explain every resource in linear time."""
+
+    def __init__(self, cluster: Cluster, reasons: Reasons) -> None:
+        self.cluster = cluster
+        self.reasons = reasons
+
+    @cached_property
+    def scored_elements(self) -> dict[str | None, tuple[Element, Element]]:
+        """By id: each location, colocation, rule and resource set, and the constraint that it is or belongs to."""
+        found: dict[str | None, tuple[Element, Element]] = {}
+        for constraint in self.cluster.document.root.iterfind("configuration/constraints/*"):
+            for element in constraint.iter("rsc_location", "rsc_colocation", "rule", "resource_set"):
+                found.setdefault(element.get("id"), (element, constraint))
+        return found
+
+    @cached_property
+    def orderings_before(self) -> dict[Resource | None, list[Ordering]]:
+        """The orderings, by the resource that waits."""
+        found: dict[Resource | None, list[Ordering]] = {}
+        for ordering in self.cluster.orderings:
+            found.setdefault(ordering.then_resource, []).append(ordering)
+        return found
+
+    @cached_property
+    def failures(self) -> dict[tuple[str, Node], list[FailedOperation]]:
+        """The failed operations, by the primitive's id in the configuration and the node."""
+        found: dict[tuple[str, Node], list[FailedOperation]] = {}
+        for failure in self.cluster.failed:
+            if (failed := self.cluster.find(failure.resource_id)) is not None:
+                found.setdefault((failed.xml_id, failure.node), []).append(failure)
+        return found
 
 
 def judge(cib: bytes | Element, now_s: int) -> Judgement:

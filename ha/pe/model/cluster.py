@@ -47,6 +47,7 @@ class Node:
         "discovery",
         "expected_up",
         "fail_standby",
+        "failure_attributes",
         "id",
         "is_remote_kind",
         "is_unreachable",
@@ -80,6 +81,8 @@ class Node:
         self.count = 0
         self.discovery = Discovery.ALWAYS
         self.attributes: dict[str, str] = {}
+        self.failure_attributes: dict[str, list[tuple[str, str, str]]] | None = None
+        """By primitive: the kind, the instance and the value of each fail count and failure time in `attributes`."""
         self.utilization: dict[str, int] = {}
         self.digests: dict[object, object] = {}
         self.running: list[Resource] = []

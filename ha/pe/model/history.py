@@ -14,18 +14,13 @@ class Recorded:
     `masks_failure` marks a probe which found that the agent cannot work on the node; that counts as "not running".
     """
 
-    __slots__ = (
-        "element", "execution", "exit_code", "expected_exit_code", "id", "interval_ms", "key", "masks_failure",
-        "owner", "task",
-    )  # fmt: skip
+    __slots__ = ("element", "execution", "exit_code", "id", "interval_ms", "masks_failure", "owner", "task")
 
     element: Element
     id: str
     owner: str
-    key: str
     task: str
     interval_ms: int
-    expected_exit_code: int
     exit_code: int
     execution: Execution | None
     masks_failure: bool

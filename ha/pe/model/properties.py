@@ -52,7 +52,7 @@ class ClusterProperties:
         "stop_removed_resources",
         "symmetric",
         "tags",
-        "templates",
+        "template_definitions", "templates",
         "tickets",
         "unfencing",
         "unpromotable",
@@ -63,8 +63,10 @@ class ClusterProperties:
         self.now = now
         """The time of this run, in Unix seconds."""
         self.tickets: dict[str, Ticket] = {}
-        self.tags: dict[str, list[str]] = {}
-        self.templates: dict[str, list[str]] = {}
+        self.tags: dict[str, dict[str, None]] = {}
+        self.templates: dict[str, dict[str, None]] = {}
+        """The ids of the resources that use each template, in order."""
+        self.template_definitions: dict[str | None, Element] = {}
         self.curtailed: list[str] = []
         """A warning for each resource that gets fewer instances than it requests."""
         self.unpromotable: dict[str, str] = {}
@@ -141,7 +143,7 @@ class ClusterProperties:
 
         If a date rule will change its result later, request a recheck for that time.
         """
-        if parent is None:
+        if parent is None or not len(parent):
             return
         if given is None:
             given = self.rule_input()

@@ -14,6 +14,9 @@ class Indexable(Protocol):
     history_id: str | None
     children: list[Self]
 
+    @property
+    def outermost(self) -> Indexable: ...
+
 
 R = TypeVar("R", bound=Indexable)
 
@@ -53,14 +56,14 @@ class ResourceIndex(Generic[R]):
         matches = self._matches(name)
         if len(matches) < 2:
             return matches[0] if matches else None
-        order = _positions(outermost)
+        order = _positions(matches, outermost)
         return min(matches, key=lambda resource: order.get(resource, len(order)))
 
     def last_to_first(self, name: str, outermost: Sequence[R]) -> list[R]:
         """Return all resources with this name, in the reverse of their order in `outermost`."""
         matches = self._matches(name)
         if len(matches) > 1:
-            order = _positions(outermost)
+            order = _positions(matches, outermost)
             matches.sort(key=lambda resource: -order[resource])
         return matches
 
@@ -72,10 +75,12 @@ class ResourceIndex(Generic[R]):
         return found
 
 
-def _positions(outermost: Sequence[R]) -> dict[R, int]:
-    """Number the resources and all their descendants in depth-first order."""
-    order: dict[R, int] = {}
-    stack = list(reversed(outermost))
+def _positions(matches: list[R], outermost: Sequence[R]) -> dict[Indexable, int]:
+    """Number the resources in depth-first order. If all `matches` are in one clone, as is usual, number only that."""
+    order: dict[Indexable, int] = {}
+    stack = list({resource.outermost for resource in matches})
+    if len(stack) > 1:
+        stack = list(reversed(outermost))
     while stack:
         resource = stack.pop()
         order[resource] = len(order)

@@ -24,6 +24,8 @@ from ha.pe.model.roles import Role
 
 
 def order_probes(cluster: Cluster) -> None:
+    if not any(action.uuid.endswith("_monitor_0") for action in cluster.actions):
+        return
     leading = _leading_to_restarts(cluster)
     for resource in cluster.resources:
         _order_starts_and_restarts(resource, leading)

@@ -33,7 +33,7 @@ def is_probe(task: str | None, interval: int) -> bool:
 
 
 def is_fencing_class(resource: Resource) -> bool:
-    return (resource.xml.get("class") or "").lower() == "stonith"
+    return (resource.agent[1] or "").lower() == "stonith"
 
 
 def find_operation(resource: Resource, task: str, interval: int, include_disabled: bool = True) -> Element | None:
@@ -75,9 +75,7 @@ def _read_meta(
 ) -> dict[str, str]:
     cluster = resource.cluster
     given = cluster.rule_input()
-    given.standard = resource.xml.get("class")
-    given.provider = resource.xml.get("provider")
-    given.agent = resource.xml.get("type")
+    given.agent, given.standard, given.provider = resource.agent
     given.op_name = task
     given.op_interval_ms = interval
     meta = own_meta(config, lambda holder, values: cluster.read_attributes(holder, "meta_attributes", values, given))
@@ -203,6 +201,8 @@ def parameters(resource: Resource, place: Place | None) -> dict[str, str]:
 def operation_parameters(resource: Resource, config: Element | None, place: Place | None) -> dict[str, str]:
     """Return the instance attributes that are set on the <op> element `config` itself, as they apply on a node."""
     values: dict[str, str] = {}
+    if config is None or not len(config):
+        return values
     given = resource.cluster.rule_input()
     if place is not None:
         given.node_attributes = place.node.attributes

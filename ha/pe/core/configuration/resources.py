@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.cib.language import scores
-from ha.cib.language.element import Element, children
+from ha.cib.language.element import Element
 from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import boolean, integer, interval_ms, is_true
 from ha.pe.core.configuration.operations import parameters
@@ -72,9 +72,7 @@ def unpack_resource(cluster: Cluster, element: Element, parent: Resource | None)
     cluster.read_attributes(xml, "utilization", wanted)
     resource.utilization = {name: integer(value) or 0 for name, value in wanted.items()}
     if xml is not element:
-        users = cluster.templates.setdefault(element.get("template") or "", [])
-        if id not in users:
-            users.append(id)
+        cluster.templates.setdefault(element.get("template") or "", {})[id] = None
     return resource
 
 
@@ -87,10 +85,7 @@ def _with_template(cluster: Cluster, element: Element) -> Element | None:
         return element
     if reference == element.get("id"):
         return None
-    section = cluster.document.section("resources")
-    template = None
-    if section is not None:
-        template = next((t for t in children(section, "template") if t.get("id") == reference), None)
+    template = cluster.template_definitions.get(reference)
     return None if template is None else merge_template(element, template)
 
 
@@ -100,9 +95,7 @@ def _with_template(cluster: Cluster, element: Element) -> Element | None:
 def _read_meta(resource: Resource) -> None:
     cluster, xml = resource.cluster, resource.xml
     given = cluster.rule_input()
-    given.standard = xml.get("class")
-    given.provider = xml.get("provider")
-    given.agent = xml.get("type")
+    given.agent, given.standard, given.provider = resource.agent
     ancestors = []
     level = resource.parent
     while level is not None:

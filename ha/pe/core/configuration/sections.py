@@ -146,6 +146,7 @@ def read_node_attributes(cluster: Cluster, element: Element | None, node: Node, 
         attributes.update(transient)
     else:
         cluster.read_attributes(element, "instance_attributes", attributes)
+    node.failure_attributes = None
     capacity: dict[str, str] = {}
     cluster.read_attributes(element, "utilization", capacity)
     for name, value in capacity.items():
@@ -238,12 +239,13 @@ def _add_pairs(parent: Element, tag: str, name: str, pairs: dict[str, str | None
 
 
 def _read_resources(cluster: Cluster, elements: list[Element]) -> None:
+    cluster.template_definitions = {each.get("id"): each for each in reversed(elements) if each.tag == "template"}
     for element in elements:
         id = element.get("id")
         if not id:
             continue
         if element.tag == "template":
-            cluster.templates.setdefault(id, [])
+            cluster.templates.setdefault(id, {})
             continue
         resource = unpack_resource(cluster, element, None)
         if resource is not None:
@@ -292,6 +294,4 @@ def _read_tags(cluster: Cluster, section: Element | None) -> None:
         for reference in children(tag, "obj_ref"):
             id = reference.get("id")
             if id is not None:
-                members = cluster.tags.setdefault(name, [])
-                if id not in members:
-                    members.append(id)
+                cluster.tags.setdefault(name, {})[id] = None

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Callable
 from itertools import pairwise
 
@@ -52,6 +53,12 @@ def _insert(found: list[Colocation], colocation: Colocation, whose: Callable[[Co
             found.insert(index, colocation)
             return
     found.append(colocation)
+
+
+def _insert_sorted(found: list[Colocation], colocation: Colocation, whose: Callable[[Colocation], Resource]) -> None:
+    """Do the same as `_insert` by bisection. That is valid only before the assignment, which changes priorities."""
+    key = whose(colocation)
+    found.insert(bisect_left(found, True, key=lambda known: _compare(key, whose(known)) <= 0), colocation)
 
 
 def _dependent(colocation: Colocation) -> Resource:
@@ -146,8 +153,8 @@ def new_colocation(
     if roles[0] is None or roles[1] is None:
         return
     colocation = Colocation(id, score, dependent, primary, roles[0], roles[1], attribute or UNAME, explicit, influence)
-    add_this_with(dependent.this_with, colocation)
-    add_with_this(primary.with_this, colocation)
+    _insert_sorted(dependent.this_with, colocation, _primary)
+    _insert_sorted(primary.with_this, colocation, _dependent)
     dependent.cluster.colocations.append(colocation)
     if score <= MINUS_INFINITY:
         _order_separation(dependent, roles[0], primary, roles[1])

@@ -40,8 +40,8 @@ def constrained_resource(cluster: Cluster, id: str | None) -> Resource | None:
 def tagged(cluster: Cluster, id: str) -> list[str] | None:
     """Return the ids of the resources that have this tag or use this template, or None if there are none."""
     if id in cluster.templates:
-        return cluster.templates[id] or None
-    return cluster.tags.get(id)
+        return list(cluster.templates[id]) or None
+    return list(cluster.tags[id]) if id in cluster.tags else None
 
 
 def is_known(cluster: Cluster, id: str | None) -> bool:

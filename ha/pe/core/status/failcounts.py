@@ -14,6 +14,8 @@ from ha.pe.core.actions.operations import make_action
 from ha.pe.core.status.history_facts import expected_exit_code, histories_of
 from ha.pe.model.cluster import Action, Node, Resource
 
+_FAILURE_ATTRIBUTE = re.compile(r"(fail-count|last-failure)-(.+)#.+_[0-9]+$")
+
 
 def base_name(id: str) -> str:
     """Return a resource id without its instance number, such as "db" for "db:1"."""
@@ -21,30 +23,25 @@ def base_name(id: str) -> str:
     return name if colon and number.isdecimal() else id
 
 
-def _count_pattern(resource: Resource) -> re.Pattern[str]:
-    name = resource.history_id or resource.id
-    if resource.unique:
-        middle = re.escape(name)
-    else:
-        middle = re.escape(base_name(name)) + r"(?::[0-9]+)?"
-    return re.compile(rf"^(fail-count|last-failure)-{middle}#.+_[0-9]+$")
+def _failure_attributes(node: Node) -> dict[str, list[tuple[str, str, str]]]:
+    """Return the node's `failure_attributes`, which are indexed on first use."""
+    if node.failure_attributes is None:
+        node.failure_attributes = {}
+        for name, value in node.attributes.items():
+            match = _FAILURE_ATTRIBUTE.match(name)
+            if match is not None:
+                node.failure_attributes.setdefault(base_name(match[2]), []).append((match[1], match[2], value))
+    return node.failure_attributes
 
 
 def _attributes(node: Node, resource: Resource) -> tuple[int, int]:
     """Return the sum of the resource's fail counts on the node, and the Unix time of its last failure there."""
     count = latest = 0
-    pattern: re.Pattern[str] | None = None
-    own = base_name(resource.history_id or resource.id)
-    for name, value in node.attributes.items():
-        # Filter cheaply first: after mass failures, thousands of resources each look at thousands of names.
-        if own not in name or not name.startswith(("fail-count-", "last-failure-")):
+    name = resource.history_id or resource.id
+    for kind, owner, value in _failure_attributes(node).get(base_name(name), []):
+        if resource.unique and owner != name:
             continue
-        if pattern is None:
-            pattern = _count_pattern(resource)
-        match = pattern.match(name)
-        if match is None:
-            continue
-        if match.group(1) == "fail-count":
+        if kind == "fail-count":
             score = scores.parse(value)
             if score is not None:
                 count = scores.add(count, score)

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from ha.cib.language.history import Execution
+from ha.pe.core.status.history_facts import expected_exit_code, history_key
 from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.history import Recorded
 
@@ -26,9 +27,9 @@ class Entry:
         self.element = recorded.element
         self.id = recorded.id
         self.owner = recorded.owner
-        self.key = recorded.key
+        self.key = history_key(recorded.element)
         self.task = recorded.task
         self.interval_ms = recorded.interval_ms
-        self.expected_exit_code = recorded.expected_exit_code
+        self.expected_exit_code = expected_exit_code(recorded.element)
         self.exit_code = recorded.exit_code
         self.masks_failure = recorded.masks_failure and not resource.is_bundled

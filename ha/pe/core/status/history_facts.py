@@ -79,13 +79,11 @@ def _read_operation(operation: Element, owner: str) -> Recorded:
     recorded.element = operation
     recorded.owner = owner
     recorded.id = id or ""
-    recorded.key = history_key(operation)
     recorded.task = task or ""
     recorded.interval_ms = interval_ms
-    recorded.expected_exit_code = expected_exit_code(operation)
     recorded.exit_code = exit_code or 0
     recorded.execution = execution
-    recorded.masks_failure = masks_probe_failure(operation)
+    recorded.masks_failure = _cannot_work(exit_code, status) and is_probe(task, interval_ms)
     return recorded
 
 
@@ -107,8 +105,10 @@ def masks_probe_failure(operation: Element) -> bool:
 
     Such a result counts as "not running", and bans the resource from the node.
     """
-    exit_code = integer(operation.get("rc-code"))
-    status = integer(operation.get("op-status"))
-    if exit_code not in (NOT_INSTALLED, INVALID_PARAMETER) and status != Execution.NOT_INSTALLED:
+    if not _cannot_work(integer(operation.get("rc-code")), integer(operation.get("op-status"))):
         return False
     return is_probe(operation.get("operation"), integer(operation.get("interval")) or 0)
+
+
+def _cannot_work(exit_code: int | None, status: int | None) -> bool:
+    return exit_code in (NOT_INSTALLED, INVALID_PARAMETER) or status == Execution.NOT_INSTALLED

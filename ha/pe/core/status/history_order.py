@@ -61,6 +61,8 @@ def sorted_operations(entry: Element) -> list[Element]:
     The comparison is not transitive if an operation is pending, so the sort algorithm must be the same as Pacemaker's.
     """
     operations = children(entry, "lrm_rsc_op")
+    if len(operations) < 2:
+        return operations
     operations.reverse()
     return merge_sorted(operations, compare_operations)
 
