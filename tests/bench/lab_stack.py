@@ -178,6 +178,24 @@ class Ours(stacks.Pacemaker):
 stacks.STACKS[Ours.name] = Ours
 
 
+class FencingPacemaker(stacks.Pacemaker):
+    """Pacemaker with the same fence device as `Ours`."""
+
+    log = stacks.Pacemaker.pacemaker_log
+
+    def __init__(self, lab: Any, totem: dict | None = None) -> None:
+        super().__init__(lab, totem, properties={"stonith-enabled": "true", "stonith-action": "off"}, elects_early=True)
+        FenceServer(lab).start()
+
+    def install(self, host: Any) -> None:
+        super().install(host)
+        host.write("/usr/sbin/fence_lab", FENCE_AGENT, 0o755)
+
+    def configure(self) -> None:
+        add_fence_device(self.lab)
+        super().configure()
+
+
 class FenceServer(threading.Thread):
     """Switches off the hosts that the fence agent asks for, and confirms it. Ends with the lab."""
 
@@ -244,6 +262,13 @@ class Power:
             if host.is_on:
                 host.freeze()
                 self.frozen.add(host.name)
+
+    def thaw(self, host: Any) -> None:
+        """Resume a frozen host, unless it has been switched off meanwhile."""
+        with self.lock:
+            if host.name in self.frozen:
+                host.thaw()
+                self.frozen.discard(host.name)
 
 
 def main() -> None:

@@ -21,7 +21,7 @@ import msgspec
 from ha.stonith.core.device_tests import FIRST_TEST_DELAY_MS
 from tests.bench.at_rest import SETTLE_S
 from tests.bench.burst import Usage, placements
-from tests.bench.lab_stack import FENCE_AGENT, FenceServer, Ours, add_fence_device, prepare
+from tests.bench.lab_stack import FencingPacemaker, Ours, prepare
 from tests.bench.loaded_clusters import MONITOR_INTERVAL_S
 from tests.bench.restart_latency import pause
 from tests.lab import remoted
@@ -107,24 +107,6 @@ def connection_hosts(lab: Lab) -> dict[str, str]:
                 if state == ESTABLISHED and (name := by_address.get(peer.partition(":")[0][-8:])):
                     found[remote.name] = name
     return found
-
-
-class FencingPacemaker(Pacemaker):
-    """Pacemaker with the same fence device as `Ours`."""
-
-    log = Pacemaker.pacemaker_log
-
-    def __init__(self, lab: Lab) -> None:
-        super().__init__(lab, properties={"stonith-enabled": "true", "stonith-action": "off"}, elects_early=True)
-        FenceServer(lab).start()
-
-    def install(self, host: Host) -> None:
-        super().install(host)
-        host.write("/usr/sbin/fence_lab", FENCE_AGENT, 0o755)
-
-    def configure(self) -> None:
-        add_fence_device(self.lab)
-        super().configure()
 
 
 def _watch(dc: Host, lab: Lab, begin: Callable[[], object], is_done: Callable[[], bool], limit_s: float) -> Phase:
