@@ -2,19 +2,30 @@
 """Each earlier release is upgraded one node at a time, as docs/operations.md says, and no resource stops."""
 
 import ha
+from tests.lab.hosts import wait_until
 from tests.lab.machines import images
-from tests.machines.cluster import INSTALL, deliver_package, image_for, running
+from tests.machines.cluster import INSTALL, TIMEOUT_S, deliver_package, image_for, running
 
 FILES_THAT_BOB_READS = "runuser -u bob -- grep -rlsa -D skip power /var/lib/heartbeat /var/log/heartbeat || true"
 
 
-def reload_one_at_a_time(cluster):
+def await_fencing_status(cluster, text):
+    wait_until(
+        lambda: text in cluster["n1"].run("ha fencing status", check=False).stdout, TIMEOUT_S, every=1, what=text
+    )
+
+
+def reload_one_at_a_time(cluster, layer="heartbeat"):
+    cluster.run("n1", "crm_resource -r power --meta --set-parameter detect-power-off --parameter-value true")
     for name in cluster.nodes:
+        if layer == "heartbeat" and name == cluster.nodes[-1]:
+            await_fencing_status(cluster, f"{name} has an earlier release")
         before = cluster.run(name, "pgrep -f '^ha-crmd'")
         with cluster.disturbing():
             cluster.run(name, "systemctl reload heartbeat")
             assert cluster.run(name, "pgrep -f '^ha-crmd'") != before
     assert f"heartbeat{ha.__version__}" in cluster.run("n1", "crm_attribute --name dc-version --query")
+    await_fencing_status(cluster, "detection is active" if layer == "heartbeat" else "corosync decides")
     cluster.check_services()
 
 
@@ -30,7 +41,7 @@ def test_from_the_package_of_0_2_0(layer):
             cluster.run_on_all(INSTALL)
         assert cluster.run("n1", "dpkg --verify heartbeat-ha") == ""
         cluster.run_on_all("systemctl is-active pacemaker")  # which crmsh asks
-        reload_one_at_a_time(cluster)
+        reload_one_at_a_time(cluster, layer)
         assert not any(cluster.run_on_all(FILES_THAT_BOB_READS)), "ACLs also cover the files of the earlier release"
 
         # Release 0.2.0 has started these resources, and systemd has started the node from that release's unit.

@@ -84,6 +84,8 @@ def attributes() -> str:
     return (
         f"{table}| Primitive or group | {listed(lists.ONLY_FOR_CLONES)} | Only clones read them |\n"
         f"| Primitive | {listed(lists.ONLY_FOR_GROUPS)} | Groups read them, and clones read `ordered` |\n"
+        f"| Resource that is not a fence device, or resource default | {listed(lists.ONLY_FOR_FENCE_DEVICES)} | "
+        "Only fence devices read it |\n"
         f"| Resource without `remote-node` | {listed(lists.ONLY_FOR_GUESTS)} | Only guest nodes read them |\n\n"
         f"There is no warning for `{REFRESH_STAMP}`, or for the "
         f"options that agents write:\n{listed(lists.OPTIONS_OF_AGENTS)}.\n"
