@@ -22,6 +22,7 @@ MAX_SHOWN_CHARACTERS = 80
 _SETS = ("cluster_property_set", "meta_attributes", "instance_attributes", "utilization")
 _RESOURCES = ("primitive", "template", "group", "clone", "master", "bundle")
 _CLUSTER_OPTIONS = {name: option.kind.valid for name, option in BY_NAME.items()}
+_TYPED_TAGS = frozenset(("expression", *types.XML_ATTRIBUTES))
 _COMPARED_AS = {"integer": types.INTEGER, "number": types.NUMBER, "version": types.VERSION}
 
 
@@ -63,17 +64,20 @@ class _Checker:
         self._score_attributes.update(f"master-{each.get('id')}" for each in cib.iter("primitive"))
 
     def check(self, section: Element) -> Iterator[InvalidValue]:
+        holders = {each.getparent() for each in section.iter(*_SETS)}
         for element in section.iter("*"):
-            if element.tag == "nvpair":
+            tag = element.tag
+            if tag == "nvpair":
                 continue
-            label = element.get("uname") or element.get("id")
-            place = f"{element.tag} {label}" if label else element.tag
-            attribute_types = _attribute_types(element)
-            for name, value in attribute_values(element).items():
-                yield from _check(element, place, name, value, attribute_types.get(name))
-            yield from self.check_sets(element, place)
+            if tag in _TYPED_TAGS or element.get("score") is not None:
+                attribute_types = _attribute_types(element)
+                for name, value in attribute_values(element).items():
+                    if name in attribute_types:
+                        yield from _check(element, "", name, value, attribute_types[name])
+            if element in holders:
+                yield from self.check_sets(element)
 
-    def check_sets(self, holder: Element, place: str) -> Iterator[InvalidValue]:
+    def check_sets(self, holder: Element, place: str = "") -> Iterator[InvalidValue]:
         for child in holder:
             attribute_set = self._resolve(child) if child.tag in _SETS else None
             if attribute_set is None:
@@ -127,5 +131,8 @@ def _attribute_types(element: Element) -> Mapping[str, ValueType]:
 
 
 def _check(holder: Element, place: str, name: str, value: str, value_type: ValueType | None) -> Iterator[InvalidValue]:
+    """Yield the value if it is invalid. An empty `place` stands for the holder's own name."""
     if value_type is not None and not value_type.accepts(value):
+        label = holder.get("uname") or holder.get("id")
+        place = place or (f"{holder.tag} {label}" if label else holder.tag)
         yield InvalidValue(place, name, value, value_type.expected, holder.get("id") or holder.tag)

@@ -45,6 +45,11 @@ def longest_stop_chain_ms(configuration: etree._Element, cut_off: int = 1) -> in
     return max(_longest_paths(weights, _orders(configuration, outermost_ids(configuration))).values(), default=0)
 
 
+def largest_minority(configuration: etree._Element) -> int:
+    """Return how many nodes may be partitioned together from those with quorum."""
+    return max(1, len(configuration.findall("nodes/node")) // 2)
+
+
 def stop_order(cib: bytes) -> StopOrder:
     """Return the stop order and timeouts of a published CIB, for an LRM that must stop all resources without a DC."""
     configuration = parse(cib, is_own=True).find("configuration")
@@ -82,6 +87,11 @@ class _Timeouts:
         self.default_ms = _longest_ms(defaults, "timeout", DEFAULT_STOP_TIMEOUT_MS)
         self._default_delay_ms = _longest_ms(defaults, "start-delay", 0)
         self._templates = templates(configuration)
+        self._operations: dict[tuple[etree._Element | None, str], list[etree._Element]] = {}
+        """By primitive or template, and task."""
+        for holder in configuration.iter("operations"):
+            for op in holder.iterchildren("op"):
+                self._operations.setdefault((holder.getparent(), op.get("name", "")), []).append(op)
 
     def of_ms(self, primitive: etree._Element, task: str) -> int:
         return self._setting_ms(primitive, task, "timeout", self.default_ms)
@@ -95,8 +105,7 @@ class _Timeouts:
         each role.
         """
         for source in (primitive, self._templates.get(primitive.get("template", ""))):
-            operations = source.findall(f"operations/op[@name='{task}']") if source is not None else []
-            if operations:
+            if operations := self._operations.get((source, task)):
                 return max(interval_ms(op.get(name)) or _longest_ms(op, name, default_ms) for op in operations)
         return default_ms
 

@@ -46,7 +46,7 @@ def examine(root: Root) -> Iterator[Finding]:
     stamp = last_result.files_stamp(root)
     ha_cf, findings = _ha_cf(root)
     findings += node_files.file_findings(root, ha_cf)
-    data = None
+    data, cluster = None, None
     try:
         if not haresources_mode(root):
             data = read_cib(root, "ha")
@@ -63,7 +63,7 @@ def examine(root: Root) -> Iterator[Finding]:
             findings.append(Finding("error", str(error)))
     except CibError as error:
         findings.append(Finding("error", f"the CIB cannot be used: {error}"))
-    findings += _node_findings(root, ha_cf, data)
+    findings += _node_findings(root, ha_cf, data, cluster)
     findings += (Finding(weight, what, remedy, "sbd") for weight, what, remedy in sbd_timeout_findings(root, data))
     findings += (Finding("warning", each.what, each.remedy, "watchdog") for each in watchdog_concerns(root))
     findings += node_files.other_managers(root)
@@ -83,7 +83,7 @@ def before_start(root: Root, data: bytes, cluster: Cluster) -> list[Finding]:
     """Return the findings about the files of a stopped node that is to start with this CIB, except those of sbd."""
     ha_cf, findings = _ha_cf(root)
     findings += [*node_files.file_findings(root, ha_cf), *remote_nodes.connection_findings(root, cluster)]
-    findings += [*timing.timing_findings(root, ha_cf, data), *environment_findings(root)]
+    findings += [*timing.timing_findings(root, ha_cf, cluster), *environment_findings(root)]
     return [*findings, *_slow_findings(root, ha_cf, [each.what for each in findings if each.weight == "error"])]
 
 
@@ -105,7 +105,8 @@ def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = N
     if chosen_file() is None:
         if _may_read_node_files(root):
             ha_cf, problems = _ha_cf(root)
-            findings += [*problems, *node_files.file_findings(root, ha_cf), *_node_findings(root, ha_cf, data)]
+            findings += [*problems, *node_files.file_findings(root, ha_cf)]
+            findings += _node_findings(root, ha_cf, data, cluster)
             findings += () if cluster is None else remote_nodes.connection_findings(root, cluster)
         stored = last_result.load(root)
     return [*(each for each in dict.fromkeys(findings) if each.weight == "error"), *stored]
@@ -126,12 +127,12 @@ def _ha_cf(root: Root) -> tuple[HaCf | None, list[Finding]]:
         return None, [Finding("error", problem) for problem in error.problems]
 
 
-def _node_findings(root: Root, ha_cf: HaCf | None, data: bytes | None) -> Iterator[Finding]:
+def _node_findings(root: Root, ha_cf: HaCf | None, data: bytes | None, cluster: Cluster | None) -> Iterator[Finding]:
     """Yield the findings that depend on both the node and the CIB."""
     if data is not None:
         yield from (Finding("error", what, remedy, "disk") for what, remedy in disk_findings(root))
     yield from (Finding(weight, what, remedy, "sbd") for weight, what, remedy in sbd_findings(root, data))
-    yield from timing.timing_findings(root, ha_cf, data)
+    yield from timing.timing_findings(root, ha_cf, cluster)
     yield from environment_findings(root)
 
 

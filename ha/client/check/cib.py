@@ -46,11 +46,18 @@ def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Fin
     yield from (Finding("error", error, code="constraint") for error in constraint_errors(cluster))
     checks = ResourceChecks(cluster)
     yield from checks.value_errors()
-    yield from checks.command_errors(root) if chosen_file() is None else ()
-    for configuration in cluster.document.root.findall("configuration") if chosen_file() is None else ():
-        found = validation.validate_agents(configuration, installed_catalog(root, quick=quick))
-        active = _active(cluster) if found else set()
-        yield from (_finding(each, is_error=True) for each in found if _is_error(each, active))
+    if chosen_file() is None:
+        yield from checks.command_errors(root)
+        yield from _agent_errors(root, cluster, quick=quick)
+
+
+def _agent_errors(root: Root, cluster: Cluster, *, quick: bool) -> Iterator[Finding]:
+    """Yield the missing agents and parameters of the resources that do not run."""
+    active = _active(cluster)
+    for configuration in cluster.document.root.findall("configuration"):
+        if any(each.get("id") not in active for each in configuration.iter("primitive")):
+            found = validation.validate_agents(configuration, installed_catalog(root, quick=quick))
+            yield from (_finding(each, is_error=True) for each in found if _is_error(each, active))
 
 
 def cycles(cluster: Cluster) -> Iterator[Finding]:
@@ -102,8 +109,9 @@ def _without_fencing(cluster: Cluster) -> Iterator[Finding]:
 
 def _active(cluster: Cluster) -> set[str]:
     """Return the ids of the resources that run without a failure, and of their templates."""
-    running = [each for each in primitives(cluster.resources) if each.active and not each.failed]
-    return {name for each in running for name in (base_name(each.id), each.xml.get("template", ""))}
+    running = {base_name(each.id) for each in primitives(cluster.resources) if each.active and not each.failed}
+    derived = cluster.document.root.iterfind("configuration/resources//primitive[@template]")
+    return running | {each.get("template", "") for each in derived if each.get("id") in running}
 
 
 def _is_error(finding: validation.Finding, active: set[str]) -> bool:

@@ -3,23 +3,26 @@
 
 from __future__ import annotations
 
-import time
+import copy
 from collections.abc import Iterator
 
 from msgspec.structs import replace
 
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
+from ha.cib.language.option_sets import cluster_options
+from ha.cib.language.option_types import AUTO
+from ha.cib.model.resource_tree import inline_references
+from ha.cib.model.stop_chain import largest_minority, longest_stop_chain_ms
 from ha.client.check.finding import Finding
 from ha.config.timing_conditions import Timing, breaches
-from ha.crm.model.configuration import read_configuration
 from ha.directives import ConfigError
 from ha.heartbeat.model.ha_cf import HaCf
-from ha.pe.model.document import CibError, lxml_tree
+from ha.pe.model.cluster import Cluster
 from ha.rmd.io.configuration import read_settings as read_rmd_settings
 from ha.root import Root
 
 
-def timing_findings(root: Root, ha_cf: HaCf | None, data: bytes | None) -> Iterator[Finding]:
+def timing_findings(root: Root, ha_cf: HaCf | None, cluster: Cluster | None) -> Iterator[Finding]:
     """Yield the mistakes in rmd.cf and apphbd.cf, and the broken conditions. `ha_cf` is None if it is invalid."""
     timing = Timing()
     try:
@@ -38,8 +41,8 @@ def timing_findings(root: Root, ha_cf: HaCf | None, data: bytes | None) -> Itera
         expects_pauses=ha_cf.profile == "vm",
         on_corosync=ha_cf.cluster_layer == "corosync",
     )
-    if data is not None:
-        timing = _with_the_cib(data, timing)
+    if cluster is not None:
+        timing = _with_the_cib(cluster, timing)
     yield from (Finding(breach.weight, breach.what, breach.remedy, "timing") for breach in breaches(timing))
 
 
@@ -55,19 +58,18 @@ def _with_the_root_pair(root: Root, timing: Timing) -> Timing:
     )
 
 
-def _with_the_cib(data: bytes, timing: Timing) -> Timing:
-    """Return `timing` with the CIB's deadlines filled in. An invalid CIB is skipped here and reported elsewhere."""
-    try:
-        element = lxml_tree(data).find("configuration")
-    except CibError:
-        return timing
-    if element is None:
-        return timing
-    configuration = read_configuration(element, int(time.time()))
+def _with_the_cib(cluster: Cluster, timing: Timing) -> Timing:
+    """Return `timing` with the CIB's deadlines filled in, as the crmd reads them."""
+    configuration = cluster.document.root.find("configuration")
+    assert configuration is not None
+    if configuration.xpath(".//@id-ref"):
+        configuration = copy.deepcopy(configuration)
+        inline_references(configuration)
+    options = cluster_options(configuration, cluster.now)
     return replace(
         timing,
-        fencing=configuration.stonith_enabled,
-        takeover_grace_ms=configuration.takeover_grace_ms,
-        stop_chain_ms=configuration.stop_chain_ms,
-        watchdog_wait_ms=configuration.watchdog_wait_ms,
+        fencing=options.fencing_enabled,
+        takeover_grace_ms=None if options.takeover_grace_ms == AUTO else options.takeover_grace_ms,
+        stop_chain_ms=longest_stop_chain_ms(configuration, largest_minority(configuration)),
+        watchdog_wait_ms=options.fencing_watchdog_timeout_ms,
     )

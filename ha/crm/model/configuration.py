@@ -20,7 +20,7 @@ from ha.cib.language.options import DEFAULTS, ClusterOptions
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean
 from ha.cib.model.resource_tree import inline_references, meta_values, outermost, templates
-from ha.cib.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
+from ha.cib.model.stop_chain import largest_minority, longest_probe_ms, longest_stop_chain_ms
 from ha.crm.model.priorities import priorities
 from ha.crm.model.ties import ties
 from ha.pe.model.blocking import Blocking, read_blocking
@@ -194,8 +194,8 @@ class _Structure(NamedTuple):
 def _structure_of(configuration: etree._Element) -> _Structure:
     """Return the computed fields. They are cached, because they are slow to compute and most changes are elsewhere."""
     sections = [section for section in configuration if section.tag not in OTHER_SECTIONS]
-    cut_off = max(1, len(configuration.findall("nodes/node")) // 2)
-    return _structure(b"".join(etree.tostring(section, with_tail=False) for section in sections), cut_off)
+    text = b"".join(etree.tostring(section, with_tail=False) for section in sections)
+    return _structure(text, largest_minority(configuration))
 
 
 @lru_cache(maxsize=1)

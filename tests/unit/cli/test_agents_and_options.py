@@ -162,6 +162,18 @@ def test_quick_checks_run_an_agent_again_only_when_it_changes(root):
     assert "'second'" in current_findings(root, data)[0].what
 
 
+@pytest.mark.parametrize("stopped", ["", '<primitive id="s" class="ocf" provider="heartbeat" type="Other"/>'])
+def test_the_agent_of_a_running_resource_need_not_be_on_this_node(root, stopped):
+    agent = 'class="ocf" provider="heartbeat" type="Elsewhere"'
+    data = f"""<cib><configuration><nodes><node id="2" uname="n2"/></nodes><resources><template id="t" {agent}/>
+        <primitive id="r" template="t"/>{stopped}</resources></configuration><status>
+        <node_state id="2" uname="n2" in_ccm="true" crmd="online" join="member" expected="member"><lrm><lrm_resources>
+        <lrm_resource id="r" {agent}><lrm_rsc_op id="r_last_0" operation="start" call-id="1" rc-code="0" op-status="0"
+        transition-key="1:1:0:dc"/></lrm_resource></lrm_resources></lrm></node_state></status></cib>"""
+    missing = [each.what.partition(":")[0] for each in current_findings(root, data.encode()) if each.code == "agent"]
+    assert missing == (["resource s"] if stopped else [])
+
+
 def test_fence_sbd_needs_no_devices_although_its_older_releases_require_them(root):
     agent = root.path("/usr/sbin/fence_sbd")
     agent.parent.mkdir(parents=True, exist_ok=True)
