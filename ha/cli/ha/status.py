@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import gc
+
 from ha.cli.render import terminal
 from ha.cli.render.screen import standard_output
 from ha.cli.render.status import status_lines
@@ -18,6 +20,7 @@ def show(root: Root, *, as_json: bool = False, check: bool = False, full: bool =
     try:
         with paused_collector():
             status = read_status(root)
+            gc.freeze()  # the process is about to exit, so the scheduler's model need not be collected
     except ClientError as error:
         return terminal.error("ha status", str(error), error.code)
     if as_json:
