@@ -11,6 +11,7 @@ Memory is the distinct pages of the cluster manager's processes; CPU time is tha
 from __future__ import annotations
 
 import argparse
+import statistics
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -18,6 +19,7 @@ from tests.bench.lab_stack import prepare
 from tests.bench.loaded_clusters import Size, loaded_clusters
 from tests.bench.restart_latency import pause
 from tests.lab import measure
+from tests.lab.hosts import Host
 
 STACKS = ("ours", "pacemaker")
 SETTLE_S = 30
@@ -26,14 +28,25 @@ COLUMNS = {"distinct": "MB", "cpu%": "% of a core", "tx p/s": "packets/s sent", 
 
 
 def watch(rigs: list[measure.Rig], settle_s: float, seconds: float) -> list[dict]:
-    """Let idle clusters settle, then return the lab's footprint sample of each over the same period.
-
-    No tool is called meanwhile: that would start toolsd, which an idle node does not run.
-    """
+    """Let idle clusters settle, then return the lab's footprint sample of each over the same period."""
     pause(settle_s)
     _, sample = measure.footprint(argparse.Namespace(watch=seconds))
     with ThreadPoolExecutor(len(rigs)) as pool:
         return list(pool.map(sample, rigs))
+
+
+def status_ms(ours: measure.Rig, pacemaker: measure.Rig, command: str) -> list[float]:
+    """Return the median wall times of our `command` and of Pacemaker's `crm_mon -1`, from one call on each host."""
+    pairs = [
+        (_wall_ms(one, command), _wall_ms(other, "crm_mon -1"))
+        for one, other in zip(ours.lab, pacemaker.lab, strict=True)
+    ]
+    return [statistics.median(times) for times in zip(*pairs, strict=True)]
+
+
+def _wall_ms(host: Host, command: str) -> float:
+    """Time the command on the host itself, so that entering its namespaces does not count."""
+    return 1000 * float(host.run(["bash", "-c", f"TIMEFORMAT=%R; time {command} >/dev/null"]).stderr.split()[-1])
 
 
 def main() -> int:

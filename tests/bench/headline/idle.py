@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Memory and processor time of an idle node, and the processor time of one monitor."""
+"""Memory and processor time of an idle node, the processor time of one monitor, and the first status command."""
 
 from __future__ import annotations
 
 from tests.bench import at_rest
 from tests.bench.headline.section import STACKS, Row, Run, Section, Sharing
 from tests.bench.loaded_clusters import MONITOR_INTERVAL_S, Size, loaded_clusters
+from tests.bench.restart_latency import pause
 
 SIZES = (Size(3, 1), Size(3, 90), Size(5, 300))
 """The first two differ only in their resources, which gives the cost of a monitor."""
 QUICK_SIZES = (Size(2, 1), Size(2, 4))
+PAUSE_S = 20
+"""The least time without a command before a first call."""
 
 
 def measure(run: Run) -> dict:
@@ -18,8 +21,11 @@ def measure(run: Run) -> dict:
     with loaded_clusters(wanted) as rigs:
         run.progress(f"all resources run; watching for {settle_s + seconds} s")
         samples = dict(zip(wanted, at_rest.watch(rigs, settle_s, seconds), strict=True))
+        first_calls = {"crm_mon -1": at_rest.status_ms(*rigs[-2:], "crm_mon -1")}
+        pause(0 if run.quick else PAUSE_S)
+        first_calls["ha status"] = at_rest.status_ms(*rigs[-2:], "ha status")
     clusters = [{"size": size, **{stack: samples[stack, size] for stack in STACKS}} for size in sizes]
-    return {"seconds": seconds, "clusters": clusters}
+    return {"seconds": seconds, "clusters": clusters, "first calls": first_calls}
 
 
 def monitor_ms(few: dict, many: dict, stack: str) -> float:
@@ -35,7 +41,8 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
         f"means for one host over {figures['seconds']} s, with all clusters running at the same time. Each resource is "
         f"monitored every {MONITOR_INTERVAL_S} s. Memory is the distinct pages of the cluster's daemons. Processor "
         "time is that of the whole host, with the agents. A monitor's cost is the difference between the first two "
-        "clusters, divided by the additional monitors."
+        "clusters, divided by the additional monitors. A first call is the wall time of a command after at least "
+        f"{PAUSE_S} s without one, as the median of the hosts. Pacemaker runs `crm_mon -1` in both rows."
     )
     clusters = figures["clusters"]
     rows = [
@@ -44,7 +51,9 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
         for cluster in clusters
     ]
     monitor = Row("Processor time of one monitor", *(monitor_ms(*clusters[:2], stack) for stack in STACKS), "ms")
-    return method, [*rows, monitor]
+    largest = Size(*clusters[-1]["size"])
+    calls = [Row(f"A first `{call}`, {largest}", *times, "ms") for call, times in figures["first calls"].items()]
+    return method, [*rows, monitor, *calls]
 
 
 SECTION = Section("An idle node", Sharing.TOLERANT, measure, describe)
