@@ -15,7 +15,7 @@
            ├─ pengine ─── on the DC: computes a transition graph from the CIB (package ha.pe)
            ├─ tengine ─── on the DC: releases the graph's actions in order   (package ha.te)
            ├─ connectd ── connects to remote nodes; started on demand        (package ha.remote)
-           ├─ toolsd ──── forks commands from a preloaded image; started on demand
+           ├─ toolsd ──── forks commands from a preloaded image
            └─ mgmtd ───── serves the HTTP API and the web console; off by default
 
 With `cluster_layer corosync`, the workers heartbeat and ccm run the code of ha.corosync.

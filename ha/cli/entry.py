@@ -21,6 +21,8 @@ from collections.abc import Callable
 from typing import NoReturn
 
 from ha.cli.utf8 import is_text, use_utf8_streams
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
 from ha.ipc.other_cluster import other_cluster_refusal
 
 Main = Callable[[], int | None]
@@ -78,15 +80,12 @@ def _answering(name: str) -> contextlib.AbstractContextManager[None]:
     """Return the context that makes the JSON of `ha`. It begins before the imports, which Ctrl-C may interrupt."""
     if name != "ha":
         return contextlib.nullcontext()
-    from ha.cli.render.json_answer import answering  # keeps ha.cli.render out of rmd's image
+    from ha.cli.render.json_answer import answering  # the other commands do not need it
 
     return answering(sys.argv[1:])
 
 
 def _run(name: str) -> int:
-    from ha.client.errors import ClientError  # keeps ha.client out of rmd's image
-    from ha.client.exit_codes import Exit  # keeps ha.client out of rmd's image
-
     module, function = locate_command(name)
     try:
         if culprit := _not_utf8(name):
@@ -123,7 +122,7 @@ def _refuse(name: str, culprit: str) -> int:
 
 
 def _fail(name: str, text: str, code: int) -> int:
-    from ha.cli.render import terminal  # keeps ha.cli.render out of rmd's image
+    from ha.cli.render import terminal  # only a failure needs it
 
     return terminal.error(name.replace("pacemaker_", "pacemaker-"), text, code)
 

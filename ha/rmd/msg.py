@@ -9,8 +9,6 @@ import ha.machine
 
 PAIR_VARIABLE = "HA_PAIR"
 """The environment variable that identifies one start of the node. Takeovers and reloads of rmd keep its value."""
-ON_DEMAND_VARIABLE = "HA_ON_DEMAND"
-"""The variable of a stanza that is "yes" if rmd starts the worker on demand, so that the worker may exit when idle."""
 FRESH_START_VARIABLE = "HA_FRESH_START"
 """The variable that is "yes" for heartbeat while the node starts, unlike after a crash, a takeover or a reload."""
 

@@ -6,16 +6,14 @@ served command names a small C client as its interpreter, which contacts the nod
 takes on the caller's user, groups, directory, limits, environment and streams, runs the tool, and sends the exit code.
 If toolsd is absent, slow or refuses, the client runs the command in Python as usual. Nothing depends on this worker.
 
-rmd starts toolsd when a client connects (`ha.rmd.io.on_demand`), and toolsd exits when it is unused.
+toolsd runs as long as the node, so that the first command after a pause is quick too. Between an upgrade and its reload
+it refuses all calls, so that a command always runs the installed code.
 
 request    what the client sends (ha/cli/server/client.c, compiled by init/quick-commands)
 calls      which calls are served
 listener   accepts calls and forks
 caller     the forked process takes on the caller's identity
-preload    imports the served commands
-idle       when an unused toolsd exits
-lifetime   runs the preload, and ends the process
-daemon     the worker
+daemon     the worker, which imports the served commands
 
     client                      toolsd                  forked process
       │── request ────────────────┼─ fork ────────────────►│ takes on the caller's identity

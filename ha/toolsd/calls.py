@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 
+from ha.cli.ha.start import status_options
 from ha.cli.utf8 import is_text
 
 SERVED = frozenset((
@@ -38,9 +39,6 @@ def is_served(command: str, arguments: list[str], cib_file: str = "") -> bool:
     if not all(map(is_text, arguments)):  # the caller's locale may be able to decode them
         return False
     if command == "ha":
-        # Imported here to keep the command out of rmd's image. toolsd has loaded it before it serves a call.
-        from ha.cli.ha.start import status_options
-
         return status_options(arguments) is not None
     if command != "crm_mon":
         return True

@@ -3,14 +3,21 @@
 
 from __future__ import annotations
 
-import os
+import importlib
 
+from ha.cib import schema
+from ha.cli import entry
 from ha.machine import Effect, Event, Instant
-from ha.rmd.msg import ON_DEMAND_VARIABLE
+from ha.rmd.io import image
 from ha.root import Root
 from ha.shell import run_worker
-from ha.toolsd.lifetime import Lifetime
+from ha.toolsd.calls import SERVED
 from ha.toolsd.listener import CallListener
+
+# Load the commands when rmd imports this module, so that toolsd can restart while an upgrade replaces their files.
+for _command in sorted(SERVED):
+    importlib.import_module(entry.locate_command(_command)[0])
+schema.load()
 
 
 class Idle:
@@ -19,6 +26,5 @@ class Idle:
 
 
 def main(root: Root) -> int:
-    """Run until rmd ends it or, if started on demand, until it is unused. Returns the exit status."""
-    lifetime = Lifetime(on_demand=os.environ.get(ON_DEMAND_VARIABLE) == "yes")
-    return run_worker("toolsd", Idle(), root=root, adapters=[lifetime, CallListener(lifetime.admit_call)])
+    """Run until rmd ends it, and return the exit status."""
+    return run_worker("toolsd", Idle(), root=root, adapters=[CallListener(image.is_current)])

@@ -25,7 +25,7 @@ from tests.lab.hosts import Host, Lab, now
 
 POLL_S = 0.25
 AGENTS = "agents and others"
-PERMANENT = frozenset(f"ha-{worker}" for worker in WORKERS if worker not in ("toolsd", "connectd"))
+PERMANENT = frozenset(f"ha-{worker}" for worker in WORKERS if worker != "connectd")
 
 
 @dataclass

@@ -18,7 +18,7 @@ from ha.playground.power import family
 from tests.real.support import cluster
 
 REST_S = 20
-"""The wait after the cluster has settled, so that start-up work can finish and toolsd can exit."""
+"""The wait after the cluster has settled, so that start-up work can finish."""
 
 
 @dataclass(frozen=True, slots=True)

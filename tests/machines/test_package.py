@@ -47,7 +47,7 @@ def test_the_listed_libraries_are_the_installed_and_the_locked_ones():
 
 
 def programs(cluster, command):
-    """Return the names that `status` lists. It exits with 3 if a program is stopped, as toolsd often is."""
+    """Return the names that `status` lists. It exits with 3 if a program is stopped, as connectd often is."""
     return {line.split()[0] for line in cluster.run("n1", f"{command} status || [ $? = 3 ]").splitlines()}
 
 

@@ -20,7 +20,7 @@ from ha.rmd.io import clock
 
 _LEVELS: dict[int, Level] = {LevelsByName.WARN: "warning", LevelsByName.ERRO: "error", LevelsByName.CRIT: "critical"}
 _NOT_FOR_THE_JOURNAL = ("spawned: ", "exited: ", "[worker-ready] ")
-"""How these lines begin after their level. toolsd comes and goes on an idle node, and a failure has its own line."""
+"""How these lines begin after their level. Some workers come and go, and a failure has its own line."""
 
 
 def is_stderr_the_journal() -> bool:

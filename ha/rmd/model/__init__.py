@@ -28,7 +28,6 @@ from msgspec.structs import replace
 
 from ha.directives import ConfigError, directives, milliseconds
 from ha.rmd.model.recoverymgrd import RecoveryAction
-from ha.rmd.msg import ON_DEMAND_VARIABLE
 
 APPHBD = "apphbd"
 CRMD = "crmd"
@@ -119,7 +118,7 @@ def recovery(environment: Mapping[str, str], worker: str) -> Recovery:
     if not is_number(rtprio, 0, 99):
         raise ConfigError(f"{worker}: invalid HA_RTPRIO {rtprio!r}: expected 0 to 99")
     vital, on_demand, on_request = (
-        _is_yes(environment, variable, worker) for variable in ("HA_VITAL", ON_DEMAND_VARIABLE, "HA_ON_REQUEST")
+        _is_yes(environment, variable, worker) for variable in ("HA_VITAL", "HA_ON_DEMAND", "HA_ON_REQUEST")
     )
     return replace(result, rtprio=int(rtprio), vital=vital, on_demand=on_demand or on_request, on_request=on_request)
 

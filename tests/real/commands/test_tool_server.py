@@ -49,13 +49,10 @@ import contextlib, importlib, io, re, sys
 from ha.cli import entry
 from ha.rmd.io import image
 from ha.root import shipped
-from ha.toolsd import preload
 image.preload()
 for stanza in shipped("supervisor.d").glob("*.conf"):
     if "HA_ON_REQUEST" not in stanza.read_text():
         importlib.import_module(re.search("^command=([^:]+)", stanza.read_text(), re.M)[1])
-for step in preload.steps():
-    step()
 for call in sys.argv[1:]:
     before, sys.argv = set(sys.modules), call.split()
     with contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()):
@@ -75,7 +72,7 @@ def node() -> Iterator[dict[str, str]]:
 
 @pytest.fixture(autouse=True)
 def started_toolsd(node: dict[str, str]) -> None:
-    wait_for(lambda: is_served(node), "a call has started toolsd")
+    wait_for(lambda: is_served(node), "toolsd serves")
 
 
 def call(node: dict[str, str], *command: str, **options: object) -> subprocess.CompletedProcess[str]:

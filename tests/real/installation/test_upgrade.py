@@ -27,7 +27,7 @@ pytestmark = pytest.mark.real
 SOURCE = Path(__file__).parents[3]
 PARTS = ("ha", "supervisor.d", "resource.d")
 SERVICE = "guarded"
-FORKED = tuple(worker for worker in WORKERS if worker not in ("rmd", "pengine", "tengine", "toolsd", "connectd"))
+FORKED = tuple(worker for worker in WORKERS if worker not in ("rmd", "pengine", "tengine", "connectd"))
 """Workers that always run and are forked from rmd's image; rmd itself is executed from the files, by design."""
 
 

@@ -89,8 +89,6 @@ class Matrix:
         pause(max(0.0, self.well_at_s.get((node, worker), 0) - time.monotonic()))
         if self.mode in ("idle", "load"):  # in other modes the node may still be recovering
             wait_for(lambda: self.ready_pid(node, "crmd"), f"{node} has started its workers", BACK_TIMEOUT_S)
-        if worker == "toolsd":
-            self.c.run(node, "crm_error", "0")  # starts it
         judge = self.order_a_move() if self.mode == "transition" else lambda: None
         if self.mode == "dc-change":
             self.kill_the_dcs_crmd()

@@ -128,8 +128,8 @@ class TestCluster:
         return 0
 
     def workers(self, node: str) -> dict[str, int]:
-        """Return every running worker of the node, with its pid. toolsd is left out, because it comes and goes."""
-        return {worker: pid for worker in WORKERS if worker != "toolsd" and (pid := self.pid_of(node, worker))}
+        """Return every running worker of the node, with its pid."""
+        return {worker: pid for worker in WORKERS if (pid := self.pid_of(node, worker))}
 
 
 @contextlib.contextmanager

@@ -38,7 +38,6 @@ def text(cluster):
 
 def test_a_worker_that_is_down_on_another_node_is_an_error(cluster, verdicts):
     control = ("supervisorctl", "-c", str(cluster.layout.root("n2").run_dir / "supervisorctl.conf"))
-    cluster.run("n2", *control, "start", "toolsd", check=False)  # fails if it runs already
     cluster.run("n2", *control, "stop", "toolsd")
     wait_for(lambda: verdicts() == {"error"}, "the stopped worker is seen", 15)
     assert "the worker toolsd on n2 is stopped" in text(cluster)

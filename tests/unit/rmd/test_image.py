@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""rmd's image is in memory on every node, so it must not hold what an idle node does not use."""
+"""rmd's image is in memory on every node, so it must not hold what the workers and the served commands do not use."""
 
 from __future__ import annotations
 
@@ -21,10 +21,9 @@ image.freeze()
 print(*sys.modules)
 """
 UNWANTED = (
-    "ha.cli.compat", "ha.cli.ha", "ha.cli.render", "ha.client", "ha.config", "ha.mgmtd", "ha.playground", "ha.sim",
-    "ha.remote.core", "ha.remote.daemon", "ha.remote.io", "ha.remote.model",
-    "asyncio", "click", "concurrent", "daemon", "dataclasses", "difflib", "jeepney", "litestar", "prometheus_client",
-    "rich", "ruamel", "urllib.request", "watchdog", "xml.sax",
+    "ha.cli.ha.root_group", "ha.mgmtd", "ha.playground", "ha.sim", "ha.remote.core", "ha.remote.daemon",
+    "asyncio", "click", "dataclasses", "jeepney", "litestar", "prometheus_client", "rich", "ruamel", "urllib.request",
+    "watchdog", "xml.sax",
 )  # fmt: skip
 
 
