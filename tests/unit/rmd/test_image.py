@@ -29,7 +29,7 @@ UNWANTED = (
 
 @pytest.fixture(scope="module")
 def loaded():
-    command = [sys.executable, "-c", LOAD_IMAGE]
+    command = [sys.executable, "-W", "error::DeprecationWarning:ha.rmd.io.image", "-c", LOAD_IMAGE]
     modules = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True).stdout.split()
     assert {"ha.crm.daemon", "ha.pe.daemon", "ha.toolsd.daemon"} <= set(modules)
     return modules
