@@ -9,7 +9,7 @@ The running node:
   workers         the table of all processes
   process         one worker or program: start, exit and restart
   worker_events   routes a process's events to the other parts
-  launcher, child, monitoring, notify, head_start, on_demand
+  launcher, child, first_forks, monitoring, notify, head_start, on_demand
                   the start of a process
   guard, pair, lease, evidence
                   the link to apphbd, and hung processes

@@ -13,6 +13,7 @@ from supervisor.process import Subprocess
 from ha.apphbd.io.rmd import CHANNEL_VARIABLE
 from ha.apphbd.msg import BEATS_VARIABLE, PULSE_VARIABLE
 from ha.rmd.io import child, evidence
+from ha.rmd.io.first_forks import FirstForks
 from ha.rmd.io.pair import BeatLine, Channel
 from ha.rmd.io.systemd import VARIABLES as SYSTEMD_VARIABLES
 from ha.rmd.io.takeover import RmdMain
@@ -28,6 +29,7 @@ class Launcher:
         self.root = root
         self.rmd_pid = os.getpid()
         self.channel = channel
+        self.first_forks = FirstForks()
         self.is_fresh_start = False
         """This rmd has started the node, and replaces no other."""
         self._node = node
@@ -45,7 +47,10 @@ class Launcher:
         return [self._beat_line.end_of(worker), *([] if own is None else [own])]
 
     def become(self, process: Subprocess, main: Callable[[Root], int], rtprio: int, descriptors: list[int]) -> NoReturn:
-        """In the fork, set up the process and run `main`."""
+        """In the fork, set up the process and run `main`.
+
+        The fork may be older than this start (`first_forks`), so all that rmd prepares for a start is in `descriptors`.
+        """
         config = process.config
         try:
             if rtprio:

@@ -188,11 +188,16 @@ class RootSupervisor(Supervisor):
             self._head_start.begin()  # a fresh interpreter has used it up on loading
         if self._former is not None:
             self._end_former_workers(self._former)
-        for group in self.workers.groups():
-            group.transition()
-            self._guard.listen()
-            self.channel.beat()  # on a busy machine ten starts may take longer than rmd's heartbeat deadline
+        with self._first_forks():
+            for group in self.workers.groups():
+                group.transition()
+                self._guard.listen()
+                self.channel.beat()  # on a busy machine ten starts may take longer than rmd's heartbeat deadline
         become_ordinary()
+
+    def _first_forks(self) -> contextlib.AbstractContextManager[None]:
+        due = {worker.name: worker.become for worker in self.workers.all() if worker.is_due_for_first_start}
+        return self._launcher.first_forks.prepared(due)
 
     def _end_former_workers(self, former: Handover) -> None:
         """Kill the workers of the previous image. The node is silent from here until the new heartbeat has started."""
@@ -221,8 +226,9 @@ class RootSupervisor(Supervisor):
     def _turn(self) -> None:
         self._wait_for_event()
         self.reap()
-        for group in self.workers.groups():
-            group.transition()
+        with self._first_forks():  # for the workers that have waited for heartbeat's head start
+            for group in self.workers.groups():
+                group.transition()
         self.handle_signal()
         self.tick()
         self._check_root()

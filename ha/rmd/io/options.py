@@ -228,6 +228,8 @@ class RootOptions(ServerOptions):
     """supervisor's options. Invalid configuration raises ConfigError instead of exiting the process."""
 
     make_worker: Callable[[WorkerConfig], Subprocess]
+    take_fork: Callable[[], int]
+    """Returns the pid of an existing fork for the process that is being spawned, or 0. `Worker.spawn` sets it."""
 
     def __init__(self, root: Root, *, foreground: bool, log_dir: Path | None = None) -> None:
         super().__init__()
@@ -301,7 +303,7 @@ class RootOptions(ServerOptions):
         parser.remove_option(section, "user")
 
     def fork(self) -> int:
-        return child.fork()
+        return self.take_fork() or child.fork()
 
     def setsignals(self) -> None:
         super().setsignals()

@@ -16,7 +16,7 @@ import signal
 import sys
 import time
 from collections.abc import Callable
-from typing import Any, Protocol
+from typing import Any, NoReturn, Protocol
 
 from supervisor.options import BadCommand
 from supervisor.process import Subprocess
@@ -97,6 +97,13 @@ class Worker(Subprocess):
         return bool(self.config.options.accepts_starts or (self.config.options.reloads and self.function is not None))
 
     @property
+    def is_due_for_first_start(self) -> bool:
+        """True if this is a loaded worker that `transition` is about to start for the first time."""
+        if self.laststart or self._main is None or not self.config.autostart:
+            return False
+        return self.config.options.accepts_starts and not self._observer.holds_back(self)
+
+    @property
     def awaits_demand(self) -> bool:
         """True if the process is not running, and a connection or a worker's request would start it."""
         return self.on_demand and self.state == ProcessStates.STOPPED and self.config.options.accepts_starts
@@ -163,6 +170,7 @@ class Worker(Subprocess):
             self._launcher.prepare_for_apphbd()
         elif self.watched:
             self.monitoring.open_pulse()
+        self.config.options.take_fork = lambda: self._launcher.first_forks.take(self.name, self._descriptors())
         pid: int | None = super().spawn()
         if self.state == ProcessStates.BACKOFF:
             self._not_started()
@@ -196,8 +204,7 @@ class Worker(Subprocess):
         hurry(self._hurried_below)
         child.begin(executes=self.function is None)
         if self.function is not None:
-            assert self._main is not None
-            self._launcher.become(self, self._main, self.recovery.rtprio, self._descriptors())
+            self.become(self._descriptors())
         for variable in SYSTEMD_VARIABLES:
             os.environ.pop(variable, None)
         if self.monitoring.notify is not None:
@@ -213,6 +220,11 @@ class Worker(Subprocess):
         if self.function is None:
             return streams
         return [*streams, *self._launcher.inherited_descriptors(self.name, self.monitoring.pulse)]
+
+    def become(self, descriptors: list[int]) -> NoReturn:
+        """In a fork of rmd, turn into this worker and run its main function."""
+        assert self._main is not None
+        self._launcher.become(self, self._main, self.recovery.rtprio, descriptors)
 
     def _prepare_child_fds(self) -> None:
         """Set up the standard streams of an external program before its exec."""
