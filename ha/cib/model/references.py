@@ -19,13 +19,15 @@ _POINTERS = ("resource_ref", "obj_ref", "role", "role_ref")
 """Elements whose `id` names another element."""
 _RESOURCES = ("primitive", "group", "clone", "master", "bundle", "template")
 
-_with_id = etree.XPath("configuration//*[@id][" + " and ".join(f"not(self::{tag})" for tag in _POINTERS) + "]")
+_with_id = etree.XPath(
+    "configuration/descendant::*[@id][" + " and ".join(f"not(self::{tag})" for tag in _POINTERS) + "]"
+)
 _pointing = [
     etree.XPath(f"configuration/{path}")
-    for path in ("resources//primitive[@template]", "constraints/*", "constraints//resource_ref", "/*[@id-ref]",
-                 "acls//*[self::role or self::role_ref]")
+    for path in ("resources/descendant::primitive[@template]", "constraints/*", "constraints//resource_ref",
+                 "descendant::*[@id-ref]", "acls//*[self::role or self::role_ref]")
 ]  # fmt: skip
-"""Separate XPaths for the elements with references, because libxml2 takes quadratic time for a union with `|`."""
+"""The elements with references. libxml2 takes quadratic time for a union with `|`, and for `//` with a predicate."""
 _RSC_ATTRIBUTES = ("rsc", "with-rsc", "first", "then")
 
 
