@@ -20,9 +20,10 @@ from ha.pe.explain.causes import Cause, root_causes, sentence
 from ha.pe.explain.order_cycles import order_cycles
 from ha.pe.explain.recorded_run import Judgement, judge, planned_nodes, present, reaches
 from ha.pe.explain.search import Found, OutOfTime, Search
+from ha.pe.explain.trials import Trials
 from ha.pe.io.collector import paused_collector
 from ha.pe.model.cluster import Node, Resource
-from ha.pe.model.document import CibError, lxml_tree
+from ha.pe.model.document import CibError
 from ha.pe.view import primitives
 from ha.root import Root
 
@@ -91,16 +92,16 @@ def explain_cib(
         nodes = [node for node in nodes if not node.is_remote_kind]
     causes = [replace(cause, text=sentence(resource_id, cause)) for cause in root_causes(judged, resource)]
     is_hopeless = judged.cluster.fencing_enabled and not judged.cluster.have_fencing
-    tree = lxml_tree(cib)
+    trials = Trials(resource)
     verdicts = []
     for node in sorted(nodes, key=lambda node: not reaches(resource, node)):
         found = account.node_account(judged, resource, node)
         verdict = NodeVerdict(node.name, reaches(resource, node), found.reason, found.terms, found.failures)
         if not verdict.chosen and len(nodes) <= MAX_SEARCHED_NODES and not is_hopeless:
-            verdict = _with_suggestions(verdict, Search(tree, judged, resource, node, now_s, clock))
+            verdict = _with_suggestions(verdict, Search(trials, judged, resource, node, clock))
         verdicts.append(verdict)
     circumstances = () if causes else account.circumstances(judged, resource)
-    causes[:0] = _cycles(judged, resource)
+    causes[:0] = _cycles(trials, resource)
     return Explanation(
         resource=resource.id,
         summary=account.whereabouts(judged, resource),
@@ -113,10 +114,10 @@ def explain_cib(
     )
 
 
-def _cycles(judged: Judgement, resource: Resource) -> list[Cause]:
+def _cycles(trials: Trials, resource: Resource) -> list[Cause]:
     """Return the order cycles that contain the resource, or any part of its group, clone or bundle."""
     own = {each.get("id") for each in resource.outermost.xml.iter()}
-    configuration = judged.cluster.document.root.find("configuration")
+    configuration = trials.related_cib().find("configuration")
     assert configuration is not None
     return [Cause(each.text, each.remedy) for each in order_cycles(configuration) if own.intersection(each.resources)]
 

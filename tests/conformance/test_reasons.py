@@ -20,6 +20,7 @@ from ha.pe.core.engine import schedule
 from ha.pe.core.graph.causes import causes_of
 from ha.pe.explain.recorded_run import judge, reaches
 from ha.pe.explain.search import Search
+from ha.pe.explain.trials import Trials
 from ha.pe.model.action import ADDED_TO_GRAPH
 from ha.pe.model.cluster import Action, Node, Resource
 from ha.pe.model.reasons import Reasons, fold
@@ -118,7 +119,7 @@ def _try_suggestions(text: bytes, number: int, name: str) -> int:
     for node in nodes[:2]:
         if reaches(resource, node):
             continue
-        for found in Search(etree.fromstring(text), judged, resource, node, NOW, lambda: 0.0).run():
+        for found in Search(Trials(resource), judged, resource, node, lambda: 0.0).run():
             root = etree.fromstring(text)
             found.change.apply(root)
             after = judge(etree.tostring(root), NOW).cluster

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import gc
+
 import click
 
 from ha.cli.ha.conventions import examples, output_option, root_option
@@ -10,6 +12,7 @@ from ha.cli.render.explanation import explanation_lines
 from ha.cli.render.screen import standard_output
 from ha.cli.render.terminal import print_json, progress
 from ha.client import explanation
+from ha.pe.io.collector import paused_collector
 from ha.root import Root
 
 
@@ -24,8 +27,9 @@ def explain(root: Root, resource: str, node: str | None, as_json: bool) -> None:
     For each other node, it shows the smallest change that would move the resource there. Changes are tried on a copy
     of the CIB; the cluster is not changed.
     """
-    with progress("trying changes on a copy of the CIB"):
+    with progress("trying changes on a copy of the CIB"), paused_collector():
         found = explanation.explain(root, resource, node)
+        gc.freeze()  # the process is about to end, so collecting the trials would only delay the answer
     if as_json:
         print_json(found)
     else:

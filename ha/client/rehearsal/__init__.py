@@ -11,6 +11,7 @@ losses        what happens between a loss and the scheduler's first run
 quorum        asks the cluster layer's quorum rules
 takeover      asks the controller's takeover verdict
 excerpts      the part of a large CIB that one resource's failure concerns
+base_clones   separates resources that only share a clone which runs everywhere
 convergence   runs the scheduler until the cluster is idle
 timed_player  plays one transition, and adds up its times
 outcomes      compares the cluster before and after

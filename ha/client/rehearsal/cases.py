@@ -3,8 +3,9 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from functools import cached_property, partial
+from functools import cached_property
 
 from lxml.etree import _Element as Element
 from msgspec import Struct
@@ -55,6 +56,7 @@ class Stage:
     def __init__(self, baseline: Baseline, *, use_excerpts: bool = True) -> None:
         self._baseline = baseline
         self._use_excerpts = use_excerpts
+        self._positions = {each.resource: position for position, each in enumerate(baseline.resources)}
         self._idle = EditedCib(baseline.cib)
         self._configuration = read_configuration(configuration_of(self._idle), baseline.now_s)
         self._fencer = fencer_of(self._idle, baseline.settings, baseline.now_s)
@@ -123,22 +125,22 @@ class Stage:
         if _monitor(self._idle, part, node) is None:
             return self._unnoticed(case)
         detection_ms = self._detection_ms(part, node)
-        cib = self._excerpts.cut(name) if self._use_excerpts else None
-        if cib is not None:
-            _record_failure(cib, part, node)
-            try:
-                end = self._simulator.converge(cib, decide=partial(self._excerpts.decide, name))
-            except ConcernsOthers:
-                cib = None
-        if cib is None:
-            cib = EditedCib(self._baseline.cib)
-            _record_failure(cib, part, node)
-            end = self._simulator.converge(cib)
+        cib, end = self._recover(part, node)
         case = self._conclude(replace(case, has_quorum=end.cluster.quorate), cib, end, detection_ms, end.fences, ())
         return case if case.outcomes else replace(case, notes=(*case.notes, "the cluster ignores the failure"))
 
+    def _recover(self, part: Resource, node: str) -> tuple[EditedCib, Converged]:
+        """Play the failure of an instance on the smallest part of the CIB that it concerns."""
+        for cib, decide in self._excerpts.around(part.xml_id) if self._use_excerpts else ():
+            _record_failure(cib, part, node)
+            with contextlib.suppress(ConcernsOthers):
+                return cib, self._simulator.converge(cib, decide=decide)
+        cib = EditedCib(self._baseline.cib)
+        _record_failure(cib, part, node)
+        return cib, self._simulator.converge(cib)
+
     def _unnoticed(self, case: Case) -> Case:
-        old = next(each for each in self._baseline.resources if each.resource == case.resource)
+        old = self._baseline.resources[self._positions[case.resource]]
         text = "no monitor runs there, so the cluster does not notice the failure"
         if old.is_fence_device:
             return replace(case, notes=(text,))
@@ -157,7 +159,9 @@ class Stage:
         }
         lost = {*fenced, *(case.nodes if case.kind == "lose" else ())}
         lost |= {guest for guest, host in self._baseline.guest_hosts.items() if host in lost}
-        outcomes = list(compare(self._baseline.resources, end.census, end.performed, lost, detection_ms))
+        played = sorted(self._positions[name] for name in end.census.placements if name in self._positions)
+        before = [self._baseline.resources[position] for position in played]
+        outcomes = list(compare(before, end.census, end.performed, lost, detection_ms))
         outcomes = [each for each in outcomes if case.kind == "fail" or each.resource not in case.nodes]  # connections
         outcomes = self._explained(outcomes, cib, lost, (*refusals.values(), *obstacles))
         notes = [*case.notes, *(f"{name} is fenced by {', '.join(fence.devices)}" for name, fence in fenced.items())]
@@ -192,7 +196,7 @@ class Stage:
 
     @cached_property
     def _excerpts(self) -> Excerpts:
-        return Excerpts(self._idle.root, self._decided)
+        return Excerpts(self._decided)
 
 
 def _reasons(

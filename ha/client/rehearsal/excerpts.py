@@ -9,63 +9,107 @@ only if a decision could change that for another component.
 from __future__ import annotations
 
 import copy
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import NamedTuple
 
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.pe.core.engine import decide_on
-from ha.pe.incremental.components import find_components
-from ha.pe.incremental.excerpt import excerpt, places_in
-from ha.pe.incremental.node_history import NodeHistory
-from ha.pe.model.cluster import Cluster
+from ha.client.rehearsal.base_clones import split_at_base_clones
+from ha.pe.core.status.failcounts import base_name
+from ha.pe.incremental.components import busy_in, find_components
+from ha.pe.model.cluster import Cluster, Resource
+from ha.pe.model.relevant_attributes import resource_of
 from ha.pe.simulate.edited_cib import EditedCib
+from ha.pe.simulate.partial_runs import PartialRuns
+from ha.pe.view import primitives
 
 
 class ConcernsOthers(Exception):
-    """The failure affects other components, so it must be played on the whole CIB."""
+    """The failure affects resources outside the excerpt, so it must be played on more of the CIB."""
+
+
+class Excerpt(NamedTuple):
+    """A part of the CIB on which to play one failure."""
+
+    cib: EditedCib
+    decide: Callable[[Cluster], bytes]
+    """Returns the graph for a cluster that was read from `cib`. Raises ConcernsOthers."""
 
 
 class Excerpts:
-    """Cuts connected components out of the idle CIB `root`, for which `cluster` is the scheduler's result."""
+    """Cuts up the idle CIB for which `cluster` is the scheduler's result. That tree cannot be scheduled afterwards."""
 
-    def __init__(self, root: Element, cluster: Cluster) -> None:
-        self._root = root
-        self._places = places_in(root)
-        self._components = components = find_components(cluster)
-        self._standby = _set_aside(cluster)
-        self._histories: dict[Element, NodeHistory] = {}
-        if components is not None:
-            components.record_decision(cluster, set(components.by_number))
-            self._histories = {state: NodeHistory(state, components) for state in root.iterfind("status/node_state")}
+    def __init__(self, cluster: Cluster) -> None:
+        components = find_components(cluster)
+        split = None if components is None else split_at_base_clones(cluster)
+        self._runs = None if components is None else PartialRuns(cluster, components)
+        self._split_runs = None if split is None else PartialRuns(cluster, split.components)
+        self._bases = {} if split is None else split.bases
+        self._hosts = {each.id: _hosts(each) for each in cluster.resources}
+        self._attributes = _take_attributes(cluster)
 
-    def cut(self, resource: str) -> EditedCib | None:
-        """Return a CIB with the resource's component and the fence devices, or None if there are no components."""
-        if self._components is None:
-            return None
-        part, histories = excerpt(
-            self._root, self._components, self._wanted(resource), self._histories, places=self._places
-        )
+    def around(self, resource: str) -> Iterator[Excerpt]:
+        """Yield ever larger excerpts with this primitive, or none if the cluster cannot be split."""
+        if (runs := self._split_runs) is not None and runs.components.number_of[resource] in self._bases:
+            wanted = runs.around(resource)
+            bases = {base for number in wanted for base in self._bases.get(number, ())}
+            yield Excerpt(self._cut(runs, wanted | bases), partial(self._decide_in_place, runs, bases))
+        if (runs := self._runs) is not None:
+            wanted = runs.around(resource)
+            yield Excerpt(self._cut(runs, wanted), partial(_decide, runs, wanted))
+            if (more := runs.with_followers(wanted)) is not None and more != wanted:
+                yield Excerpt(self._cut(runs, more), partial(_decide, runs, more))
+
+    def _cut(self, runs: PartialRuns, wanted: set[int]) -> EditedCib:
+        part, histories = runs.cut(wanted)
         for state in part.iterfind("status/node_state"):
             section = etree.SubElement(etree.SubElement(state, "lrm", id=state.get("id", "")), "lrm_resources")
-            elements = (history.element for history in histories[state])
-            section.extend(copy.deepcopy(each) for each in elements if isinstance(each, Element))
-        return EditedCib(etree.tostring(part))
+            section.extend(copy.deepcopy(history.element) for history in histories[state])
+        sets = _transient_sets(part)
+        for primitive in part.iterfind("configuration/resources//primitive"):
+            for position, pair in self._attributes.get(primitive.get("id", ""), ()):
+                sets[position].append(copy.deepcopy(pair))
+        return EditedCib(part)
 
-    def decide(self, resource: str, cluster: Cluster) -> bytes:
-        """Return the graph for a cluster that was read from `cut(resource)`. Raises ConcernsOthers."""
-        components, wanted = self._components, self._wanted(resource)
-        assert components is not None
-        cluster.assignment_counts.set_skipped(components.skipped_counts(wanted), components.ranks)
-        graph = decide_on(cluster).graph_xml
-        has_moved = any(given != components.given.get(id) for id, given in cluster.assignment_counts.given.items())
-        if _set_aside(cluster) != self._standby or (has_moved and not components.always_scheduled <= wanted):
-            raise ConcernsOthers(resource)
-        return graph
-
-    def _wanted(self, resource: str) -> set[int]:
-        assert self._components is not None
-        return {self._components.number_of[resource], *self._components.with_fence_devices}
+    def _decide_in_place(self, runs: PartialRuns, bases: set[int], cluster: Cluster) -> bytes:
+        """Return the graph, provided that the rule of `base_clones` holds."""
+        decision = runs.decide(cluster)
+        has_moved = any(_hosts(each) != self._hosts[each.id] for each in cluster.resources)
+        if decision is None or has_moved or bases & busy_in(cluster, runs.components.number_of):
+            raise ConcernsOthers
+        return decision.graph_xml
 
 
-def _set_aside(cluster: Cluster) -> set[str]:
-    return {node.id for node in cluster.nodes if node.standby or node.unclean}
+def _decide(runs: PartialRuns, wanted: set[int], cluster: Cluster) -> bytes:
+    decision, components = runs.decide(cluster), runs.components
+    has_moved = any(given != components.given.get(id) for id, given in cluster.assignment_counts.given.items())
+    if decision is None or (has_moved and not components.always_scheduled <= wanted):
+        raise ConcernsOthers
+    return decision.graph_xml
+
+
+def _hosts(resource: Resource) -> list[str | None]:
+    return [None if each.assigned is None else each.assigned.node.id for each in primitives([resource])]
+
+
+def _transient_sets(cib: Element) -> list[Element]:
+    return cib.findall("status/node_state/transient_attributes/instance_attributes")
+
+
+def _take_attributes(cluster: Cluster) -> dict[str, list[tuple[int, Element]]]:
+    """Remove the fail counts and promotion scores from the CIB, so that an excerpt need not copy them all.
+
+    Return them by primitive, each with its position in `_transient_sets`.
+    """
+    found: dict[str, list[tuple[int, Element]]] = {
+        each.xml_id: [] for each in primitives(cluster.resources) if not each.removed
+    }
+    for position, block in enumerate(_transient_sets(cluster.document.root)):
+        for pair in list(block):
+            owner = base_name(resource_of(pair.get("name", "")) or "")
+            if owner in found:
+                found[owner].append((position, pair))
+                block.remove(pair)
+    return found

@@ -6,6 +6,7 @@ They are spawned, not forked, because the caller may have threads.
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import functools
 import gc
@@ -17,12 +18,12 @@ import threading
 import zlib
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
+from multiprocessing.shared_memory import SharedMemory
 
 from ha.client.rehearsal.baseline import Baseline, settle
 from ha.client.rehearsal.cases import Fault, Stage
 from ha.client.rehearsal.model import Case
 from ha.client.rehearsal.source import Source
-from ha.pe.io.collector import paused_collector
 
 MAX_WORKERS = 4
 """The default limit on worker processes. Each holds its own copies of the CIB."""
@@ -35,10 +36,12 @@ class Pool:
     def __init__(self, workers: int | None) -> None:
         count = workers or min(MAX_WORKERS, len(os.sched_getaffinity(0)))
         self._executor = ProcessPoolExecutor(count, multiprocessing.get_context("spawn"), _start_worker)
+        self._cleanup = contextlib.ExitStack()
 
     def close(self) -> None:
         """Drop the cases that have not begun, and wait for the workers to exit."""
-        self._executor.shutdown(cancel_futures=True)
+        with self._cleanup:
+            self._executor.shutdown(cancel_futures=True)
 
     def settle(self, source: Source, now_s: int) -> Baseline:
         """Return the idle cluster."""
@@ -47,10 +50,14 @@ class Pool:
         return future.result()
 
     def play(self, baseline: Baseline, faults: Sequence[Fault]) -> Iterator[Case]:
-        """Yield the cases in the order of `faults`."""
+        """Yield the cases in the order of `faults`. Each worker reads the baseline once, from shared memory."""
         packed = zlib.compress(pickle.dumps(baseline), 1)
         with _interrupts_deferred():
-            futures = [self._executor.submit(_play, packed, fault) for fault in faults]
+            shared = SharedMemory(create=True, size=len(packed))
+            self._cleanup.callback(shared.unlink)
+            with contextlib.closing(shared):
+                _buffer(shared)[:] = packed
+            futures = [self._executor.submit(_play, shared.name, fault) for fault in faults]
         return (future.result() for future in futures)
 
 
@@ -68,6 +75,8 @@ def _start_worker() -> None:
     os.setpriority(os.PRIO_PROCESS, 0, _LOWEST_PRIORITY)
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
+    gc.disable()  # `_play` collects between the cases
+    atexit.register(gc.freeze)  # or the interpreter would take the whole model apart before it exits
     threading.Thread(target=_exit_with_parent, daemon=True).start()
 
 
@@ -78,13 +87,18 @@ def _exit_with_parent() -> None:
     os._exit(1)
 
 
+def _buffer(shared: SharedMemory) -> memoryview:
+    assert shared.buf is not None, "it is open"
+    return shared.buf
+
+
 @functools.lru_cache(maxsize=1)
-def _stage(packed: bytes) -> Stage:
-    return Stage(pickle.loads(zlib.decompress(packed)))
+def _stage(shared_name: str) -> Stage:
+    with contextlib.closing(SharedMemory(shared_name)) as shared:
+        baseline = pickle.loads(zlib.decompress(_buffer(shared)))
+    return Stage(baseline)
 
 
-def _play(packed: bytes, fault: Fault) -> Case:
-    with paused_collector():
-        case = _stage(packed).play(fault)
-    gc.collect(0)  # all that the case allocated is still in the youngest generation
-    return case
+def _play(shared_name: str, fault: Fault) -> Case:
+    gc.collect(0)  # all that the previous task allocated is still in the youngest generation
+    return _stage(shared_name).play(fault)

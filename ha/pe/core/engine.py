@@ -5,12 +5,14 @@ from __future__ import annotations
 
 from ha.cib.language.element import Element
 from ha.pe.core.graph.text import Written, graph_text
-from ha.pe.core.graph.writer import write_graph
+from ha.pe.core.graph.writer import GraphWriter, write_graph
 from ha.pe.core.reading import DeepWalks, read
 from ha.pe.core.stages import decide
 from ha.pe.model.action import ADDED_TO_GRAPH
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.reporter import Reporter
+
+_TOO_DEEP = "a chain of constraints is too long to evaluate"
 
 
 class Decision:
@@ -41,10 +43,18 @@ class Decision:
 
 def decide_on(cluster: Cluster) -> Decision:
     """Schedule a cluster that `read` has just returned. This modifies it, so it works only once. May raise CibError."""
-    with DeepWalks("a chain of constraints is too long to evaluate"):
+    with DeepWalks(_TOO_DEEP):
         decide(cluster)
         head, synapses = write_graph(cluster)
         return Decision(cluster, head, synapses)
+
+
+def decide_without_graph(cluster: Cluster) -> Cluster:
+    """Leave the cluster as `decide_on` does, and return it. This saves writing the graph's text. May raise CibError."""
+    with DeepWalks(_TOO_DEEP):
+        decide(cluster)
+        GraphWriter(cluster, with_text=False).select()
+    return cluster
 
 
 def schedule(cib: bytes | Element, now_s: int, reporter: Reporter | None = None) -> Decision:

@@ -5,6 +5,7 @@ recorded_run  schedules a CIB with reasons, and finds where resources will run
 account       puts the scheduler's reasons into words
 causes        finds the root causes that keep a resource from running
 changes       lists the changes that an operator could make
-search        tries those changes on copies of the CIB
+search        finds the smallest of those changes that works
+trials        tries one change on a copy of the CIB
 order_cycles  finds order constraints that contradict each other
 """

@@ -40,6 +40,8 @@ class Change(NamedTuple):
     """The commands that make the change, one per line. Empty if there is no such command."""
     apply: Callable[[Element], None]
     """Makes the change in a CIB tree."""
+    paths: tuple[str, ...] | None = None
+    """The elements that it edits or removes; it may also add a constraint of the resource. None if it does more."""
 
     def and_then(self, other: Change) -> Change:
         """Return a change that applies this one and then `other`. The two must not touch the same elements."""
@@ -48,7 +50,8 @@ class Change(NamedTuple):
             self.apply(root)
             other.apply(root)
 
-        return Change(f"{self.words}, and {other.words}", f"{self.command}\n{other.command}", apply)
+        paths = None if self.paths is None or other.paths is None else self.paths + other.paths
+        return Change(f"{self.words}, and {other.words}", f"{self.command}\n{other.command}", apply, paths)
 
 
 class Number(NamedTuple):
@@ -66,7 +69,7 @@ class Number(NamedTuple):
     def changed(self, value: int) -> Change:
         verb = "raise" if value > self.value else "lower"
         words = f"{verb} {self.name} from {readable(self.value)} to {readable(value)}"
-        return Change(words, self.command.replace("{}", readable(value)), self._setter(readable(value)))
+        return Change(words, self.command.replace("{}", readable(value)), self._setter(readable(value)), (self.path,))
 
     def _setter(self, value: str) -> Callable[[Element], None]:
         def apply(root: Element) -> None:
@@ -78,12 +81,19 @@ class Number(NamedTuple):
 def path_of(element: Element) -> str:
     """Return an XPath that finds the element in a copy of the CIB.
 
-    A constraint is addressed by its id, so that the path stays valid when other constraints are removed.
+    A constraint is addressed by its id, so that the path stays valid when other constraints are removed. So is an
+    outermost resource, if its id is unique.
     """
     id = element.get("id")
     if id is not None and '"' not in id and any(outer.tag == "constraints" for outer in element.iterancestors()):
-        return f'/cib/configuration/constraints//{element.tag}[@id="{id}"]'
-    return str(element.getroottree().getpath(element))
+        return f'/cib/configuration/constraints/descendant::{element.tag}[@id="{id}"]'
+    steps = str(element.getroottree().getpath(element)).split("/")
+    if steps[1:4] == ["cib", "configuration", "resources"]:
+        *_, outermost, section, _, _ = element, *element.iterancestors()
+        id = outermost.get("id", "")
+        if '"' not in id and sum(each.get("id") == id for each in section) == 1:
+            steps[4] = f'*[@id="{id}"]'
+    return "/".join(steps)
 
 
 def at(root: Element, path: str) -> Element:
@@ -105,11 +115,13 @@ def _remover(paths: list[str]) -> Callable[[Element], None]:
     return apply
 
 
-def _value_setter(path: str, value: str) -> Callable[[Element], None]:
-    def apply(root: Element) -> None:
-        at(root, path).set("value", value)
+def _removal(words: str, command: str, *paths: str) -> Change:
+    return Change(words, command, _remover(list(paths)), paths)
 
-    return apply
+
+def _setting(words: str, command: str, pair: Element, value: str) -> Change:
+    path = path_of(pair)
+    return Change(words, command, lambda root: at(root, path).set("value", value), (path,))
 
 
 def _has_failed(operation: Element) -> bool:
@@ -158,10 +170,10 @@ class Candidates:
                 prefers.append((of, element))
         for of, element in bans:
             command = f"ha resource clear {quote(of)} {quote(self.node.name)}"
-            yield Change(f"drop the ban {element.get('id')}", command, _remover([path_of(element)]))
+            yield _removal(f"drop the ban {element.get('id')}", command, path_of(element))
         for of, element in prefers:
             command = f"ha resource clear {quote(of)}"
-            yield Change(f"drop the earlier move {element.get('id')}", command, _remover([path_of(element)]))
+            yield _removal(f"drop the earlier move {element.get('id')}", command, path_of(element))
 
     def _failures(self) -> Iterator[Change]:
         names = sorted({base_name(instance.id) for instance in primitives([self.resource])})
@@ -177,23 +189,22 @@ class Candidates:
             if base_name(rest) in names:
                 paths.append(path_of(pair))
         for entry in state.iterfind("lrm/lrm_resources/lrm_resource"):
-            failed = any(_has_failed(operation) for operation in entry.iterchildren("lrm_rsc_op"))
-            if base_name(str(entry.get("id"))) in names and failed:
+            if base_name(str(entry.get("id"))) in names and any(map(_has_failed, entry.iterchildren("lrm_rsc_op"))):
                 paths.append(path_of(entry))
         if paths:
             command = f"ha resource cleanup {quote(self.definition)} --node {quote(self.node.name)}"
             words = f"fix the cause, then clear the failures of {self.definition} on {self.node.name}"
-            yield Change(words, command, _remover(paths))
+            yield _removal(words, command, *paths)
 
     def _node(self) -> Iterator[Change]:
         name = self.node.name
         for element in self._node_attributes():
             if element.get("name") == "standby" and is_true(element.get("value")):
                 command = f"ha node online {quote(name)}"
-                yield Change(f"take {name} out of standby", command, _remover([path_of(element)]))
+                yield _removal(f"take {name} out of standby", command, path_of(element))
             if element.get("name") == "maintenance" and is_true(element.get("value")):
                 command = f"ha node maintenance {quote(name)} --off"
-                yield Change(f"end the maintenance of {name}", command, _remover([path_of(element)]))
+                yield _removal(f"end the maintenance of {name}", command, path_of(element))
         if not self.node.online and not self.node.unclean and not self.node.is_remote_kind:
 
             def bring_up(root: Element) -> None:
@@ -209,17 +220,17 @@ class Candidates:
             set_it = f"ha resource set {quote(id)} --meta {name}"
             if name == "target-role" and value.lower() == "stopped":
                 start = f"ha resource start {quote(id)}"
-                yield Change(f"let {id} run (target-role)", start, _value_setter(path_of(meta), "Started"))
+                yield _setting(f"let {id} run (target-role)", start, meta, "Started")
             if name == "maintenance" and is_true(value):
-                yield Change(f"end the maintenance of {id}", f"{set_it}=false", _value_setter(path_of(meta), "false"))
+                yield _setting(f"end the maintenance of {id}", f"{set_it}=false", meta, "false")
             if name == "is-managed" and not is_true(value):
-                yield Change(f"let the cluster manage {id}", f"{set_it}=true", _value_setter(path_of(meta), "true"))
+                yield _setting(f"let the cluster manage {id}", f"{set_it}=true", meta, "true")
         for pair in self.root.iterfind("configuration/crm_config/cluster_property_set/nvpair"):
             name = str(pair.get("name"))
             option = next((each for each in BLOCKING_OPTIONS if name in each.names), None)
             if option is not None and option.value_of(pair.get("value")):
                 command = f"ha option set {name}=false"
-                yield Change(f"switch {name} off", command, _value_setter(path_of(pair), "false"))
+                yield _setting(f"switch {name} off", command, pair, "false")
 
         for pair in self.root.iterfind("configuration/rsc_defaults/meta_attributes/nvpair"):
             name, value = str(pair.get("name")), str(pair.get("value")).lower()
@@ -227,7 +238,7 @@ class Candidates:
             if (name == "target-role" and value == "stopped") or (name == "is-managed" and not is_true(value)):
                 assert wanted is not None
                 command = f"crm_attribute --type rsc_defaults --name {name} --update {wanted}"
-                yield Change(f"set {name} to {wanted} in rsc_defaults", command, _value_setter(path_of(pair), wanted))
+                yield _setting(f"set {name} to {wanted} in rsc_defaults", command, pair, wanted)
 
     def _tickets(self) -> Iterator[Change]:
         needed = {each.ticket.id: each.ticket for member in lineage(self.resource) for each in member.tickets}
@@ -295,7 +306,7 @@ class Candidates:
             etree.SubElement(section, "rsc_location", attributes)
 
         command = f"ha resource move {quote(id)} {quote(name)}"
-        return Change(f"move {id} to {name}", command, apply)
+        return Change(f"move {id} to {name}", command, apply, tuple(old))
 
     def harsh(self) -> Iterator[Change]:
         """Yield the drastic changes: deleting a constraint, and restoring quorum."""
@@ -304,7 +315,7 @@ class Candidates:
             if element.tag in ("rsc_location", "rsc_colocation") and not id.startswith(("cli-ban-", "cli-prefer-")):
                 kind = str(element.tag).removeprefix("rsc_")
                 command = f"ha constraint delete {quote(id)}"
-                yield Change(f"remove {kind} {id}", command, _remover([path_of(element)]))
+                yield _removal(f"remove {kind} {id}", command, path_of(element))
         if not self.judged.cluster.quorate:
             yield Change(
                 "give this partition quorum: start more nodes", "",

@@ -8,7 +8,8 @@ from functools import cached_property
 
 from lxml.etree import _Element as Element
 
-from ha.pe.core.engine import schedule
+from ha.pe.core.engine import decide_without_graph
+from ha.pe.core.reading import read
 from ha.pe.model.action import OPTIONAL, RUNNABLE, newest_action
 from ha.pe.model.cluster import Cluster, FailedOperation, Node, Ordering, Resource
 from ha.pe.model.reasons import Reasons, counting
@@ -57,7 +58,7 @@ class Judgement:
 def judge(cib: bytes | Element, now_s: int) -> Judgement:
     """Schedule a CIB, and return the scheduled cluster with the recorded reasons. May raise CibError."""
     reasons = Reasons()
-    return Judgement(schedule(cib, now_s, reasons).cluster, reasons)
+    return Judgement(decide_without_graph(read(cib, now_s, reasons)), reasons)
 
 
 def reaches(resource: Resource, node: Node) -> bool:

@@ -3,22 +3,18 @@
 
 from __future__ import annotations
 
-import copy
-import gc
 from collections.abc import Callable, Iterator
 from itertools import chain, combinations
 from typing import NamedTuple
 
-from lxml.etree import _Element as Element
-
 from ha.cib.language.scores import INFINITY
-from ha.pe.core.engine import schedule
 from ha.pe.explain.changes import Candidates, Change, Number
-from ha.pe.explain.recorded_run import Judgement, planned_nodes, reaches, subject
-from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.explain.recorded_run import Judgement, subject
+from ha.pe.explain.trials import Trials
+from ha.pe.model.cluster import Node, Resource
 
 LIMIT_S = 20.0
-"""The time limit of the search for one node. In a large cluster, each trial takes seconds."""
+"""The time limit of the search for one node. In a large cluster, a trial can take seconds."""
 
 
 class OutOfTime(Exception):
@@ -36,16 +32,15 @@ class Search:
     """Searches for a change that gets `resource` onto `node`. `clock` returns monotonic seconds."""
 
     def __init__(
-        self, root: Element, judged: Judgement, resource: Resource, node: Node, now_s: int, clock: Callable[[], float]
+        self, trials: Trials, judged: Judgement, resource: Resource, node: Node, clock: Callable[[], float]
     ) -> None:
-        self.root = root
+        self.trials = trials
         self.judged = judged
         self.resource = resource
         self.node = node
-        self.now_s = now_s
         self.clock = clock
         self.ends = clock() + LIMIT_S
-        self.candidates = Candidates(root, judged, resource, node)
+        self.candidates = Candidates(judged.cluster.document.root, judged, resource, node)
 
     def run(self) -> list[Found]:
         """Return the smallest change that works, plus a plain move if that works too. Return [] if no single change
@@ -71,72 +66,50 @@ class Search:
         return next(self._working(chain(both_enabling, with_move)), None)
 
     def _working(self, changes: Iterator[Change]) -> Iterator[Found]:
-        for change in changes:
-            found = self.attempt(change)
-            if found is not None:
-                yield found
+        return (self._found(change) for change in changes if self.works(change))
 
-    def attempt(self, change: Change) -> Found | None:
-        """Schedule a copy of the CIB with the change applied. Return None if the resource still would not run on the
-        node.
-        """
+    def works(self, change: Change) -> bool:
+        """Return True if the resource would run on the node after the change."""
         if self.clock() > self.ends:
             raise OutOfTime
-        # The previous trial is full of cycles, and holds a copy of the CIB. With the collector paused it is still
-        # young, and a full collection would cost as much as the calling program is large.
-        gc.collect(1)
-        root = copy.deepcopy(self.root)
-        change.apply(root)
-        after = schedule(root, self.now_s).cluster
-        resource, node = after.find(self.resource.id), after.node(self.node.name)
-        if resource is None or node is None or not reaches(resource, node):
-            return None
-        return Found(change, list(self._elsewhere(after)))
+        return self.node.name in self.trials.nodes(change)
 
-    def _elsewhere(self, after: Cluster) -> Iterator[str]:
-        for resource in self.judged.cluster.resources:
-            changed = after.find(resource.id)
-            if changed is None or resource is self.resource.outermost:
-                continue
-            one, other = planned_nodes(self.judged.cluster, resource), planned_nodes(after, changed)
-            if one != other:
-                yield f"{resource.id} goes from {', '.join(one) or 'nowhere'} to {', '.join(other) or 'nowhere'}"
+    def _found(self, change: Change) -> Found:
+        return Found(change, self.trials.outcome(change).elsewhere)
 
     # One number ------------------------------------------------------------------------------------------------
 
     def _smallest_number(self) -> Found | None:
-        best: tuple[int, bool, Found] | None = None
+        best: tuple[int, bool, Change] | None = None
         for number in self.candidates.numbers():
             found = self._nearest(number)
             if found is not None and (best is None or found[:2] < best[:2]):
                 best = found
-        return None if best is None else best[2]
+        return None if best is None else self._found(best[2])
 
-    def _nearest(self, number: Number) -> tuple[int, bool, Found] | None:
+    def _nearest(self, number: Number) -> tuple[int, bool, Change] | None:
         """Find the smallest adjustment of one score that works. Return its size, whether it lowers the score, and the
-        result.
+        change.
 
         Return None if no value works.
         """
         down = number.value + (0 if number.value > 0 else INFINITY)
         for sign, farthest in ((1, INFINITY - number.value), (-1, down)):
-            found = self.attempt(number.changed(number.value + sign * farthest))
-            if found is not None:
-                return self._bisect(number, sign, farthest, found)
+            if self.works(number.changed(number.value + sign * farthest)):
+                return self._bisect(number, sign, farthest)
         return None
 
-    def _bisect(self, number: Number, sign: int, works: int, found: Found) -> tuple[int, bool, Found]:
+    def _bisect(self, number: Number, sign: int, works: int) -> tuple[int, bool, Change]:
         fails = 0
         gap = self._gap()
         likely = (gap, gap - 1, gap + 1)  # the answer is usually the gap or one more, which takes two trials
         while works - fails > 1:
             middle = next((guess for guess in likely if fails < guess < works), (works + fails) // 2)
-            tried = self.attempt(number.changed(number.value + sign * middle))
-            if tried is None:
-                fails = middle
+            if self.works(number.changed(number.value + sign * middle)):
+                works = middle
             else:
-                works, found = middle, tried
-        return works, sign < 0, found
+                fails = middle
+        return works, sign < 0, number.changed(number.value + sign * works)
 
     def _gap(self) -> int:
         """Return how far the wanted node's score is below the assigned node's, as a first guess. 0 means unknown."""

@@ -17,6 +17,12 @@ SHOWN_BY_STATES = frozenset(
 """The attributes that the scheduler reads once, and converts to a node state or to an attribute starting with #."""
 
 
+def resource_of(name: str) -> str | None:
+    """Return the resource or instance that a transient attribute describes, or None if it describes the node."""
+    prefix = next((prefix for prefix in PER_RESOURCE if name.startswith(prefix)), None)
+    return None if prefix is None else name[len(prefix) :].partition("#")[0]
+
+
 def attributes_named(definition: Element) -> set[str]:
     """Return the names of the node attributes that the rules and colocations within `definition` refer to."""
     found = set()

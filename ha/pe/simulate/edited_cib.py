@@ -29,8 +29,9 @@ class EditError(Exception):
 class EditedCib:
     """An editable copy of a CIB. It indexes the resource histories, so that simulating a long transition stays fast."""
 
-    def __init__(self, cib: bytes) -> None:
-        self.root = parse_own(cib, comments=True)
+    def __init__(self, cib: bytes | Element) -> None:
+        """A tree is edited in place."""
+        self.root = parse_own(cib, comments=True) if isinstance(cib, bytes) else cib
         self.status = _child(self.root, "status")
         self._histories: dict[str, dict[str, Element]] = {}
 

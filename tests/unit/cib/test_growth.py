@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Writes and plans do work in proportion to their input, counted in lines run. tests.bench.growth measures the rest."""
 
-import sys
-
 import pytest
 from lxml import etree
 
@@ -14,26 +12,10 @@ from ha.cib.msg import Write
 from ha.cib.schema import load
 from ha.client.plan.prediction import predict
 from tests.bench.growth import MAX_RATIO, chain, cib, primitives, writes
+from tests.work_counts import work_of
 
 SMALL, LARGE = 30, 300
 NOW = 1_800_000_000
-
-
-def work_of(call):
-    work = 0
-
-    def trace(frame, event, argument):
-        nonlocal work
-        work += 1
-        return trace
-
-    previous = sys.gettrace()
-    sys.settrace(trace)
-    try:
-        call()
-    finally:
-        sys.settrace(previous)
-    return work
 
 
 def write_and_replicate(before, operation, scope, xml):

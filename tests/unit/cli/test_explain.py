@@ -20,7 +20,8 @@ from ha.cli.render.screen import Screen
 from ha.client.explanation import explain_cib
 from ha.pe.explain.changes import Change
 from ha.pe.explain.recorded_run import judge, reaches
-from ha.pe.explain.search import LIMIT_S, Found, Search
+from ha.pe.explain.search import LIMIT_S, Search
+from ha.pe.explain.trials import Trials
 from tests.unit.pe.small_cib import NOW, absent, cib, operation, primitive, running
 
 TOOLS: dict[str, Callable[[list[str]], int]] = {
@@ -131,25 +132,25 @@ def test_the_number_suggested_is_the_smallest(number: int) -> None:
 
 def test_a_number_that_does_not_follow_from_the_scores_is_found_by_bisection() -> None:
     class Counting(Search):
-        trials = 0
+        count = 0
 
-        def attempt(self, change: Change) -> Found | None:
-            self.trials += 1
+        def works(self, change: Change) -> bool:
+            self.count += 1
             root = etree.fromstring(text)
             change.apply(root)
             score = scores.parse(str(root.xpath("string(//rsc_location/@score)")))
-            return Found(change, []) if score is not None and score >= 654_321 else None
+            return score is not None and score >= 654_321
 
     text = cib(resources=STICKY, history=ON_N1, constraints=SECOND)
     judged = judge(text, NOW)
     resource, node = judged.cluster.find("a"), judged.cluster.node("n2")
     assert resource is not None
     assert node is not None
-    search = Counting(etree.fromstring(text), judged, resource, node, NOW, lambda: 0.0)
+    search = Counting(Trials(resource), judged, resource, node, lambda: 0.0)
     found = search._smallest_number()
     assert found is not None
     assert found.change.words.endswith("to 654321")
-    assert search.trials < 100
+    assert search.count < 100
 
 
 def test_failures_are_named_and_cleared() -> None:

@@ -31,8 +31,9 @@ _FENCING = ("off", "reboot")
 class GraphWriter:
     """Converts the actions of one scheduled cluster into synapses."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, *, with_text: bool = True) -> None:
         self.cluster = cluster
+        self._with_text = with_text
         self.synapses: list[Synapse] = []
         self._resources: dict[Resource, str] = {}
         self._triggers: dict[int, tuple[int, str, str]] = {}
@@ -42,6 +43,11 @@ class GraphWriter:
 
     def write(self) -> list[Written]:
         """Return all synapses of the graph, in their final order."""
+        ranks = {resource.id: rank for rank, resource in enumerate(self.cluster.resources)}
+        return in_order([_written(synapse, self._triggers) for synapse in self.select()], ranks)
+
+    def select(self) -> list[Synapse]:
+        """Find the actions that enter the graph. Those that could never be reached become unrunnable."""
         cluster = self.cluster
         for resource in cluster.resources:
             resource.add_to_graph(self.add)
@@ -49,8 +55,7 @@ class GraphWriter:
             pseudo_action(cluster, "maintenance_nodes").set(ALWAYS_IN_GRAPH)
         for action in reversed(cluster.actions):
             self.add(action)
-        ranks = {resource.id: rank for rank, resource in enumerate(cluster.resources)}
-        return in_order([_written(synapse, self._triggers) for synapse in completable(self.synapses)], ranks)
+        return completable(self.synapses)
 
     def head(self) -> str:
         """Return the graph's start tag without the closing bracket."""
@@ -78,7 +83,7 @@ class GraphWriter:
             return
         action.set(ADDED_TO_GRAPH)
         priority = max(action.priority, 0 if action.resource is None else action.resource.priority)
-        lead, text = self._full_action(action)
+        lead, text = self._full_action(action) if self._with_text else ("", "")
         inputs = [relation for relation in action.before if input_belongs(action, relation)]
         for relation in inputs:
             relation.graphed = True
