@@ -2,7 +2,7 @@
 """How CPU time and memory grow with the input: `python -m tests.bench.growth [--size N] [CASE...]`.
 
 Runs each command on a file, with N / 10 and N resources, and prints both figures and their ratio. Ten times the input
-may cost 15 times as much. A case `replica-...` applies the diff of that write, as the other nodes and subscribers do.
+may cost 12 times as much. A case `replica-...` applies the diff of that write, as the other nodes and subscribers do.
 """
 
 from __future__ import annotations
@@ -13,9 +13,10 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from typing import NamedTuple
 
 AGENT = 'class="ocf" provider="heartbeat" type="Dummy"'
-MAX_RATIO = 15
+MAX_RATIO = 12
 
 
 def primitives(numbers, more=""):
@@ -108,22 +109,36 @@ def cases(size):
 
 
 _MEASURE = """
-import resource, subprocess, sys
-subprocess.run(sys.argv[1:], stdout=subprocess.DEVNULL, check=True)
+import resource, subprocess, sys, time
+began = time.monotonic()
+try:
+    subprocess.run(sys.argv[2:], stdout=subprocess.DEVNULL, check=True, timeout=float(sys.argv[1]))
+except subprocess.TimeoutExpired:
+    sys.exit()
 used = resource.getrusage(resource.RUSAGE_CHILDREN)
-print(used.ru_utime + used.ru_stime, used.ru_maxrss / 1024)
+print(used.ru_utime + used.ru_stime, used.ru_maxrss / 1024, time.monotonic() - began)
 """
-"""Run by a small process, because a child's peak memory begins at its parent's."""
+"""Run by a small process, because a child's peak memory begins at its parent's. It prints nothing after a timeout."""
 
 
-def measure(before, command, operand):
-    """Return the CPU seconds and peak megabytes of one run."""
+class Cost(NamedTuple):
+    cpu_s: float
+    memory_mb: float
+    wall_s: float
+
+
+def measure(before, command, operand, limit_s=3600):
+    """Return the cost of one run of a command of ours, or of one with an absolute path. Raises TimeoutExpired."""
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "cib.xml").write_text(before)
         Path(folder, "operand").write_text(operand())
         environment = {**os.environ, "CIB_file": f"{folder}/cib.xml", "HA_ROOT": f"{folder}/root"}
-        program = [sys.executable, "-S", "-c", _MEASURE, Path(sys.executable).with_name(command[0]), *command[1:]]
-        return [float(word) for word in subprocess.check_output(program, cwd=folder, env=environment).split()]
+        program = Path(sys.executable).parent / command[0]
+        measuring = [sys.executable, "-S", "-c", _MEASURE, str(limit_s), program, *command[1:]]
+        words = subprocess.check_output(measuring, cwd=folder, env=environment).split()
+    if not words:
+        raise subprocess.TimeoutExpired(command, limit_s)
+    return Cost(*map(float, words))
 
 
 def main():
@@ -135,7 +150,7 @@ def main():
     print("| case | CPU, s | ratio | memory, MB | ratio |\n|---|---|---|---|---|")
     worst = 0.0
     for name in options.case or small:
-        (cpu, memory), (more_cpu, more_memory) = measure(*small[name]), measure(*large[name])
+        (cpu, memory, _), (more_cpu, more_memory, _) = measure(*small[name]), measure(*large[name])
         print(
             f"| {name} | {cpu:.2f}, {more_cpu:.2f} | {more_cpu / cpu:.1f} "
             f"| {memory:.0f}, {more_memory:.0f} | {more_memory / memory:.1f} |",
