@@ -64,7 +64,7 @@ class PowerSwitch:
         self.tested: set[str] = set()
         """The machines whose power state an agent has read, as a fence device test does."""
         self.busy_until_us = 0
-        """When all fencing requests and faulty status requests so far will have ended."""
+        """When all fencing requests and all slow or hanging checks so far will have ended."""
 
     def fence(
         self, executor: Host, target: str, action: str, timeout_ms: int, finish: Callable[[SwitchOutcome], None]
@@ -78,7 +78,7 @@ class PowerSwitch:
         ok = not timed_out and not (fault and fault.kind == "fails") and target in self._nodes
         lies = fault is not None and fault.kind == "lies"
         late_ms = fault.extra_ms if fault and fault.kind == "late" else 0
-        self.busy_until_us = max(self.busy_until_us, self._env.agenda.now_us + (duration_ms + late_ms) * MS)
+        self._stay_busy(duration_ms + late_ms)
         boot = executor.boot
 
         def act() -> None:
@@ -109,6 +109,8 @@ class PowerSwitch:
         duration_ms = timeout_ms if hangs else MONITOR_MS
         ok = not hangs and not (fault and fault.kind == "fails")
         self.has_failed_check |= not ok
+        if hangs:
+            self._stay_busy(duration_ms)
 
         def end() -> None:
             if executor.is_up_since(boot):
@@ -129,13 +131,16 @@ class PowerSwitch:
         is_on = {"says on": True, "says off": False}.get(fault.kind, self._nodes[target].powered)
         duration_ms = timeout_ms if fault.kind == "hangs" else min(MONITOR_MS + fault.extra_ms, timeout_ms)
         timed_out, boot = duration_ms == timeout_ms, executor.boot
-        self.busy_until_us = max(self.busy_until_us, self._env.agenda.now_us + duration_ms * MS)
+        self._stay_busy(duration_ms)
 
         def end() -> None:
             if executor.is_up_since(boot):
                 finish(SwitchOutcome(not timed_out and fault.kind != "fails", timed_out, duration_ms), is_on)
 
         self._env.agenda.after(duration_ms * MS, end)
+
+    def _stay_busy(self, duration_ms: int) -> None:
+        self.busy_until_us = max(self.busy_until_us, self._env.agenda.now_us + duration_ms * MS)
 
     def _fault(self, target: str) -> SwitchFault | None:
         for fault in self.faults:

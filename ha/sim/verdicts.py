@@ -40,7 +40,9 @@ DEVICE_FAILURES = "//lrm_resource[@class='stonith']/lrm_rsc_op[contains(@id, '_l
 class Verdicts:
     """Raises Violation if a verdict is wrong. The nodes take turns as the one on which the status is read."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: World, detection_ms: int = 0) -> None:
+        """`detection_ms` is a deadtime that the usual quiet does not cover."""
+        self._quiet_ms = QUIET_MS + detection_ms
         self._world = world
         self.judge: Callable[[Cluster, Observations], Status] = judge
         self.compared: Counter[str] = Counter()
@@ -49,7 +51,7 @@ class Verdicts:
     def watch(self) -> None:
         """Compare now if the cluster is quiet, and from now on whenever it is."""
         agenda = self._world.agenda
-        due_us = self._world.env.last_activity_us + QUIET_MS * MS
+        due_us = self._world.env.last_activity_us + self._quiet_ms * MS
         if agenda.now_us >= due_us:
             self._compare(list(self._world.nodes), is_converged=False)
             due_us = agenda.now_us + REPEAT_MS * MS

@@ -86,6 +86,8 @@ FOUND = (
     15000513,  # a refreshed clone was still being probed on one node, and its dependents were restarted
     15000736,  # a promoted instance was refreshed on a remote node whose unmanaged connection was then lost
     15000955,  # a shutdown was refused because of a probe that then found nothing, and was not scheduled again
+    16000202,  # the simulator's own fault: it expected an idle cluster while the fence device's monitor still hung
+    16000218,  # the simulator's own fault: it expected an alarm before a long deadtime had passed
 )
 
 
