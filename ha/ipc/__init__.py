@@ -6,6 +6,7 @@ codec          messages <-> bytes                                  pure
 frames         a byte stream <-> whole messages                    pure
 links          which worker may connect to which                   pure
 cluster_layer  how a message for other nodes is wrapped            pure
+cluster_size   how timeouts grow with the number of nodes          pure
 hello          the handshake                                       pure
 credentials    the peer's user, and whether it is trusted
 admission      accept or reject a Hello

@@ -35,6 +35,7 @@ from ha.attrd.msg import (
 from ha.ccm.msg import MembershipEvent, View
 from ha.cib.msg import Answer, Written
 from ha.heartbeat.msg import ModuleStatus
+from ha.ipc.cluster_size import size_factor
 from ha.machine import Connected, Effect, Event, Fired, Instant, Local, Lost, Received, Remote, Started, Stopping, Wall
 
 RESEND_MS = 300
@@ -259,7 +260,8 @@ class Attrd:
         """Run the resend timer while answers are outstanding. A running timer is not postponed by other events."""
         is_waiting = self._requests.has_pending or self._waits.has_pending or self._sync.is_loading
         if is_waiting and not self._is_resend_armed:
-            self._context.arm_in("repeat", RESEND_MS)
+            members = len(self._context.other_members()) + 1
+            self._context.arm_in("repeat", RESEND_MS * size_factor(members))
         elif self._is_resend_armed and not is_waiting:
             self._context.disarm("repeat")
         self._is_resend_armed = is_waiting

@@ -22,6 +22,7 @@ from ha.attrd.core.table import AttributeTable, spreads
 from ha.attrd.msg import AskTable, Entry, Excerpt, Spread, Stamp, Table
 from ha.ccm.msg import View, lives
 from ha.cib.msg import Answer, Query
+from ha.ipc.cluster_size import size_factor
 from ha.machine import Persist, Remote
 
 LOAD_TIMEOUT_MS = 2_000
@@ -74,7 +75,7 @@ class TableSync:
     def begin_loading(self, view: View) -> None:
         """Ask the members of `view` for their tables. After a restart without other members, ask the CIB."""
         if not self._awaited and not self._awaits_cib:
-            self._context.arm_in("gather", LOAD_TIMEOUT_MS)
+            self._context.arm_in("gather", LOAD_TIMEOUT_MS * size_factor(len(view.members)))
         self._node_incarnation = lives(view.members).get(self._context.node, "")
         self._is_restart = bool(self._node_incarnation) and self._node_incarnation == self._stored_incarnation
         if self._is_restart or any(node not in view.names() for node in self._awaited):

@@ -112,8 +112,16 @@ def build(
         autojoin=autojoin,
         silence_ms=2 * deadtime_ms + 4 * keepalive_ms,
         initdead_ms=initdead_ms,
-        repeat_ms=max(repeat_ms, REPEAT_MS_PER_NODE * len(nodes)),
+        repeat_ms=max(repeat_ms, _round_ms(len(nodes), deadtime_ms)),
     )
+
+
+def _round_ms(nodes: int, deadtime_ms: int) -> int:
+    """Return the time allowed for a round in which every node asks every other for its report.
+
+    Each node then reads n reports of n entries. It gets a millisecond for each entry, if deadtime leaves room for that.
+    """
+    return max(REPEAT_MS_PER_NODE * nodes, min(nodes * nodes, deadtime_ms // 8))
 
 
 def _build_tie_breaker(context: Context, config: TieBreakerConfig, wait_ms: int) -> TieBreaker:

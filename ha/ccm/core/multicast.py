@@ -35,6 +35,7 @@ from ha.ccm.core.context import Context
 from ha.ccm.core.multicast_queue import MulticastQueue
 from ha.ccm.msg import MAX_MULTICAST_BYTES, WINDOW, Cast, Casts, CastsTaken, Delivered, Multicast, View
 from ha.heartbeat.msg import Deliver, Transmit
+from ha.ipc.cluster_size import size_factor
 from ha.machine import Local, Remote
 
 TIMER = "multicast"
@@ -113,7 +114,10 @@ class Multicaster:
                 if node != self.context.node:
                     self._cast_to(node, view, casts)
             self._stabilize_own()
-            self.context.arm(TIMER, self._repeat_ms, at_latest=True)  # it may still be armed with a longer delay
+            self.context.arm(TIMER, self._delay_ms(view), at_latest=True)  # it may still be armed with a longer delay
+
+    def _delay_ms(self, view: View) -> int:
+        return min(self._repeat_ms * size_factor(len(view.members)), MAX_REPEAT_MS)
 
     def _number_waiting(self) -> list[Cast]:
         context, own = self.context, self._stream(self.context.incarnation)
@@ -179,7 +183,7 @@ class Multicaster:
             self._probed[node] = own.last
             self._cast_to(node, view, [own.kept[-1]])
         self._repeat_ms = min(2 * self._repeat_ms, MAX_REPEAT_MS)
-        self.context.arm(TIMER, self._repeat_ms)
+        self.context.arm(TIMER, self._delay_ms(view))
         self._stabilize_own()
 
     # Receiving -------------------------------------------------------------------------------------------------------

@@ -12,6 +12,7 @@ from ha.ccm.core.node_changes import NodeChanges
 from ha.ccm.core.reporter import Reporter
 from ha.ccm.core.responsiveness import Responsiveness
 from ha.ccm.core.view_status import ViewStatus
+from ha.ipc.cluster_size import is_large
 from ha.machine import Instant
 
 REVIEW = "review"
@@ -133,6 +134,8 @@ class Reviewer:
             self._has_unpublished = False
             if self.reporter.publish(relays=True):
                 return
+        if is_large(len(self.context.nodes)) and self._are_all_booting():
+            return
         is_stuck = self._repeat_delay_ms >= STUCK_REPEATS * self._repeat_ms
         self._repeat_delay_ms = min(2 * self._repeat_delay_ms, max(REPEAT_LIMIT_MS, STUCK_REPEATS * self._repeat_ms))
         if self.view_status.is_settled():
@@ -173,6 +176,10 @@ class Reviewer:
         if self.reporter.last_broadcast is None or not self.agreement.is_booting():
             return False
         return any(peer.state not in SETTLED for peer in self.context.links.peers.values())
+
+    def _are_all_booting(self) -> bool:
+        """Return True if no node has a view and heartbeat is still looking for nodes, which no report can hurry."""
+        return self._is_discovering_nodes() and all(each.view is None for each in self.context.links.reports().values())
 
     def _may_batch(self) -> bool:
         """Return True if publishing may be delayed: a view is installed, nothing has progressed, and nothing is

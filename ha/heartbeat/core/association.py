@@ -55,7 +55,7 @@ class Began(Struct, frozen=True):
 class Association:
     """The connection to one peer. `first_session` must be greater than any session number that this node has used."""
 
-    def __init__(self, first_session: int, fragment_bytes: int, max_repeat_ms: int) -> None:
+    def __init__(self, first_session: int, fragment_bytes: int, max_repeat_ms: int, retry_factor: int = 1) -> None:
         assert first_session > 0
         self.session = first_session
         self.attached = 0
@@ -65,7 +65,8 @@ class Association:
         self.breaks = 0
         self.fragment_bytes = fragment_bytes
         self.max_repeat_ms = max_repeat_ms
-        self.outgoing = Outgoing(fragment_bytes, max_repeat_ms)
+        self.retry_factor = retry_factor
+        self.outgoing = Outgoing(fragment_bytes, max_repeat_ms, retry_factor)
         self.incoming = Incoming()
         self.hello_at: Instant | None = None
         self.hello_wait_ms = FIRST_HELLO_MS
@@ -97,7 +98,7 @@ class Association:
         self.established = False
         self.breaks += 1
         self.doubt_until = 0
-        self.outgoing = Outgoing(self.fragment_bytes, self.max_repeat_ms)
+        self.outgoing = Outgoing(self.fragment_bytes, self.max_repeat_ms, self.retry_factor)
         self.incoming = Incoming()
         self.hello_at = None
         if up_modules is not None:
@@ -154,7 +155,7 @@ class Association:
     def ask_again(self, now: Instant) -> None:
         """Schedule another hello, because the peer has not yet reported which of our addresses reaches it."""
         if self.hello_at is None:
-            self.hello_at = now + self.hello_wait_ms
+            self.hello_at = now + self.hello_wait_ms * self.retry_factor
 
     def answer_hello(self, now: Instant) -> None:
         if self.last_hello_at is None or now >= self.last_hello_at + MIN_HELLO_INTERVAL_MS:
@@ -166,7 +167,7 @@ class Association:
         if self.hello_at is not None and now >= self.hello_at:
             self.last_hello_at = now
             packets.append(Outbound(Hello(self.session, self.attached, self.over, batches=True)))
-            self.hello_at = None if self.established else now + self.hello_wait_ms
+            self.hello_at = None if self.established else now + self.hello_wait_ms * self.retry_factor
             self.hello_wait_ms = min(
                 self.hello_wait_ms * 2, MAX_ESTABLISHED_HELLO_MS if self.established else MAX_HELLO_MS
             )

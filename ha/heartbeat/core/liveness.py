@@ -32,6 +32,7 @@ from ha.heartbeat.model.stream import PACKING_PROTOCOL
 from ha.heartbeat.msg import (
     NodeState,
 )
+from ha.ipc.cluster_size import is_large
 from ha.log_events import NodeDead
 from ha.machine import Level, Wire
 
@@ -57,6 +58,10 @@ class Liveness:
         self.probes = probes
         self.failure_reports = failure_reports
         self.suspicion = Suspicion(context, punctuality, peers.nodes)
+
+    @property
+    def _is_large(self) -> bool:
+        return is_large(len(self.peers.nodes) + 1)
 
     # Signs of life ----------------------------------------------------------------------------------------------------
 
@@ -136,8 +141,20 @@ class Liveness:
         if not node.greeting and not node.alive:
             node.greeting = True
             node.association.begin(self.context.now, self.context.modules.names())
-            self.peers.mark_changed()
+            self._introduce_to(node)
         self.sender.flush(node)
+
+    def _introduce_to(self, node: Node) -> None:
+        """Send our status to a node that may not have it, because it ignores our hellos until then.
+
+        If each of n booting nodes caused a broadcast from every other, they would send n³ packets.
+        """
+        transmitter = self.context.transmitter
+        transmitter.begin_greeting(node)
+        if self._is_large and node.state == "init" and transmitter.reaches_alone(node):
+            transmitter.to_node(self.probes.status, node)
+        else:
+            self.peers.mark_changed()
 
     def promote(self, node: Node) -> None:
         """Set a node that has proved to be alive to the state that it announces.
@@ -181,7 +198,9 @@ class Liveness:
             silent_ms = None if old == "init" else self.context.now - node.silence.last_heard
             event = NodeDead(node.name, was_up=old != "init", shut_down=state == "left", silent_ms=silent_ms)
         self.context.log(level, f"node {node.name}: {old} => {state}: {evidence}", event)
-        self.peers.mark_changed()
+        is_arrival = node.ours and node.alive and old in ("init", "up")  # which our status does not show
+        if not (is_arrival and self._is_large):
+            self.peers.mark_changed()
         self.notifier.node_changed(node.status(evidence, self._more_within_ms() if state == "dead" else 0))
 
     def _more_within_ms(self) -> int:

@@ -72,10 +72,11 @@ class Piece(Struct):
 
 
 class Outgoing:
-    def __init__(self, fragment_bytes: int, max_repeat_ms: int) -> None:
+    def __init__(self, fragment_bytes: int, max_repeat_ms: int, retry_factor: int = 1) -> None:
         assert fragment_bytes > 0
         self.fragment_bytes = fragment_bytes
-        self.max_repeat_ms = max(max_repeat_ms, MIN_REPEAT_MS)
+        self.min_repeat_ms = MIN_REPEAT_MS * retry_factor
+        self.max_repeat_ms = max(max_repeat_ms, MIN_REPEAT_MS) * retry_factor
         self.queues: dict[str, deque[tuple[Frame, int]]] = {}
         """By sending module, in turn order: the queued frames, each with the offset of its first unsent byte."""
         self.queued_bytes = 0
@@ -171,7 +172,7 @@ class Outgoing:
 
     def _repeat_base_ms(self) -> int:
         expected_ms = self.round_trip_ms + max(self.round_trip_ms, 4 * self.variation_ms)
-        return min(max(MIN_REPEAT_MS, int(expected_ms) + ACK_DELAY_MARGIN_MS), MAX_EXPECTED_MS)
+        return min(max(self.min_repeat_ms, int(expected_ms) + ACK_DELAY_MARGIN_MS), MAX_EXPECTED_MS)
 
     def _open_window(self, freed: int) -> None:
         if self.window_bytes >= self.threshold_bytes:

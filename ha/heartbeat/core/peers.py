@@ -10,7 +10,7 @@ from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.detector import Silence
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.core.sequence import ACK_EVERY, PeerSequence
-from ha.heartbeat.core.transmitter import fragment_bytes
+from ha.heartbeat.core.transmitter import fragment_bytes, retry_factor
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.machine import Instant
 
@@ -55,6 +55,7 @@ class Peers:
                 max(context.generation << SESSIONS_PER_GENERATION_BITS, self.forgotten_session) + 1,
                 self.fragment_bytes,
                 context.ha_cf.max_rexmit_delay_ms,
+                retry_factor(context.ha_cf),
             ),
         )
         self.nodes[name] = node

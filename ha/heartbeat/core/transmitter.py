@@ -18,6 +18,7 @@ from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.model.medium import UNICAST, is_socket_name
 from ha.heartbeat.model.wire import Compression, Fields, Nonces, Value, WireError, compress, pack
 from ha.heartbeat.model.wire.sealed import SALT_BYTES
+from ha.ipc.cluster_size import size_factor
 from ha.machine import Instant, Outbox, Packet, Wire
 
 LOOPBACK_FRAGMENT_BYTES = 32 * 1024
@@ -30,6 +31,7 @@ BROADCAST = "bcast"  # a node that listens on it also receives unicast packets
 LOOPBACK = "127."
 GUESS_MS = 100  # how long hellos go only to the node's source address; a wrong guess costs this once
 GREETED_AT_ONCE = 4  # addresses per hello round; without a limit, n booting nodes would send n³ hellos
+DEADTIME_MS_PER_FACTOR = 1_000  # the deadtime for which the unscaled timeouts are chosen
 MAX_MET = MAX_NODES * 8  # on eight networks
 
 VIA = "|"  # between entries of `reached`; no medium's or peer's name has it
@@ -69,6 +71,7 @@ class Transmitter:
     def configure(self, ha_cf: HaCf) -> None:
         """Apply the settings of ha.cf that can change at run time."""
         self.framing = ha_cf.framing
+        self.guess_ms = GUESS_MS * retry_factor(ha_cf)
         self.hello_timeout_ms = ha_cf.times.warntime_ms
         self.compression = Compression(
             ha_cf.compression, ha_cf.compression_threshold_kib * 1024, ha_cf.traditional_compression
@@ -153,14 +156,18 @@ class Transmitter:
             for peer in self._addresses(node, medium, now):
                 self.outbox.send(Wire(medium, peer), packet)
 
+    def begin_greeting(self, node: Node) -> None:
+        """Start the time in which the source address of the node's packets is taken as its own."""
+        if node.greeted_at is None:
+            node.greeted_at = self.outbox.now
+
     def greet(self, items: Sequence[tuple[str, Value]], node: Node) -> None:
         """Send a hello to the node's candidate addresses, naming each in `via`, to find out which are the node's own.
 
         The source address of its packets is usually right, and is tried alone at first.
         """
         now = self.outbox.now
-        if node.greeted_at is None:
-            node.greeted_at = now
+        self.begin_greeting(node)
         fields = [*items, ("reached", VIA.join(f"{medium} {peer}" for medium, peer in node.via.items()))]
         if self.is_address_unknown(node):
             fields.append(("asks", "1"))
@@ -168,6 +175,11 @@ class Transmitter:
             for peer in self._known(node, medium) or self._guess(node, medium, now) or self._next_few(node, medium):
                 packet = self._packet([*fields, ("via", peer), *self._others_met(node.name, medium)], now)
                 self.outbox.send(Wire(medium, peer), packet)
+
+    def reaches_alone(self, node: Node) -> bool:
+        """Return True if `to_node` would send one packet on each medium, and none that other nodes receive."""
+        addresses = [self._addresses(node, medium, self.outbox.now) for medium in self.peers]
+        return all(len(peers) == 1 and peers[0] for peers in addresses)
 
     def is_address_unknown(self, node: Node) -> bool:
         """Return True if the node's packets arrive on a ucast medium where it is still unknown which address is its
@@ -183,15 +195,18 @@ class Transmitter:
         return [node.targets[medium]] if node.association.established and medium in node.targets else []
 
     def _next_few(self, node: Node, medium: str) -> list[str]:
+        """Return the addresses whose turn it is, and the node's source address, since the node may only be slow."""
         peers, greeted = self.peers[medium], node.greeted.get(medium, 0)
         few = min(len(peers), GREETED_AT_ONCE)
         node.greeted[medium] = greeted + few
-        return [peers[(greeted + number) % len(peers)] for number in range(few)]
+        turn = [peers[(greeted + number) % len(peers)] for number in range(few)]
+        source = node.sources.get(medium, "")
+        return [*turn, source] if source in peers and source not in turn else turn
 
     def _guess(self, node: Node, medium: str, now: Instant) -> list[str]:
         """Return the source address of the node's packets during GUESS_MS after the first hello, else an empty list."""
         source = node.sources.get(medium)
-        if source is None or node.greeted_at is None or now >= node.greeted_at + GUESS_MS:
+        if source is None or node.greeted_at is None or now >= node.greeted_at + self.guess_ms:
             return []
         return [source] if medium.startswith(BROADCAST) or source in self.peers[medium] else []
 
@@ -245,7 +260,7 @@ class Transmitter:
 
     def is_elsewhere(self, node: Node, now: Instant) -> bool:
         """Return True if the node has not answered hellos at any address of ha.cf, so its address may have changed."""
-        if node.alive or node.greeted_at is None or now < node.greeted_at + GUESS_MS + self.hello_timeout_ms:
+        if node.alive or node.greeted_at is None or now < node.greeted_at + self.guess_ms + self.hello_timeout_ms:
             return False
         return all(node.greeted.get(medium, 0) >= len(peers) for medium, peers in self.peers.items())
 
@@ -291,6 +306,11 @@ class Transmitter:
         same_host = [peer for peer in peers if peer.rpartition(":")[0] == host]
         if len(same_host) == 1:
             node.targets[wire.medium] = same_host[0]
+
+
+def retry_factor(ha_cf: HaCf) -> int:
+    """Return the factor for the timeouts of hellos and retransmissions. Several attempts must fit into deadtime."""
+    return max(1, min(size_factor(len(ha_cf.nodes)), ha_cf.times.shortest_ms // DEADTIME_MS_PER_FACTOR))
 
 
 def fragment_bytes(ha_cf: HaCf) -> int:

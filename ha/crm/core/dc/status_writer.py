@@ -21,12 +21,14 @@ from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.model.status import NodeRecord, Status
+from ha.ipc.cluster_size import size_factor
 from ha.machine import Instant
 
 MAX_WRITES_IN_FLIGHT = 2
 """Further results wait and are written together. Each write costs every node a few milliseconds."""
 BURST_ACTIONS, BURST_INTERVAL_MS = 16, 1_000
-"""While this many actions are on the nodes, results are written only at this interval."""
+"""While this many actions are on the nodes, results are written only at this interval. It is longer in a large
+cluster, where every write makes more nodes publish a larger CIB."""
 RECORDING_BURST_ACTIONS, RECORDING_INTERVAL_MS = 64, 200
 """The same for a write that an action waits for."""
 FULL_WRITE = 300
@@ -114,7 +116,8 @@ class StatusWriter:
         """Write the changes of the copy. In a burst and with `may_wait`, collect them for a large write instead."""
         recording = len(self._actions.recording)
         is_burst = len(self._actions.by_key) - recording >= (RECORDING_BURST_ACTIONS if recording else BURST_ACTIONS)
-        due = self._written_at + (RECORDING_INTERVAL_MS if recording else BURST_INTERVAL_MS)
+        burst_ms = BURST_INTERVAL_MS * size_factor(len(self._membership.members))
+        due = self._written_at + (RECORDING_INTERVAL_MS if recording else burst_ms)
         is_due = self._is_urgent or self._needs_sync or self._context.now >= due
         if not (may_wait and is_burst) or is_due or self.copy.changed_resources >= FULL_WRITE:
             self.flush()

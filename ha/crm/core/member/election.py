@@ -37,12 +37,15 @@ from ha.crm.core.member.role import Role, Standing
 from ha.crm.core.member.role_changes import DcLost, Deposed, Elected, Following, JoinRequested, RoleChange
 from ha.crm.core.member.voter import Voter
 from ha.crm.msg import AskLeader, FeatureSetIs, JoinOffer, JoinRefuse, JoinRelease, JoinRequest, LeaderIs
+from ha.ipc.cluster_size import is_large
 from ha.machine import Instant
 
 CANDIDATE_WAIT_MS = 500
 """How long members wait for the favourite to stand. It is longer than the restart of a crashed crmd."""
 OFFER_RETRY_MS = 100
 ASK_RETRY_MS = 50
+"""The least delay before questions are repeated. In a large cluster each unanswered question adds this much, because
+all members ask each other when it starts."""
 MAX_EARLY_OFFERS = 64
 """Offers for a view that this node has not received yet are kept, one for each of at most this many senders."""
 
@@ -94,15 +97,20 @@ class Election:
         others = self._membership.other_members
         return [node for node in others if node not in self._answers and not self._membership.is_absent(node)]
 
-    def _ask_members(self) -> None:
+    def _ask_members(self, arrived: str = "") -> None:
+        """Ask the members that have not answered. In a large cluster, a crmd that has just `arrived` is asked alone."""
         if not (waiting := self._unanswered()):
             self._adopt_answers()
             return
         view, incarnation = self._membership.required_view().id, self._context.incarnation
+        question = AskLeader(view=view, incarnation=incarnation, feature_set=self._feature_sets.own)
+        # A partition without quorum needs its DC at once, to stop its resources within the takeover grace.
+        is_sparing = is_large(len(self._membership.members)) and self._membership.required_view().quorate
         for node in waiting:
-            question = AskLeader(view=view, incarnation=incarnation, feature_set=self._feature_sets.own)
-            self._context.send_to_peer(node, question)
-        self._context.arm_retry("election/ask", ASK_RETRY_MS, self._entered_view_at)
+            if not is_sparing or arrived in ("", node):
+                self._context.send_to_peer(node, question)
+        retry_ms = ASK_RETRY_MS * len(waiting) if is_sparing else ASK_RETRY_MS
+        self._context.arm_retry("election/ask", retry_ms, self._entered_view_at)
 
     def on_question(self, sender: str, message: AskLeader) -> None:
         """Answer a crmd that has just started. Votes for its predecessor, and from it, no longer count."""
@@ -357,7 +365,7 @@ class Election:
     def on_peer_up(self, node: str) -> None:
         self._ranking.readmit(node)
         if self._is_asking and node in self._membership.members:
-            self._ask_members()
+            self._ask_members(arrived=node)
         elif self._role.is_contender and node in self._membership.members:
             self._votes.pop(node, None)
             self._offer_to(node)
