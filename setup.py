@@ -15,8 +15,8 @@ INTERPRETED = {
     "reporter.py",  # others derive from it
     "reasons.py",
 }
-LANGUAGE = ("date_rules", "dates", "digits", "options", "rules", "scores", "values")
-"""The parts of ha/cib/language that the scheduler spends its time in."""
+LANGUAGE = ("date_rules", "dates", "digits", "rules", "scores", "values")
+"""The parts of ha/cib/language that the scheduler spends its time in. mypyc rejects the descriptors of `options`."""
 
 
 def scheduler() -> list:

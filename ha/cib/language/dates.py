@@ -26,7 +26,7 @@ _TIME_ALONE = re.compile(r"T\d|\d{1,2}:")
 _DURATION_PART = re.compile(r"(-?)(\d+)(?:[.,](\d+))?([YMWDHS])|(T)", re.ASCII)
 _DURATION = re.compile(rf"P(?:{_DURATION_PART.pattern})+", re.ASCII)
 _DAY_S = 86_400
-UNIT_S = {
+UNIT_S: dict[str, int] = {
     "years": 365 * _DAY_S, "months": 30 * _DAY_S, "weeks": 7 * _DAY_S, "days": _DAY_S,
     "hours": 3600, "minutes": 60, "seconds": 1,
 }  # fmt: skip
@@ -130,7 +130,12 @@ def duration_ms(text: str) -> int | None:
     components = duration_components(text)
     if components is None:
         return None
-    return int(1000 * sum(amount * UNIT_S[unit] for unit, amount in components.items()))
+    return int(1000 * _seconds_of(components))
+
+
+def _seconds_of(components: Mapping[str, Fraction | int]) -> Fraction | int:
+    # Without the start value, mypyc would take the sum for an integer.
+    return sum((amount * UNIT_S[unit] for unit, amount in components.items()), Fraction())
 
 
 def add_components(start: datetime, components: Mapping[str, int | Fraction]) -> datetime | None:
@@ -141,7 +146,7 @@ def add_components(start: datetime, components: Mapping[str, int | Fraction]) ->
     months = components.get("years", 0) * 12 + components.get("months", 0)
     year, month = divmod(start.year * 12 + start.month - 1 + int(months), 12)
     seconds = (months - int(months)) * UNIT_S["months"]
-    seconds += sum(amount * UNIT_S[unit] for unit, amount in components.items() if unit not in ("years", "months"))
+    seconds += _seconds_of({unit: amount for unit, amount in components.items() if unit not in ("years", "months")})
     try:
         day = min(start.day, calendar.monthrange(year, month + 1)[1])
         end = start.replace(year=year, month=month + 1, day=day) + timedelta(seconds=int(seconds))
