@@ -14,7 +14,7 @@ PEER_LIMIT_S = 20
 COMMANDS = {
     "status": (["ha", "status"], ["crm_mon", "-1"]),
     "explain": (["ha", "explain", "r3"], None),
-    "plan": (["ha", "plan", "--cib", "operand"], ["crm_simulate", "--simulate", "--xml-file", "operand"]),
+    "plan": (["ha", "plan", "--cib", "operand"], ["crm_simulate", "--run", "--xml-file", "operand"]),
     "rehearse": (["ha", "rehearse"], None),
 }
 _NODE = '<node id="n1" uname="n1"'
@@ -60,8 +60,8 @@ def describe(figures: list) -> tuple[str, list[Row]]:
     method = (
         "one run of each command on a file with three nodes and fencing. All resources run, in groups of three and in "
         "colocated, ordered pairs. The plan puts a node in standby. Pacemaker's commands are `crm_mon -1` and "
-        "`crm_simulate --simulate`. Processor time includes a rehearsal's workers, and memory is the peak of the "
-        "largest process."
+        "`crm_simulate --run`, which only decides. Processor time includes a rehearsal's workers, and memory is "
+        "the peak of the largest process."
     )
     rows = []
     for name in COMMANDS:
