@@ -10,11 +10,12 @@ Rule. The worker is never the agent's parent, and every step of a job is a file 
        ▲                       │ │
        └── "done", or its exit ┘ └── writes its claim and the result to the spool
 
-A fork of Python costs more than most monitors, so a runner takes further jobs while its agents leave no process behind.
-It never has two at once: its death must not cost more than one call.
+A fork of Python costs more than most agents, so a runner takes further jobs while its agents leave no process in its
+session. It never has two at once: its death must not cost more than one call.
 
 * `spool` is the directory of jobs, claims, results and the worker's own records.
 * `process` is the runner, which starts the agent, limits its time and output, and writes the result.
+* `gate` lets an agent that starts a service have a session of its own.
 * `pool` forks runners on demand, gives them jobs, and ends those that are idle.
 * `runners` is the worker's side, which starts, awaits and kills jobs.
 * `output` masks a job's secrets in what its agent printed.

@@ -48,9 +48,11 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     owner: tuple[int, int] | None = None
     """The (uid, gid) that the agent runs as, without supplementary groups. None keeps the runner's."""
     cgroup: str = ""
-    """The directory of the control group that the runner and all its descendants join, or "" for none."""
+    """The directory of the control group for the agent and all its descendants, or "" for none."""
     reuse_runner: bool = False
     """The agent is not meant to leave a process behind. If it leaves none, its runner takes another job."""
+    own_session: bool = False
+    """The agent may leave processes behind. If it can have a session of its own, its runner takes another job."""
 
 
 Fate = Literal["exited", "signalled", "timeout", "not started", "lost", "revoked"]
@@ -89,6 +91,8 @@ class Holder(msgspec.Struct, frozen=True):
 
     pid: int
     start_ticks: int
+    agent: Holder | None = None
+    """In a runner's claim: the job's agent, if that leads a session of its own."""
 
 
 class AdoptedJob(msgspec.Struct, frozen=True, kw_only=True):

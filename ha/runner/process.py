@@ -3,7 +3,8 @@
 
 A runner leads its own session, which includes the agent. It ignores SIGTERM and similar signals. If it is killed, the
 worker finds a claim without a result and kills the whole session. So a runner takes another job only if nothing of the
-last one remains. To know that, it is the subreaper of the agent's descendants (prctl(2)).
+last one remains. To know that, it is the subreaper of the agent's descendants (prctl(2)). An agent that is meant to
+leave processes gets a session of its own if possible (`gate`). The claim then names that session too.
 
 Background processes that an agent leaves belong to the resource, and are killed only if the agent timed out. They may
 keep the agent's pipes open, so the job ends when the agent exits, not when the pipes close.
@@ -24,12 +25,14 @@ import socket
 import subprocess
 import time
 import traceback
-from typing import NoReturn
+from collections.abc import Callable
+from typing import Any, NoReturn
 
 import setproctitle
 from msgspec import Struct
 
 from ha import system_calls
+from ha.runner.gate import GATE, can_pass_gate
 from ha.runner.model import End, Fate, Holder, Job
 from ha.runner.spool import Spool
 
@@ -53,6 +56,9 @@ SPARE_TITLE = "ha-spare-runner"
 MAX_JOB_ID_BYTES = 512
 DONE = b"done"
 """A runner's message to the worker: the result is in the spool, and the runner can take another job."""
+
+Register = Callable[[int], None]
+"""Gets the pid of an agent that waits at the gate."""
 
 _prctl = ctypes.CDLL(None).prctl
 
@@ -119,11 +125,13 @@ def _stat(pid: int | str) -> list[bytes]:
 
 
 def kill_session(leader: Holder) -> None:
-    """Send SIGKILL to all processes that remain in the session of the dead runner `leader`.
+    """Send SIGKILL to all processes that remain in the session of the dead runner `leader`, or of its agent.
 
     The kernel does not reuse a pid while it names a session. If another process has that pid now, the session is empty
     and nothing is killed.
     """
+    if leader.agent is not None:
+        kill_session(leader.agent)
     if start_ticks(leader.pid) not in (None, leader.start_ticks):
         return
     for entry in os.listdir("/proc"):
@@ -164,9 +172,14 @@ def detach() -> Holder:
     for name in IGNORED_SIGNALS:
         signal.signal(name, signal.SIG_IGN)
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-    own_ticks = start_ticks(os.getpid())
-    assert own_ticks is not None
-    return Holder(os.getpid(), own_ticks)
+    return _identify(os.getpid())
+
+
+def _identify(pid: int) -> Holder:
+    """Return the identity of this process, or of a child that has not been reaped."""
+    ticks = start_ticks(pid)
+    assert ticks is not None
+    return Holder(pid, ticks)
 
 
 def fork_runner(spool: Spool) -> tuple[int, int]:
@@ -217,12 +230,27 @@ def _run(spool: Spool, job_id: str, holder: Holder) -> bool:
     if not spool.claim(job_id, holder):
         return False
     job = spool.read_job(job_id)
+    if job.own_session and can_pass_gate(job):
+        return _run_in_own_session(spool, job, holder)
     wants_reuse = job.reuse_runner and not job.cgroup
     is_subreaper = _prctl(PR_SET_CHILD_SUBREAPER, int(wants_reuse), 0, 0, 0) == 0 and wants_reuse
     if job.cgroup:
-        _join(job.cgroup)
+        _join(job.cgroup, holder.pid)
     spool.write_result(job_id, call(job))
     return is_subreaper and not _reap_orphans()
+
+
+def _run_in_own_session(spool: Spool, job: Job, holder: Holder) -> bool:
+    """Like `_run`, but what the agent leaves behind shares no session, control group or ancestry with the runner."""
+
+    def register(pid: int) -> None:
+        if job.cgroup:
+            _join(job.cgroup, pid)
+        spool.update_claim(job.id, Holder(holder.pid, holder.start_ticks, _identify(pid)))
+
+    _prctl(PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
+    spool.write_result(job.id, call(job, register))
+    return not _reap_orphans()
 
 
 def _reap_orphans(agent: int = 0) -> bool:
@@ -236,35 +264,38 @@ def _reap_orphans(agent: int = 0) -> bool:
     return True
 
 
-def _join(cgroup: str) -> None:
-    """Move the runner into the control group before the agent starts, so that no descendant is outside it.
+def _join(cgroup: str, pid: int) -> None:
+    """Move the runner or the gate into the control group before the agent starts, so that no descendant is outside it.
 
     A failure is logged, and the agent still runs.
     """
     try:
         descriptor = os.open(f"{cgroup}/cgroup.procs", os.O_WRONLY | os.O_CLOEXEC)
         try:
-            os.write(descriptor, b"0")
+            os.write(descriptor, b"%d" % pid)
         finally:
             os.close(descriptor)
     except OSError as error:
         os.write(2, f"cannot join the control group {cgroup}: {error.strerror}\n".encode())
 
 
-def call(job: Job) -> End:
-    """Run the job's agent until it exits or times out, and return the result."""
+def call(job: Job, register: Register | None = None) -> End:
+    """Run the job's agent until it exits or times out, and return the result.
+
+    With `register`, the agent leads a new session, and begins only after that function has returned.
+    """
     opened: list[int] = []
     try:
-        return _call(job, opened)
+        return _call(job, opened, register)
     finally:
         for descriptor in opened:
             os.close(descriptor)
 
 
-def _call(job: Job, opened: list[int]) -> End:
+def _call(job: Job, opened: list[int], register: Register | None) -> End:
     started_ms = boottime_ms()
     try:
-        child = _start(job, opened)
+        child = _start(job, opened, register)
     except OSError as error:
         return End(fate="not started", code=error.errno or errno.EIO, started_ms=started_ms)
     except ValueError:  # a NUL in an argument or in the environment
@@ -285,34 +316,39 @@ def _call(job: Job, opened: list[int]) -> End:
     )
 
 
-def _start(job: Job, opened: list[int]) -> Child:
+def _start(job: Job, opened: list[int], register: Register | None) -> Child:
     """Start the agent in its own process group, with its input and output pipes. Raises OSError if exec fails.
 
     posix_spawn does not copy the interpreter's memory, and takes a quarter of the time of fork. Every descriptor is
     added to `opened`. The write ends stay open too, so that the agent's exit wakes the runner once, not for each pipe.
     """
-    opened.append(stdin := _input(job.stdin))
     opened += os.pipe()
     opened += os.pipe()
     stdout, stdout_end, stderr, stderr_end = opened[-4:]
     os.set_blocking(stdout, False)
     os.set_blocking(stderr, False)
-    if job.owner is not None:
-        pid = _start_as(job, job.owner, stdin, stdout_end, stderr_end)
+    if register is not None:
+        opened += os.pipe()
+        stdin, gate = opened[-2:]
+        pid = _spawn((*GATE, *job.argv), job, (stdin, stdout_end, stderr_end), setsid=True)
+        register(pid)
+        os.write(gate, b"\n")
     else:
-        pid = os.posix_spawn(
-            job.argv[0],
-            job.argv,
-            job.environment,
-            file_actions=[
-                (os.POSIX_SPAWN_DUP2, end, target) for target, end in enumerate((stdin, stdout_end, stderr_end))
-            ],
-            setpgroup=0,
-            setsigmask=(),
-            setsigdef=DEFAULT_SIGNALS,
-        )
+        opened.append(stdin := _input(job.stdin))
+        if job.owner is not None:
+            pid = _start_as(job, job.owner, stdin, stdout_end, stderr_end)
+        else:
+            pid = _spawn(job.argv, job, (stdin, stdout_end, stderr_end), setpgroup=0)
     opened.append(pidfd := system_calls.pidfd_open(pid))
     return Child(pid, pidfd, stdout, stderr)
+
+
+def _spawn(argv: tuple[str, ...], job: Job, streams: tuple[int, int, int], **grouping: Any) -> int:
+    """Start a command with the job's environment. `grouping` is posix_spawn's `setsid` or `setpgroup`."""
+    actions = [(os.POSIX_SPAWN_DUP2, end, target) for target, end in enumerate(streams)]
+    return os.posix_spawn(
+        argv[0], argv, job.environment, file_actions=actions, setsigmask=(), setsigdef=DEFAULT_SIGNALS, **grouping
+    )
 
 
 def _start_as(job: Job, owner: tuple[int, int], stdin: int, stdout: int, stderr: int) -> int:

@@ -107,6 +107,10 @@ class Spool:
             os.unlink(scratch)
         return True
 
+    def update_claim(self, job_id: str, holder: Holder) -> None:
+        """Replace the claim of a job. Only the runner that has claimed it may do so."""
+        self._write(self._path(job_id, "claim"), msgspec.msgpack.encode(holder))
+
     def is_claimed(self, job_id: str) -> bool:
         return os.path.exists(self._path(job_id, "claim"))
 

@@ -5,7 +5,7 @@ A real lrmd runs a two-line shell agent. Each figure is the time of lrmd and all
 that of the same agent started directly.
 
     probes    requested all at once, each for another resource
-    starts    the same; each gets a control group, if there are any, and a runner of its own
+    starts    the same; each gets a control group, if there are any, and a session of its own
     monitors  recurring, about 30 a second
 """
 

@@ -7,7 +7,8 @@ from tests.machines.cluster import running
 PROXY = "https_proxy=http://user:swordfish@proxy.invalid"
 AGENT = """#!/bin/sh
 case $1 in
-start) { env; python3 -c 'import os; print("tilde=" + os.path.expanduser("~"))'; } >/run/shown ;;
+start) cat /proc/$$/cgroup >/run/agent-group; cat /proc/$PPID/cgroup >/run/runner-group
+    { env; python3 -c 'import os; print("tilde=" + os.path.expanduser("~"))'; } >/run/shown ;;
 stop) rm -f /run/shown ;;
 monitor) [ -s /run/shown ] || exit 7 ;;
 meta-data) echo '<resource-agent name="show"><version>1.1</version><parameters/><actions/></resource-agent>' ;;
@@ -38,4 +39,6 @@ def test_a_fenced_node_comes_back_in_standby_and_its_agents_have_the_variables()
         with cluster.disturbing():
             cluster.run("n2", f"cibadmin --modify --allow-create --xml-text '{SHOWN}'")
         assert {PROXY, "region=west", "tilde=/root"} <= set(cluster.run("n2", "cat /run/shown").splitlines())
+        assert "/r-shown" in cluster.run("n2", "cat /run/agent-group")
+        assert "/r-shown" not in cluster.run("n2", "cat /run/runner-group"), "it goes on to run other agents"
         assert "swordfish" not in cluster.run("n2", "journalctl --no-pager; cat /var/log/heartbeat/*log")

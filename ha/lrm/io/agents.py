@@ -242,6 +242,7 @@ class AgentAdapter:
                 ticket=request.ticket,
                 title=f"ha-runner {self._loop.node} {request.operation} {resource.id}",
                 reuse_runner=request.operation in LEAVE_NO_PROCESS,
+                own_session=request.operation not in LEAVE_NO_PROCESS,
             )
             stamp = path.stat().st_mtime_ns
             limited = "" if request.operation in LEAVE_NO_PROCESS and not request.interval_ms else resource.id
