@@ -130,10 +130,20 @@ class Schema:
         for element in transaction.altered():
             part = transaction.document.part_of(element)
             if part is not None:
-                units.setdefault(part, {}).update(dict.fromkeys(_units_of(element, part, transaction)))
+                found = [] if self._stays_valid(element, transaction) else _units_of(element, part, transaction)
+                units.setdefault(part, {}).update(dict.fromkeys(found))
         for part in self._touched(transaction):
             inside = units.get(part, {part: None})
             yield from (part,) if part in inside or transaction.is_new(part) else inside
+
+    def _stays_valid(self, element: etree._Element, transaction: Transaction) -> bool:
+        """Return True for a <node_state> that has valid attributes and no new child, without reading its history.
+
+        The grammar requires no child of it.
+        """
+        if element.tag != "node_state" or transaction.is_new(element) or transaction.added_to(element):
+            return False
+        return bool(self._relaxng("node_state").validate(etree.Element("node_state", attributes_of(element))))
 
     def _validate(
         self, start: str, element: etree._Element, line: Callable[[etree._Element], int] = line_of

@@ -201,8 +201,10 @@ RESULT_OF_P1 = "//lrm_resource[@id='p1']"
         (write("modify", RESULT.replace("7", "0"), xpath="//lrm_rsc_op"), ["lrm_resource"]),
         (write("delete", xpath="//lrm_rsc_op"), ["lrm_resource"]),
         (write("delete", xpath=RESULT_OF_P1), []),
-        (write("modify", '<node_state id="1" crmd="offline"/>'), ["node_state"]),
-        (write("replace", f'<node_state id="1">{HISTORY}</node_state>'), ["node_state"]),
+        (write("modify", '<node_state id="1" crmd="offline"/>'), []),
+        (write("delete", xpath="//transient_attributes"), []),
+        (write("replace", f'<node_state id="1">{HISTORY}</node_state>'), []),
+        (write("replace", STATE.replace('attributes id="1"', 'attributes id="2"')), ["node_state"]),
     ],
 )
 def test_only_the_affected_elements_are_validated(order: Write, judged: list[str]) -> None:
@@ -217,6 +219,9 @@ def test_only_the_affected_elements_are_validated(order: Write, judged: list[str
         write("modify", RESULT.replace("7", "seven"), xpath="//lrm_rsc_op"),
         write("create", "<oops/>", xpath=RESULT_OF_P1),
         write("create", "<oops/>", xpath="//lrm_resources"),
+        write("modify", '<node_state id="1" oops="1"/>'),
+        write("modify", '<node_state id="1" crmd="offline"><oops/></node_state>'),
+        write("modify", '<node_state id="1" crmd="offline"><lrm id="1" oops="1"/></node_state>'),
         write("create", RESULT, xpath="//transient_attributes"),
         write("create", "<operations><oops/></operations>", xpath="//primitive[@id='p2']"),
         write("create", NEW, xpath="//primitive[@id='p2']"),
