@@ -9,7 +9,8 @@ from tests.bench.headline.page import OTHER_BENCHMARKS, render_page, row_cells
 from tests.bench.headline.results import Result, Results
 from tests.bench.headline.section import Row
 
-DC_LOSS = {"hosts": 5, "resources": 300, "ours": 2.0, "pacemaker": 25.0}
+SAMPLES = [{"decision": 0.1, "last start": seconds, "whole": 30.0} for seconds in (1.0, 2.0, 25.0)]
+DC_LOSS = {"hosts": 5, "resources": 300, "ours": SAMPLES, "pacemaker": SAMPLES[-1:]}
 
 
 @pytest.mark.parametrize(
@@ -37,7 +38,7 @@ def test_saved_sections_are_shown_beside_missing_ones(tmp_path):
     results.save("idle", Result("One machine.", "from an earlier run"))
     results.discard("idle")
     page = render_page({name: results.load(name) for name in SECTIONS})
-    assert "| 5 hosts, 300 resources | 2.00 s | 25.0 s | 0.08 |" in page
+    assert "| From the loss being seen to the last start | 2.00 s | 25.0 s | 0.08 |" in page
     assert "Not measured. Run `make benchmarks ONLY=idle`." in page
     assert page.count("One machine.") == 1
 
