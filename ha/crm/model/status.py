@@ -24,7 +24,9 @@ from ha.cib.language.history import (
 )
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean, integer
+from ha.cib.model.document import attributes_of
 from ha.crm.model.history import call_id, changed_s, leaves_active, shows_failure
+from ha.crm.model.history_text import history_text
 from ha.lrm.msg import Resource
 from ha.pe.model.commitments import StopCommitment, read_commitment
 
@@ -286,16 +288,15 @@ class Status:
             uname = state.get("uname") or state.get("id") or ""
             if not uname:
                 continue
-            first = status.nodes.get(uname)
-            if first is not None and first.is_remote and state.find("lrm//lrm_resource") is None:
+            first, history = status.nodes.get(uname), history_text(state)
+            if first is not None and first.is_remote and b"<lrm_resource " not in history:
                 # A DC of release 0.1.0 adds an empty node_state when it fences a remote node.
                 status._delete(f"{_state_path(uname)}[@id!={xpath_literal(first.id)}]")
                 continue
-            history = state.find("lrm")
             record = NodeRecord(
                 id=state.get("id", uname),
                 name=uname,
-                unread=b"" if history is None else etree.tostring(history),
+                unread=history,
                 shutting_down=state.find(f"transient_attributes//nvpair[@name='{SHUTDOWN}']") is not None,
             )
             record.attributes = {str(n): str(v) for n, v in state.attrib.items() if n not in ("id", "uname")}
@@ -559,8 +560,8 @@ def _read_resource(element: etree._Element) -> ResourceRecord:
         provider=element.get("provider", ""),
     )
     operations = {
-        op.get("id", ""): {str(name): str(value) for name, value in op.attrib.items()}
-        for op in element.iterfind("lrm_rsc_op")
+        op.get("id", ""): attributes_of(op)
+        for op in element.iterchildren("lrm_rsc_op")
         if op.get("crm-debug-origin") != SHOWN
     }
     lock, unverified = element.get("shutdown-lock", ""), element.get(UNVERIFIED, "")

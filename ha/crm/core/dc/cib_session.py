@@ -10,12 +10,12 @@ from __future__ import annotations
 
 from lxml import etree
 
-from ha.cib.language.parse import parse_own
 from ha.cib.msg import Answer, Lead, Leading, Operation, Query, Version, Write, Written
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.dc_memory import CibSubscription
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.role import Role
+from ha.crm.model.history_text import parse_except_histories
 
 CLAIM_RETRY_MS = 1_000
 QUERY_RETRY_MS = 1_000
@@ -119,7 +119,7 @@ class CibSession:
             self.pending_queries[answer.request_id] = scope
             self._context.arm_in("cib/query", QUERY_RETRY_MS)
             return None
-        return parse_own(answer.xml)
+        return parse_except_histories(answer.xml)
 
     def mark_loaded(self, version: Version) -> None:
         self.loaded_version = version

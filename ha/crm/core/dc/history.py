@@ -385,6 +385,6 @@ def _with_stored_digests(stored: dict[str, dict[str, str]], wanted: dict[str, di
     merged = []
     for entry_id, entry in wanted.items():
         old = stored.get(entry_id, {})
-        is_same = all(old.get(name) == value for name, value in entry.items() if name != "op-digest")
+        is_same = old == entry or all(old.get(name) == value for name, value in entry.items() if name != "op-digest")
         merged.append({**old, **entry} if is_same else entry)
     return merged
