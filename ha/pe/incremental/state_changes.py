@@ -13,7 +13,7 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.parse import parse_own
 from ha.pe.model import commitments
-from ha.pe.model.relevant_attributes import PER_RESOURCE
+from ha.pe.model.relevant_attributes import resource_of
 
 MEMBERSHIP_ATTRIBUTES = ("crmd", "expected", "in_ccm", "join")
 """The attributes of a node_state that describe the node itself. Their effect is compared in `node_states`."""
@@ -71,11 +71,10 @@ def changes_between(before: bytes, after: bytes) -> Changes | None:
     names: set[str] = set()
     others: set[str] = set()
     for attribute in attributes:
-        prefix = next((prefix for prefix in PER_RESOURCE if attribute.startswith(prefix)), None)
-        if prefix is None:
+        if (resource := resource_of(attribute)) is None:
             others.add(attribute)
         else:
-            names.add(attribute[len(prefix) :].partition("#")[0])
+            names.add(resource)
     return Changes(names, others, of_node or not others.isdisjoint(NODE_MODE_ATTRIBUTES))
 
 
