@@ -12,6 +12,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import os
+import subprocess
 import sys
 from collections import Counter
 from dataclasses import dataclass
@@ -23,6 +24,7 @@ from tests.bench.restart_latency import pause
 from tests.lab import measure as lab_measure
 from tests.lab.hosts import Host, Lab, now
 
+ANSWERS = {True: "yes", False: "no", None: "no answer"}
 POLL_S = 0.25
 AGENTS = "agents and others"
 PERMANENT = frozenset(f"ha-{worker}" for worker in WORKERS if worker != "connectd")
@@ -39,7 +41,7 @@ class Burst:
     """Processor seconds by daemon, summed over the hosts that stayed on."""
     replaced: list[str]
     """The daemons that had another process id at the end, as "host daemon"."""
-    dc_stayed: bool
+    dc_stayed: bool | None
     ran_twice: list[str]
     """The resources that ran on two hosts at the end."""
 
@@ -107,6 +109,14 @@ class Usage:
         ]
 
 
+def _is_still_dc(rig: lab_measure.Rig, name: str) -> bool | None:
+    """Return None if the host is too busy to answer."""
+    try:
+        return rig.stack.dc(rig.lab[name]) == name
+    except subprocess.TimeoutExpired:
+        return None
+
+
 def _load_and_watch(rig: lab_measure.Rig, resources: int, limit_s: float, power_off: bool) -> Burst:
     lab, dc = rig.lab, rig.stack.dc()
     victim = next(host for host in lab if host.name != dc) if power_off else None
@@ -125,7 +135,7 @@ def _load_and_watch(rig: lab_measure.Rig, resources: int, limit_s: float, power_
         seconds=seconds if len(running) == resources else None,
         cpu_s=after.cpu_since(before),
         replaced=after.replaced_since(before),
-        dc_stayed=rig.stack.dc(lab[dc]) == dc,
+        dc_stayed=_is_still_dc(rig, dc),
         ran_twice=sorted(resource for resource, where in running.items() if len(where) > 1),
     )
 
@@ -165,7 +175,7 @@ def main() -> int:
     burst = measure(options.stack, options.hosts, options.resources, options.limit, options.power_off, options.logs)
     when = f"after {burst.seconds:.0f} s" if burst.seconds is not None else f"at the limit of {options.limit:g} s"
     print(f"{burst.running} of {burst.resources} resources ran {when}; {len(burst.ran_twice)} ran twice")
-    print(f"the DC {'stayed' if burst.dc_stayed else 'changed'}; replaced: {', '.join(burst.replaced) or 'none'}")
+    print(f"the DC stays: {ANSWERS[burst.dc_stayed]}; replaced: {', '.join(burst.replaced) or 'none'}")
     print(f"messaging took {burst.heartbeat_share:.0%} of {sum(burst.cpu_s.values()):.0f} processor seconds")
     for name, seconds in burst.cpu_s.items():
         print(f"  {name:20} {seconds:7.1f} s")

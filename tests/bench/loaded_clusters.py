@@ -15,7 +15,8 @@ from tests.lab.measure import Rig
 
 MONITOR_INTERVAL_S = 30
 """As in `resources_xml`."""
-START_LIMIT_S = 240
+START_LIMIT_S = 600
+"""On two cores, Pacemaker needs several minutes to probe and start 300 resources on five hosts."""
 
 
 class Size(NamedTuple):
@@ -41,7 +42,7 @@ def loaded_clusters(wanted: Sequence[tuple[str, Size]]) -> Iterator[list[Rig]]:
         options = ["--modify", "--allow-create", "--scope", "resources", "--xml-pipe"]
         rig.lab[1].run(["cibadmin", *options], input=resources_xml(size.resources))
         await_running(rig, size.resources)
-        rig.stack.wait_idle()
+        rig.stack.wait_idle(START_LIMIT_S)
         return rig
 
     with contextlib.ExitStack() as labs:

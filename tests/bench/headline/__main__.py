@@ -8,20 +8,17 @@ The file is written only when every section has figures, and never with --quick.
 from __future__ import annotations
 
 import argparse
-import contextlib
 import os
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
 
 from tests.bench.headline import SECTIONS
 from tests.bench.headline.machine import describe_machine, find_peer
 from tests.bench.headline.page import render_page, row_cells
 from tests.bench.headline.results import Result, Results
-from tests.bench.headline.section import Run, Sharing, load_section
+from tests.bench.headline.section import Run, load_section
 from tests.bench.lab_stack import HOUSE, prepare
-from tests.bench.restart_latency import pause
 
 PAGE = HOUSE / "docs" / "benchmarks.md"
 SECTION_LIMIT_S = 900
@@ -39,31 +36,13 @@ class Runner:
         self._began = time.monotonic()
         self.failed: list[str] = []
 
-    def run(self, names: list[str]) -> None:
-        by_sharing = {kind: [name for name in names if load_section(name).sharing is kind] for kind in Sharing}
-        with contextlib.ExitStack() as background:
-            for name in by_sharing[Sharing.BACKGROUND]:
-                process = background.enter_context(self._running(name))
-                while process.poll() is None and not self._results.waiting_marker(name).exists():
-                    pause(0.2)
-            self._run_in_turn(by_sharing[Sharing.TOLERANT] + by_sharing[Sharing.TOLERANT_AT_FIRST])
-        self._run_in_turn(by_sharing[Sharing.ALONE])
-
-    def _run_in_turn(self, names: list[str]) -> None:
-        for name in names:
-            with self._running(name) as process:
-                process.wait()
-
-    @contextlib.contextmanager
-    def _running(self, name: str) -> Iterator[subprocess.Popen[bytes]]:
-        """Start a section, and wait for its end when the block is left. An exception in the block ends the section."""
+    def run(self, name: str) -> None:
         self._results.discard(name)
         self._progress(f"{name} begins")
         command = ["timeout", "--foreground", f"--kill-after={CLEANUP_LIMIT_S}", str(SECTION_LIMIT_S)]
         command += [sys.executable, "-m", __package__, "--measure", name, *["--quick"] * self._quick]
         with subprocess.Popen(command, cwd=HOUSE, stdin=subprocess.DEVNULL, stdout=sys.stderr) as process:
             try:
-                yield process
                 status = process.wait()
             finally:
                 process.terminate()
@@ -78,7 +57,7 @@ class Runner:
 
 
 def measure_section(name: str, quick: bool, results: Results) -> None:
-    section, run = load_section(name), Run(name, quick, results.waiting_marker(name))
+    section, run = load_section(name), Run(name, quick)
     if section.needs_lab and not prepare():
         sys.exit(1)
     results.save(name, Result(describe_machine(), section.measure(run)))
@@ -105,7 +84,8 @@ def main() -> int:
     if os.geteuid() != 0 and (in_lab := [name for name in names if load_section(name).needs_lab]):
         parser.error(f"these sections need root for the lab: {' '.join(in_lab)}")
     runner = Runner(results, options.quick)
-    runner.run(names)
+    for name in names:
+        runner.run(name)
     saved = {name: results.load(name) for name in SECTIONS}
     page = render_page(saved)
     print(page, end="")

@@ -6,7 +6,7 @@ from __future__ import annotations
 import msgspec
 
 from tests.bench import burst
-from tests.bench.headline.section import STACKS, Row, Run, Section, Sharing
+from tests.bench.headline.section import STACKS, Row, Run, Section
 from tests.bench.loaded_clusters import Size
 
 LIMIT_S = 120
@@ -34,7 +34,7 @@ def burst_rows(figures: dict) -> list[Row]:
         Row("Resources that run at the end", *(each.running for each in bursts)),
         Row("Resources that run twice", *(len(each.ran_twice) for each in bursts)),
         Row("Daemons replaced", *(len(each.replaced) for each in bursts)),
-        Row("The DC stays", *("yes" if each.dc_stayed else "no" for each in bursts)),
+        Row("The DC stays", *(burst.ANSWERS[each.dc_stayed] for each in bursts)),
         Row("Processor time", *(sum(each.cpu_s.values()) for each in bursts), unit="s"),
         Row("Share of that for messaging", *(100 * each.heartbeat_share for each in bursts), unit="%"),
     ]
@@ -49,4 +49,4 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
     return method, burst_rows(figures)
 
 
-SECTION = Section("A burst of resources", Sharing.ALONE, measure, describe)
+SECTION = Section("A burst of resources", measure, describe)

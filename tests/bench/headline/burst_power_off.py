@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from tests.bench import burst
 from tests.bench.headline.burst import burst_rows, burst_size
-from tests.bench.headline.section import Row, Run, Section, Sharing
+from tests.bench.headline.section import Row, Run, Section
 
 LIMIT_S = 180
 
@@ -20,4 +20,4 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
     return method, burst_rows(figures)
 
 
-SECTION = Section("A power cut during the burst", Sharing.ALONE, measure, describe)
+SECTION = Section("A power cut during the burst", measure, describe)

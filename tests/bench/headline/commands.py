@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from tests.bench import tool_start
-from tests.bench.headline.section import Row, Run, Section, Sharing
+from tests.bench.headline.section import Row, Run, Section
 
 CALLS = ("cibadmin -Q", "crm_mon -1", "crm_resource --locate -r web-page")
 
@@ -27,4 +27,4 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
     ]
 
 
-SECTION = Section("Commands", Sharing.ALONE, measure, describe, needs_lab=False)
+SECTION = Section("Commands", measure, describe, needs_lab=False)

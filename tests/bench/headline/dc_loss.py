@@ -7,7 +7,7 @@ import statistics
 
 from ha.runner.pool import RETIRE_AFTER_MS
 from tests.bench.burst import placements
-from tests.bench.headline.section import STACKS, Row, Run, Section, Sharing
+from tests.bench.headline.section import STACKS, Row, Run, Section
 from tests.bench.loaded_clusters import Size, await_running, loaded_clusters
 from tests.bench.restart_latency import pause
 
@@ -60,4 +60,4 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
     ]
 
 
-SECTION = Section("Loss of the DC with many resources", Sharing.ALONE, measure, describe)
+SECTION = Section("Loss of the DC with many resources", measure, describe)

@@ -7,10 +7,10 @@ import dataclasses
 import statistics
 
 from tests.bench import failover
-from tests.bench.headline.section import Row, Run, Section, Sharing
+from tests.bench.headline.section import Row, Run, Section
 
 SIZES = {"pacemaker": (6, 3), "pacemaker-udpu-150": (2, 3), "ours": (6, 12), "ours-fast": (1, 8)}
-"""By contender: its parallel clusters, and its samples for each kind of victim. The most sensitive one is last."""
+"""By contender: its parallel clusters, and its samples for each kind of victim."""
 PAIRS = {"Defaults": ("ours", "pacemaker"), "`profile fast`": ("ours-fast", "pacemaker-udpu-150")}
 VICTIMS = {"other": "not the DC", "dc": "the DC"}
 
@@ -50,4 +50,4 @@ def describe(times_ms: dict) -> tuple[str, list[Row]]:
     ]
 
 
-SECTION = Section("Failover", Sharing.TOLERANT_AT_FIRST, measure, describe)
+SECTION = Section("Failover", measure, describe)

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from tests.bench import at_rest
-from tests.bench.headline.section import STACKS, Row, Run, Section, Sharing
+from tests.bench.headline.section import STACKS, Row, Run, Section
 from tests.bench.loaded_clusters import MONITOR_INTERVAL_S, Size, loaded_clusters
 from tests.bench.restart_latency import pause
 
@@ -56,4 +56,4 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
     return method, [*rows, monitor, *calls]
 
 
-SECTION = Section("An idle node", Sharing.TOLERANT, measure, describe)
+SECTION = Section("An idle node", measure, describe)

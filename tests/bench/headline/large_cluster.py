@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from tests.bench import false_alarms
 from tests.bench.burst import Usage, placements, resources_xml
-from tests.bench.headline.section import Row, Run, Section, Sharing
+from tests.bench.headline.section import Row, Run, Section
 from tests.bench.lab_stack import Ours
 from tests.bench.loaded_clusters import START_LIMIT_S, Size
 from tests.bench.restart_latency import pause
@@ -112,4 +112,4 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
     ]
 
 
-SECTION = Section("A large cluster", Sharing.ALONE, measure, describe)
+SECTION = Section("A large cluster", measure, describe)

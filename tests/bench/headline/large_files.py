@@ -8,7 +8,7 @@ import subprocess
 from tests import large_cibs
 from tests.bench import growth
 from tests.bench.headline.machine import find_peer
-from tests.bench.headline.section import Row, Run, Section, Sharing
+from tests.bench.headline.section import Row, Run, Section
 
 PEER_LIMIT_S = 20
 COMMANDS = {
@@ -77,4 +77,4 @@ def describe(figures: list) -> tuple[str, list[Row]]:
     return method, rows
 
 
-SECTION = Section("Commands on a large file", Sharing.ALONE, measure, describe, needs_lab=False)
+SECTION = Section("Commands on a large file", measure, describe, needs_lab=False)

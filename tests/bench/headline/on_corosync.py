@@ -8,7 +8,7 @@ import statistics
 
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.bench.headline.failover import VICTIMS
-from tests.bench.headline.section import Row, Run, Section, Sharing
+from tests.bench.headline.section import Row, Run, Section
 from tests.lab import measure as lab_measure
 from tests.lab.hosts import now
 from tests.lab.stacks import Pacemaker
@@ -53,4 +53,4 @@ def describe(times_ms: dict) -> tuple[str, list[Row]]:
     ]
 
 
-SECTION = Section("Failover on corosync", Sharing.ALONE, measure, describe)
+SECTION = Section("Failover on corosync", measure, describe)

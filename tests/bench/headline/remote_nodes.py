@@ -8,7 +8,7 @@ from collections.abc import Callable
 import msgspec
 
 from tests.bench import remote_nodes
-from tests.bench.headline.section import STACKS, Row, Run, Section, Sharing
+from tests.bench.headline.section import STACKS, Row, Run, Section
 from tests.bench.loaded_clusters import MONITOR_INTERVAL_S
 from tests.bench.remote_nodes import HOSTS, Figures, Phase, Plan
 from tests.lab import remoted
@@ -64,4 +64,4 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
     ]
 
 
-SECTION = Section("Remote nodes", Sharing.ALONE, measure, describe)
+SECTION = Section("Remote nodes", measure, describe)

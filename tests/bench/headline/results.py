@@ -19,19 +19,15 @@ class Results:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
 
-    def waiting_marker(self, name: str) -> Path:
-        return self.folder / f"{name}.waiting"
-
     def save(self, name: str, result: Result) -> None:
+        self.folder.mkdir(parents=True, exist_ok=True)
         unfinished = self.folder / f"{name}.new"
         unfinished.write_bytes(msgspec.json.format(msgspec.json.encode(result)))
         unfinished.replace(self.folder / f"{name}.json")
 
     def discard(self, name: str) -> None:
-        """Remove a section's files before it runs again, so that a failure cannot pass for a result."""
-        self.folder.mkdir(parents=True, exist_ok=True)
+        """Remove a section's file before it runs again, so that a failure cannot pass for a result."""
         (self.folder / f"{name}.json").unlink(missing_ok=True)
-        self.waiting_marker(name).unlink(missing_ok=True)
 
     def load(self, name: str) -> Result | None:
         path = self.folder / f"{name}.json"

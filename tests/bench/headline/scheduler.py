@@ -10,7 +10,7 @@ import msgspec
 
 from tests.bench import scheduler
 from tests.bench.headline.machine import find_peer
-from tests.bench.headline.section import Row, Run, Section, Sharing
+from tests.bench.headline.section import Row, Run, Section
 
 DIFFS = {"result": "after an operation's result", "loss": "after the loss of a node"}
 
@@ -44,4 +44,4 @@ def describe(figures: list) -> tuple[str, list[Row]]:
     return method, rows
 
 
-SECTION = Section("Scheduler", Sharing.TOLERANT, measure, describe, needs_lab=False)
+SECTION = Section("Scheduler", measure, describe, needs_lab=False)

@@ -3,27 +3,13 @@
 
 from __future__ import annotations
 
-import enum
 import importlib
 import sys
 import time
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any, NamedTuple
 
 STACKS = ("ours", "pacemaker")
-
-
-class Sharing(enum.Enum):
-    """How a section shares the machine, in the order in which the sections start."""
-
-    BACKGROUND = enum.auto()
-    """It mostly waits, and others may start once it has called `Run.begin_waiting`."""
-    TOLERANT = enum.auto()
-    """It measures timeouts or processor time, so it may run while a BACKGROUND section waits."""
-    TOLERANT_AT_FIRST = enum.auto()
-    """Only its end is sensitive to load. It runs after the TOLERANT ones, so that it outlasts the BACKGROUND."""
-    ALONE = enum.auto()
 
 
 class Row(NamedTuple):
@@ -38,22 +24,17 @@ class Row(NamedTuple):
 class Run:
     """One run of one section. With `quick`, it must use the smallest sizes that exercise all its code."""
 
-    def __init__(self, name: str, quick: bool, waiting_marker: Path) -> None:
+    def __init__(self, name: str, quick: bool) -> None:
         self.quick = quick
         self._name = name
-        self._waiting_marker = waiting_marker
         self._began = time.monotonic()
 
     def progress(self, text: str) -> None:
         print(f"  {self._name}, {time.monotonic() - self._began:.0f} s: {text}", file=sys.stderr, flush=True)
 
-    def begin_waiting(self) -> None:
-        self._waiting_marker.touch()
-
 
 class Section(NamedTuple):
     title: str
-    sharing: Sharing
     measure: Callable[[Run], Any]
     """Returns the figures as a JSON value, which is saved."""
     describe: Callable[[Any], tuple[str, list[Row]]]

@@ -6,7 +6,7 @@ from __future__ import annotations
 import contextlib
 import statistics
 
-from tests.bench.headline.section import STACKS, Row, Run, Section, Sharing
+from tests.bench.headline.section import STACKS, Row, Run, Section
 from tests.bench.service_gaps import Cluster
 
 ORDERS = ("restart", "move")
@@ -30,4 +30,4 @@ def describe(gaps_ms: dict) -> tuple[str, list[Row]]:
     ]
 
 
-SECTION = Section("Restarts and moves", Sharing.TOLERANT, measure, describe)
+SECTION = Section("Restarts and moves", measure, describe)

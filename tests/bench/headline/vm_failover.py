@@ -7,7 +7,7 @@ import statistics
 
 from tests.bench import vm_failover
 from tests.bench.headline.failover import VICTIMS
-from tests.bench.headline.section import STACKS, Row, Run, Section, Sharing
+from tests.bench.headline.section import STACKS, Row, Run, Section
 
 SAMPLES = 3
 PAUSED_CLUSTERS, PAUSES_EACH = 5, 4
@@ -51,4 +51,4 @@ def describe(figures: dict) -> tuple[str, list[Row]]:
     ]
 
 
-SECTION = Section("Failover of a virtual machine", Sharing.ALONE, measure, describe)
+SECTION = Section("Failover of a virtual machine", measure, describe)

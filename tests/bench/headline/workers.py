@@ -6,7 +6,7 @@ from __future__ import annotations
 import statistics
 
 from ha.ipc.links import WORKERS
-from tests.bench.headline.section import Row, Run, Section, Sharing
+from tests.bench.headline.section import Row, Run, Section
 from tests.real.programs import kill_matrix
 from tests.real.support import cluster
 
@@ -37,4 +37,4 @@ def describe(times_ms: dict) -> tuple[str, list[Row]]:
     ]
 
 
-SECTION = Section("Worker recovery", Sharing.ALONE, measure, describe, needs_lab=False)
+SECTION = Section("Worker recovery", measure, describe, needs_lab=False)
