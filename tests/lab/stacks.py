@@ -305,7 +305,15 @@ class Pacemaker(Stack):
 
     def wait_idle(self, timeout=120):
         host = self.lab.on()[0]
-        host.run(["crm_resource", "--wait", "--timeout", str(timeout)], timeout=timeout + 5)
+        command = ["crm_resource", "--wait", "--timeout", str(timeout)]
+        if self.name != Pacemaker.name:
+            host.run(command, timeout=timeout + 5)
+            return
+
+        def is_idle():  # An overloaded pacemaker-based refuses clients, and pacemakerd may restart it.
+            return host.run(command, timeout=timeout + 5, check=False).returncode == 0
+
+        wait_until(is_idle, timeout, every=1, what="Pacemaker is idle")
 
     # -- logs ----------------------------------------------------------------
 
