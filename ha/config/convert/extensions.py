@@ -15,6 +15,7 @@ from ha.cib.language.values import boolean
 from ha.config.convert.model import Remarks
 from ha.lrm.model.alerts import SHIPPED_NAMES
 from ha.lrm.model.limits import LIMITS
+from ha.stonith.model.configuration import DETECT_POWER_OFF
 
 OUR_OPTIONS: Mapping[Option[Any], str] = {
     ClusterOptions.takeover_grace_ms: "without fencing, Pacemaker recovers at once and risks split brain: configure "
@@ -82,6 +83,12 @@ def remark_on_checks(root: etree._Element, remarks: Remarks) -> None:
         if pair.get("name") in map(checks.ATTRIBUTES.get, checks.KINDS) and pair.get("value"):
             what = f"{pair.get('name')}: Pacemaker ignores the check, so a start does not wait for it"
             remarks.lost(pair, f"{what} and a hung service counts as healthy", "use an agent that tests the service")
+
+
+def remark_on_power_off_detection(root: etree._Element, remarks: Remarks) -> None:
+    for pair in root.iterfind("configuration/resources//meta_attributes/nvpair"):
+        if pair.get("name") == DETECT_POWER_OFF and boolean(pair.get("value")):
+            remarks.changed(pair, f"{DETECT_POWER_OFF}: Pacemaker ignores it, and waits until corosync reports a loss")
 
 
 def remark_on_later_settings(root: etree._Element, remarks: Remarks) -> None:

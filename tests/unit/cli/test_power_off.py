@@ -2,8 +2,10 @@
 """detect-power-off as an operator meets it: the agent's answer, `ha config check` and the time line."""
 
 import pytest
+from click.testing import CliRunner
 from msgspec.structs import replace
 
+from ha.cli.ha.root_group import main
 from ha.client.check import examine
 from ha.client.timeline.incidents import incidents_in
 from ha.log_events import NodeDead, PowerStatus
@@ -12,6 +14,16 @@ from ha.stonith.io.agents import fence_result
 from ha.stonith.model.device_test import reports_off
 from tests.unit.cli.test_for_people import CIB, node
 from tests.unit.cli.test_incidents import lines_of
+
+
+def cib_with(agent, place, value):
+    kind, name = agent.split(":")
+    device = (
+        f'<primitive id="d" class="{kind}" type="{name}"><{place}_attributes id="d-s">'
+        f'<nvpair id="d-p" name="detect-power-off" value="{value}"/></{place}_attributes></primitive></resources>'
+    )
+    cib = CIB.format(quorum="1", fencing="true", n2="true", n2_crmd="online", n2_join="member")
+    return cib.replace("</resources>", device)
 
 
 @pytest.mark.parametrize(
@@ -44,14 +56,9 @@ def test_only_exit_code_2_without_an_error_message_means_off(end, is_off):
     ],
 )
 def test_the_check_names_a_setting_without_effect(short_path, monkeypatch, profile, agent, place, value, words):
-    root, (kind, name) = node(short_path), agent.split(":")
+    root = node(short_path)
     root.ha_cf.write_text(f"{root.ha_cf.read_text()}\nprofile {profile}\n")
-    device = (
-        f'<primitive id="d" class="{kind}" type="{name}"><{place}_attributes id="d-s">'
-        f'<nvpair id="d-p" name="detect-power-off" value="{value}"/></{place}_attributes></primitive></resources>'
-    )
-    cib = CIB.format(quorum="1", fencing="true", n2="true", n2_crmd="online", n2_join="member")
-    (short_path / "cib.xml").write_text(cib.replace("</resources>", device))
+    (short_path / "cib.xml").write_text(cib_with(agent, place, value))
     monkeypatch.setenv("CIB_file", str(short_path / "cib.xml"))
     found = [each.what for each in examine(root) if "detect-power-off" in each.what]
     assert any(words in each for each in found) == bool(words), found
@@ -70,3 +77,9 @@ def test_an_incident_has_the_answers_of_its_own_silence(earlier_ms, is_shown):
     assert [entry.kind for entry in incident.entries] == ["power-status"] * is_shown + kinds
     assert (incident.outage, incident.outcome) == (usual.outage, usual.outcome)
     assert incidents_in([answer]) == []
+
+
+def test_the_conversion_for_pacemaker_names_the_setting(short_path):
+    (short_path / "cib.xml").write_text(cib_with("stonith:fence_virsh", "meta", "true"))
+    done = CliRunner().invoke(main, ["config", "convert", "pacemaker", str(short_path / "cib.xml")])
+    assert "detect-power-off: Pacemaker ignores it" in done.stderr
