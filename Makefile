@@ -91,7 +91,7 @@ shells: setup ## crmsh and pcs, where they are installed, through the whole life
 bench: setup ## print the figures of the benchmarks that need no lab
 	$(BIN)/python -m tests.bench
 
-benchmarks: setup ## as root: measure beside Pacemaker and write docs/benchmarks.md (25 minutes): make benchmarks ONLY=idle
+benchmarks: setup ## as root: measure beside Pacemaker and write docs/benchmarks.md (40 minutes): make benchmarks ONLY=idle
 	@$(BIN)/python -m tests.bench.headline $(if $(ONLY),--only $(ONLY))
 
 conformance: setup ## the scheduler against Pacemaker's cases: make conformance CASES=PACEMAKER_CHECKOUT

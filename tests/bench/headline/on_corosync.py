@@ -16,7 +16,7 @@ from tests.lab.stacks import Pacemaker
 STACKS = (OursOnCorosync.name, Pacemaker.name)
 TOKEN_MS = 500
 """It only shortens the wait before the measured time begins."""
-SAMPLES = 7
+SAMPLES = 3
 
 
 def reaction_ms(rig: lab_measure.Rig, victim: str) -> float:

@@ -12,7 +12,7 @@ from tests.bench.headline.section import Row, load_section
 
 WIDTH = 130
 INTRODUCTION = (
-    "This page is the output of `make benchmarks`, which needs root and takes about 25 minutes. "
+    "This page is the output of `make benchmarks`, which needs root and takes about 40 minutes. "
     "`make benchmarks ONLY=idle` measures one section again. Each ratio is Heartbeat's figure divided by Pacemaker's."
 )
 METHOD = (
