@@ -61,6 +61,11 @@ def resources_xml(count: int) -> str:
     return f"<resources>{''.join(primitives)}</resources>"
 
 
+def load_resources(host: Host, count: int) -> None:
+    options = ["--modify", "--allow-create", "--scope", "resources", "--xml-pipe"]
+    host.run(["cibadmin", *options], input=resources_xml(count))
+
+
 def placements(lab: Lab) -> dict[str, set[str]]:
     """Return the hosts on which each resource runs, by the agents' own records. Hosts that are off do not count."""
     hosts: dict[str, set[str]] = {}
@@ -121,8 +126,7 @@ def _load_and_watch(rig: lab_measure.Rig, resources: int, limit_s: float, power_
     lab, dc = rig.lab, rig.stack.dc()
     victim = next(host for host in lab if host.name != dc) if power_off else None
     before, began = Usage(lab), now()
-    options = ["--modify", "--allow-create", "--scope", "resources", "--xml-pipe"]
-    lab[dc].run(["cibadmin", *options], input=resources_xml(resources))
+    load_resources(lab[dc], resources)
     while len(running := placements(lab)) < resources and now() - began < limit_s:
         if victim is not None and victim.is_on and len(running) >= resources // 4:
             victim.power_off()

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
-from tests.bench.burst import POLL_S, placements, resources_xml
+from tests.bench.burst import POLL_S, load_resources, placements
 from tests.lab.hosts import wait_until
 from tests.lab.measure import Rig
 
@@ -39,8 +39,7 @@ def loaded_clusters(wanted: Sequence[tuple[str, Size]]) -> Iterator[list[Rig]]:
     def start(stack: str, size: Size) -> Rig:
         rig = Rig(argparse.Namespace(stack=stack, hosts=size.hosts, settings=[], daemon=None, resource=False), 0)
         labs.callback(rig.lab.destroy)
-        options = ["--modify", "--allow-create", "--scope", "resources", "--xml-pipe"]
-        rig.lab[1].run(["cibadmin", *options], input=resources_xml(size.resources))
+        load_resources(rig.lab[1], size.resources)
         await_running(rig, size.resources)
         rig.stack.wait_idle(START_LIMIT_S)
         return rig

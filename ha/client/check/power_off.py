@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from ha.client.check.finding import Finding
 from ha.client.fencing.document import nodes_by_obstacle
 from ha.client.sbd_check import fencing_status
-from ha.client.source.cib import chosen_file
 from ha.heartbeat.model.ha_cf import HaCf
 from ha.heartbeat.model.power_off import ON_COROSYNC, deadtime_obstacle
 from ha.root import Root
@@ -33,7 +32,7 @@ def power_off_findings(root: Root, ha_cf: HaCf | None, data: bytes) -> Iterator[
     }
     for name, obstacle in useless.items():
         yield Finding("warning", f"{DETECT_POWER_OFF} of {name} has no effect: {obstacle}", "remove it", CODE)
-    status = None if useless or chosen_file() else fencing_status(root)
+    status = None if useless else fencing_status(root)
     for obstacle, nodes in nodes_by_obstacle(status).items() if status else ():
         if obstacle:
             what = f"{DETECT_POWER_OFF} has no effect for {', '.join(nodes)}: {obstacle}"

@@ -25,7 +25,7 @@ from ha.heartbeat.core.liveness import Liveness
 from ha.heartbeat.core.modules import STONITHD
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.core.peers import Peers
-from ha.heartbeat.core.probes import PROBE
+from ha.heartbeat.core.probes import probe_fields
 from ha.heartbeat.model.power_off import deadtime_obstacle, overdue_ms
 from ha.heartbeat.msg import PowerIsOff, SilentNode, SilentNodes
 from ha.machine import Instant, Local
@@ -87,7 +87,7 @@ class PowerOffDetection:
         context = self.context
         silence = SilentNode(node.name, (node.generation, node.silence.last_status), node.silence.deadline)
         self.overdue[node.name] = Overdue(silence, node.silence.last_packet, context.now + PROBE_WAIT_MS)
-        context.transmitter.to_node([("t", PROBE), ("late", node.name)], node)
+        context.transmitter.to_node(probe_fields([node.name]), node)
 
     def on_power_is_off(self, answer: PowerIsOff) -> None:
         """Suspect the node, unless it has sent a packet since the silence that the answer refers to."""

@@ -29,6 +29,11 @@ PROBES = 10
 MIN_INTERVAL_MS = 10
 
 
+def probe_fields(late: list[str]) -> list[tuple[str, Value]]:
+    """Return the fields of a probe that asks these nodes for their status."""
+    return [("t", PROBE), ("late", " ".join(late))]
+
+
 class Probes:
     def __init__(self, context: Context, nodes: Mapping[str, Node]) -> None:
         self.context = context
@@ -68,8 +73,7 @@ class Probes:
         if not late:
             self.watch()
             return
-        items: list[tuple[str, Value]] = [("t", PROBE), ("late", " ".join(late))]
-        context.transmitter.to_all(items, compact=True)
+        context.transmitter.to_all(probe_fields(late), compact=True)
         self.next_at = context.now + max((context.times.shortest_ms - late_ms) // PROBES, MIN_INTERVAL_MS)
         context.wake_by(TIMER, self.next_at)
 

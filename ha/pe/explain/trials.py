@@ -26,7 +26,7 @@ from ha.pe.core.status.history_facts import histories_of
 from ha.pe.explain.changes import Change, at
 from ha.pe.explain.recorded_run import planned_nodes
 from ha.pe.incremental.components import find_components
-from ha.pe.incremental.excerpt import Histories
+from ha.pe.incremental.excerpt import Histories, copy_without_history
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.simulate.partial_runs import PartialRuns
 
@@ -157,7 +157,7 @@ def _without_histories(cluster: Cluster) -> tuple[Element, Histories]:
     status = etree.SubElement(cib, "status")
     histories: Histories = {}
     for part in root.iterfind("status/*"):
-        copied = etree.SubElement(status, part.tag, attribute_values(part))
-        copied.extend(copy.deepcopy(child) for child in part if child.tag != "lrm")
+        copied = copy_without_history(part)
+        status.append(copied)
         histories[copied] = histories_of(cluster, part)
     return cib, histories

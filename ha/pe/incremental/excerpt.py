@@ -78,7 +78,7 @@ def excerpt(
             for part in child:
                 if nodes is not None and part.tag == "node_state" and part.get("id") not in nodes:
                     continue
-                status.append(_state(part) if part in known else copy.deepcopy(part))
+                status.append(copy_without_history(part) if part in known else copy.deepcopy(part))
                 if part in known:
                     histories[status[-1]] = known[part].of(numbers)
     return cib, histories
@@ -96,7 +96,7 @@ def _with(section: Element, children: Iterable[Element]) -> Element:
     return result
 
 
-def _state(state: Element) -> Element:
+def copy_without_history(state: Element) -> Element:
     """Return a copy of a node_state without its operation history."""
     result = _bare(state)
     for child in state:

@@ -85,8 +85,7 @@ def _is_switched_on_again(registry: Registry, device: Device) -> bool:
 
 
 def _needs_unfencing(registry: Registry, device: Device) -> bool:
-    """Return True if the device blocks the target's access to a disk or port, so that the target needs unfencing."""
-    return device.provides_unfencing or registry.metadata(device.agent).unfences
+    return device.needs_unfencing(registry.metadata(device.agent))
 
 
 def _can_reboot(registry: Registry, device: Device) -> bool:

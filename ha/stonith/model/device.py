@@ -91,6 +91,10 @@ class Device(Struct, frozen=True):
         """Return True for a Linux-HA plug-in that is called directly, not through fence_legacy."""
         return self.agent.startswith(EXTERNAL) or PLUGIN_TARGET in metadata.parameters
 
+    def needs_unfencing(self, metadata: AgentCapabilities) -> bool:
+        """Return True if the device blocks a node's access to a disk or port, so that the node needs unfencing."""
+        return self.provides_unfencing or metadata.unfences
+
     def may_run_on(self, node: str) -> bool:
         return node not in self.banned and (self.only is None or node in self.only)
 

@@ -17,7 +17,7 @@ def device_obstacle(device: Device, metadata: AgentCapabilities) -> str:
     if not device.detects_power_off:
         return f"{device.id} does not have detect-power-off=true"
     blocks_network = device.agent in NETWORK_AGENTS or any(map(is_true, map(device.parameters.get, NETWORK_OPTIONS)))
-    if blocks_network or device.provides_unfencing or metadata.unfences or uses_sbd(device):
+    if blocks_network or device.needs_unfencing(metadata) or uses_sbd(device):
         return f"{device.id} fences through storage or the network, and does not switch the power"
     is_plugin = device.agent == FENCE_LEGACY or device.is_plugin(metadata)
     if is_plugin or (metadata.known and "status" not in metadata.actions):

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from tests.bench import false_alarms
-from tests.bench.burst import Usage, placements, resources_xml
+from tests.bench.burst import Usage, load_resources, placements
 from tests.bench.headline.section import Row, Run, Section
 from tests.bench.lab_stack import Ours
 from tests.bench.loaded_clusters import START_LIMIT_S, Size
@@ -42,8 +42,7 @@ def seconds_until_all_run(lab: Lab, resources: int, began: float) -> float:
 
 def load(stack: Ours, resources: int) -> float:
     began = now()
-    options = ["--modify", "--allow-create", "--scope", "resources", "--xml-pipe"]
-    stack.lab[1].run(["cibadmin", *options], input=resources_xml(resources))
+    load_resources(stack.lab[1], resources)
     return seconds_until_all_run(stack.lab, resources, began)
 
 

@@ -7,11 +7,11 @@ import configparser
 import os
 import shutil
 import signal
-import subprocess
 
 import pytest
 
-from tests.real.commands.test_tool_server import BIN, CLIENT
+from tests.real.commands.test_tool_server import CLIENT
+from tests.real.commands.test_tool_server import is_served as is_served_with
 from tests.real.support.rmd_node import REPOSITORY, Node
 from tests.real.support.waiting import wait_for
 
@@ -30,9 +30,7 @@ def shipped_stanza():
 
 
 def is_served(node):
-    environment = {**os.environ, "HA_ROOT": node.root.prefix, "PYTHONPROFILEIMPORTTIME": "1"}
-    done = subprocess.run([BIN / "crm_error", "1"], env=environment, capture_output=True, timeout=60, check=True)
-    return b"import time" not in done.stderr
+    return is_served_with({**os.environ, "HA_ROOT": node.root.prefix})
 
 
 def test_toolsd_stays_up_but_serves_nothing_between_an_upgrade_and_its_reload(tmp_path):
