@@ -2,22 +2,27 @@
 """The examples of README.md and the manual.
 
 A ```console block shows commands, each after `$ ` or, where root types it, `# `. Other lines are the output of the
-command above them. A comment on the line above a block says how it is tested:
+command above them. Comments on the lines directly above a block say how it is tested:
 
     <!-- not run: REASON -->    tests/real/manual/test_examples.py does not run it
     <!-- file: NAME -->         the block is saved under that name for the commands that follow
+    <!-- before: COMMAND -->    the test first runs this command, for example to plant a fault; may be repeated
+    <!-- wait for: COMMAND -->  the test first repeats this command until it succeeds; may be repeated
+    <!-- exit status: 1 0 -->   the exit status of each of the block's commands, if not all are 0
 """
 
 from __future__ import annotations
 
+import itertools
 import re
+import textwrap
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[1]
 DOCUMENTS = [REPOSITORY / "README.md", REPOSITORY / "CONTRIBUTING.md", *sorted((REPOSITORY / "docs").rglob("*.md"))]
-COMMENT = re.compile(r"\s*<!-- (not run|file): (.+) -->")
+COMMENT = re.compile(r"\s*<!-- (not run|file|before|wait for|exit status): (.+) -->")
 FENCE = re.compile(r"(\s*)```(\S*)\s*$")
 PROMPT = re.compile(r"\s*[$#] (.*)")
 VARYING = re.compile(
@@ -37,12 +42,15 @@ class Block:
     text: str
     reason: str
     file: str = ""
+    preparations: tuple[tuple[str, str], ...] = ()
+    """The key and the command of each `before` and `wait for` comment, in order."""
+    statuses: tuple[int, ...] = ()
 
     @property
     def session(self) -> list[tuple[str, str]]:
         """Each command with the output that the block shows for it."""
         found: list[tuple[str, str]] = []
-        for line in self.text.splitlines():
+        for line in textwrap.dedent(self.text).splitlines():
             if typed := PROMPT.fullmatch(line):
                 found.append((typed[1], ""))
             else:
@@ -71,10 +79,11 @@ def is_shown_by(shown: str, printed: str) -> bool:
 def rewrite(block: Block, session: list[tuple[str, str]]) -> None:
     """Put other output into a block. Rewrite the blocks of a page from the last to the first, as lines move."""
     prompts = [line for line in block.text.splitlines() if PROMPT.fullmatch(line)]
+    indent = prompts[0].removesuffix(prompts[0].lstrip())
     body = [
-        line.rstrip()
+        f"{indent}{line}".rstrip()
         for prompt, (_, output) in zip(prompts, session, strict=True)
-        for line in (prompt, *output.splitlines())
+        for line in (prompt.lstrip(), *output.splitlines())
     ]
     lines = block.document.read_text().splitlines()
     lines[block.line : block.line + len(block.text.splitlines())] = body
@@ -90,10 +99,15 @@ def blocks(document: Path) -> Iterator[Block]:
             at += 1
             continue
         end = next(i for i in range(at + 1, len(lines)) if lines[i].strip() == "```")
-        above = COMMENT.fullmatch(lines[at - 1]) if at else None
-        comment = {above[1]: above[2]} if above else {}
+        above = itertools.takewhile(bool, map(COMMENT.fullmatch, reversed(lines[:at])))
+        comments = [found.groups() for found in above][::-1]
+        comment = dict(comments)
         text = "\n".join(lines[at + 1 : end])
-        yield Block(document, at + 1, opened[2], text, comment.get("not run", ""), comment.get("file", ""))
+        yield Block(
+            document, at + 1, opened[2], text, comment.get("not run", ""), comment.get("file", ""),
+            preparations=tuple(each for each in comments if each[0] in ("before", "wait for")),
+            statuses=tuple(map(int, comment.get("exit status", "").split())),
+        )  # fmt: skip
         at = end + 1
 
 

@@ -10,12 +10,14 @@ import os
 import subprocess
 import sys
 import tempfile
+import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.documents import DOCUMENTS, REPOSITORY, Block, blocks, is_shown_by, rewrite
+from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.real
 
@@ -53,10 +55,16 @@ def test_the_examples_of_a_page_print_what_it_shows(page: Path, folder: Path) ->
         root = f"{folder}/p/n1"
     outdated = []
     for block in blocks(page):
+        for key, command in block.preparations:
+            prepare(block, key, command, folder, root)
         if block.file:
-            (folder / block.file).write_text(f"{block.text}\n")
+            (folder / block.file).write_text(f"{textwrap.dedent(block.text)}\n")
         elif is_run(block):
-            session = [(command, true_output(block, command, shown, folder, root)) for command, shown in block.session]
+            expected = zip(block.session, block.statuses or [0] * len(block.session), strict=True)
+            session = [
+                (command, true_output(block, command, shown, status, folder, root))
+                for (command, shown), status in expected
+            ]
             if session != block.session:
                 outdated.append((block, session))
     if os.environ.get("HA_UPDATE_GOLDEN"):
@@ -66,10 +74,17 @@ def test_the_examples_of_a_page_print_what_it_shows(page: Path, folder: Path) ->
         assert not outdated, "\n".join(f"{block}: $ {each[0]}\n{each[1]}" for block, all_ in outdated for each in all_)
 
 
-def true_output(block: Block, command: str, shown: str, folder: Path, root: str) -> str:
+def prepare(block: Block, key: str, command: str, folder: Path, root: str) -> None:
+    if key == "wait for":
+        wait_for(lambda: run(command, folder, root).returncode == 0, f"{block}: {command} succeeds", 60)
+    else:
+        true_output(block, command, "", 0, folder, root)
+
+
+def true_output(block: Block, command: str, shown: str, status: int, folder: Path, root: str) -> str:
     """Run the command. Return `shown` if it is empty or matches, else the actual output."""
     done = run(command, folder, root)
-    assert done.returncode == 0 and "Traceback" not in done.stdout, f"{block}: {command}\n{done.stdout}"
+    assert done.returncode == status and "Traceback" not in done.stdout, f"{block}: {command}\n{done.stdout}"
     printed = done.stdout.replace(f"{folder}/p", "PLAYGROUND")
     return shown if not shown or is_shown_by(shown, printed) else printed
 

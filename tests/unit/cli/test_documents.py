@@ -32,7 +32,7 @@ SERVERS_OWN = {
 ANSIBLES_OWN = {"ini", "yml"}
 """An inventory and a playbook, which tests/machines/test_ansible.py runs."""
 PARSED = {"xml", "yaml", "ha.cf", "authkeys"}
-KINDS = {"console", "python", *PARSED, *SERVERS_OWN, *ANSIBLES_OWN}
+KINDS = {"console", "python", "sh", "text", *PARSED, *SERVERS_OWN, *ANSIBLES_OWN}
 SPOKEN = re.compile(r"^[A-Z][A-Z_.]*$")
 """Matches a placeholder: a word in capitals that the reader replaces."""
 
@@ -42,7 +42,7 @@ def test_every_block_is_of_a_kind_that_is_tested() -> None:
     for block in BLOCKS:
         if block.kind == "console":
             assert block.commands
-        elif block.kind == "python":
+        elif block.kind in ("python", "sh"):
             assert block.file, f"{block}: a program must be saved and run"
         else:
             assert not block.reason, f"{block}: only commands may be marked as not run"
