@@ -17,7 +17,7 @@ resources:
         - {role: Unpromoted, interval: 3s, timeout: 30s}
   galera-address:
     agent: IPaddr2
-    params: {ip: 10.77.0.103, cidr_netmask: 24}
+    params: {ip: 192.0.2.103, cidr_netmask: 24}
     monitor: {interval: 10s, timeout: 20s}
     meta: {resource-stickiness: 1}
 

@@ -20,7 +20,7 @@ resources:
         - {role: Unpromoted, interval: 3s, timeout: 30s}
   mariadb-address:
     agent: IPaddr2
-    params: {ip: 10.77.0.101, cidr_netmask: 24}
+    params: {ip: 192.0.2.101, cidr_netmask: 24}
     monitor: {interval: 10s, timeout: 20s}
 
 constraints:

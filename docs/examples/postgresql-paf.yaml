@@ -20,7 +20,7 @@ resources:
         - {role: Unpromoted, interval: 6s, timeout: 60s, params: {pidfile: /run/postgresql/15-main.pid}}
   postgresql-address:
     agent: IPaddr2
-    params: {ip: 10.77.0.200, cidr_netmask: 24}
+    params: {ip: 192.0.2.200, cidr_netmask: 24}
     monitor: {interval: 10s, timeout: 20s}
 
 constraints:

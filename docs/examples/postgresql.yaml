@@ -14,7 +14,7 @@ resources:
       tmpdir: /var/lib/postgresql/15/cluster
       rep_mode: sync
       node_list: n1 n2 n3
-      master_ip: 10.77.0.201
+      master_ip: 192.0.2.201
       repuser: replicator
       primary_conninfo_opt: passfile=/var/lib/postgresql/.pgpass keepalives_idle=2 keepalives_interval=1 keepalives_count=3
     operations:
@@ -30,11 +30,11 @@ resources:
     group:
       - postgresql-address:
           agent: IPaddr2
-          params: {ip: 10.77.0.200, cidr_netmask: 24}
+          params: {ip: 192.0.2.200, cidr_netmask: 24}
           monitor: {interval: 10s, timeout: 20s}
       - postgresql-replication-address:
           agent: IPaddr2
-          params: {ip: 10.77.0.201, cidr_netmask: 24}
+          params: {ip: 192.0.2.201, cidr_netmask: 24}
           monitor: {interval: 10s, timeout: 20s}
 
 constraints:

@@ -14,7 +14,7 @@ resources:
         - {role: Unpromoted, interval: 3s, timeout: 30s}
   redis-address:
     agent: IPaddr2
-    params: {ip: 10.77.0.102, cidr_netmask: 24}
+    params: {ip: 192.0.2.102, cidr_netmask: 24}
     monitor: {interval: 10s, timeout: 20s}
 
 constraints:

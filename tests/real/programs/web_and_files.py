@@ -27,13 +27,13 @@ from tests.real.support.waiting import wait_for
 PAGE = "web-and-files.md"
 PROGRAMS = ("apache2", "vsftpd", "curl", "mkfs.ext4")
 URLS = {"web": "http://10.77.0.120/", "files": "ftp://10.77.0.130/file"}
-IN_THE_LAB = {
-    "device: /dev/drbd0": "device: /lab/files.img, options: loop",
-    "fence_ipmilan": "fence_lab",
-    ", ip: 192.0.2.11, username: admin, password: secret": "",
-    ", ip: 192.0.2.12, username: admin, password: secret": "",
-}
-"""The hosts share a file and a power switch."""
+IN_THE_LAB = {"device: /dev/disk/by-id/DISK": "device: /lab/files.img, options: loop"}
+"""The hosts share a file in place of a disk."""
+FENCING = """fencing:
+  devices:
+    fence-n1: {agent: fence_lab, params: {pcmk_host_list: n1, pcmk_delay_base: 2s}}
+    fence-n2: {agent: fence_lab, params: {pcmk_host_list: n2}}
+"""
 
 
 def why_not() -> str:
@@ -56,7 +56,7 @@ class Services:
         )
         for host in self.lab:
             self._prepare(host)
-        text = shown("yaml", PAGE)
+        text = FENCING + shown("yaml", PAGE)
         for theirs, ours in IN_THE_LAB.items():
             assert theirs in text
             text = text.replace(theirs, ours)

@@ -19,9 +19,13 @@ PATIENCE_S = 180
 
 
 def shown(kind: str, page: str = "databases.md") -> str:
-    """Return the text that a page of the docs tells the operator to write."""
+    """Return the text that a page of the docs tells the operator to write, with the lab's addresses."""
     there = blocks(REPOSITORY / "docs" / "howto" / page)
-    return textwrap.dedent(next(block.text for block in there if block.kind == kind)) + "\n"
+    return with_lab_addresses(textwrap.dedent(next(block.text for block in there if block.kind == kind)) + "\n")
+
+
+def with_lab_addresses(text: str) -> str:
+    return text.replace("192.0.2.", "10.77.0.")
 
 
 class Server(Protocol):
@@ -54,7 +58,7 @@ class Server(Protocol):
         """Prepare one host."""
 
     def configured(self) -> str:
-        return configuration_of(self.configuration)
+        return with_lab_addresses(configuration_of(self.configuration))
 
     def boot(self, host: Any) -> None:
         """Do the extra work that a real node does at boot."""
@@ -261,7 +265,8 @@ class PAF(PostgreSQL):
 
     def _replication(self, host: Any) -> str:
         others = ", ".join(other.name for other in host.lab if other is not host)
-        own = shown("paf.conf").replace("application_name=n1", f"application_name={host.name}")
+        for_n1 = shown("paf.conf", "../reference/databases.md")
+        own = for_n1.replace("application_name=n1", f"application_name={host.name}")
         return super()._replication(host) + own.replace("n2, n3", others)
 
     def copy_from(self, address: str, host: Any) -> None:
