@@ -21,15 +21,19 @@ from dataclasses import dataclass
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[1]
-DOCUMENTS = [REPOSITORY / "README.md", REPOSITORY / "CONTRIBUTING.md", *sorted((REPOSITORY / "docs").rglob("*.md"))]
+DOCUMENTS = [
+    *(REPOSITORY / name for name in ("README.md", "CONTRIBUTING.md", "SECURITY.md")),
+    *sorted((REPOSITORY / "docs").rglob("*.md")),
+]
 COMMENT = re.compile(r"\s*<!-- (not run|file|before|wait for|exit status): (.+) -->")
 FENCE = re.compile(r"(\s*)```(\S*)\s*$")
 PROMPT = re.compile(r"\s*[$#] (.*)")
 VARYING = re.compile(
     r"(?<![\w.])[+-]?\d[\d:.T-]*Z?(?= ?m?s\b)|\d{4}-\d\d-\d\d|\d\d:\d\d[\d:.]*|(?<=revision )[\d.]+|(?<=DC )n\d"
-    r"|(?<=, release )[\d.]+"
+    r"|(?<=, release )[\d.]+|(?<=packet )\d+|(?<=generation )\d+|(?<=\w\[)\d+(?=\]:)|(?<=:\d\d )[+-]\d{4}"
+    r"|(?<=127\.0\.0\.1:)\d+"
 )
-"""Durations, dates, times, revisions, the DC and the release, which differ from run to run."""
+"""What differs between runs: durations, dates, times, revisions, the DC, the release, counters, pids and ports."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -40,7 +40,7 @@ def place(tmp_path: Path) -> Path:
     """Work in a copy of the checkout, because an installation deletes earlier build output."""
     shutil.copytree(HOUSE / "init", tmp_path / "init")
     (tmp_path / "docs").mkdir()
-    for name in ("README.md", "CHANGELOG.md", "LICENSE", "docs/tutorial.md"):
+    for name in ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE", "docs/tutorial.md"):
         (tmp_path / name).touch()
     python = tmp_path / "python"
     python.write_text(PYTHON)
