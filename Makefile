@@ -22,10 +22,10 @@ DEB_PYTHON ?= /usr/bin/python3
 DIST ?= dist
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo lint check test test-long test-peers test-machines test-twins twins record-twins release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos lock deb install uninstall clean
+.PHONY: help setup demo docs lint lint-scripts check test test-long test-peers test-machines test-twins twins record-twins release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos lock deb install uninstall clean
 
 help: ## list the targets
-	@sed -n 's/^\([a-z-]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 20
+	@sed -n 's/^\([a-z-]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 22
 
 setup: $(READY) ## make .venv with every command in .venv/bin
 
@@ -36,11 +36,19 @@ $(READY): pyproject.toml .ci/setup
 demo: setup ## run three nodes, a web page that survives the loss of its node
 	@$(BIN)/ha playground demo --port $(PORT)
 
+docs: ## build the manual as a site with navigation and search, in build/html; a broken link is an error
+	@rm -rf build/html
+	@PYTHON='$(PYTHON)' SITE_TOOLS=.cache/site-tools sh init/site/build build/html
+	@echo "docs: open build/html/index.html"
+
 lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check --quiet .
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-cache
+
+lint-scripts: ## ShellCheck on shell scripts and ESLint on the console, for the files added since release 0.2.0
+	@.ci/lint-scripts
 
 check: lint ## the fast loop: lint, unit tests, scenarios (about seven minutes)
 	$(PARALLEL) -m 'not release' tests/architecture tests/unit tests/scenarios
@@ -82,10 +90,10 @@ minimum: ## the tests of `make check` with the oldest version of each package th
 sim: setup ## a swarm of simulated clusters: make sim SEEDS=5000; with operators during the faults: FIRST=15000000
 	$(BIN)/python -m ha.sim swarm --seeds $(FIRST)..$$(($(FIRST) + $(SEEDS) - 1)) --jobs 2
 
-lab: setup ## as root: beside a real Heartbeat 3.0.6, on hosts in network namespaces (skipped where they cannot be had)
+lab: setup ## as root: all real-process tests with the marker `lab`, which run on hosts in network namespaces
 	$(BIN)/python -m pytest -m lab tests/real
 
-shells: setup ## crmsh and pcs, where they are installed, through the whole life of a cluster (minutes)
+shells: setup ## all real-process tests with the marker `slow`, such as those of crmsh, pcs and the QEMU guests
 	$(BIN)/python -m pytest -m slow tests/real
 
 bench: setup ## print the figures of the benchmarks that need no lab
@@ -123,4 +131,4 @@ uninstall: ## as root: remove the installation and restore the files that it rep
 	@PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' sh init/uninstall
 
 clean: ## remove the virtual environment and the tools' caches
-	rm -rf $(VENV) build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .cache/site-tools .ci/eslint/node_modules

@@ -45,7 +45,7 @@ def test_the_locked_versions_satisfy_pyproject(lock: str, python: str) -> None:
         assert version is not None and version in needed.specifier, f"{needed} is locked at {version}: run make lock"
 
 
-@pytest.mark.parametrize("lock", ["runtime", "build", "compiler"])
+@pytest.mark.parametrize("lock", ["runtime", "build", "compiler", "site"])
 def test_a_lock_file_has_only_exact_versions_with_hashes(lock: str) -> None:
     assert entries(lock)
     for entry in entries(lock):
