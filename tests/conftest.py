@@ -38,6 +38,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--require-programs", action="store_true", help="fail a test that would skip for a missing program"
     )
     parser.addoption("--append-failures", type=Path, help="append each failed test and its error to this file")
+    parser.addoption("--append-skips", type=Path, help="append each skipped test and its reason to this file")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -65,8 +66,22 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 
 def pytest_terminal_summary(terminalreporter, config: pytest.Config) -> None:
-    if (path := config.getoption("append_failures")) is None or hasattr(config, "workerinput"):
+    if hasattr(config, "workerinput"):
         return
+    if path := config.getoption("append_skips"):
+        append_skips(terminalreporter, path)
+    if path := config.getoption("append_failures"):
+        append_failures(terminalreporter, path)
+
+
+def append_skips(terminalreporter, path: Path) -> None:
+    with path.open("a") as file:
+        for report in terminalreporter.getreports("skipped"):
+            *_, reason = report.longrepr
+            print(f"SKIPPED {report.nodeid}: {reason.removeprefix('Skipped: ')}", file=file)
+
+
+def append_failures(terminalreporter, path: Path) -> None:
     with path.open("a") as file:
         for report in (*terminalreporter.getreports("failed"), *terminalreporter.getreports("error")):
             crash = str(getattr(report.longrepr, "reprcrash", None) or report.longrepr)

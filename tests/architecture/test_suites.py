@@ -55,3 +55,11 @@ def test_the_gate_collects_each_failure_once_with_its_error(tmp_path):
     text = failures.read_text()
     assert re.findall(r"^FAILED .*?(\w+)$", text, re.MULTILINE) == ["earlier", "test_bad", "test_unprepared"]
     assert "OSError: no power" in text and "fixture 'absent' not found" in text
+
+
+def test_the_release_check_collects_each_skip_once_with_its_reason(tmp_path):
+    tests = "import pytest\ndef test_good(): pass\ndef test_limited(): pytest.skip('no IPv6 here')\n"
+    (tmp_path / "test_it.py").write_text(tests)
+    (skips := tmp_path / "skips").touch()
+    run_pytest("-p", "tests.conftest", "-n", "1", f"--append-skips={skips}", tmp_path)
+    assert re.fullmatch(r"SKIPPED \S*test_limited: no IPv6 here\n", skips.read_text())
