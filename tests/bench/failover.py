@@ -5,8 +5,8 @@
 
 The faults are `power` (power off), `process` (all processes of the cluster manager are killed), `link` (the network
 link goes down) and `freeze` (the whole host is paused). Time runs from the fault to the agent's start on another host.
-There is no fencing and takeover-grace is 0, so every fault except `power` causes split brain. Prints milliseconds: min
-/ median / p99 (with 100 samples or more) / max.
+Only the stacks `ours` and `ours-fast` fence. The others do not wait for the host either, so with them every fault
+except `power` causes split brain. Prints milliseconds: min / median / p99 (with 100 samples or more) / max.
 
 Most of a repetition is waiting, so most stacks run several clusters. All are repaired together, and then fail in quick
 succession once they are idle. No host boots during a measurement.

@@ -15,6 +15,10 @@ INTRODUCTION = (
     "This page is the output of `make benchmarks`, which needs root and takes about 40 minutes. "
     "`make benchmarks ONLY=idle` measures one section again. Each ratio is Heartbeat's figure divided by Pacemaker's."
 )
+SECOND_PAGE = (
+    "[Long runs and further measurements](long-runs.md) has the results of fault injection, and the figures that "
+    "`make benchmarks` leaves out."
+)
 METHOD = (
     "Hosts are network namespaces that share these cores. Unless a section says otherwise, both stacks have their "
     "default timeouts and no fencing, Heartbeat has `takeover-grace=0`, and all resources use the same small shell "
@@ -71,7 +75,7 @@ def render_page(results: Mapping[str, Result | None]) -> str:
     """Return the page for these sections. One that was measured on another machine than most of them says so."""
     machines = Counter(result.machine for result in results.values() if result is not None)
     machine = max(machines, key=machines.__getitem__, default="")
-    parts = ["# Benchmarks", _paragraph(INTRODUCTION), _paragraph(f"{machine} {METHOD}".strip())]
+    parts = ["# Benchmarks", *map(_paragraph, (INTRODUCTION, SECOND_PAGE, f"{machine} {METHOD}".strip()))]
     for name, result in results.items():
         section = load_section(name)
         parts.append(f"## {section.title}")
