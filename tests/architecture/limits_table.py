@@ -9,7 +9,11 @@ from pathlib import Path
 DOCUMENT = Path(__file__).resolve().parents[2] / "docs" / "reference" / "limits.md"
 HEAD = """# Limits
 
-These limits on input are fixed. `python -m tests.architecture.limits_table` generates this page from the constants.
+Heartbeat limits the size of all input, so that no message or file can use up a node's memory. The limits are fixed.
+The last column says what happens to input beyond a limit. "Disconnected" means that the connection is closed, and
+"reconnected" that the connection between two nodes is reset and made again. A number there is an HTTP status.
+
+`python -m tests.architecture.limits_table` generates this page from the constants.
 """
 
 DROPPED, CLOSED, REFUSED = "dropped", "disconnected", "refused"
