@@ -17,7 +17,7 @@ from ha.crm.model.takeover import HUNG_WORKER_MS, SKEW_DEADTIMES
 BACK_MS = 150
 """The time from a crash of heartbeat or rmd to the first packet of the new heartbeat worker.
 
-With four busy processes per core, 64 to 115 ms were measured, and 139 ms with a core dump (docs/benchmarks.md).
+With four busy processes per core, 64 to 115 ms were measured, and 139 ms with a core dump.
 """
 
 PAIR_BACK_MS = 500
