@@ -12,11 +12,19 @@ from ha.config.validation import validate
 from ha.root import Root
 from tests.examples import FOLDER, configuration_of
 
+DEPENDS_ON_THE_MACHINE = ("agent", "enabled-at-boot")
+
 
 @pytest.mark.parametrize("name", sorted(path.stem for path in FOLDER.glob("*.yaml")))
 def test_examples_are_valid_except_for_missing_agents(name):
     findings = validate(etree.fromstring(configuration_of(name)), installed_catalog(Root.choose()))
-    assert [str(each) for each in findings if each.kind != "agent"] == []
+    assert [str(each) for each in findings if each.kind not in DEPENDS_ON_THE_MACHINE] == []
+
+
+@pytest.mark.parametrize("name", ["drbd", "gfs2"])
+def test_a_page_shows_its_example_file_unchanged(name):
+    _comment, _, example = (FOLDER / f"{name}.yaml").read_text().partition("\n")
+    assert f"```yaml\n{example}```" in (FOLDER.parent / "howto" / f"{name}.md").read_text()
 
 
 def test_yaml_and_xml_web_page_differ_only_in_advised_timeouts():

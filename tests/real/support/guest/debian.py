@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Makes a system for guests from the lab's images: Debian with Pacemaker, sbd and the product's package."""
+"""Makes a system for guests from the lab's images: Debian with the product's package, and with sbd or DRBD."""
 
 from __future__ import annotations
 
 import shutil
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from tests.lab.machines import images
+from tests.lab.machines.layers import Image
 from tests.real.support.guest import machine
 
 DEBIAN = "12"
@@ -26,13 +28,21 @@ MAKE_DISK = 'mount -t overlay -o "ro,lowerdir=$1,redirect_dir=on" image "$2" && 
 
 
 def with_sbd(folder: Path) -> machine.System:
+    return _build(folder, images.pacemaker, "sbd")
+
+
+def with_drbd(folder: Path) -> machine.System:
+    return _build(folder, images.debian, "drbd-utils", "kmod", "psmisc", "vsftpd")
+
+
+def _build(folder: Path, base: Callable[[str], Image], *packages: str) -> machine.System:
     """Build the system's disk in `folder`. Skip the test if it cannot be built or booted here."""
     if reason := images.why_not():
         pytest.skip(reason)
     if missing := [program for program in (machine.QEMU, "mke2fs") if shutil.which(program) is None]:
         pytest.skip(f"not installed: {', '.join(missing)}")
     boot_files = images.debian(DEBIAN).extended(f"boot-files{DEBIAN}", BOOT_FILES).results
-    image = images.with_product(images.with_packages(images.pacemaker(DEBIAN), "sbd"))
+    image = images.with_product(images.with_packages(base(DEBIAN), *packages))
     mount_point, disk = folder / "image", folder / "system.ext4"
     mount_point.mkdir()
     arguments = (image.lower_dirs, mount_point, disk, DISK_SIZE)
