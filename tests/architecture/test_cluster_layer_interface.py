@@ -12,16 +12,16 @@ import pytest
 from ha.ccm import msg as ccm_msg
 from ha.heartbeat import msg as heartbeat_msg
 from ha.machine import Message
-from tests.architecture.test_house import HOUSE
+from tests.architecture.test_source_files import REPOSITORY
 
 ABOVE = ("cib", "attrd", "stonith", "lrm", "crm", "pe", "te")
-GROUND = {module.__name__: module for module in (ccm_msg, heartbeat_msg)}
+CLUSTER_LAYER = {module.__name__: module for module in (ccm_msg, heartbeat_msg)}
 
 
 def documented() -> set[str]:
     """The words in `code` of the interface's table."""
     section = (
-        (HOUSE / "docs" / "internals" / "cluster-layer.md")
+        (REPOSITORY / "docs" / "internals" / "cluster-layer.md")
         .read_text(encoding="utf-8")
         .split("## The interface")[1]
         .split("\n## ")[0]
@@ -37,15 +37,15 @@ def messages_used(source: str) -> Iterator[str]:
             continue
         prefix = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
         imported = {prefix + alias.name for alias in node.names}
-        for path, module in GROUND.items():
+        for path, module in CLUSTER_LAYER.items():
             for name, value in vars(module).items():
                 if isinstance(value, type) and issubclass(value, Message) and imported & {path, f"{path}.{name}"}:
                     yield name
 
 
 @pytest.mark.parametrize("module", ABOVE)
-def test_the_page_names_every_message_that_is_used_above_the_ground(module: str) -> None:
-    paths = sorted((HOUSE / "ha" / module).rglob("*.py"))
+def test_the_page_names_every_message_that_is_used_above_the_cluster_layer(module: str) -> None:
+    paths = sorted((REPOSITORY / "ha" / module).rglob("*.py"))
     assert paths
     used = {name for path in paths for name in messages_used(path.read_text(encoding="utf-8"))}
     assert used - documented() == set(), "add it to the table of docs/internals/cluster-layer.md, or do without"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-HOUSE = Path(__file__).resolve().parents[2]
+REPOSITORY = Path(__file__).resolve().parents[2]
 MAX_FILE_LINES = 700
 MAX_FUNCTION_LINES = 70
 GENERIC_NAMES = {"util", "utils", "helper", "helpers", "common", "misc"}
@@ -18,7 +18,7 @@ UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b|raise NotImplementedError")
 
 
 def sources() -> list[Path]:
-    return sorted([*HOUSE.glob("ha/**/*.py"), *HOUSE.glob("tests/**/*.py")])
+    return sorted([*REPOSITORY.glob("ha/**/*.py"), *REPOSITORY.glob("tests/**/*.py")])
 
 
 def functions(tree: ast.AST) -> Iterator[ast.FunctionDef | ast.AsyncFunctionDef]:
@@ -27,7 +27,7 @@ def functions(tree: ast.AST) -> Iterator[ast.FunctionDef | ast.AsyncFunctionDef]
             yield node
 
 
-@pytest.mark.parametrize("path", sources(), ids=lambda p: str(p.relative_to(HOUSE)))
+@pytest.mark.parametrize("path", sources(), ids=lambda p: str(p.relative_to(REPOSITORY)))
 def test_a_source_file_keeps_the_rules(path: Path) -> None:
     text = path.read_text(encoding="utf-8")
     lines = text.splitlines()
@@ -49,8 +49,8 @@ def test_a_source_file_keeps_the_rules(path: Path) -> None:
     if path != Path(__file__):
         complaints += [f"line {n}: {line.strip()}" for n, line in enumerate(lines, 1) if UNFINISHED.search(line)]
         # The lab and the twin runner are exempt: they measure real time, and let other cluster stacks settle.
-        is_exempt = any(path.is_relative_to(HOUSE / "tests" / folder) for folder in ("lab", "twins"))
-        if path.is_relative_to(HOUSE / "tests") and not is_exempt:
+        is_exempt = any(path.is_relative_to(REPOSITORY / "tests" / folder) for folder in ("lab", "twins"))
+        if path.is_relative_to(REPOSITORY / "tests") and not is_exempt:
             complaints += [
                 f"line {n}: a test that sleeps or mocks" for n, line in enumerate(lines, 1) if sleeps_or_mocks(line)
             ]
@@ -70,10 +70,9 @@ def sleeps_or_mocks(line: str) -> bool:
 
 def test_every_worker_declares_its_messages_in_msg_py() -> None:
     for module in ("heartbeat", "ccm", "cib", "attrd", "lrm", "stonith", "crm", "pe", "te", "logd", "apphbd", "rmd"):
-        assert (HOUSE / "ha" / module / "msg.py").is_file(), module
+        assert (REPOSITORY / "ha" / module / "msg.py").is_file(), module
 
 
-def test_no_file_of_the_program_knows_the_machine_it_was_written_on() -> None:
-    for path in sources():
-        if path != Path(__file__):
-            assert "/work/" not in path.read_text(encoding="utf-8"), path
+def test_no_source_file_has_an_absolute_path_into_this_checkout_or_a_home_directory() -> None:
+    local_path = re.compile(rf"(?<![\w}}])({re.escape(str(REPOSITORY))}/(ha|tests|docs|build|\.venv)\b|/home/\w+/)")
+    assert [path for path in sources() if local_path.search(path.read_text(encoding="utf-8"))] == []
