@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What only the DC does. `dc.Dc` creates the parts, and is dropped with all of them when the node loses the role.
 
+The collaborators that many parts use are passed in two records, `member.local_state` and `shared_parts`.
+
 The CIB
     cib_session         makes the local cib the CIB primary, and tracks the DC's writes and queries
     cib_follower        reacts to changes that others make

@@ -15,23 +15,18 @@ from __future__ import annotations
 from ha.cib.language.values import is_true
 from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fencing import Fencing
-from ha.crm.core.dc.pending_actions import DETACHABLE, ActionPhase, PendingActions
-from ha.crm.core.dc.transition import ABORT_TIMER, ABORT_WAIT_MS, Transition, TransitionPhase
-from ha.crm.core.dc.triggers import Triggers
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.context import Context
-from ha.crm.core.member.membership import Membership
+from ha.crm.core.dc.pending_actions import DETACHABLE, ActionPhase
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.dc.transition import ABORT_TIMER, ABORT_WAIT_MS, TransitionPhase
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.takeover.quorum_loss import must_stop_in_time
 from ha.lrm.msg import RunOperation
 
 
 class Aborts:
-    def __init__(
-        self, context: Context, membership: Membership, configuration: KnownConfiguration, transition: Transition,
-        triggers: Triggers, actions: PendingActions, dispatcher: Dispatcher, fencing: Fencing,
-    ) -> None:  # fmt: skip
-        self._context, self._membership, self._configuration = context, membership, configuration
-        self._transition, self._triggers, self._actions = transition, triggers, actions
+    def __init__(self, local: LocalState, shared: SharedParts, dispatcher: Dispatcher, fencing: Fencing) -> None:
+        self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
+        self._triggers, self._transition, self._actions = shared.triggers, shared.transition, shared.actions
         self._dispatcher, self._fencing = dispatcher, fencing
 
     def can_detach(self) -> bool:

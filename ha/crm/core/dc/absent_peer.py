@@ -18,26 +18,22 @@ from __future__ import annotations
 
 from ha.ccm.msg import ArbiterChoice, FencesAbsentPeer, GoOnWithout, ViewId
 from ha.crm.core.dc.fencing import Fencing
-from ha.crm.core.dc.node_states import NodeStates
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.member.cold_start import ColdStart
-from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.confirmations import Confirmations
-from ha.crm.core.member.context import Context
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.losses import Losses
-from ha.crm.core.member.membership import Membership
 
 
 class AbsentPeer:
     def __init__(
-        self, context: Context, membership: Membership, configuration: KnownConfiguration, cold_start: ColdStart,
-        losses: Losses, confirmations: Confirmations, status: StatusWriter, nodes: NodeStates, fencing: Fencing,
-    ) -> None:  # fmt: skip
-        self._context, self._membership, self._configuration = context, membership, configuration
-        self._cold_start, self._losses, self._confirmations = cold_start, losses, confirmations
-        self._status, self._nodes, self._fencing = status, nodes, fencing
+        self, local: LocalState, shared: SharedParts, losses: Losses, confirmations: Confirmations, fencing: Fencing
+    ) -> None:
+        self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
+        self._cold_start = local.cold_start
+        self._status, self._nodes = shared.status, shared.nodes
+        self._losses, self._confirmations, self._fencing = losses, confirmations, fencing
         self._asked_in: ViewId | None = None
-        membership.chosen_in = None  # ccm's replies are dropped while this node is not the DC
+        self._membership.chosen_in = None  # ccm's replies are dropped while this node is not the DC
         self._has_forced = False
         """GoOnWithout has been sent since ccm's last reply."""
 

@@ -5,12 +5,9 @@ from __future__ import annotations
 
 from lxml import etree
 
-from ha.crm.core.dc.cib_session import CibSession
-from ha.crm.core.dc.joins import Joins
+from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.alerts import MAX_SECTION_LENGTH, Alerts
-from ha.crm.core.member.context import Context
-from ha.crm.core.member.membership import Membership
-from ha.crm.core.member.role import Role
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.msg import SetAlerts
 
 RETRY_MS = 1_000
@@ -20,11 +17,10 @@ TIMER = "alerts/retry"
 
 
 class AlertDistribution:
-    def __init__(
-        self, context: Context, membership: Membership, role: Role, alerts: Alerts, cib: CibSession, joins: Joins
-    ) -> None:
-        self._context, self._membership, self._role = context, membership, role
-        self._alerts, self._cib, self._joins = alerts, cib, joins
+    def __init__(self, local: LocalState, shared: SharedParts, alerts: Alerts) -> None:
+        self._context, self._membership, self._role = local.context, local.membership, local.role
+        self._cib, self._joins = shared.cib, shared.joins
+        self._alerts = alerts
         self._digests: dict[str, str] = {}
         self._attempts: dict[str, int] = {}
 

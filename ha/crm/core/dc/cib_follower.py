@@ -8,14 +8,12 @@ from lxml import etree
 from ha.attrd.msg import DAMPENED_ORIGIN
 from ha.cib.language.option_sets import next_reading_s
 from ha.cib.msg import Changed, Leading, Written
-from ha.crm.core.dc.cib_session import ORIGIN, WHOLE_CIB, CibSession
+from ha.crm.core.dc.cib_session import ORIGIN, WHOLE_CIB
 from ha.crm.core.dc.departures import Departures
 from ha.crm.core.dc.remote_nodes import RemoteNodes
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.triggers import Triggers
+from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.alerts import Alerts
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.context import Context
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.model.alerts import attribute_event
 from ha.crm.model.change import AttributeChange, ChangeImpact, impact_of
 from ha.crm.model.configuration import read_configuration
@@ -26,11 +24,11 @@ class CibFollower:
     """Decides when the CIB must be read again, and whether a change of it needs a scheduler run."""
 
     def __init__(
-        self, context: Context, cib: CibSession, status: StatusWriter, configuration: KnownConfiguration,
-        triggers: Triggers, departures: Departures, alerts: Alerts, remote_nodes: RemoteNodes,
-    ) -> None:  # fmt: skip
-        self._context, self._cib, self._status, self._configuration = context, cib, status, configuration
-        self._triggers, self._departures, self._alerts, self._remote_nodes = triggers, departures, alerts, remote_nodes
+        self, local: LocalState, shared: SharedParts, departures: Departures, alerts: Alerts, remote_nodes: RemoteNodes
+    ) -> None:
+        self._context, self._configuration = local.context, local.configuration
+        self._cib, self._status, self._triggers = shared.cib, shared.status, shared.triggers
+        self._departures, self._alerts, self._remote_nodes = departures, alerts, remote_nodes
         self.has_requested_run = False
         """The CIB is being reloaded because of a change that has already triggered a scheduler run."""
         self._has_read_configuration = False

@@ -12,12 +12,8 @@ from ha.cib.language.option import Option
 from ha.cib.language.option_sets import BOOTSTRAP_SET
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.xml_text import quoteattr
-from ha.crm.core.dc.cib_session import CibSession
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.triggers import Triggers
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.context import Context
-from ha.crm.core.member.membership import Membership
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.model import COMPATIBLE_WITH
 
@@ -27,12 +23,10 @@ PANIC = "no-quorum-panic"
 
 
 class ClusterProperties:
-    def __init__(
-        self, context: Context, membership: Membership, configuration: KnownConfiguration, lease: WatchdogLease,
-        cib: CibSession, status: StatusWriter, triggers: Triggers,
-    ) -> None:  # fmt: skip
-        self._context, self._membership, self._configuration, self._lease = context, membership, configuration, lease
-        self._cib, self._status, self._triggers = cib, status, triggers
+    def __init__(self, local: LocalState, shared: SharedParts, lease: WatchdogLease) -> None:
+        self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
+        self._cib, self._status, self._triggers = shared.cib, shared.status, shared.triggers
+        self._lease = lease
         self._root_attributes: dict[str, str] = {}
 
     def load(self, cib: etree._Element) -> None:

@@ -4,24 +4,17 @@
 from __future__ import annotations
 
 from ha.ccm.msg import ViewId
-from ha.crm.core.dc.cib_session import CibSession
-from ha.crm.core.dc.node_states import NodeStates
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.context import Context
-from ha.crm.core.member.membership import Membership
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.takeover.commitments import commitments_for
 from ha.crm.model.status import NodeRecord
 from ha.pe.model.commitments import in_force
 
 
 class Commitments:
-    def __init__(
-        self, context: Context, membership: Membership, configuration: KnownConfiguration, cib: CibSession,
-        status: StatusWriter, nodes: NodeStates,
-    ) -> None:  # fmt: skip
-        self._context, self._membership, self._configuration = context, membership, configuration
-        self._cib, self._status, self._nodes = cib, status, nodes
+    def __init__(self, local: LocalState, shared: SharedParts) -> None:
+        self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
+        self._cib, self._status, self._nodes = shared.cib, shared.status, shared.nodes
         self._reviewed_writes: int | None = None
         """The status writer's count at the last review of a committed status. None if a review is due anyway."""
         self._warned_in: ViewId | None = None

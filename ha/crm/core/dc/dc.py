@@ -36,8 +36,8 @@ from ha.crm.core.dc.remote_nodes import RemoteNodes
 from ha.crm.core.dc.restarts import Restarts
 from ha.crm.core.dc.results import Results
 from ha.crm.core.dc.routes import Routes
-from ha.crm.core.dc.safety_rules import SafetyRules
 from ha.crm.core.dc.scheduler import Scheduler
+from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.transition import Transition, TransitionPhase
@@ -69,13 +69,13 @@ class Dc:
         self._member = member
         self.held_fencing_results: list[Fenced] = []
         """Results for nodes outside the cluster, which can be judged only when the CIB is loaded."""
-        self._create_cib_parts(member)
-        self._create_action_parts(member)
-        self._create_deciding_parts(member)
+        shared = self._create_shared_parts(member)
+        self._create_action_parts(member, shared)
+        self._create_deciding_parts(member, shared)
 
     # Each part is created after the parts that it uses, so no part can call one that uses it.
 
-    def _create_cib_parts(self, m: Member) -> None:
+    def _create_shared_parts(self, m: Member) -> SharedParts:
         self.actions = PendingActions()
         self.transition = Transition(m.context, m.membership, m.transitions)
         self.triggers = Triggers(m.context, m.role, self.transition)
@@ -84,98 +84,45 @@ class Dc:
         self.nodes = NodeStates(m.context, m.membership, m.configuration, self.status, m.alerts)
         self.history = HistoryRecorder(m.context, self.status)
         self.fail_counts = FailCounts(m.context, m.configuration)
-        self.commitments = Commitments(m.context, m.membership, m.configuration, self.cib, self.status, self.nodes)
-        self.properties = ClusterProperties(
-            m.context, m.membership, m.configuration, m.lease, self.cib, self.status, self.triggers
-        )
-
-    def _create_action_parts(self, m: Member) -> None:
         self.joins = Joins(m.context, m.membership, m.role)
-        self.courier = courier = Courier(m.context, m.membership, m.role, self.joins)
-        self.alerts = AlertDistribution(m.context, m.membership, m.role, m.alerts, self.cib, self.joins)
-        self.alert_reviews = AlertReviews(m.context, m.timeline, m.alerts)
         self.migrations = Migrations(m.membership, self.status, self.joins, self.triggers)
+        return SharedParts(
+            cib=self.cib, status=self.status, nodes=self.nodes, history=self.history, fail_counts=self.fail_counts,
+            joins=self.joins, triggers=self.triggers, transition=self.transition, actions=self.actions,
+            migrations=self.migrations,
+        )  # fmt: skip
+
+    def _create_action_parts(self, m: Member, shared: SharedParts) -> None:
+        self.courier = courier = Courier(m.context, m.membership, m.role, self.joins)
+        self.alerts = AlertDistribution(m.local, shared, m.alerts)
+        self.alert_reviews = AlertReviews(m.context, m.timeline, m.alerts)
         self.cleanups = Cleanups(m.context, m.transitions, courier, self.history, self.migrations)
         self.restarts = Restarts()
-        self.routes = Routes(m.membership, m.configuration, self.status, self.joins, self.actions)
-        self.dispatcher = Dispatcher(
-            m.context, m.membership, m.configuration, m.timeline, self.cib, self.status, self.history, self.nodes,
-            courier, self.transition, self.migrations, self.actions, self.routes,
-        )  # fmt: skip
-        self.remote_nodes = RemoteNodes(
-            m.context, m.membership, m.configuration, self.status, self.history,
-            RemoteRecorder(m.context, self.status, self.history, self.actions), self.nodes, self.triggers,
-            self.dispatcher, self.migrations, self.cleanups, self.fail_counts, m.standby_writes,
-        )  # fmt: skip
-        self.results = Results(
-            m.context, m.role, m.configuration, m.timeline, self.cib, self.joins, self.history, self.actions,
-            self.dispatcher, self.fail_counts, self.restarts, self.triggers, self.remote_nodes, self.cleanups,
-        )  # fmt: skip
-        self.fencing = Fencing(
-            m.context, m.membership, m.configuration, m.losses, m.confirmations, m.timeline, self.status,
-            self.transition, self.triggers, self.fail_counts,
-        )  # fmt: skip
-        self.aborts = Aborts(
-            m.context, m.membership, m.configuration, self.transition, self.triggers, self.actions, self.dispatcher,
-            self.fencing,
-        )  # fmt: skip
-        self.departures = Departures(
-            m.context, self.status, self.history, self.nodes, self.triggers, self.dispatcher, self.migrations,
-            self.cleanups, self.fail_counts,
-        )  # fmt: skip
+        self.routes = Routes(m.local, shared)
+        self.dispatcher = Dispatcher(m.local, shared, courier, self.routes)
+        recorder = RemoteRecorder(m.context, self.status, self.history, self.actions)
+        self.remote_nodes = RemoteNodes(m.local, shared, recorder, self.dispatcher, self.cleanups, m.standby_writes)
+        self.results = Results(m.local, shared, self.dispatcher, self.restarts, self.remote_nodes, self.cleanups)
+        self.fencing = Fencing(m.local, shared, m.losses, m.confirmations)
+        self.aborts = Aborts(m.local, shared, self.dispatcher, self.fencing)
+        self.departures = Departures(m.local, shared, self.dispatcher, self.cleanups)
 
-    def _create_deciding_parts(self, m: Member) -> None:
-        self.follower = CibFollower(
-            m.context,
-            self.cib,
-            self.status,
-            m.configuration,
-            self.triggers,
-            self.departures,
-            m.alerts,
-            self.remote_nodes,
-        )
-        self.recovery = Recovery(
-            m.context, m.membership, m.configuration, m.losses, m.cold_start, m.lease, self.status, self.history,
-            self.triggers, self.migrations, self.departures,
-        )  # fmt: skip
-        self.absent_peer = AbsentPeer(
-            m.context, m.membership, m.configuration, m.cold_start, m.losses, m.confirmations, self.status, self.nodes,
-            self.fencing,
-        )  # fmt: skip
-        self.fenced_peer = FencedPeer(
-            m.context, m.membership, m.configuration, m.confirmations, self.status, self.transition, self.triggers,
-            self.departures,
-        )  # fmt: skip
-        guard = StartGuard(
-            m.membership, m.configuration, m.cold_start, m.sbd, m.standby_writes, self.status, self.joins, self.recovery
-        )
-        self.graph = GraphActions(
-            m.context, m.membership, m.role, m.configuration, m.timeline, self.status, self.history, self.nodes,
-            self.transition, self.dispatcher, self.migrations, guard, self.fencing, self.fail_counts, self.routes,
-            SafetyRules(m.membership, m.configuration, self.cib, self.status, self.transition),
-            self.joins, self.actions, self.fenced_peer, self.triggers,
-        )  # fmt: skip
-        self.scheduler = Scheduler(
-            m.context, m.fsm, m.configuration, m.cold_start, m.timeline, m.scheduler_runs, self.status, self.triggers,
-            self.transition, self.graph, self.fencing, self.recovery, m.membership,
-        )  # fmt: skip
+    def _create_deciding_parts(self, m: Member, shared: SharedParts) -> None:
+        self.commitments = Commitments(m.local, shared)
+        self.properties = ClusterProperties(m.local, shared, m.lease)
+        self.follower = CibFollower(m.local, shared, self.departures, m.alerts, self.remote_nodes)
+        self.recovery = Recovery(m.local, shared, m.losses, m.lease, self.departures)
+        self.absent_peer = AbsentPeer(m.local, shared, m.losses, m.confirmations, self.fencing)
+        self.fenced_peer = FencedPeer(m.local, shared, m.confirmations, self.departures)
+        guard = StartGuard(m.local, shared, m.sbd, m.standby_writes, self.recovery)
+        self.graph = GraphActions(m.local, shared, self.dispatcher, guard, self.fencing, self.routes, self.fenced_peer)
+        self.scheduler = Scheduler(m.local, shared, m.fsm, m.scheduler_runs, self.graph, self.fencing, self.recovery)
         self.resource_requests = ResourceRequests(
-            m.context, self.status, self.history, self.joins, self.triggers, self.migrations, self.cleanups,
-            self.fail_counts, self.restarts, self.results, self.remote_nodes,
-        )  # fmt: skip
-        self.node_requests = NodeRequests(
-            m.membership, m.configuration, m.node_list, self.cib, self.status, self.triggers, self.remote_nodes,
-            self.fail_counts,
-        )  # fmt: skip
-        self.waits = Waits(
-            m.membership, m.cold_start, self.status, self.joins, self.recovery, self.fencing, self.triggers, guard,
-            self.actions,
-        )  # fmt: skip
-        self.audit = MonitorAudit(
-            m.context, m.router, m.node_reports, self.cib, self.status, self.history, self.joins, self.dispatcher,
-            self.actions, self.cleanups, self.triggers,
-        )  # fmt: skip
+            m.local, shared, self.cleanups, self.restarts, self.results, self.remote_nodes
+        )
+        self.node_requests = NodeRequests(m.local, shared, m.node_list, self.remote_nodes)
+        self.waits = Waits(m.local, shared, self.recovery, self.fencing, guard)
+        self.audit = MonitorAudit(m.local, shared, m.router, m.node_reports, self.dispatcher, self.cleanups)
 
     # The role --------------------------------------------------------------------------------------------------------
 

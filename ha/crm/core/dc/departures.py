@@ -6,24 +6,17 @@ from __future__ import annotations
 from ha.attrd.msg import ClearNode
 from ha.crm.core.dc.cleanups import Cleanups
 from ha.crm.core.dc.dispatcher import Dispatcher
-from ha.crm.core.dc.fail_counts import FailCounts
-from ha.crm.core.dc.history import HistoryRecorder
-from ha.crm.core.dc.migrations import Migrations
-from ha.crm.core.dc.node_states import NodeStates
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.triggers import Triggers
-from ha.crm.core.member.context import Context
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.model.status import SHUTDOWN
 
 
 class Departures:
-    def __init__(
-        self, context: Context, status: StatusWriter, history: HistoryRecorder, nodes: NodeStates, triggers: Triggers,
-        dispatcher: Dispatcher, migrations: Migrations, cleanups: Cleanups, fail_counts: FailCounts,
-    ) -> None:  # fmt: skip
-        self._context, self._status, self._history, self._nodes = context, status, history, nodes
-        self._triggers, self._dispatcher, self._migrations = triggers, dispatcher, migrations
-        self._cleanups, self._fail_counts = cleanups, fail_counts
+    def __init__(self, local: LocalState, shared: SharedParts, dispatcher: Dispatcher, cleanups: Cleanups) -> None:
+        self._context = local.context
+        self._status, self._nodes, self._history = shared.status, shared.nodes, shared.history
+        self._fail_counts, self._triggers, self._migrations = shared.fail_counts, shared.triggers, shared.migrations
+        self._dispatcher, self._cleanups = dispatcher, cleanups
 
     def on_left(self, node: str) -> None:
         """Mark a node as shut down. Resources that it has left running are not recovered."""

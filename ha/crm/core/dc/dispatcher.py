@@ -17,20 +17,12 @@ from __future__ import annotations
 
 from ha.ccm.msg import ViewId
 from ha.cib.language.history import OK, RUNNING_PROMOTED
-from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.courier import Courier
-from ha.crm.core.dc.history import HistoryRecorder
-from ha.crm.core.dc.migrations import Migrations
-from ha.crm.core.dc.node_states import NodeStates
-from ha.crm.core.dc.pending_actions import MAKES_ACTIVE, ActionPhase, Content, PendingAction, PendingActions
+from ha.crm.core.dc.pending_actions import MAKES_ACTIVE, ActionPhase, Content, PendingAction
 from ha.crm.core.dc.routes import Routes
 from ha.crm.core.dc.running_operations import RunningOperations
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.transition import Transition
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.context import Context
-from ha.crm.core.member.membership import Membership
-from ha.crm.core.member.timeline import Timeline
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.takeover.quorum_loss import must_stop_in_time
 from ha.crm.model.history import is_failure
 from ha.crm.model.operations import operation_for, remote_node_of
@@ -46,15 +38,14 @@ RECORD_TIMER, ORPHAN_TIMER = "actions/record", "actions/orphans"
 
 
 class Dispatcher:
-    def __init__(
-        self, context: Context, membership: Membership, configuration: KnownConfiguration, timeline: Timeline,
-        cib: CibSession, status: StatusWriter, history: HistoryRecorder, nodes: NodeStates, courier: Courier,
-        transition: Transition, migrations: Migrations, actions: PendingActions, routes: Routes,
-    ) -> None:  # fmt: skip
-        self._context, self._membership, self._configuration = context, membership, configuration
-        self._timeline, self._cib, self._status, self._history, self._nodes = timeline, cib, status, history, nodes
-        self._courier, self._transition, self._migrations, self._actions = courier, transition, migrations, actions
-        self._routes, self._running = routes, RunningOperations(context, status, actions)
+    def __init__(self, local: LocalState, shared: SharedParts, courier: Courier, routes: Routes) -> None:
+        self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
+        self._timeline = local.timeline
+        self._cib, self._status, self._nodes = shared.cib, shared.status, shared.nodes
+        self._history, self._transition, self._actions = shared.history, shared.transition, shared.actions
+        self._migrations = shared.migrations
+        self._courier, self._routes = courier, routes
+        self._running = RunningOperations(local.context, shared.status, shared.actions)
         self.has_probe_found_active = False
         """A probe of the current transition has found its resource active, as happens after a refresh."""
 

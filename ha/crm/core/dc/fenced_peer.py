@@ -11,13 +11,10 @@ quorum. The fencing action of that graph succeeds at once, and marks the node as
 from __future__ import annotations
 
 from ha.crm.core.dc.departures import Departures
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.transition import Transition
-from ha.crm.core.dc.triggers import Demand, Run, Triggers
-from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.dc.triggers import Demand, Run
 from ha.crm.core.member.confirmations import Confirmations
-from ha.crm.core.member.context import Context
-from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.local_state import LocalState
 from ha.machine import Instant
 from ha.te.msg import RequestAction
 
@@ -28,13 +25,11 @@ TIMER = "peer/quorum"
 
 class FencedPeer:
     def __init__(
-        self, context: Context, membership: Membership, configuration: KnownConfiguration,
-        confirmations: Confirmations, status: StatusWriter, transition: Transition, triggers: Triggers,
-        departures: Departures,
-    ) -> None:  # fmt: skip
-        self._context, self._membership, self._configuration = context, membership, configuration
-        self._confirmations, self._status, self._transition = confirmations, status, transition
-        self._triggers, self._departures = triggers, departures
+        self, local: LocalState, shared: SharedParts, confirmations: Confirmations, departures: Departures
+    ) -> None:
+        self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
+        self._status, self._triggers, self._transition = shared.status, shared.triggers, shared.transition
+        self._confirmations, self._departures = confirmations, departures
         self.node = ""
         """The peer that is fenced and not yet marked as down, or ""."""
         self._deadline: Instant = 0

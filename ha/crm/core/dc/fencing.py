@@ -15,17 +15,11 @@ from msgspec.structs import replace
 
 from ha.ccm.msg import View
 from ha.cib.language.node_names import node_key
-from ha.crm.core.dc.fail_counts import FailCounts
 from ha.crm.core.dc.safety_rules import assert_may_fence_peer
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.transition import Transition
-from ha.crm.core.dc.triggers import Triggers
-from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.confirmations import Confirmations, FencingOutcome
-from ha.crm.core.member.context import Context
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.losses import Losses
-from ha.crm.core.member.membership import Membership
-from ha.crm.core.member.timeline import Timeline
 from ha.crm.model.priorities import weight_of
 from ha.crm.model.remote_nodes import runs_without_failure
 from ha.crm.model.two_nodes import fences_for_quorum, peer_delays_ms
@@ -53,14 +47,12 @@ class FencingRequest(Struct):
 
 
 class Fencing:
-    def __init__(
-        self, context: Context, membership: Membership, configuration: KnownConfiguration, losses: Losses,
-        confirmations: Confirmations, timeline: Timeline, status: StatusWriter, transition: Transition,
-        triggers: Triggers, fail_counts: FailCounts,
-    ) -> None:  # fmt: skip
-        self._context, self._membership, self._configuration = context, membership, configuration
-        self._losses, self._confirmations, self._timeline, self._status = losses, confirmations, timeline, status
-        self._transition, self._triggers, self._fail_counts = transition, triggers, fail_counts
+    def __init__(self, local: LocalState, shared: SharedParts, losses: Losses, confirmations: Confirmations) -> None:
+        self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
+        self._timeline = local.timeline
+        self._status, self._fail_counts, self._triggers = shared.status, shared.fail_counts, shared.triggers
+        self._transition = shared.transition
+        self._losses, self._confirmations = losses, confirmations
         self.requests: dict[str, FencingRequest] = {}
         self.failed_attempts: dict[str, int] = {}
         """How often the fencing of the peer in a two-node cluster has failed."""

@@ -7,25 +7,14 @@ from msgspec.structs import replace
 
 from ha.cib.language.history import NOT_INSTALLED, OK
 from ha.crm.core.dc.dispatcher import Dispatcher
-from ha.crm.core.dc.fail_counts import FailCounts
 from ha.crm.core.dc.fenced_peer import FencedPeer
 from ha.crm.core.dc.fencing import Fencing
-from ha.crm.core.dc.history import HistoryRecorder
-from ha.crm.core.dc.joins import Joins
-from ha.crm.core.dc.migrations import Migrations, target_probe
-from ha.crm.core.dc.node_states import NodeStates
-from ha.crm.core.dc.pending_actions import PendingActions
+from ha.crm.core.dc.migrations import target_probe
 from ha.crm.core.dc.routes import Routes
 from ha.crm.core.dc.safety_rules import SafetyRules
+from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.dc.start_guard import StartGuard
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.transition import Transition
-from ha.crm.core.dc.triggers import Triggers
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.context import Context
-from ha.crm.core.member.membership import Membership
-from ha.crm.core.member.role import Role
-from ha.crm.core.member.timeline import Timeline
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.takeover.quorum_loss import must_stop_in_time
 from ha.crm.model.operations import (
     cancellation_for,
@@ -47,18 +36,17 @@ not time out and where an abort discards it."""
 
 class GraphActions:
     def __init__(
-        self, context: Context, membership: Membership, role: Role, configuration: KnownConfiguration,
-        timeline: Timeline, status: StatusWriter, history: HistoryRecorder, nodes: NodeStates, transition: Transition,
-        dispatcher: Dispatcher, migrations: Migrations, guard: StartGuard, fencing: Fencing, fail_counts: FailCounts,
-        routes: Routes, safety: SafetyRules, joins: Joins, actions: PendingActions, fenced_peer: FencedPeer,
-        triggers: Triggers,
+        self, local: LocalState, shared: SharedParts, dispatcher: Dispatcher, guard: StartGuard, fencing: Fencing,
+        routes: Routes, fenced_peer: FencedPeer,
     ) -> None:  # fmt: skip
-        self._joins, self._actions, self._fenced_peer = joins, actions, fenced_peer
-        self._context, self._membership, self._role, self._configuration = context, membership, role, configuration
-        self._timeline, self._status, self._history, self._nodes = timeline, status, history, nodes
-        self._transition, self._dispatcher, self._migrations = transition, dispatcher, migrations
-        self._guard, self._fencing, self._fail_counts, self._routes = guard, fencing, fail_counts, routes
-        self._safety, self._triggers = safety, triggers
+        self._context, self._membership, self._role = local.context, local.membership, local.role
+        self._configuration, self._timeline = local.configuration, local.timeline
+        self._status, self._nodes, self._history = shared.status, shared.nodes, shared.history
+        self._fail_counts, self._joins, self._triggers = shared.fail_counts, shared.joins, shared.triggers
+        self._transition, self._actions, self._migrations = shared.transition, shared.actions, shared.migrations
+        self._dispatcher, self._guard, self._fencing = dispatcher, guard, fencing
+        self._routes, self._fenced_peer = routes, fenced_peer
+        self._safety = SafetyRules(local, shared)
 
     def start(self, graph: str) -> None:
         """Start a transition."""

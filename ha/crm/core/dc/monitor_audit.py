@@ -17,15 +17,10 @@ from __future__ import annotations
 
 from functools import partial
 
-from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.cleanups import Cleanups
 from ha.crm.core.dc.dispatcher import Dispatcher
-from ha.crm.core.dc.history import HistoryRecorder
-from ha.crm.core.dc.joins import Joins
-from ha.crm.core.dc.pending_actions import PendingActions
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.triggers import Triggers
-from ha.crm.core.member.context import Context
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.node_reports import NodeReports
 from ha.crm.core.member.request_router import RequestRouter
 from ha.crm.model.history import running_recurring
@@ -39,14 +34,15 @@ TIMER = "audit/due"
 
 class MonitorAudit:
     def __init__(
-        self, context: Context, router: RequestRouter, own_reports: NodeReports, cib: CibSession, status: StatusWriter,
-        history: HistoryRecorder, joins: Joins, dispatcher: Dispatcher, actions: PendingActions, cleanups: Cleanups,
-        triggers: Triggers,
+        self, local: LocalState, shared: SharedParts, router: RequestRouter, own_reports: NodeReports,
+        dispatcher: Dispatcher, cleanups: Cleanups,
     ) -> None:  # fmt: skip
-        self._context, self._router, self._own_reports, self._cib = context, router, own_reports, cib
-        self._status, self._history, self._joins = status, history, joins
-        self._dispatcher, self._actions, self._cleanups, self._triggers = dispatcher, actions, cleanups, triggers
-        self._began_at = context.now
+        self._context = local.context
+        self._cib, self._status, self._history = shared.cib, shared.status, shared.history
+        self._joins, self._triggers, self._actions = shared.joins, shared.triggers, shared.actions
+        self._router, self._own_reports, self._dispatcher = router, own_reports, dispatcher
+        self._cleanups = cleanups
+        self._began_at = local.context.now
         self._serial = 0
         """Identifies the audit whose answers count. Increasing it discards them."""
 

@@ -6,20 +6,12 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.cib.language.node_names import find_node_name
-from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.cleanups import Cleanups
-from ha.crm.core.dc.fail_counts import FailCounts
-from ha.crm.core.dc.history import HistoryRecorder
-from ha.crm.core.dc.joins import Joins
-from ha.crm.core.dc.migrations import Migrations
 from ha.crm.core.dc.remote_nodes import RemoteNodes
 from ha.crm.core.dc.restarts import Restarts
 from ha.crm.core.dc.results import Results
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.triggers import Triggers
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.context import Context
-from ha.crm.core.member.membership import Membership
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.node_list import NodeListChanges
 from ha.crm.core.member.request_router import RC_NO_DC, RC_NO_OBJECT, RC_REFUSED, Call
 from ha.crm.model.history import shows_failure
@@ -33,13 +25,13 @@ class ResourceRequests:
     """Serves `crm_resource --cleanup`, `--refresh` and `--fail`."""
 
     def __init__(
-        self, context: Context, status: StatusWriter, history: HistoryRecorder, joins: Joins, triggers: Triggers,
-        migrations: Migrations, cleanups: Cleanups, fail_counts: FailCounts, restarts: Restarts, results: Results,
+        self, local: LocalState, shared: SharedParts, cleanups: Cleanups, restarts: Restarts, results: Results,
         remote_nodes: RemoteNodes,
     ) -> None:  # fmt: skip
-        self._context, self._status, self._history, self._joins = context, status, history, joins
-        self._triggers, self._migrations, self._cleanups = triggers, migrations, cleanups
-        self._fail_counts, self._restarts, self._results = fail_counts, restarts, results
+        self._context = local.context
+        self._status, self._history, self._fail_counts = shared.status, shared.history, shared.fail_counts
+        self._joins, self._triggers, self._migrations = shared.joins, shared.triggers, shared.migrations
+        self._cleanups, self._restarts, self._results = cleanups, restarts, results
         self._remote_nodes = remote_nodes
 
     def clean_up(self, request: Cleanup) -> Done:
@@ -138,12 +130,12 @@ class NodeRequests:
     """Serves `ha node add` and `ha node delete`. `member.node_list` describes the steps."""
 
     def __init__(
-        self, membership: Membership, configuration: KnownConfiguration, node_list: NodeListChanges, cib: CibSession,
-        status: StatusWriter, triggers: Triggers, remote_nodes: RemoteNodes, fail_counts: FailCounts,
-    ) -> None:  # fmt: skip
-        self._membership, self._configuration, self._node_list = membership, configuration, node_list
-        self._cib, self._status, self._triggers = cib, status, triggers
-        self._remote_nodes, self._fail_counts = remote_nodes, fail_counts
+        self, local: LocalState, shared: SharedParts, node_list: NodeListChanges, remote_nodes: RemoteNodes
+    ) -> None:
+        self._membership, self._configuration = local.membership, local.configuration
+        self._cib, self._status, self._fail_counts = shared.cib, shared.status, shared.fail_counts
+        self._triggers = shared.triggers
+        self._node_list, self._remote_nodes = node_list, remote_nodes
 
     def change(self, call: Call, request: AddNode | RemoveNode) -> Done | None:
         """Return the answer, or None if ccm must change the node list first and the caller is answered later."""

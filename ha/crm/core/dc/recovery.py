@@ -5,15 +5,9 @@ from __future__ import annotations
 
 from ha.ccm.msg import View
 from ha.crm.core.dc.departures import Departures
-from ha.crm.core.dc.history import HistoryRecorder
-from ha.crm.core.dc.migrations import Migrations
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.triggers import Triggers
-from ha.crm.core.member.cold_start import ColdStart
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.context import Context
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.losses import Losses
-from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.core.takeover.verdict import (
     Fence,
@@ -34,13 +28,13 @@ from ha.machine import Instant
 
 class Recovery:
     def __init__(
-        self, context: Context, membership: Membership, configuration: KnownConfiguration, losses: Losses,
-        cold_start: ColdStart, lease: WatchdogLease, status: StatusWriter, history: HistoryRecorder, triggers: Triggers,
-        migrations: Migrations, departures: Departures,
-    ) -> None:  # fmt: skip
-        self._context, self._membership, self._configuration, self._losses = context, membership, configuration, losses
-        self._cold_start, self._lease, self._status, self._history = cold_start, lease, status, history
-        self._triggers, self._migrations, self._departures = triggers, migrations, departures
+        self, local: LocalState, shared: SharedParts, losses: Losses, lease: WatchdogLease, departures: Departures
+    ) -> None:
+        self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
+        self._cold_start = local.cold_start
+        self._status, self._history, self._triggers = shared.status, shared.history, shared.triggers
+        self._migrations = shared.migrations
+        self._losses, self._lease, self._departures = losses, lease, departures
         self.deadlines: dict[str, Instant] = {}
         """When the takeover grace of each unreachable node expires."""
 

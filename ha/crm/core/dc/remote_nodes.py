@@ -18,16 +18,9 @@ from ha.cib.language.history import OK
 from ha.cib.language.node_names import find_node_name, node_key
 from ha.crm.core.dc.cleanups import Cleanups
 from ha.crm.core.dc.dispatcher import Dispatcher
-from ha.crm.core.dc.fail_counts import FailCounts
-from ha.crm.core.dc.history import HistoryRecorder
-from ha.crm.core.dc.migrations import Migrations
-from ha.crm.core.dc.node_states import NodeStates
 from ha.crm.core.dc.remote_history import RemoteRecorder
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.triggers import Triggers
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.context import Context
-from ha.crm.core.member.membership import Membership
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.standby_writes import StandbyWrites
 from ha.crm.model import remote_nodes as rules
 from ha.crm.model.history import counts_as_failure, is_failure, migrated_to
@@ -43,15 +36,14 @@ from ha.stonith.msg import BY_HAND, Fenced
 
 class RemoteNodes:
     def __init__(
-        self, context: Context, membership: Membership, configuration: KnownConfiguration, status: StatusWriter,
-        history: HistoryRecorder, recorder: RemoteRecorder, nodes: NodeStates, triggers: Triggers,
-        dispatcher: Dispatcher, migrations: Migrations, cleanups: Cleanups, fail_counts: FailCounts,
-        standby_writes: StandbyWrites,
+        self, local: LocalState, shared: SharedParts, recorder: RemoteRecorder, dispatcher: Dispatcher,
+        cleanups: Cleanups, standby_writes: StandbyWrites,
     ) -> None:  # fmt: skip
-        self._context, self._membership, self._configuration, self._status = context, membership, configuration, status
-        self._history, self._recorder, self._nodes, self._triggers = history, recorder, nodes, triggers
-        self._dispatcher, self._migrations = dispatcher, migrations
-        self._cleanups, self._fail_counts, self._standby_writes = cleanups, fail_counts, standby_writes
+        self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
+        self._status, self._nodes, self._history = shared.status, shared.nodes, shared.history
+        self._fail_counts, self._triggers, self._migrations = shared.fail_counts, shared.triggers, shared.migrations
+        self._recorder, self._dispatcher, self._cleanups = recorder, dispatcher, cleanups
+        self._standby_writes = standby_writes
         self._sessions: dict[str, dict[str, str]] = {}
         """The session that each member has reported and not yet ended, by remote node and then by member."""
         self._guests: dict[str, str] = {}

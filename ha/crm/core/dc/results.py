@@ -5,20 +5,12 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.crm.core.dc.cib_session import CibSession
 from ha.crm.core.dc.cleanups import Cleanups
 from ha.crm.core.dc.dispatcher import Dispatcher
-from ha.crm.core.dc.fail_counts import FailCounts
-from ha.crm.core.dc.history import HistoryRecorder
-from ha.crm.core.dc.joins import Joins
-from ha.crm.core.dc.pending_actions import PendingActions
 from ha.crm.core.dc.remote_nodes import RemoteNodes
 from ha.crm.core.dc.restarts import Restarts
-from ha.crm.core.dc.triggers import Triggers
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.context import Context
-from ha.crm.core.member.role import Role
-from ha.crm.core.member.timeline import Timeline
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.model.history import is_failure
 from ha.crm.msg import AgentTraits, Report
 from ha.lrm.msg import OperationResult
@@ -30,14 +22,15 @@ MAX_EARLY_REPORTS = 10_000
 
 class Results:
     def __init__(
-        self, context: Context, role: Role, configuration: KnownConfiguration, timeline: Timeline, cib: CibSession,
-        joins: Joins, history: HistoryRecorder, actions: PendingActions, dispatcher: Dispatcher,
-        fail_counts: FailCounts, restarts: Restarts, triggers: Triggers, remote_nodes: RemoteNodes, cleanups: Cleanups,
+        self, local: LocalState, shared: SharedParts, dispatcher: Dispatcher, restarts: Restarts,
+        remote_nodes: RemoteNodes, cleanups: Cleanups,
     ) -> None:  # fmt: skip
-        self._context, self._role, self._configuration, self._timeline = context, role, configuration, timeline
-        self._cib, self._joins, self._history, self._actions = cib, joins, history, actions
-        self._dispatcher, self._fail_counts, self._restarts = dispatcher, fail_counts, restarts
-        self._triggers, self._remote_nodes, self._cleanups = triggers, remote_nodes, cleanups
+        self._context, self._role, self._configuration = local.context, local.role, local.configuration
+        self._timeline = local.timeline
+        self._cib, self._history, self._fail_counts = shared.cib, shared.history, shared.fail_counts
+        self._joins, self._triggers, self._actions = shared.joins, shared.triggers, shared.actions
+        self._dispatcher, self._restarts, self._remote_nodes = dispatcher, restarts, remote_nodes
+        self._cleanups = cleanups
         self._early: dict[str, dict[tuple[str, int], Report]] = {}
         """The reports that wait for the CIB or their node's history, by node and then by incarnation and serial."""
 

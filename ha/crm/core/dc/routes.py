@@ -12,11 +12,8 @@ from msgspec.structs import replace
 
 from ha.cib.language.history import ARRIVAL, LAST_FAILURE
 from ha.cib.language.node_names import node_key
-from ha.crm.core.dc.joins import Joins
-from ha.crm.core.dc.pending_actions import PendingActions
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.membership import Membership
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.model.history import is_held, last_operation, migrated_to
 from ha.crm.model.operations import is_for_connection, remote_node_of
 from ha.crm.model.remote_nodes import connection_histories, may_be_active
@@ -25,12 +22,9 @@ from ha.te.msg import RequestAction
 
 
 class Routes:
-    def __init__(
-        self, membership: Membership, configuration: KnownConfiguration, status: StatusWriter, joins: Joins,
-        actions: PendingActions,
-    ) -> None:  # fmt: skip
-        self._configuration = configuration
-        self._membership, self._status, self._joins, self._actions = membership, status, joins, actions
+    def __init__(self, local: LocalState, shared: SharedParts) -> None:
+        self._membership, self._configuration = local.membership, local.configuration
+        self._status, self._joins, self._actions = shared.status, shared.joins, shared.actions
 
     def corrected(self, request: RequestAction) -> RequestAction:
         """Return the request with the source of an abandoned migration of the connection as its router, if it is one.

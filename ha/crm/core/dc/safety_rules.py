@@ -21,11 +21,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.cib.language.history import OK, RUNNING_PROMOTED, UNKNOWN_RESULT
-from ha.crm.core.dc.cib_session import CibSession
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.transition import Transition, TransitionPhase
-from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.dc.transition import TransitionPhase
 from ha.crm.core.member.context import Settings
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.membership import Membership
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.history import is_held, is_promoted, last_operation
@@ -39,12 +38,9 @@ RUNNING_CODES = frozenset(str(rc) for rc in (OK, RUNNING_PROMOTED, UNKNOWN_RESUL
 
 
 class SafetyRules:
-    def __init__(
-        self, membership: Membership, configuration: KnownConfiguration, cib: CibSession, status: StatusWriter,
-        transition: Transition,
-    ) -> None:  # fmt: skip
-        self._membership, self._configuration, self._cib = membership, configuration, cib
-        self._status, self._transition = status, transition
+    def __init__(self, local: LocalState, shared: SharedParts) -> None:
+        self._membership, self._configuration = local.membership, local.configuration
+        self._cib, self._status, self._transition = shared.cib, shared.status, shared.transition
         self._scheduled_with: Configuration | None = None
         """The configuration at the start of the transition. A date rule can replace it without an abort."""
         self._started: dict[str, str] = {}

@@ -11,16 +11,11 @@ from __future__ import annotations
 from ha.crm.core.dc.fencing import Fencing
 from ha.crm.core.dc.graph_actions import GraphActions
 from ha.crm.core.dc.recovery import Recovery
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.transition import Transition
-from ha.crm.core.dc.triggers import Demand, Run, Triggers
-from ha.crm.core.member.cold_start import ColdStart
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.context import Context
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.dc.triggers import Demand, Run
 from ha.crm.core.member.dc_memory import Counter
 from ha.crm.core.member.fsm import Fsm
-from ha.crm.core.member.membership import Membership
-from ha.crm.core.member.timeline import Timeline
+from ha.crm.core.member.local_state import LocalState
 from ha.pe.msg import Schedule, Scheduled
 from ha.te.msg import TransitionDone
 
@@ -33,14 +28,14 @@ MAX_RECHECK_MS = 7 * 24 * 3_600_000
 
 class Scheduler:
     def __init__(
-        self, context: Context, fsm: Fsm, configuration: KnownConfiguration, cold_start: ColdStart, timeline: Timeline,
-        runs: Counter, status: StatusWriter, triggers: Triggers, transition: Transition, graph: GraphActions,
-        fencing: Fencing, recovery: Recovery, membership: Membership,
+        self, local: LocalState, shared: SharedParts, fsm: Fsm, runs: Counter, graph: GraphActions, fencing: Fencing,
+        recovery: Recovery,
     ) -> None:  # fmt: skip
-        self._membership = membership
-        self._context, self._fsm, self._configuration, self._cold_start = context, fsm, configuration, cold_start
-        self._timeline, self._runs, self._status, self._triggers = timeline, runs, status, triggers
-        self._transition, self._graph, self._fencing, self._recovery = transition, graph, fencing, recovery
+        self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
+        self._cold_start, self._timeline = local.cold_start, local.timeline
+        self._status, self._triggers, self._transition = shared.status, shared.triggers, shared.transition
+        self._fsm, self._runs, self._graph = fsm, runs, graph
+        self._fencing, self._recovery = fencing, recovery
         self._consecutive_failures = 0
         self._has_logged_cold_start = False
 

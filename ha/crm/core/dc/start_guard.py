@@ -14,12 +14,9 @@
 
 from __future__ import annotations
 
-from ha.crm.core.dc.joins import Joins
 from ha.crm.core.dc.recovery import Recovery
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.member.cold_start import ColdStart
-from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.core.member.membership import Membership
+from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.sbd_guard import SbdGuard
 from ha.crm.core.member.standby_writes import StandbyWrites
 from ha.crm.model.history import is_held, is_promoted
@@ -30,11 +27,12 @@ from ha.te.msg import RequestAction
 
 class StartGuard:
     def __init__(
-        self, membership: Membership, configuration: KnownConfiguration, cold_start: ColdStart, sbd: SbdGuard,
-        standby_writes: StandbyWrites, status: StatusWriter, joins: Joins, recovery: Recovery,
-    ) -> None:  # fmt: skip
-        self._membership, self._configuration, self._cold_start, self._sbd = membership, configuration, cold_start, sbd
-        self._status, self._joins, self._recovery, self._standby_writes = status, joins, recovery, standby_writes
+        self, local: LocalState, shared: SharedParts, sbd: SbdGuard, standby_writes: StandbyWrites, recovery: Recovery
+    ) -> None:
+        self._membership, self._configuration = local.membership, local.configuration
+        self._cold_start = local.cold_start
+        self._status, self._joins = shared.status, shared.joins
+        self._sbd, self._standby_writes, self._recovery = sbd, standby_writes, recovery
         self.refusals: list[str] = []
         """What was refused in the last transition, as sentences for the operator."""
         self._unreported: list[str] = []

@@ -12,14 +12,11 @@ from itertools import chain, islice
 from operator import itemgetter
 
 from ha.crm.core.dc.fencing import Fencing
-from ha.crm.core.dc.joins import Joins
-from ha.crm.core.dc.pending_actions import PendingActions
 from ha.crm.core.dc.recovery import Recovery
+from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.dc.start_guard import StartGuard
-from ha.crm.core.dc.status_writer import StatusWriter
-from ha.crm.core.dc.triggers import Demand, Triggers
-from ha.crm.core.member.cold_start import ColdStart
-from ha.crm.core.member.membership import Membership
+from ha.crm.core.dc.triggers import Demand
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.msg import RunningAction
 from ha.machine import Instant
 
@@ -29,12 +26,12 @@ MAX_RUNNING = 64
 
 class Waits:
     def __init__(
-        self, membership: Membership, cold_start: ColdStart, status: StatusWriter, joins: Joins, recovery: Recovery,
-        fencing: Fencing, triggers: Triggers, guard: StartGuard, actions: PendingActions,
-    ) -> None:  # fmt: skip
-        self._membership, self._cold_start, self._status, self._joins = membership, cold_start, status, joins
-        self._recovery, self._fencing, self._triggers = recovery, fencing, triggers
-        self._guard, self._actions = guard, actions
+        self, local: LocalState, shared: SharedParts, recovery: Recovery, fencing: Fencing, guard: StartGuard
+    ) -> None:
+        self._membership, self._cold_start = local.membership, local.cold_start
+        self._status, self._joins, self._triggers = shared.status, shared.joins, shared.triggers
+        self._actions = shared.actions
+        self._recovery, self._fencing, self._guard = recovery, fencing, guard
 
     def describe(self, now: Instant) -> tuple[str, ...]:
         """Return one sentence for each of the first MAX_WAITS waits, with causes before their consequences."""

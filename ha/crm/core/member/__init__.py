@@ -18,6 +18,7 @@ sbd_guard       which nodes run sbd
 request_router  forwards the requests of programs; `node_list` has ccm add and delete nodes
 node_reports    asks rmd, lrmd and connectd what really runs on this node
 timeline        the phases of a recovery
+local_state     the record in which the most used parts are passed to the others
 
 A node may become the DC at any time, so every node also keeps what a new DC must know: `losses`, `confirmations`,
 `cold_start`, `configuration` and `dc_memory`.

@@ -28,12 +28,12 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.ccm.msg import ViewId
-from ha.crm.core.member.context import Context
 from ha.crm.core.member.feature_sets import FeatureSets
 from ha.crm.core.member.fsm import Fsm
-from ha.crm.core.member.membership import ABSENT_MS, Membership
+from ha.crm.core.member.local_state import LocalState
+from ha.crm.core.member.membership import ABSENT_MS
 from ha.crm.core.member.ranking import Ranking
-from ha.crm.core.member.role import Role, Standing
+from ha.crm.core.member.role import Standing
 from ha.crm.core.member.role_changes import DcLost, Deposed, Elected, Following, JoinRequested, RoleChange
 from ha.crm.core.member.voter import Voter
 from ha.crm.msg import AskLeader, FeatureSetIs, JoinOffer, JoinRefuse, JoinRelease, JoinRequest, LeaderIs
@@ -57,11 +57,12 @@ class Election:
     """
 
     def __init__(
-        self, context: Context, membership: Membership, fsm: Fsm, role: Role, feature_sets: FeatureSets,
-        ranking: Ranking, voter: Voter, on_change: Callable[[RoleChange], None],
+        self, local: LocalState, fsm: Fsm, feature_sets: FeatureSets, ranking: Ranking, voter: Voter,
+        on_change: Callable[[RoleChange], None],
     ) -> None:  # fmt: skip
-        self._context, self._membership, self._fsm, self._role = context, membership, fsm, role
-        self._feature_sets, self._ranking, self._voter, self._on_change = feature_sets, ranking, voter, on_change
+        self._context, self._membership, self._role = local.context, local.membership, local.role
+        self._fsm, self._feature_sets, self._ranking = fsm, feature_sets, ranking
+        self._voter, self._on_change = voter, on_change
         self._votes: dict[str, JoinRequest] = {}
         self._answers: dict[str, LeaderIs] = {}
         self._early_offers: dict[str, JoinOffer] = {}

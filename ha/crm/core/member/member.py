@@ -20,6 +20,7 @@ from ha.crm.core.member.executor import Executor
 from ha.crm.core.member.feature_sets import FeatureSets
 from ha.crm.core.member.fsm import Fsm
 from ha.crm.core.member.join import Join
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.losses import Losses
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.node_list import NodeListChanges
@@ -53,6 +54,15 @@ class Member:
         self.role = role = Role(membership)
         self.fsm = Fsm(context)
         self.timeline = Timeline(context, membership)
+        self.losses = Losses()
+        self.confirmations = Confirmations(context, membership)
+        self.cold_start = ColdStart(context, membership, self.losses)
+        self.configuration = KnownConfiguration()
+        self.local = LocalState(
+            context=context, membership=membership, role=role, configuration=self.configuration,
+            cold_start=self.cold_start, timeline=self.timeline,
+        )  # fmt: skip
+
         self.engines = Engines(context, role)
         self.alerts = Alerts(context)
         self.sbd = SbdGuard(context)
@@ -71,15 +81,9 @@ class Member:
         self.node_list = NodeListChanges(context, self.router)
         self._feature_sets = feature_sets = FeatureSets(context)
         ranking = Ranking(context.node, membership, feature_sets, self.shutdown)
-        voter = Voter(
-            context, membership, role, self.reports, self.shutdown, self.alerts, feature_sets, self.start_state
-        )
-        self.election = Election(context, membership, self.fsm, role, feature_sets, ranking, voter, on_role_change)
+        voter = Voter(self.local, self.reports, self.shutdown, self.alerts, feature_sets, self.start_state)
+        self.election = Election(self.local, self.fsm, feature_sets, ranking, voter, on_role_change)
 
-        self.losses = Losses()
-        self.confirmations = Confirmations(context, membership)
-        self.cold_start = ColdStart(context, membership, self.losses)
-        self.configuration = KnownConfiguration()
         self.subscription = CibSubscription(context)
         self.scheduler_runs, self.transitions = Counter(), Counter()
         self._rejected: dict[str, tuple[ViewId, int]] = {}

@@ -4,11 +4,9 @@
 from __future__ import annotations
 
 from ha.crm.core.member.alerts import Alerts
-from ha.crm.core.member.context import Context
 from ha.crm.core.member.feature_sets import FeatureSets
-from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.reports import Reports
-from ha.crm.core.member.role import Role
 from ha.crm.core.member.shutdown import Shutdown
 from ha.crm.core.member.start_state import StartState
 from ha.crm.msg import JoinRequest
@@ -18,12 +16,12 @@ class Voter:
     """Builds this node's vote, which also carries what the winner needs in order to let the node join."""
 
     def __init__(
-        self, context: Context, membership: Membership, role: Role, reports: Reports, shutdown: Shutdown,
-        alerts: Alerts, feature_sets: FeatureSets, start_state: StartState,
+        self, local: LocalState, reports: Reports, shutdown: Shutdown, alerts: Alerts, feature_sets: FeatureSets,
+        start_state: StartState,
     ) -> None:  # fmt: skip
-        self._feature_sets, self._start_state = feature_sets, start_state
-        self._context, self._membership, self._role = context, membership, role
+        self._context, self._membership, self._role = local.context, local.membership, local.role
         self._reports, self._shutdown, self._alerts = reports, shutdown, alerts
+        self._feature_sets, self._start_state = feature_sets, start_state
 
     def vote(self) -> JoinRequest:
         return JoinRequest(
