@@ -19,7 +19,7 @@
            └─ mgmtd ───── serves the HTTP API and the web console; off by default
 
 With `cluster_layer corosync`, the workers heartbeat and ccm run the code of ha.corosync.
-With `crm off` and a haresources file, the worker `haresources` replaces those from ccm to tengine.
+With `crm off` and a haresources file, the worker `haresources` replaces those from ccm to toolsd.
 
 `ha.ipc.links` lists which worker connects to which on a node. Messages between nodes go through heartbeat, to the
 worker of the same name.
@@ -27,35 +27,41 @@ worker of the same name.
     crmd ──► lrmd stonithd attrd cib ccm rmd heartbeat        pengine, tengine ──► crmd
     cib attrd stonithd ──► ccm heartbeat       attrd stonithd ──► cib       ccm ──► heartbeat
     every worker ──► logd, apphbd (datagrams)      lrmd ──► rmd stonithd      heartbeat ──► logd
-    connectd ──► crmd lrmd cib attrd stonithd
+    connectd ──► crmd lrmd cib attrd stonithd      haresources ──► rmd heartbeat
 
-The other packages:
+The other packages, and the module node_config:
 
     cli         the commands: `ha`, and Pacemaker's and Heartbeat's tools
     client      the Python API that commands and mgmtd call
     config      the YAML form, validation and conversion
     environment the files that set variables for agents, such as /etc/default/heartbeat
+    ipc         the unix sockets between a node's processes
     masking     the one rule for what is secret, and the function that masks it
     node_config a node's members and timings, on either cluster layer
     playground  real nodes on one machine
+    sbd         the settings and the state of the local sbd daemon
     sim         whole clusters under virtual time
     shell       the event loop that runs a worker's core in a process
 
-Every worker's package has the same five parts, each a file or a folder:
+Most workers' packages have these five parts, each a file or a folder:
 
     model   typed values and their formats                             pure
-    msg     its messages, which are all that other workers import      pure
+    msg     its messages, which any other worker may import            pure
     core    its decisions: `build(...)` returns a Machine (ha.machine) pure
     io      adapters for sockets, files and devices; no decisions
     daemon  the process: `main(root) -> int` gives the core and the adapters to ha.shell
 
-Imports point down and form no cycle. There are two exceptions to the order: rmd reads corosync.conf, and connectd
-uses lrmd's model.
+attrd, crm and te need no `io`. corosync has no `msg`, because it uses the messages of heartbeat and ccm. rmd and apphbd
+run their own event loops instead of ha.shell. Of the five parts, toolsd and mgmtd have only `daemon`.
 
-    toolsd > cli > mgmtd > playground > sim > client > config
-        > crm > pe | te | lrm | stonith | attrd | remote > cib > corosync, node_config > ccm > heartbeat | logd
-        > shell > rmd > apphbd > runner > ipc > every worker's msg > whole_file > sbd > environment
-        > directives | machine | root > escaping | log_events | masking | reachability | saved_text | system_calls
+Imports form no cycle, and point down in the order below, which pyproject.toml enforces. Apart from imports of a `msg`,
+there are three exceptions: rmd asks ha.corosync for corosync.conf and the node's name, connectd uses lrmd's model,
+and ha.cli.server imports toolsd's daemon.
+
+    toolsd > cli > mgmtd > playground > sim > client > config > crm
+        > pe | te | lrm | stonith | attrd | remote | haresources > cib > corosync, node_config > ccm > heartbeat | logd
+        > shell > rmd > apphbd > runner > ipc > whole_file > sbd > environment > directives > root > recording
+        > machine > escaping | log_events | masking | reachability | saved_text | system_calls
 """
 
 __version__ = "0.3.0"
