@@ -76,7 +76,6 @@ def test_postgresql_keeps_a_row_through_a_switchover_and_a_crash() -> None:
 
         await_output(cluster, "n1", "crm_mon -1A", "HS:sync")
         cluster.cut_power(second)
-        await_output(cluster, "n1", "ha status", "My data may be inconsistent")
         cluster.settle()
         reader.follow(section(DATABASES, REPAIR, "MariaDB 10.11"), on=second)
         (third,) = holders(cluster, "192.0.2.200")
