@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Each earlier release is upgraded one node at a time, as docs/operations.md says, and no resource stops."""
+"""Each earlier release is upgraded one node at a time, as docs/howto/upgrading.md says, and no resource stops."""
 
 import ha
 from tests.lab.hosts import wait_until

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The procedures of docs/operations.md work as written, and do not interrupt a service unnecessarily."""
+"""The operating procedures of the manual work as written, and do not interrupt a service unnecessarily."""
 
 from __future__ import annotations
 

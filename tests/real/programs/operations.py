@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs the procedures of docs/operations.md on three lab hosts with HAProxy behind a service address.
+"""Runs the operating procedures of the manual on three lab hosts with HAProxy behind a service address.
 
     python -m tests.real.programs.operations [WORK ...]
 
@@ -24,7 +24,9 @@ from tests.real.support.lab_cluster import LabCluster, LabHost, lab_running
 from tests.real.support.legacy_lab import why_no_lab
 from tests.real.support.waiting import wait_for
 
-PAGE = REPOSITORY / "docs" / "operations.md"
+PAGES = ("operations.md", "howto/nodes.md", "howto/addresses-and-keys.md", "howto/upgrading.md", "howto/backup.md")
+TEST = "tests/real/manual/test_operations.py"
+"""A block is typed on the lab hosts if its comment names this test."""
 PROGRAMS = ("haproxy", "crm", "curl")
 KEYS = "/etc/ha.d/authkeys"
 REMARK = re.compile(r"(.+?)\s+# on ([\w, ]+?)( at once)?")
@@ -63,12 +65,16 @@ def why_not() -> str:
 
 def told(section: str) -> Iterator[tuple[str, list[str], bool]]:
     """Return (command, nodes, whether concurrently) for each command below the heading."""
-    lines = PAGE.read_text().splitlines()
+    pages = (REPOSITORY / "docs" / name for name in PAGES)
+    (page,) = (each for each in pages if f"## {section}" in each.read_text().splitlines())
+    lines = page.read_text().splitlines()
     begin = lines.index(f"## {section}")
     end = next((n for n, line in enumerate(lines) if n > begin and line.startswith("## ")), len(lines))
-    for command in (command for block in blocks(PAGE) if begin < block.line < end for command in block.commands):
+    typed = [block for block in blocks(page) if begin < block.line < end and TEST in block.reason]
+    assert typed, f"{page.name}: no block below '{section}' names {TEST}"
+    for command in (command for block in typed for command in block.commands):
         found = REMARK.fullmatch(command)
-        assert found, f"{PAGE.name}: on which node? {command}"
+        assert found, f"{page.name}: on which node? {command}"
         yield found[1], found[2].split(", "), bool(found[3])
 
 
@@ -222,7 +228,8 @@ class Works:
                 self.keys[host.name] = host.read(KEYS), _notes_of_keys(host)
 
     def update(self) -> None:
-        self.follow("Upgrading")
+        self.follow("Upgrading by hand")
+        self.follow("Upgrading the operating system")
 
     def stop_all(self) -> None:
         self.follow("Stopping the whole cluster")
