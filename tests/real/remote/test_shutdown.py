@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""SIGTERM to a daemon that waits for the cluster's answer. tests/lab/remoted.py explains how to provide one."""
+"""SIGTERM to a daemon that waits for the cluster's answer. Debian 12's daemon is too old to wait."""
+
+import os
 
 import pytest
 
 from tests.lab import remoted
 from tests.lab.hosts import now
+from tests.lab.machines import images
 from tests.real.support import remote_lab
 
 pytestmark = [pytest.mark.real, pytest.mark.lab, pytest.mark.slow]
@@ -13,10 +16,21 @@ SERVICE = """<primitive id="service" class="ocf" provider="lab" type="probe">
 <operations><op id="service-monitor" name="monitor" interval="1s" timeout="20s"/></operations></primitive>"""
 ON_R1 = '<rsc_location id="service-r1" rsc="service" node="r1" score="INFINITY"/>'
 TOO_OLD = f"needs pacemaker-remoted 2.1.6 or later, installed or in {remoted.ROOT_VARIABLE}"
+COPY_PACEMAKER = "cp -a --parents /usr/sbin /usr/lib/*-linux-gnu /usr/lib/ocf /usr/share/pacemaker /lab"
 
 
 @pytest.fixture(scope="module")
-def cluster():
+def newer_daemon():
+    """Take the daemon from the lab's image of Debian 13, unless the environment names another."""
+    with pytest.MonkeyPatch.context() as patch:
+        if not os.environ.get(remoted.ROOT_VARIABLE) and not images.why_not():
+            unpacked = images.pacemaker_and_remote("13").extended("remoted-files13", COPY_PACEMAKER).results
+            patch.setenv(remoted.ROOT_VARIABLE, str(unpacked))
+        yield
+
+
+@pytest.fixture(scope="module")
+def cluster(newer_daemon):
     with remote_lab.running(hosts=2, remotes=1) as cluster, cluster.logs_on_failure():
         if remoted.version(cluster.lab["r1"]) < (2, 1, 6):
             pytest.skip(TOO_OLD)

@@ -14,16 +14,7 @@ from tests.lab.machines import images
 from tests.lab.machines.layers import Image
 from tests.real.support.guest import machine
 
-DEBIAN = "12"
-"""The initramfs cannot load the compressed modules of later kernels."""
 DISK_SIZE = "3G"
-BOOT_FILES = f"""
-apt-get update
-cd /tmp
-apt-get download busybox-static $(apt-cache depends linux-image-amd64 | sed -n 's/.*Depends: //p')
-for package in *.deb; do dpkg --extract $package /lab; done
-{images.CLEAN}
-"""
 MAKE_DISK = 'mount -t overlay -o "ro,lowerdir=$1,redirect_dir=on" image "$2" && mke2fs -q -t ext4 -d "$2" "$3" "$4"'
 
 
@@ -41,10 +32,9 @@ def _build(folder: Path, base: Callable[[str], Image], *packages: str) -> machin
         pytest.skip(reason)
     if missing := [program for program in (machine.QEMU, "mke2fs") if shutil.which(program) is None]:
         pytest.skip(f"not installed: {', '.join(missing)}")
-    boot_files = images.debian(DEBIAN).extended(f"boot-files{DEBIAN}", BOOT_FILES).results
-    image = images.with_product(images.with_packages(base(DEBIAN), *packages))
+    image = images.with_product(images.with_packages(base(machine.DEBIAN), *packages))
     mount_point, disk = folder / "image", folder / "system.ext4"
     mount_point.mkdir()
     arguments = (image.lower_dirs, mount_point, disk, DISK_SIZE)
     subprocess.run(["unshare", "--mount", "sh", "-c", MAKE_DISK, "sh", *arguments], check=True)
-    return machine.System(disk, boot_files)
+    return machine.System(disk, machine.debian_boot_files())

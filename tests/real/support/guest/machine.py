@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.lab.machines import images
 from tests.real.support.guest import initramfs
 from tests.real.support.waiting import wait_for
 
@@ -24,6 +25,15 @@ KERNEL_ENVIRONMENT = "HA_TEST_KERNEL"
 ACCELERATOR_ENVIRONMENT = "HA_TEST_ACCELERATOR"
 """`kvm` or `tcg` (emulation), to skip the trial of KVM."""
 KVM_TRIAL_S = 4
+DEBIAN = "12"
+"""The initramfs cannot load the compressed modules of later kernels."""
+BOOT_FILES = f"""
+apt-get update
+cd /tmp
+apt-get download busybox-static $(apt-cache depends linux-image-amd64 | sed -n 's/.*Depends: //p')
+for package in *.deb; do dpkg --extract $package /lab; done
+{images.CLEAN}
+"""
 
 MODULES = ("virtio_pci", "9pnet_virtio", "9p")
 DISK_MODULES = ("virtio_pci", "virtio_blk", "crc32c_generic", "ext4")
@@ -98,6 +108,17 @@ class Parts:
     modules: Path
 
 
+def debian_boot_files() -> Path:
+    """Return a folder in the lab's cache with Debian's kernel and a static busybox. The first call downloads them."""
+    return images.debian(DEBIAN).extended(f"boot-files{DEBIAN}", BOOT_FILES).results
+
+
+def _kernel_folder() -> Path:
+    if named := os.environ.get(KERNEL_ENVIRONMENT):
+        return Path(named)
+    return Path("/") if images.why_not() else debian_boot_files()
+
+
 def parts(system: System | None = None) -> Parts:
     """Find what a guest needs on this host. Raises Missing."""
     qemu = shutil.which(QEMU)
@@ -109,7 +130,7 @@ def parts(system: System | None = None) -> Parts:
         or b"INTERP" in subprocess.run(["readelf", "-l", busybox], capture_output=True, check=False).stdout
     ):
         raise Missing("a static busybox is not installed (Debian: busybox-static)")
-    root = system.boot_files if system else Path(os.environ.get(KERNEL_ENVIRONMENT, "/"))
+    root = system.boot_files if system else _kernel_folder()
     for kernel in sorted((root / "boot").glob("vmlinuz-*"), reverse=True):
         modules = root / "lib/modules" / kernel.name.removeprefix("vmlinuz-")
         if next(modules.rglob("9p.ko*"), None) is not None:
