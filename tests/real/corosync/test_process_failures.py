@@ -159,6 +159,6 @@ def test_workers_log_the_warnings_of_ha_cf_and_restart_while_corosync_conf_is_in
         signal_all(host, "ha-ccm *", signal.SIGKILL)
         signal_all(host, "ha-heartbeat *", signal.SIGKILL)
         wait_for(lambda: host.read(stack.log).count("is connected to corosync") == 2, "heartbeat reconnects")
-        assert "running with corosync's active settings" in host.read(stack.log)
+        assert "using the settings of the running corosync instead of its file" in host.read(stack.log)
         host.run(["crm_attribute", "-n", "still", "-v", "writable"])
         assert lab.events(since) == []
