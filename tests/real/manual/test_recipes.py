@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
+from functools import partial
 
 import pytest
 
@@ -54,7 +55,7 @@ def with_servers(units: str, count: int = 3) -> Iterator[tuple[Cluster, Reader]]
         with cluster.disturbing(*cluster.nodes):
             parameters = " ".join(f"'{name}={value}'" for name, value in DEVICE.items())
             cluster.run("n1", f"ha fencing add power fence_apc {parameters}")
-            yield cluster, Reader(cluster.nodes, cluster.run, FILES, SHARED_FOLDER)
+            yield cluster, Reader(cluster.nodes, partial(cluster.run, timeout_s=3 * TIMEOUT_S), FILES, SHARED_FOLDER)
 
 
 def holders(cluster: Cluster, address: str) -> list[str]:
