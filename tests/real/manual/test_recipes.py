@@ -33,6 +33,8 @@ FILES = {
 }
 SHARED_FOLDER = {"device: /dev/disk/by-id/DISK, fstype: ext4": "device: /lab/files, fstype: none, options: bind"}
 """These hosts reach no disk. test_web_and_files.py mounts a real file system."""
+SLOW_GALERA = {"wsrep_provider_options=": "#wsrep_provider_options="}
+"""The page advises this for machines that stall, and these hosts share a few processors."""
 DATABASES = "databases.md"
 SWITCHOVER, REPAIR = "Switch over to another node", "Bring back a primary that failed"
 
@@ -55,7 +57,12 @@ def with_servers(units: str, count: int = 3) -> Iterator[tuple[Cluster, Reader]]
         with cluster.disturbing(*cluster.nodes):
             parameters = " ".join(f"'{name}={value}'" for name, value in DEVICE.items())
             cluster.run("n1", f"ha fencing add power fence_apc {parameters}")
-            yield cluster, Reader(cluster.nodes, partial(cluster.run, timeout_s=3 * TIMEOUT_S), FILES, SHARED_FOLDER)
+            yield (
+                cluster,
+                Reader(
+                    cluster.nodes, partial(cluster.run, timeout_s=3 * TIMEOUT_S), FILES, SHARED_FOLDER | SLOW_GALERA
+                ),
+            )
 
 
 def holders(cluster: Cluster, address: str) -> list[str]:
