@@ -265,17 +265,17 @@ class Resource(ABC):
     """The meta-attributes that the element's name implies, such as promotable=true for <master>."""
 
     __slots__ = (
-        "actions", "actions_by_key", "actions_by_task", "active", "agent", "allowed", "assigned", "assigning",
-        "ban_after_failures", "blocked", "children", "cluster", "critical", "dangling_sources", "exclusive_discovery",
-        "failed", "failure_expiration_ms", "fence_device", "history_id", "id", "ignore_failure", "in_flight",
-        "is_remote_connection", "launched", "launcher", "locations", "lock_node", "lock_time", "maintenance",
-        "managed", "meta", "migratable", "migration_source", "migration_target", "multiply_active", "must_reconnect",
-        "needs_fencing", "needs_quorum", "needs_unfencing", "next_role", "notify", "operation_metas", "operations",
-        "orig_role", "orig_xml", "parameter_cache", "parent", "pending_action", "pending_node", "priority", "probed",
-        "promotable", "promotion_priority", "reload", "remote_nesting_allowed", "remote_reconnect_ms", "removed",
-        "removed_launched", "replica_container", "restarting", "score_sum", "start_pending", "stickiness",
-        "stop_if_failed", "stop_unexpected", "this_with", "tickets", "unassigned", "unique", "updating_nodes",
-        "utilization", "with_this", "xml",
+        "actions", "actions_by_key", "actions_by_task", "active", "agent", "allowed", "arriving_on", "assigned",
+        "assigning", "ban_after_failures", "blocked", "children", "cluster", "critical", "dangling_sources",
+        "exclusive_discovery", "failed", "failure_expiration_ms", "fence_device", "history_id", "id", "ignore_failure",
+        "in_flight", "is_remote_connection", "launched", "launcher", "locations", "lock_node", "lock_time",
+        "maintenance", "managed", "meta", "migratable", "migration_source", "migration_target", "multiply_active",
+        "must_reconnect", "needs_fencing", "needs_quorum", "needs_unfencing", "next_role", "notify", "operation_metas",
+        "operations", "orig_role", "orig_xml", "parameter_cache", "parent", "pending_action", "pending_node",
+        "priority", "probed", "promotable", "promotion_priority", "reload", "remote_nesting_allowed",
+        "remote_reconnect_ms", "removed", "removed_launched", "replica_container", "restarting", "score_sum",
+        "start_pending", "stickiness", "stop_if_failed", "stop_unexpected", "this_with", "tickets", "unassigned",
+        "unique", "updating_nodes", "utilization", "with_this", "xml",
     )  # fmt: skip
 
     def __init__(self, cluster: Cluster, id: str, xml: Element, orig_xml: Element, parent: Resource | None) -> None:
@@ -320,6 +320,8 @@ class Resource(ABC):
         self.launched: list[Resource] = []
         self.migration_source: Node | None = None
         self.migration_target: Node | None = None
+        self.arriving_on: Node | None = None
+        """The target of an announced migration that is not finished. It wins among nodes of equal score."""
         self.dangling_sources: list[Node] = []
         self.actions: list[Action] = []
         self.actions_by_key: dict[str, list[Action]] = {}

@@ -59,7 +59,7 @@ def assign_best_node(resource: Resource, prefer: Node | None, stop_if_fail: bool
     """Assign the resource to its best node, or to `prefer` if that scores as high. Return True if it got a node."""
     most_free = ban_insufficient_capacity(resource)
     if prefer is None:
-        prefer = most_free
+        prefer = resource.arriving_on or most_free
     if not resource.unassigned:
         return resource.assigned is not None
     places = sort_table(resource.cluster, resource.allowed, resource.current_node)

@@ -166,6 +166,7 @@ def _read_announced_source(entry: Entry, target: str) -> None:
     if node is not None and node.online and entry.node.online and last in (ARRIVAL, "monitor", "migrate_from"):
         # Keep it on the target: moving it before the source has been cleaned up would need a restart.
         add_node_score(resource, node, INFINITY, "live migration")
+        resource.arriving_on = node
     if last == "migrate_from":
         resource.orig_role = Role.STOPPED
         if not entry.node.is_unreachable:
