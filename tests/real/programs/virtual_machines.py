@@ -217,7 +217,7 @@ class Faults:
     def refresh(self, source: str) -> None:
         with self._moving(source):
             done = self.lab[source].run(["crm_resource", "--refresh"], check=False)
-            assert done.returncode == 0 or "web is migrating" in done.stderr, done.stderr
+            assert done.returncode == 0 or "web: a migration is in progress" in done.stderr, done.stderr
 
     def standby(self, source: str) -> None:
         self.machines.say("crm_standby", "--node", source, "-v", "on")
