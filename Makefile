@@ -78,11 +78,8 @@ twins: setup ## as root: all those scenarios, on both cluster layers: make twins
 record-twins: setup ## as root: play them on the installed Pacemaker, and store its outcomes: make record-twins ONLY='fencing/*'
 	$(BIN)/python -m tests.twins record $(if $(ONLY),'$(ONLY)')
 
-release-check: setup ## as root, before a release: the tests that .ci/run leaves out, and the machines on Debian 13 (hours)
-	$(PARALLEL) -ra -m release $(IN_PROCESS)
-	$(BIN)/python -m pytest -ra -m release tests/real
-	$(MAKE) twins
-	HA_DEBIAN=13 $(MAKE) test-machines
+release-check: ## as root, before a release: all that .ci/run leaves out (hours), or parts: make release-check ONLY='guests twins'
+	@unset ONLY MAKEFLAGS && .ci/release $(ONLY)
 
 minimum: ## the tests of `make check` with the oldest version of each package that pyproject.toml allows
 	@PYTHON='$(PYTHON)' .ci/minimum
