@@ -93,6 +93,9 @@ RELEASE_ONLY = (
     "real/failover/test_stop_and_start.py::test_services_start_again_after_every_node_was_stopped[3]",
     "real/installation/test_reload.py::test_nodes_are_upgraded_in_place_one_by_one",
     "real/installation/test_upgrade.py::test_a_rolling_upgrade_keeps_a_single_instance_of_the_service",
+    # tests/machines has the commands of these pages too.
+    "real/manual/test_examples.py::test_the_examples_of_a_page_print_what_it_shows[docs/howto/alerts.md]",
+    "real/manual/test_examples.py::test_the_examples_of_a_page_print_what_it_shows[docs/howto/backup.md]",
     # needs sbd, which the gate does not install on the machine
     "real/fencing/test_stonith_debian_agents.py::test_agents_that_need_no_hardware_fence_a_node[fence_sbd]",
     # Debian has no SeaweedFS

@@ -48,6 +48,9 @@ def run(command: str, folder: Path, root: str = "") -> subprocess.CompletedProce
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(REPOSITORY)))
 def test_the_examples_of_a_page_print_what_it_shows(page: Path, folder: Path) -> None:
+    typed = "\n".join(block.text for block in blocks(page) if block.file or is_run(block))
+    if "Stateful" in typed and not Path("/usr/lib/ocf/resource.d/heartbeat/Stateful").exists():
+        pytest.skip("needs the agent Stateful of resource-agents")
     root = ""
     if not any("playground up" in block.text for block in blocks(page) if is_run(block)):
         started = run("ha playground up --nodes 3", folder)

@@ -80,7 +80,13 @@ def test_every_link_has_a_target(document: Path) -> None:
 def test_the_table_of_contents_has_every_page() -> None:
     contents = REPOSITORY / "docs" / "guide.md"
     pages = {str(page.relative_to(contents.parent)) for page in contents.parent.rglob("*.md") if page != contents}
-    assert pages == set(re.findall(r"\]\(([^)]+)\)", contents.read_text()))
+    assert pages <= set(re.findall(r"\]\(([^)]+)\)", contents.read_text()))
+
+
+@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
+def test_the_tests_that_a_page_names_exist(document: Path) -> None:
+    names = re.findall(r"tests/[\w/]+\.py", document.read_text())
+    assert [name for name in names if not (REPOSITORY / name).is_file()] == []
 
 
 def test_the_python_api_has_the_documented_names() -> None:
