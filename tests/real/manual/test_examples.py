@@ -21,6 +21,9 @@ from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.real
 
+SYSTEM_AGENTS = {"Stateful": "heartbeat/Stateful", "ocf:pacemaker:ping": "pacemaker/ping"}
+"""The agents of the examples that come from the system's packages, with their files."""
+
 
 def is_run(block: Block) -> bool:
     return block.kind == "console" and not block.reason
@@ -49,8 +52,9 @@ def run(command: str, folder: Path, root: str = "") -> subprocess.CompletedProce
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(REPOSITORY)))
 def test_the_examples_of_a_page_print_what_it_shows(page: Path, folder: Path) -> None:
     typed = "\n".join(block.text for block in blocks(page) if block.file or is_run(block))
-    if "Stateful" in typed and not Path("/usr/lib/ocf/resource.d/heartbeat/Stateful").exists():
-        pytest.skip("needs the agent Stateful of resource-agents")
+    for name, file in SYSTEM_AGENTS.items():
+        if name in typed and not Path("/usr/lib/ocf/resource.d", file).exists():
+            pytest.skip(f"needs the agent {name}")
     root = ""
     if not any("playground up" in block.text for block in blocks(page) if is_run(block)):
         started = run("ha playground up --nodes 3", folder)
