@@ -65,8 +65,7 @@ KILL = "kill -KILL $(titled 'ha-rmd guest') $(titled 'ha-apphbd guest'); say 'th
 @pytest.mark.parametrize(("driver", "end"), [("i6300esb", FREEZE), ("softdog", KILL)])
 def test_a_dead_or_frozen_pair_causes_a_reset_and_a_clean_stop_does_not(tmp_path: Path, driver: str, end: str) -> None:
     head = APPLIANCE.format(repository=REPOSITORY, python=sys.executable, timeout_ms=TIMEOUT_S * 1000)
-    plan = machine.Plan((driver,), timeout_s=900)
-    outcome = machine.run(tmp_path, head + WHOLE_LIFE.format(rest=REST_S, end=end), plan)
+    outcome = machine.run(tmp_path, head + WHOLE_LIFE.format(rest=REST_S, end=end), machine.Plan((driver,)))
     for mark in ("up after an orderly stop", "up after rmd was replaced"):
         outcome.at(mark)
     assert not outcome.said("up in spite of it"), outcome.console[-20:]

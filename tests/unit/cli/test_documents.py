@@ -80,7 +80,8 @@ def test_every_link_has_a_target(document: Path) -> None:
 def test_the_table_of_contents_has_every_page() -> None:
     contents = REPOSITORY / "docs" / "guide.md"
     pages = {str(page.relative_to(contents.parent)) for page in contents.parent.rglob("*.md") if page != contents}
-    assert pages <= set(re.findall(r"\]\(([^)]+)\)", contents.read_text()))
+    pages |= {"../CHANGELOG.md", "../CONTRIBUTING.md", "../SECURITY.md"}
+    assert pages == set(re.findall(r"\]\(([^)]+)\)", contents.read_text()))
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)

@@ -12,13 +12,13 @@ from ha.config.validation import validate
 from ha.root import Root
 from tests.examples import FOLDER, configuration_of
 
-DEPENDS_ON_THE_MACHINE = ("agent", "enabled-at-boot")
-
 
 @pytest.mark.parametrize("name", sorted(path.stem for path in FOLDER.glob("*.yaml")))
 def test_examples_are_valid_except_for_missing_agents(name):
     findings = validate(etree.fromstring(configuration_of(name)), installed_catalog(Root.choose()))
-    assert [str(each) for each in findings if each.kind not in DEPENDS_ON_THE_MACHINE] == []
+    # This machine may start vsftpd at boot, which the example for DRBD uses.
+    ignored = ("agent", "enabled-at-boot") if name == "drbd" else ("agent",)
+    assert [str(each) for each in findings if each.kind not in ignored] == []
 
 
 @pytest.mark.parametrize("name", ["drbd", "gfs2"])
