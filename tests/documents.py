@@ -54,7 +54,7 @@ class Block:
     def session(self) -> list[tuple[str, str]]:
         """Each command with the output that the block shows for it."""
         found: list[tuple[str, str]] = []
-        for line in textwrap.dedent(self.text).splitlines():
+        for line in self.text.splitlines():
             if typed := PROMPT.fullmatch(line):
                 found.append((typed[1], ""))
             else:
@@ -65,6 +65,12 @@ class Block:
     @property
     def commands(self) -> list[str]:
         return [command for command, _ in self.session]
+
+    @property
+    def target(self) -> str:
+        """Where the commands are typed, from <!-- not run: on TARGET, by TEST -->. Empty without such a comment."""
+        on, comma, _ = self.reason.partition(", by ")
+        return on.removeprefix("on ") if comma and on.startswith("on ") else ""
 
     def __str__(self) -> str:
         return f"{self.document.name}:{self.line}"
@@ -83,13 +89,13 @@ def is_shown_by(shown: str, printed: str) -> bool:
 def rewrite(block: Block, session: list[tuple[str, str]]) -> None:
     """Put other output into a block. Rewrite the blocks of a page from the last to the first, as lines move."""
     prompts = [line for line in block.text.splitlines() if PROMPT.fullmatch(line)]
-    indent = prompts[0].removesuffix(prompts[0].lstrip())
+    lines = block.document.read_text().splitlines()
+    indent = FENCE.fullmatch(lines[block.line - 1])[1]
     body = [
         f"{indent}{line}".rstrip()
         for prompt, (_, output) in zip(prompts, session, strict=True)
-        for line in (prompt.lstrip(), *output.splitlines())
+        for line in (prompt, *output.splitlines())
     ]
-    lines = block.document.read_text().splitlines()
     lines[block.line : block.line + len(block.text.splitlines())] = body
     block.document.write_text("\n".join(lines) + "\n")
 
@@ -106,7 +112,7 @@ def blocks(document: Path) -> Iterator[Block]:
         above = itertools.takewhile(bool, map(COMMENT.fullmatch, reversed(lines[:at])))
         comments = [found.groups() for found in above][::-1]
         comment = dict(comments)
-        text = "\n".join(lines[at + 1 : end])
+        text = textwrap.dedent("\n".join(lines[at + 1 : end]))
         yield Block(
             document, at + 1, opened[2], text, comment.get("not run", ""), comment.get("file", ""),
             preparations=tuple(each for each in comments if each[0] in ("before", "wait for")),
@@ -115,15 +121,19 @@ def blocks(document: Path) -> Iterator[Block]:
         at = end + 1
 
 
-def steps(document: Path, section: str) -> Iterator[tuple[str, str]]:
-    """Return (target, command) for the operator's steps below a heading: <!-- not run: on WHOM, by TEST -->."""
+def blocks_below(document: Path, section: str) -> list[Block]:
+    """Return the blocks between a heading of the second level and the next one."""
     lines = document.read_text().splitlines()
     begin = lines.index(f"## {section}")
     end = next((n for n, line in enumerate(lines) if n > begin and line.startswith("## ")), len(lines))
-    for block in blocks(document):
-        on, comma, _ = block.reason.partition(", by ")
-        if begin < block.line < end and comma and on.startswith("on "):
-            yield from ((on.removeprefix("on "), command) for command in block.commands)
+    return [block for block in blocks(document) if begin < block.line < end]
+
+
+def steps(document: Path, section: str) -> Iterator[tuple[str, str]]:
+    """Return (target, command) for the operator's steps below a heading."""
+    for block in blocks_below(document, section):
+        if block.target:
+            yield from ((block.target, command) for command in block.commands)
 
 
 def all_blocks() -> list[Block]:

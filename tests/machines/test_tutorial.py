@@ -65,8 +65,7 @@ def true_output(machine, command, shown):
 
 def follow(cluster, block, changes):
     """Type a block's commands with these changes, and return each with its true output."""
-    where = block.reason.partition(", by ")[0].removeprefix("on ")
-    machines = [cluster[name] for name in HOSTS.get(where, (where,))]
+    machines = [cluster[name] for name in HOSTS.get(block.target, (block.target,))]
     for machine in machines:
         machine.await_boot()  # Fencing has switched n1 on again.
     session = []

@@ -10,7 +10,6 @@ import os
 import subprocess
 import sys
 import tempfile
-import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -21,7 +20,7 @@ from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.real
 
-SYSTEM_AGENTS = {"Stateful": "heartbeat/Stateful", "ocf:pacemaker:ping": "pacemaker/ping"}
+SYSTEM_AGENTS = {"Delay": "heartbeat/Delay", "Stateful": "heartbeat/Stateful", "ocf:pacemaker:ping": "pacemaker/ping"}
 """The agents of the examples that come from the system's packages, with their files."""
 
 
@@ -65,7 +64,7 @@ def test_the_examples_of_a_page_print_what_it_shows(page: Path, folder: Path) ->
         for key, command in block.preparations:
             prepare(block, key, command, folder, root)
         if block.file:
-            (folder / block.file).write_text(f"{textwrap.dedent(block.text)}\n")
+            (folder / block.file).write_text(f"{block.text}\n")
         elif is_run(block):
             expected = zip(block.session, block.statuses or [0] * len(block.session), strict=True)
             session = [

@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from tests.bench.lab_stack import BOOT_ANEW, COMMANDS, HOUSE
-from tests.documents import REPOSITORY, blocks
+from tests.documents import REPOSITORY, blocks_below
 from tests.real.support.database_client import PATIENCE_S, WRITTEN, Client
 from tests.real.support.fault_command import strike_named
 from tests.real.support.lab_cluster import LabCluster, LabHost, lab_running
@@ -67,10 +67,7 @@ def told(section: str) -> Iterator[tuple[str, list[str], bool]]:
     """Return (command, nodes, whether concurrently) for each command below the heading."""
     pages = (REPOSITORY / "docs" / name for name in PAGES)
     (page,) = (each for each in pages if f"## {section}" in each.read_text().splitlines())
-    lines = page.read_text().splitlines()
-    begin = lines.index(f"## {section}")
-    end = next((n for n, line in enumerate(lines) if n > begin and line.startswith("## ")), len(lines))
-    typed = [block for block in blocks(page) if begin < block.line < end and TEST in block.reason]
+    typed = [block for block in blocks_below(page, section) if TEST in block.reason]
     assert typed, f"{page.name}: no block below '{section}' names {TEST}"
     for command in (command for block in typed for command in block.commands):
         found = REMARK.fullmatch(command)

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import contextlib
 import shutil
-import textwrap
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -21,7 +20,7 @@ PATIENCE_S = 180
 def shown(kind: str, page: str = "databases.md") -> str:
     """Return the text that a page of the docs tells the operator to write, with the lab's addresses."""
     there = blocks(REPOSITORY / "docs" / "howto" / page)
-    return with_lab_addresses(textwrap.dedent(next(block.text for block in there if block.kind == kind)) + "\n")
+    return with_lab_addresses(next(block.text for block in there if block.kind == kind) + "\n")
 
 
 def with_lab_addresses(text: str) -> str:

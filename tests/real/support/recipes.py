@@ -14,6 +14,7 @@ from tests.lab.hosts import wait_until
 
 REPEATED = ("ha status", "crm_mon ", "drbdadm dstate ")
 """Commands that only read. The reader repeats them until the cluster has converged."""
+REPEAT_TIMEOUT_S = 180
 PROMOTED = " (promoted)"
 OWN_SETTING = re.compile(r"(?m)^(server_id=|wsrep_node_address=192\.0\.2\.)1$")
 """The settings that end with the number of the node."""
@@ -51,7 +52,6 @@ class Reader:
     """For each kind of block, the redirection that saves it, such as ">>/etc/vsftpd.conf"."""
     changes: Mapping[str, str] = field(default_factory=dict)
     """The text to replace in files and commands, where the hosts differ from those of the page."""
-    timeout_s: int = 180
 
     def follow(self, examples: list[Block], on: str = "") -> None:
         """Carry out the blocks on the nodes that the page names, or else on the node `on`."""
@@ -59,7 +59,7 @@ class Reader:
             if block.kind != "console":
                 self._save(block)
                 continue
-            where = on or block.reason.partition(", by ")[0].removeprefix("on ")
+            where = on or block.target
             nodes = {"every node": self.nodes, "the others": self.nodes[1:]}.get(where, [where])
             for command, shown in block.session:
                 with ThreadPoolExecutor() as pool:
@@ -83,6 +83,6 @@ class Reader:
 
         what = f"{node}: {command} prints:\n{shown}"
         if command.startswith(REPEATED):
-            wait_until(prints_what_is_shown, self.timeout_s, every=2, what=what)
+            wait_until(prints_what_is_shown, REPEAT_TIMEOUT_S, every=2, what=what)
         else:
             assert prints_what_is_shown(), what
