@@ -3,8 +3,8 @@
 
 from __future__ import annotations
 
-import os
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -19,6 +19,8 @@ def test_every_agent_is_registered_and_tested(short_path: Path) -> None:
     names = fence_agents.agents()
     if len(names) < 10:
         pytest.skip("Debian's fence-agents are not installed")
+    if subprocess.run([*fence_agents.WITHOUT_NETWORK, "true"], capture_output=True, check=False).returncode:
+        pytest.skip("needs the right to create a user namespace and a network namespace")
     drills = fence_agents.drill_all(names, short_path)
     assert sorted([*drills, "fence_watchdog"]) == names, "fence_watchdog is never called"
     for name, drill in drills.items():
@@ -32,6 +34,6 @@ def test_agents_that_need_no_hardware_fence_a_node(short_path: Path, agent: str)
         pytest.skip(f"{agent} is not installed")
     tools = fence_agents.NEEDS.get(agent, ())
     missing = [tool for tool in tools if not shutil.which(tool, path="/usr/sbin:/usr/bin:/sbin:/bin")]
-    if missing or (agent == "fence_sbd" and not (os.access("/dev/loop-control", os.W_OK) and os.geteuid() == 0)):
-        pytest.skip(f"{agent} needs {', '.join(missing) or 'root and a loop device'}")
+    if missing:
+        pytest.skip(f"{agent} needs {', '.join(missing)}")
     assert fence_agents.exercise(agent, short_path).device == "power"

@@ -38,6 +38,8 @@ AGENTS = Path("/usr/sbin")
 NODES = ("n1", "n2", "n3")
 DRILL_TIMEOUT_S = 600.0
 AT_ONCE = 8
+WITHOUT_NETWORK = ("unshare", "--map-root-user", "--net")
+"""An agent without parameters may try a default address, such as a cloud's metadata service."""
 LOG_PREFIX = re.compile(r"\d{4}-\d\d-\d\d [\d:,]+ ERROR: ")
 RESERVATIONS = "**yes**, with stand-ins for the disk and its tools: [reservation keys](#fence_scsi-and-fence_mpath)"
 CLOUDS = {"region", "apikey", "api_key", "token", "project", "subscriptionId", "auth_url", "instance", "zone"}
@@ -56,6 +58,7 @@ WHY_NOT = {
     "fence_powerman": "needs a powerman daemon",
     "fence_rcd_serial": "needs a serial line to the target's reset pins",
     "fence_sanbox2": "needs a Fibre Channel switch",
+    "fence_sbd": "**yes**, in QEMU guests: tests/real/fencing/test_sbd_guest.py",
     "fence_scsi": RESERVATIONS,
     "fence_vbox": "needs a VirtualBox host",
     "fence_vmware": "needs VMware's Perl toolkit and a server",
@@ -90,32 +93,13 @@ def _ping(base: Path) -> Iterator[dict[str, str]]:
     yield {"ping_targets": "127.0.0.1", "ping_count": "1", "ping_good_count": "1", "pcmk_host_list": "n3"}
 
 
-@contextlib.contextmanager
-def _sbd(base: Path) -> Iterator[dict[str, str]]:
-    """Create a message slot on a loop device. It needs no reader: the agent just waits for the device's msgwait."""
-    image = base / "sbd"
-    image.write_bytes(bytes(4 << 20))
-    loop = subprocess.run(["losetup", "-f", "--show", image], capture_output=True, text=True, check=True).stdout.strip()
-    try:
-        sbd = ["sbd", "-d", loop]
-        subprocess.run([*sbd, "-1", "1", "-4", "2", "create"], capture_output=True, check=True)
-        subprocess.run([*sbd, "allocate", "n3"], capture_output=True, check=True)
-        yield {"devices": loop, "pcmk_host_list": "n3"}
-        slots = subprocess.run([*sbd, "list"], capture_output=True, text=True, check=True).stdout
-        assert "n3\toff" in slots, slots
-    finally:
-        subprocess.run(["losetup", "-d", loop], check=True)
-
-
 Exercise = Callable[[Path], contextlib.AbstractContextManager[dict[str, str]]]
 EXERCISES: dict[str, tuple[Exercise, str]] = {
     "fence_dummy": (_dummy, "turns its state file to off"),
     "fence_heuristics_ping": (_ping, "allows the fence while 127.0.0.1 answers"),
     "fence_legacy": (_legacy, "calls cluster-glue's plug-in `null`"),
-    "fence_sbd": (_sbd, "leaves the message `off` in the node's slot on a loop device; "
-                        "the target must run the sbd daemon: see [sbd.md](sbd.md)"),
-}  # fmt: skip
-NEEDS = {"fence_sbd": ("sbd", "losetup"), "fence_legacy": ("stonith",), "fence_heuristics_ping": ("ping",)}
+}
+NEEDS = {"fence_legacy": ("stonith",), "fence_heuristics_ping": ("ping",)}
 
 
 def exercise(agent: str, base: Path) -> Fenced:
@@ -156,7 +140,7 @@ def drill_all(names: list[str], base: Path) -> dict[str, DeviceDrill]:
 
 def _drill(names: list[str], base: Path) -> dict[str, DeviceDrill]:
     node = StonithNode(base, NODES, present=("n1",), resources=primitives(names))
-    node.start()
+    node.start(WITHOUT_NETWORK)
     try:
         with Connection.open(node.root, "stonithd", program="fence_agents") as link:
 

@@ -165,9 +165,9 @@ class StonithNode:
         ]
         self.process: subprocess.Popen[bytes] | None = None
 
-    def start(self) -> None:
+    def start(self, wrapper: tuple[str, ...] = ()) -> None:
         self.process = subprocess.Popen(
-            [sys.executable, "-m", "ha.shell", "ha.stonith.daemon:main", "--root", self.root.prefix],
+            [*wrapper, sys.executable, "-m", "ha.shell", "ha.stonith.daemon:main", "--root", self.root.prefix],
             stderr=subprocess.PIPE,
         )
         self.crmd = WorkerLink(self.root, "stonithd", "crmd")

@@ -6,7 +6,7 @@
                  a network or with systemd as pid 1
     group        several guests with a shared disk, a network between them and a power switch
     debian       as root: a disk and a kernel from the lab's images, in place of the host's files
-    sbd_cluster  three such guests with corosync, Pacemaker, sbd and a watchdog
+    sbd_cluster  such guests with sbd and a watchdog, also under Pacemaker
     limits       tests that run inside        patient_rmd    rmd for a guest that has to be slow
 
 Needs no privileges. Uses KVM where that works, else emulation, which is at least ten times slower than the host.

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Three guests in which systemd runs corosync, sbd and Pacemaker, with one service that prefers n3.
+"""Guests with systemd, sbd and a watchdog.
 
-Three are the fewest that keep quorum without one of them. A guest boots again after a reset.
+`under_pacemaker` runs corosync and Pacemaker in three of them, the fewest that keep quorum without one. Their only
+service prefers n3, and they boot again after a reset.
 """
 
 from __future__ import annotations
@@ -25,15 +26,9 @@ _NODE_LIST = "".join(
     f"node {{\nname: {node}\nnodeid: {number}\nring0_addr: {group.ADDRESSES[node]}\n}}\n"
     for number, node in enumerate(NODES, 1)
 )
-PREPARE = f"""\
+PREPARE_HOST = f"""\
 set -e
 printf '127.0.0.1 localhost\n{_HOSTS}' >/etc/hosts
-cat >/etc/corosync/corosync.conf <<END
-totem {{\nversion: 2\ncluster_name: shop\ntoken: {TOKEN_MS}\n}}
-nodelist {{\n{_NODE_LIST}}}
-quorum {{\nprovider: corosync_votequorum\n}}
-END
-sed -i 's/^SBD_WATCHDOG_TIMEOUT=.*/SBD_WATCHDOG_TIMEOUT={SBD_TIMEOUT_S}/' /etc/default/sbd
 echo 'pair_deadline_ms 5000' >/etc/ha.d/rmd.cf
 echo 'UsePAM no' >/etc/ssh/sshd_config.d/lab.conf
 mkdir /usr/lib/ocf/resource.d/lab
@@ -48,6 +43,16 @@ meta-data) echo '<resource-agent name="shop"><version>1</version><parameters/><a
 esac
 END
 chmod +x /usr/lib/ocf/resource.d/lab/shop
+"""
+"""Names the guests, and installs the agent ocf:lab:shop, whose starts and stops `history` returns."""
+PREPARE_PACEMAKER = f"""\
+set -e
+cat >/etc/corosync/corosync.conf <<END
+totem {{\nversion: 2\ncluster_name: shop\ntoken: {TOKEN_MS}\n}}
+nodelist {{\n{_NODE_LIST}}}
+quorum {{\nprovider: corosync_votequorum\n}}
+END
+sed -i 's/^SBD_WATCHDOG_TIMEOUT=.*/SBD_WATCHDOG_TIMEOUT={SBD_TIMEOUT_S}/' /etc/default/sbd
 """
 START = "systemd-tmpfiles --create; systemctl start ssh pacemaker"
 """A guest boots only to basic.target."""
@@ -66,19 +71,27 @@ SHOW_LOGS = "journalctl --no-pager -n 60; tail -n 60 /var/log/heartbeat/ha-log; 
 
 @contextlib.contextmanager
 def under_pacemaker(folder: Path, system: machine.System) -> Iterator[group.Group]:
-    """Yield the guests once the service runs, with diskless sbd as the only fencing. /dev/vda is shared and empty."""
+    """Yield the guests once the service runs, with diskless sbd as the only fencing."""
+    with booted(folder, system, NODES, "-action", "reboot=reset") as guests:
+        guests.run_on_all(PREPARE_PACEMAKER)
+        guests.run_on_all(START)
+        guests.run("n1", CONFIGURE)
+        guests.guests["n3"].await_mark("start")
+        yield guests
+
+
+@contextlib.contextmanager
+def booted(folder: Path, system: machine.System, nodes: tuple[str, ...], *qemu_arguments: str) -> Iterator[group.Group]:
+    """Yield guests with a watchdog and without a cluster. /dev/vda is shared and empty."""
     disk = folder / "shared"
     disk.write_bytes(bytes(8 << 20))
     plan = machine.Plan(
         drivers=("softdog",), systemd=True, memory_mb=1024, system=system,
-        qemu_arguments=("-action", "reboot=reset", *machine.SLOW_CLOCK),
+        qemu_arguments=(*qemu_arguments, *machine.SLOW_CLOCK),
     )  # fmt: skip
-    with group.running(folder, NODES, disk, plan) as guests:
+    with group.running(folder, nodes, disk, plan) as guests:
         try:
-            guests.run_on_all(PREPARE)
-            guests.run_on_all(START)
-            guests.run("n1", CONFIGURE)
-            guests.guests["n3"].await_mark("start")
+            guests.run_on_all(PREPARE_HOST)
             yield guests
         except AssertionError as error:
             for node in (node for node, guest in guests.guests.items() if not guest.ended_at):
