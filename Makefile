@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # make demo   a three-node cluster on this machine, without root
-# make test   the test suite, in under ten minutes
+# make test   the test suite, in 10 to 15 minutes on two cores
 # make help   the rest
 
 PYTHON ?= python3
@@ -22,7 +22,7 @@ DEB_PYTHON ?= /usr/bin/python3
 DIST ?= dist
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo docs lint lint-scripts check test test-long test-peers test-machines test-twins twins record-twins release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos lock deb install uninstall clean
+.PHONY: help setup demo docs lint lint-scripts check test test-long test-peers test-machines test-twins test-extra twins record-twins release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos lock deb install uninstall clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 22
@@ -50,16 +50,16 @@ lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 lint-scripts: ## ShellCheck on shell scripts and ESLint on the console, for the files added since release 0.2.0
 	@.ci/lint-scripts
 
-check: lint ## the fast loop: lint, unit tests, scenarios (about seven minutes)
+check: lint ## the fast loop: lint, unit tests, scenarios (7 to 12 minutes)
 	$(PARALLEL) -m 'not release' tests/architecture tests/unit tests/scenarios
 
-test: setup ## unit tests, scenarios, short searches, and real processes for every subject (under ten minutes)
+test: setup ## unit tests, scenarios, short searches, and real processes for every subject (10 to 15 minutes)
 	$(PARALLEL) -m 'not long' $(IN_PROCESS)
 	$(BY_FILE) -m 'not long and not lab and not slow' tests/real
 
-test-long: setup ## the long searches and the other real-process tests
+test-long: setup ## the long searches and more real-process tests
 	$(PARALLEL) -m 'long and not release' $(IN_PROCESS)
-	$(BY_FILE) -m 'long and not lab and not slow and not release' tests/real
+	$(BY_FILE) -m 'long and not lab and not slow and not extra and not release' tests/real
 
 # In the files' own order, the long tests of crmsh and pcs start first.
 test-peers: setup ## as root: a core of the tests with the real corosync, pacemaker-remoted, booth, pcs and crmsh
@@ -67,10 +67,15 @@ test-peers: setup ## as root: a core of the tests with the real corosync, pacema
 
 test-machines: setup ## as root: a cluster's life on hosts with systemd, from the package, with fencing: HA_DEBIAN=13 for Debian 13
 	$(BIN)/python -m tests.lab.machines.images
-	$(BIN)/python -m pytest -n 3 --dist worksteal tests/machines
+	$(BIN)/python -m pytest -n 3 --dist worksteal -m 'not extra' tests/machines
 
 test-twins: setup ## as root: a broad sample of the scenarios whose outcome under Pacemaker is recorded (under eight minutes)
 	$(BIN)/python -m tests.twins gate
+
+test-extra: setup ## most examples of the manual, the console's other tests and, as root, further tests on hosts with systemd
+	$(BY_FILE) -m extra tests/real
+	$(BIN)/python -m tests.lab.machines.images
+	$(BIN)/python -m pytest -n 3 --dist worksteal -m extra tests/machines
 
 twins: setup ## as root: all those scenarios, on both cluster layers: make twins ONLY='fencing/*'
 	$(BIN)/python -m tests.twins play $(if $(ONLY),'$(ONLY)')

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import inspect
 import os
+import sys
 import tempfile
 import time
 from collections.abc import Generator, Iterator
@@ -19,7 +20,7 @@ import pytest
 from click.testing import CliRunner, Result
 from hypothesis import settings
 
-from tests.suites import MACHINE_LIMITS, is_left_to_release, is_long
+from tests.suites import MACHINE_LIMITS, OUT_OF_TIME, is_extra, is_left_to_release, is_long
 
 os.environ["TZ"] = "UTC"  # date rules mean local time
 time.tzset()
@@ -39,10 +40,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
     parser.addoption("--append-failures", type=Path, help="append each failed test and its error to this file")
     parser.addoption("--append-skips", type=Path, help="append each skipped test and its reason to this file")
+    parser.addoption("--begin-until", type=float, help="skip the tests that would begin after this Unix time")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: not run by `make test`; see tests/suites.py")
+    config.addinivalue_line("markers", "extra: run by `make test-extra`; see tests/suites.py")
     config.addinivalue_line("markers", "release: run by `make release-check` and not by .ci/run; see tests/suites.py")
 
 
@@ -53,6 +56,21 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.long)
         if is_left_to_release(item.nodeid, is_lab_or_slow=any(map(item.get_closest_marker, ("lab", "slow")))):
             item.add_marker(pytest.mark.release)
+        elif is_extra(item.nodeid):
+            item.add_marker(pytest.mark.extra)
+
+
+@pytest.hookimpl(tryfirst=True)  # before any fixture starts a cluster
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    until = item.config.getoption("begin_until")
+    if until is not None and time.time() > until:
+        pytest.skip(OUT_OF_TIME)
+
+
+def pytest_runtest_logreport(report: pytest.TestReport) -> None:
+    """Name a failed test at once. A run that is killed for its duration prints no summary."""
+    if report.failed and "PYTEST_XDIST_WORKER" not in os.environ:
+        print(f"\n{describe_failure(report)}", file=sys.__stderr__, flush=True)
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -84,9 +102,13 @@ def append_skips(terminalreporter, path: Path) -> None:
 def append_failures(terminalreporter, path: Path) -> None:
     with path.open("a") as file:
         for report in (*terminalreporter.getreports("failed"), *terminalreporter.getreports("error")):
-            crash = str(getattr(report.longrepr, "reprcrash", None) or report.longrepr)
-            lines = [*crash.splitlines()[:10], *report.capstderr.splitlines()[-5:]]  # a child's traceback ends stderr
-            print(f"FAILED {report.nodeid}", *(f"    {line[:200]}" for line in lines), sep="\n", file=file)
+            print(describe_failure(report), file=file)
+
+
+def describe_failure(report: pytest.TestReport) -> str:
+    crash = str(getattr(report.longrepr, "reprcrash", None) or report.longrepr)
+    lines = [*crash.splitlines()[:10], *report.capstderr.splitlines()[-5:]]  # a child's traceback ends stderr
+    return "\n".join([f"FAILED {report.nodeid}", *(f"    {line[:200]}" for line in lines)])
 
 
 @pytest.fixture

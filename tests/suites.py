@@ -1,15 +1,19 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Divides the tests between the suites. conftest.py adds the markers `long` and `release` according to these lists.
+"""Divides the tests between the suites. conftest.py adds the markers `long`, `extra` and `release` by these lists.
 
-    make test           not long, lab or slow; under ten minutes on two cores, without root
-    make test-long      long, and not lab, slow or release
+    make test           not long, lab or slow; needs no root
+    make test-long      long, and not lab, slow, extra or release
     make test-peers     the lab and slow tests that PEERS names
-    make test-machines  tests/machines
+    make test-machines  tests/machines, and not extra
     make test-twins     the scenarios of tests/twins/gate.py, which are not run by pytest
+    make test-extra     `extra`: the tests that EXTRA names, and not release
     make release-check  `release`: the other lab and slow tests, and those that RELEASE_ONLY names
 
-.ci/run runs the first five. The lists' entries are prefixes of pytest's test ids, relative to this folder.
+.ci/run runs the first six: test-long and test-extra last, and only while its time lasts. The lists' entries are
+prefixes of pytest's test ids, relative to this folder.
 """
+
+PAGE = "real/manual/test_examples.py::test_the_examples_of_a_page_print_what_it_shows"
 
 LONG_SEARCHES = (
     "conformance/test_hash_seeds.py",
@@ -44,7 +48,7 @@ QUICK_REAL = (
     "real/failover/test_cluster.py",
     "real/fencing/test_stonith_agents.py",
     "real/installation/test_init_script.py",
-    "real/manual/test_examples.py::test_the_examples_of_a_page_print_what_it_shows[README.md]",
+    f"{PAGE}[README.md]",
     "real/membership/test_ccm_attrd.py",
     "real/membership/test_ccm_tie_breaker.py",
     "real/remote/test_channels.py",
@@ -93,11 +97,6 @@ RELEASE_ONLY = (
     "real/failover/test_stop_and_start.py::test_services_start_again_after_every_node_was_stopped[3]",
     "real/installation/test_reload.py::test_nodes_are_upgraded_in_place_one_by_one",
     "real/installation/test_upgrade.py::test_a_rolling_upgrade_keeps_a_single_instance_of_the_service",
-    # tests/machines has the commands of these pages too.
-    "real/manual/test_examples.py::test_the_examples_of_a_page_print_what_it_shows[docs/howto/alerts.md]",
-    "real/manual/test_examples.py::test_the_examples_of_a_page_print_what_it_shows[docs/howto/backup.md]",
-    # needs sbd, which the gate does not install on the machine
-    "real/fencing/test_stonith_debian_agents.py::test_agents_that_need_no_hardware_fence_a_node[fence_sbd]",
     # Debian has no SeaweedFS
     "real/membership/test_tie_breaker_partitions.py::test_each_partition_has_exactly_one_survivor[seaweedfs",
     "real/membership/test_tie_breaker_servers.py::test_s3_checks_the_signature",
@@ -106,7 +105,49 @@ RELEASE_ONLY = (
 )
 """The tests without the marker lab or slow that .ci/run leaves to `make release-check`."""
 
+EXTRA = (
+    # The examples of the README and of docs/configuration come earlier.
+    f"{PAGE}[docs/fencing.md]",
+    f"{PAGE}[docs/howto/",
+    f"{PAGE}[docs/monitoring.md]",
+    f"{PAGE}[docs/operations.md]",
+    f"{PAGE}[docs/reference/",
+    f"{PAGE}[docs/resources.md]",
+    f"{PAGE}[docs/runbook/",
+    # tests/machines has these subjects too.
+    "real/commands/test_backup.py",
+    "real/commands/test_roll.py",
+    "real/commands/test_trial.py",
+    "real/fencing/test_device_tests.py",
+    "real/resources/test_real_systemd.py",
+    "real/resources/test_shipped_alerts.py",
+    # test_console.py, and the tests of the API, its roles and its secrets, come earlier.
+    "real/web/test_console_forms.py",
+    "real/web/test_console_pages.py",
+    "real/web/test_console_views.py",
+    "real/web/test_monitoring.py",
+    "real/web/test_supervised.py",
+    "machines/test_console.py",
+    # The gate always runs the same on the other cluster layer, or with the other release of Pacemaker.
+    "machines/test_adoption.py::test_a_cluster_that_began_with_heartbeat_returns_from_a_failed_hand_back",
+    "machines/test_adoption.py::test_pacemaker_2_is_checked_adopted_in_spite_of_kills_and_handed_back",
+    "machines/test_backup.py::test_a_cluster_on_corosync_is_restored_from_the_backup_that_destroy_saves",
+    "machines/test_from_pacemaker.py::test_a_running_cluster_moves_to_the_built_in_layer_and_back",
+    "machines/test_nodes.py::test_a_node_is_added_and_deleted_a_disk_fills_and_the_package_is_removed[corosync]",
+    "machines/test_roll.py::test_three_nodes_reboot_and_a_failed_command_stops_the_roll[corosync]",
+    "machines/test_tutorial.py::test_from_the_package_to_a_failover[corosync]",
+    "machines/test_upgrades.py::test_from_the_package_of_0_2_0[corosync]",
+    # Each takes several minutes. The gate always installs and upgrades the package, and runs pcs in test_clients.py.
+    "machines/test_ansible.py",
+    "machines/test_package.py::test_lintian_finds_no_error",
+    "machines/test_pcs_cluster.py",
+    "machines/test_roll.py::test_the_package_of_0_2_0_is_upgraded_in_place",
+)
+"""The tests that .ci/run runs last, so that a slow machine skips these first."""
+
+OUT_OF_TIME = "no time is left for this test"
 MACHINE_LIMITS = (
+    OUT_OF_TIME,
     "CAP_NET_RAW",
     "IPv6",
     "no ICMPv6 socket",
@@ -128,6 +169,11 @@ def is_long(test_id: str) -> bool:
     if name.startswith(RELEASE_ONLY):
         return True
     return not name.startswith(QUICK_REAL) if name.startswith("real/") else name.startswith(LONG_SEARCHES)
+
+
+def is_extra(test_id: str) -> bool:
+    """Return True if EXTRA names the test with this pytest id."""
+    return test_id.removeprefix("tests/").startswith(EXTRA)
 
 
 def is_left_to_release(test_id: str, *, is_lab_or_slow: bool) -> bool:

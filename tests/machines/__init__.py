@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A cluster's life on lab machines: from the package, under systemd, with a fence agent that really cuts the power.
 
-`make test-machines` runs these tests as root. The first run builds the images, and a run after a change of the product
-builds the package again. A test looks like this:
+`make test-machines` and `make test-extra` run these tests as root. The first run builds the images, and a run after a
+change of the product builds the package again. A test looks like this:
 
     def test_restart(layer):                  # once for each cluster layer
         with running(layer) as cluster:       # three machines, with the services of services.py
