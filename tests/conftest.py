@@ -43,7 +43,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--begin-until", type=float, help="skip the tests that would begin after this Unix time")
 
 
+class EarlyFailures:
+    """Names a failed test at once. A run that is killed for its duration prints no summary."""
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.failed:
+            print(f"\n{describe_failure(report)}", file=sys.__stderr__, flush=True)
+
+
 def pytest_configure(config: pytest.Config) -> None:
+    if not hasattr(config, "workerinput"):
+        config.pluginmanager.register(EarlyFailures())
     config.addinivalue_line("markers", "long: not run by `make test`; see tests/suites.py")
     config.addinivalue_line("markers", "extra: run by `make test-extra`; see tests/suites.py")
     config.addinivalue_line("markers", "release: run by `make release-check` and not by .ci/run; see tests/suites.py")
@@ -65,12 +75,6 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     until = item.config.getoption("begin_until")
     if until is not None and time.time() > until:
         pytest.skip(OUT_OF_TIME)
-
-
-def pytest_runtest_logreport(report: pytest.TestReport) -> None:
-    """Name a failed test at once. A run that is killed for its duration prints no summary."""
-    if report.failed and "PYTEST_XDIST_WORKER" not in os.environ:
-        print(f"\n{describe_failure(report)}", file=sys.__stderr__, flush=True)
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
