@@ -128,7 +128,7 @@ EXTRA = (
     "real/web/test_monitoring.py",
     "real/web/test_supervised.py",
     "machines/test_console.py",
-    # The gate always runs the same on the other cluster layer, or with the other release of Pacemaker.
+    # The gate always runs a similar test: on the other cluster layer, or another move to or from Pacemaker.
     "machines/test_adoption.py::test_a_cluster_that_began_with_heartbeat_returns_from_a_failed_hand_back",
     "machines/test_adoption.py::test_pacemaker_2_is_checked_adopted_in_spite_of_kills_and_handed_back",
     "machines/test_backup.py::test_a_cluster_on_corosync_is_restored_from_the_backup_that_destroy_saves",
