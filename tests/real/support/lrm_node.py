@@ -35,11 +35,25 @@ class WorkerLink:
     """A link to a worker from a test that plays another worker."""
 
     def __init__(self, root: Root, worker: str, as_worker: str) -> None:
-        self.stream = wait_for(lambda: _connect(root.socket(worker)), f"{worker} listens")
+        wait_for(lambda: self._sign_on(root.socket(worker), as_worker), f"{worker} accepts {as_worker}")
+
+    def _sign_on(self, path: Path, name: str) -> bool:
+        """Connect and wait for the welcome. Return False if the caller must retry, as a real worker does.
+
+        A runner that a killed worker had just forked holds that worker's listening socket for a moment. A connection
+        to that socket succeeds, and is then reset.
+        """
+        self.stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self.reader = FrameReader(MAX_FRAME_BYTES)
         self.arrived: list[Message] = []
-        self.send(Hello(protocol=PROTOCOL, kind="worker", name=as_worker, incarnation=f"test-{time.monotonic_ns()}"))
-        self.receive(Welcome)
+        try:
+            self.stream.connect(str(path))
+            self.send(Hello(protocol=PROTOCOL, kind="worker", name=name, incarnation=f"test-{time.monotonic_ns()}"))
+            self.receive(Welcome)
+        except (FileNotFoundError, ConnectionError):
+            self.close()
+            return False
+        return True
 
     def send(self, *messages: Message) -> None:
         for message in messages:
@@ -61,16 +75,6 @@ class WorkerLink:
 
     def close(self) -> None:
         self.stream.close()
-
-
-def _connect(path: Path) -> socket.socket | None:
-    stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    try:
-        stream.connect(str(path))
-    except (FileNotFoundError, ConnectionRefusedError):
-        stream.close()
-        return None
-    return stream
 
 
 class LrmNode:
@@ -105,17 +109,7 @@ class LrmNode:
             [sys.executable, "-m", "ha.shell", "ha.lrm.daemon:main", "--root", self.root.prefix],
             stderr=subprocess.PIPE,
         )
-        self.crmd = wait_for(self._link, "lrmd accepts the crmd")
-
-    def _link(self) -> WorkerLink | None:
-        """Return None if the connection is reset, so that the caller retries as the crmd does.
-
-        A runner that the previous lrmd had just forked holds that lrmd's listening socket for a moment.
-        """
-        try:
-            return WorkerLink(self.root, "lrmd", "crmd")
-        except (ConnectionResetError, BrokenPipeError):
-            return None
+        self.crmd = WorkerLink(self.root, "lrmd", "crmd")
 
     def kill(self) -> None:
         assert self.process is not None
