@@ -59,7 +59,16 @@ def text_of(part: etree._Element, previous: PartText | None) -> PartText:
 
 
 def _serialise(element: etree._Element) -> bytes:
-    return etree.tostring(element, encoding="utf-8", xml_declaration=False, with_tail=False)
+    """Return the bytes that an element or a comment has inside the whole document.
+
+    In the outermost tag of a subtree, libxml2 before 2.14 writes non-ASCII characters as references such as `&#xE4;`.
+    That tag is then written again, so that the digest depends neither on the library nor on how a part is split.
+    """
+    data = etree.tostring(element, encoding="utf-8", xml_declaration=False, with_tail=False)
+    opening = data[: data.index(b">")].removesuffix(b"/")
+    if b"&#x" not in opening or not isinstance(element.tag, str):
+        return data
+    return start_tag(element).removesuffix(b">") + data[len(opening) :]
 
 
 def _pieces(

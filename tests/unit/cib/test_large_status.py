@@ -61,6 +61,18 @@ def test_bytes_and_digest_equal_those_of_a_freshly_parsed_cib(seed):
         assert document.snapshot() == Document.from_bytes(etree.tostring(document.root)).snapshot()
 
 
+@pytest.mark.parametrize(
+    "part",
+    [
+        '<node_state id="1" uname="größer/"/>',
+        '<node_state id="1" uname="ä &gt; &amp;#xE4;&#10;"><lrm id="€"/></node_state>',
+        "<!-- &#xE4; > ä -->",
+    ],
+)
+def test_a_part_is_plain_utf_8_with_every_libxml2(part):
+    assert text_of(etree.fromstring(f"<status>{part}</status>")[0], None).data == part.encode()
+
+
 def test_unchanged_resources_and_leading_blocks_are_reused():
     state = large().root.find("status/node_state")
     before = text_of(state, text_of(state, None))
