@@ -22,8 +22,8 @@ print(*sys.modules)
 """
 UNWANTED = (
     "ha.cli.ha.root_group", "ha.mgmtd", "ha.playground", "ha.sim", "ha.remote.core", "ha.remote.daemon",
-    "asyncio", "click", "dataclasses", "jeepney", "litestar", "prometheus_client", "rich", "ruamel", "urllib.request",
-    "watchdog", "xml.sax",
+    "asyncio", "click", "dataclasses", "jeepney", "litestar", "prometheus_client", "rich", "ruamel.yaml",
+    "urllib.request", "watchdog", "xml.sax",
 )  # fmt: skip
 
 
