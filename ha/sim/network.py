@@ -4,6 +4,8 @@
 Every node has one interface on every medium. A Wire without a peer is a broadcast to all other nodes. A Wire with a
 peer (`ADDRESS:PORT`) reaches the node with that address, whatever the port.
 
+A path can drop the packets above a length without any report, as a tunnel does whose ICMP is filtered.
+
 A machine that is up while its heartbeat is down answers a packet with ICMP "port unreachable", which can be delayed or
 lost like any packet. As in `ha.heartbeat.io.udp`, only ucast media receive it.
 """
@@ -22,6 +24,9 @@ from ha.sim.node import Node
 
 MAX_PACKET_BYTES = 65_507
 """The maximum payload of a UDP datagram over IPv4. A longer packet is a bug in the sender."""
+
+HEADER_BYTES = 28
+"""The IPv4 and UDP headers, which count towards a path's limit."""
 
 PORT = 694
 
@@ -69,6 +74,8 @@ class Network:
         """Directions in which no packet passes, as (sender, receiver, medium). The medium "" stands for all media."""
         self.rejecting: set[tuple[str, str, str]] = set()
         """The cuts at which a firewall answers with "port unreachable"."""
+        self.limits: dict[tuple[str, str, str], int] = {}
+        """The longest IP packet that passes in a direction. The keys are those of `cuts`."""
         self.minority: set[str] = set()
         """Nodes in a long partition: they reach only each other, and healing the cuts does not change that."""
         self.silent_pings: set[str] = set()
@@ -86,6 +93,12 @@ class Network:
         self.cut(sender, receiver, medium)
         self.rejecting.add((sender, receiver, medium))
 
+    def limit(self, sender: str, receiver: str, longest_bytes: int, medium: str = "") -> None:
+        self.limits[sender, receiver, medium] = longest_bytes
+
+    def lift_limit(self, sender: str, receiver: str, medium: str = "") -> None:
+        self.limits.pop((sender, receiver, medium), None)
+
     def heal(self, sender: str, receiver: str) -> None:
         self.cuts = {cut for cut in self.cuts if cut[:2] != (sender, receiver)}
         self.rejecting &= self.cuts
@@ -93,11 +106,17 @@ class Network:
     def heal_all(self) -> None:
         self.cuts.clear()
         self.rejecting.clear()
+        self.limits.clear()
 
     def is_cut(self, sender: str, receiver: str, medium: str) -> bool:
         if (sender in self.minority) != (receiver in self.minority):
             return True
         return (sender, receiver, "") in self.cuts or (sender, receiver, medium) in self.cuts
+
+    def is_too_long(self, sender: str, receiver: str, medium: str, payload: bytes) -> bool:
+        """Return True if the path drops a UDP datagram with this payload because of its length."""
+        limits = (self.limits.get((sender, receiver, each)) for each in ("", medium))
+        return any(limit is not None and len(payload) + HEADER_BYTES > limit for limit in limits)
 
     def send(self, sender: Node, wire: Wire, data: bytes) -> None:
         assert len(data) <= MAX_PACKET_BYTES, f"{sender.name} sends a packet of {len(data)} bytes"
@@ -112,6 +131,10 @@ class Network:
                 self.report_port_closed(sender, node, wire.medium)
         if self.cuts or self.minority:
             reached = [node for node in receivers if not self.is_cut(sender.name, node.name, wire.medium)]
+            self.lost += len(receivers) - len(reached)
+            receivers = reached
+        if self.limits:
+            reached = [each for each in receivers if not self.is_too_long(sender.name, each.name, wire.medium, data)]
             self.lost += len(receivers) - len(reached)
             receivers = reached
         source, packet = Wire(wire.medium, self._endpoint(sender)), Packet(data=data)
