@@ -253,6 +253,22 @@ class ChangeAnswered(LogEvent, frozen=True):
     status: int
 
 
+# Any worker ----------------------------------------------------------------------------------------------------------
+
+
+class DiskFailed(LogEvent, frozen=True):
+    """A worker cannot write this file or folder. It is repeated while the fault lasts."""
+
+    path: str
+    reason: str
+
+
+class DiskRecovered(LogEvent, frozen=True):
+    """The worker can write it again."""
+
+    path: str
+
+
 def fields_of(event: LogEvent) -> dict[str, Any]:
     """Return the event as it is sent to logd and stored: its `name`, then its fields."""
     fields: dict[str, Any] = msgspec.to_builtins(event)

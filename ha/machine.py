@@ -9,7 +9,7 @@ virtual time, with the same cores.
 Rules:
 
 * Effects are carried out in the order of the list, and lists in the order of the steps. Safety depends on this order:
-  an effect that follows a `Persist` is not carried out until the data is on stable storage.
+  an effect that follows a `Persist` is not carried out until the data would survive a crash of the worker.
 * A worker may crash between any two effects.
 * Messages to a worker on the same or another node arrive in the order sent, as long as both ends and both heartbeat
   workers stay alive. A restart may lose messages in flight. A core that needs an answer therefore retries on a timer,
@@ -196,7 +196,11 @@ class Disarm(msgspec.Struct, frozen=True):
 
 
 class Persist(msgspec.Struct, frozen=True):
-    """Durably replace the data stored under `name`. All later effects wait until it is on stable storage."""
+    """Replace the data stored under `name`. All later effects wait until it is on stable storage.
+
+    If the disk fails or is slow, they wait only until it is in the run directory (`ha.shell.saving`). After a boot, a
+    core may therefore find older data, as it may on a disk that was restored from a snapshot.
+    """
 
     name: str
     """A file name without a directory."""
@@ -204,6 +208,8 @@ class Persist(msgspec.Struct, frozen=True):
     plain: bool = False
     """Write only the data, so that other programs can read the file. The default is faster, and works on a full disk.
     """
+    confirm: str = ""
+    """If set, a Finished with this operation follows once the disk has this data, or later data of the same name."""
 
 
 class Keep(msgspec.Struct, frozen=True):

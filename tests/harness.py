@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from ha.machine import Arm, Disarm, Effect, Event, Fired, Instant, Keep, Machine, Note, Persist, Started
+from ha.machine import Arm, Disarm, Effect, Event, Finished, Fired, Instant, Keep, Machine, Note, Persist, Started
 
 Action = Callable[[], object]
 
@@ -181,6 +181,8 @@ class Worker:
                 self.timers.pop(timer, None)
             case Persist(name, data) | Keep(name, data):
                 self.durable[name] = data
+                if isinstance(effect, Persist) and effect.confirm:
+                    self.give(Finished(effect.confirm, None))
             case Note():
                 self.notes.append(effect)
             case _:

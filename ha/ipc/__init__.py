@@ -18,4 +18,6 @@ stream         a non-blocking connection, for daemons
 client         a blocking connection, for programs
 journal        log records to logd
 log_limits     rate limits for log lines
+disks          what workers report about a failing disk             pure
+disk_files     those reports, and unsaved state, in the run directory
 """

@@ -7,7 +7,8 @@ loop       the event loop that adapters use: descriptors, calls, threads, log
 timers     named timers and delayed calls
 adapters   the interface of an I/O adapter
 links      Unix-socket connections to other workers and to clients
-durable    storage for Persist and Keep
+saving     when Persist and Keep are written, also on a failing disk
+durable    their files
 pair_file  a file format with two slots, for fast durable writes
 threads    a pool for blocking calls
 beats      heartbeats to apphbd

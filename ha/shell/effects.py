@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Carries out the effects of a worker's core, strictly in order.
 
-A Persist holds back all later effects, including those of later steps, until its data is durable. The core goes on
-taking steps in the meantime.
+A Persist holds back all later effects, including those of later steps, for as long as `saving` says. The core goes
+on taking steps in the meantime.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from functools import partial
 
 from ha.apphbd.io.progress import ACTING, DONE, Progress
 from ha.ipc import cluster_layer
-from ha.ipc.log_limits import Trouble
 from ha.machine import (
     Arm,
     Disarm,
@@ -21,6 +20,7 @@ from ha.machine import (
     Everyone,
     Execute,
     Fence,
+    Instant,
     Keep,
     Local,
     Members,
@@ -38,12 +38,10 @@ from ha.shell import durable
 from ha.shell.adapters import Adapter, MediumAdapter
 from ha.shell.links import Switchboard
 from ha.shell.loop import Loop
+from ha.shell.saving import Saver
 
 EXTERNAL_EFFECTS = (Persist, Execute, Fence)
 """Effects that change the outside world directly. Earlier messages are flushed before one of them starts."""
-
-PERSIST_RETRY_MS = 500
-"""The delay before a failed Persist is retried. Later effects wait meanwhile, so nothing unsafe is sent."""
 
 
 class EffectQueue:
@@ -54,15 +52,16 @@ class EffectQueue:
         self._by_request: dict[type, Adapter] = {kind: a for a in adapters for kind in a.requests}
         self._media = [a for a in adapters if isinstance(a, MediumAdapter)]
         self._effects: deque[Effect] = deque()
-        self._store = durable.Store(loop.root.state(loop.worker))
-        self._keeper = durable.Keeper(loop, self._store)
-        self._persisting: Persist | None = None
-        self._persist_trouble = Trouble()
+        self.files = durable.WorkerFiles(loop, self._on_written)
+        self._saver = Saver(self.files, loop.node, str(self.files.folder), self.files.stashed())
+        self._wakes_at: Instant | None = None
+        self._follow_saver()
 
-    @property
-    def is_writing(self) -> bool:
-        """True while a Persist or a Keep has not reached the disk."""
-        return self._persisting is not None or self._keeper.busy
+    def finish_writing(self, until: Instant) -> None:
+        """Wait for the last writes and carry out the effects behind them, at most until `until`."""
+        while self._saver.is_writing and self._loop.now() < until:
+            self._loop.poll_readers(min(until, self._saver.deadline or until))
+            self._on_deadline()
 
     def will_change_timer(self, timer: str) -> bool:
         """Return True if an Arm or Disarm of this timer is waiting behind a Persist."""
@@ -76,7 +75,7 @@ class EffectQueue:
     def _carry_out(self) -> None:
         """Carry out queued effects until a Persist blocks. Messages between two EXTERNAL_EFFECTS are batched."""
         self._progress.reached(ACTING, len(self._effects))
-        while self._effects and self._persisting is None:
+        while self._effects and not self._saver.is_holding:
             effect = self._effects.popleft()
             if isinstance(effect, EXTERNAL_EFFECTS):
                 self._board.flush()
@@ -89,10 +88,9 @@ class EffectQueue:
                     self._loop.timers.arm(timer, deadline)
                 case Disarm(timer):
                     self._loop.timers.disarm(timer)
-                case Persist():
-                    self._persist(effect)
-                case Keep():
-                    self._keeper.keep(effect)
+                case Persist() | Keep():
+                    self._saver.save(effect, self._loop.now())
+                    self._follow_saver()
                 case Execute(operation, request) | Fence(operation, request):
                     adapter = self._by_request.get(type(request))
                     assert adapter is not None, f"{self._loop.worker} has no adapter for {type(request).__name__}"
@@ -116,31 +114,31 @@ class EffectQueue:
             case _:
                 self._board.to_worker(*cluster_layer.envelope(to, message))
 
-    def _persist(self, effect: Persist) -> None:
-        self._persisting = effect
-        self._loop.threads.run(partial(self._store.save, effect), self._on_persisted)
+    def _on_written(self, outcome: object) -> None:
+        self._saver.on_written(outcome if isinstance(outcome, OSError) else None, self._loop.now())
+        self._resume()
 
-    def _on_persisted(self, outcome: object) -> None:
-        assert self._persisting is not None
-        if isinstance(outcome, OSError):
-            self._retry_persist(outcome)
-            return
-        if self._persist_trouble.is_over():
-            self._loop.note(
-                "notice", f"{self._loop.root.state(self._loop.worker) / self._persisting.name} is writable again"
-            )
-        self._persisting = None
+    def _on_deadline(self) -> None:
+        self._saver.on_deadline(self._loop.now())
+        self._resume()
+
+    def _resume(self) -> None:
+        self._follow_saver()
         self._carry_out()
         self._board.flush()
 
-    def _retry_persist(self, error: OSError) -> None:
-        assert self._persisting is not None
-        effect = self._persisting
-        if self._persist_trouble.goes_on(self._loop.now()):
-            self._loop.note(
-                "critical",
-                f"cannot write {self._loop.root.state(self._loop.worker) / effect.name}: {error.strerror}; "
-                f"{self._loop.worker} is paused until the write succeeds. "
-                "Free disk space, or mount the disk writable",
-            )
-        self._loop.call_at(self._loop.now() + PERSIST_RETRY_MS, lambda: self._persist(effect))
+    def _follow_saver(self) -> None:
+        for news in self._saver.take_news():
+            if isinstance(news, Note):
+                self._loop.note(news.level, news.text, news.event)
+            else:
+                self._loop.post(news)
+        deadline = self._saver.deadline
+        if deadline is not None and (self._wakes_at is None or deadline < self._wakes_at):
+            self._wakes_at = deadline
+            self._loop.call_at(deadline, partial(self._on_wake_up, deadline))
+
+    def _on_wake_up(self, deadline: Instant) -> None:
+        if deadline == self._wakes_at:  # otherwise an earlier one has replaced it
+            self._wakes_at = None
+            self._on_deadline()

@@ -16,8 +16,10 @@ from collections import deque
 from collections.abc import Callable
 from functools import partial
 
+from ha.ipc import disk_files
+from ha.ipc.disks import DiskFault
 from ha.ipc.journal import Journal
-from ha.log_events import LogEvent
+from ha.log_events import DiskFailed, DiskRecovered, LogEvent
 from ha.machine import (
     Event,
     Finished,
@@ -116,7 +118,18 @@ class Loop:
         self.timers.call_at(deadline, call)
 
     def note(self, level: Level, text: str, event: LogEvent | None = None) -> None:
+        """Write a line to the log. A disk's fault is also recorded for the status."""
         self._journal.write(level, text, self.now(), event)
+        if isinstance(event, DiskFailed):
+            self.record_disk_fault(DiskFault(event.path, event.reason, self.worker))
+        elif isinstance(event, DiskRecovered):
+            self.record_disk_fault(None)
+
+    def record_disk_fault(self, fault: DiskFault | None) -> None:
+        try:
+            disk_files.record_fault(self.root, self.worker, fault)
+        except OSError as error:
+            self.note("error", f"cannot record the state of the disk, so the status may show it wrongly: {error}")
 
     # For the worker --------------------------------------------------------------------------------------------------
 

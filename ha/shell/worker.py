@@ -35,7 +35,6 @@ from ha.machine import (
     Stopping,
     Wall,
 )
-from ha.shell import durable
 from ha.shell.adapters import Adapter
 from ha.shell.beats import Beater, BeatTimes
 from ha.shell.effects import EffectQueue
@@ -104,7 +103,8 @@ class Worker:
         return 0
 
     def _open(self) -> None:
-        persisted = durable.load(self._loop.root.state(self._loop.worker))
+        persisted = self._effects.files.load()
+        self._loop.record_disk_fault(None)  # if it lasts, this run reports it again
         for adapter in self._adapters:
             adapter.open(self._loop)
         self._loop.events.appendleft(Started(self._incarnation, int.from_bytes(os.urandom(7)), persisted))
@@ -194,9 +194,7 @@ class Worker:
     def _shut_down(self) -> None:
         self._loop.post(Stopping())
         self._drain()
-        deadline = self._loop.now() + SHUTDOWN_FLUSH_MS
-        while self._effects.is_writing and self._loop.now() < deadline:
-            self._loop.poll_readers(deadline)
+        self._effects.finish_writing(self._loop.now() + SHUTDOWN_FLUSH_MS)
         for adapter in self._adapters:
             adapter.close()
         self._board.close()

@@ -3,12 +3,18 @@
 
 As in production, a write is atomic: a power cut leaves either the old or the new data. Which of them is random, because
 the data may have reached the disk before the write returned.
+
+A disk can refuse writes, hang or be slow. Such a fault lasts through a reboot, until `repair`.
 """
 
 from __future__ import annotations
 
+import errno
+import os
+from collections.abc import Callable
+from functools import partial
 from random import Random
-from typing import Protocol
+from typing import Literal, Protocol
 
 from msgspec import Struct
 
@@ -25,15 +31,24 @@ class Store(Protocol):
 
     def power_lost(self) -> None: ...
 
+    def copy(self) -> Store:
+        """Return a store with what is on stable storage now."""
+
 
 class Writer(Protocol):
     """A process, as a writer of files."""
 
     name: str
-    alive: bool
 
-    def written(self) -> None:
-        """Report that the data of `Disk.write` is durable."""
+    def written(self, error: OSError | None) -> None:
+        """Report the end of `Disk.write`."""
+
+
+class Snapshot(Struct, frozen=True):
+    """The contents of a disk. The default is an empty disk."""
+
+    files: dict[str, dict[str, bytes]] = {}
+    stores: dict[str, Store] = {}
 
 
 class Disk(Struct):
@@ -47,41 +62,59 @@ class Disk(Struct):
     """The fraction of syncs that take up to SLOW_SYNC_US instead of TYPICAL_SYNC_US."""
     full: bool = False
     """Writes of the CIB fail. The small files of Persist and Keep can still be written."""
+    fault: Literal["", "read-only", "no space"] = ""
+    """Every write fails. Without space, a pair file that exists can still be written."""
+    hangs: bool = False
+    """No write ends."""
+    delay_us: int = 0
+    """Added to every sync."""
     files: dict[str, dict[str, bytes]] = {}
     stores: dict[str, Store] = {}
     """By the name of the worker that owns them."""
-    _kept: dict[tuple[str, str], bytes] = {}
-    """The newest data of each Keep, by worker and file name."""
-    _in_flight: dict[Writer, tuple[str, bytes, Ticket]] = {}
+    _in_flight: dict[Writer, tuple[str, bytes, bool, Ticket]] = {}
+    _hanging: list[Ticket] = []
 
     def persisted(self, module: str) -> dict[str, bytes]:
         return dict(self.files.get(module, {}))
 
-    def write(self, process: Writer, name: str, data: bytes) -> None:
+    def write(self, process: Writer, name: str, data: bytes, *, plain: bool) -> None:
         assert process not in self._in_flight, f"{process!r} writes twice at once"
         assert name and "/" not in name, f"{process!r}: {name!r} is a path, not a name"
-        ticket = self.agenda.after(self.sync_us(), lambda: self._synced(process))
-        self._in_flight[process] = (name, data, ticket)
+        self._in_flight[process] = (name, data, plain, self.begin(self.sync_us(), lambda: self._synced(process)))
 
-    def keep(self, process: Writer, name: str, data: bytes) -> None:
-        """Write a file in the background. The write is lost if the process dies before it completes."""
-        self._kept[process.name, name] = data
+    def begin(self, duration_us: int, done: Callable[[], None]) -> Ticket:
+        """Start any write. `done` is called after its duration or, if the disk hangs then, when that ends."""
+        ticket = Ticket(done)
+        self.agenda.after(duration_us, lambda: self._end(ticket))
+        return ticket
 
-        def synced() -> None:
-            if process.alive:
-                self.files.setdefault(process.name, {})[name] = self._kept[process.name, name]
-
-        self.agenda.after(self.sync_us(), synced)
+    def _end(self, ticket: Ticket) -> None:
+        if self.hangs:
+            self._hanging.append(ticket)
+        elif ticket.action is not None:
+            ticket.action()
 
     def sync_us(self) -> int:
         """Draw a random duration for one sync."""
         slow = self.chance.random() < self.slow_share
-        return self.chance.randrange(MS // 5, SLOW_SYNC_US if slow else TYPICAL_SYNC_US)
+        return self.delay_us + self.chance.randrange(MS // 5, SLOW_SYNC_US if slow else TYPICAL_SYNC_US)
+
+    def error(self, *, needs_space: bool = True) -> OSError | None:
+        """Return the error with which a write fails now, if any."""
+        if not self.fault or (self.fault == "no space" and not needs_space):
+            return None
+        number = errno.EROFS if self.fault == "read-only" else errno.ENOSPC
+        return OSError(number, os.strerror(number))
 
     def _synced(self, process: Writer) -> None:
-        name, data, _ = self._in_flight.pop(process)
-        self.files.setdefault(process.name, {})[name] = data
-        process.written()
+        name, data, plain, _ = self._in_flight.pop(process)
+        process.written(self._store(process.name, name, data, plain))
+
+    def _store(self, worker: str, name: str, data: bytes, plain: bool) -> OSError | None:
+        error = self.error(needs_space=plain or name not in self.files.get(worker, {}))
+        if error is None:
+            self.files.setdefault(worker, {})[name] = data
+        return error
 
     def interrupted(self, process: Writer) -> None:
         """Handle the death of a process: its write in flight reaches the disk or is lost, at random."""
@@ -90,11 +123,27 @@ class Disk(Struct):
         entry = self._in_flight.pop(process, None)
         if entry is None:
             return
-        name, data, ticket = entry
+        name, data, plain, ticket = entry
         ticket.cancel()
-        if self.chance.random() < 0.5:
-            self.files.setdefault(process.name, {})[name] = data
+        if self.chance.random() < 0.5 and not self.hangs:
+            self._store(process.name, name, data, plain)
 
     def power_lost(self) -> None:
         for store in self.stores.values():
             store.power_lost()
+
+    def repair(self) -> None:
+        """End every fault. The writes that hang complete at once."""
+        self.slow_share, self.full, self.fault, self.hangs, self.delay_us = 0.0, False, "", False, 0
+        hanging, self._hanging = self._hanging, []
+        for ticket in hanging:
+            self.agenda.after(0, partial(self._end, ticket))
+
+    def snapshot(self) -> Snapshot:
+        files = {worker: dict(named) for worker, named in self.files.items()}
+        return Snapshot(files, {worker: store.copy() for worker, store in self.stores.items()})
+
+    def restore(self, snapshot: Snapshot) -> None:
+        """Replace the contents while the node is off. The snapshot is used up."""
+        assert not self._in_flight, "the node is on"
+        self.files, self.stores = snapshot.files, snapshot.stores

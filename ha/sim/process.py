@@ -4,7 +4,7 @@
 Rules:
 
 * Each event causes one step, whose effects are queued and carried out strictly in order. A Persist holds back all later
-  effects, including those of later steps, until the disk has the data. Steps continue meanwhile.
+  effects, including those of later steps, for as long as `ha.shell.saving` says. Steps continue meanwhile.
 * The process can die between any two effects (`crash_after`).
 * A frozen process takes no step and carries out no effect. Its events wait.
 * A slow process (`Host.slow_workers`) is busy after each step. Its timers overtake its waiting messages, as they
@@ -44,10 +44,12 @@ from ha.machine import (
     Stopping,
     Wire,
 )
+from ha.shell.saving import Saver
 from ha.sim.agenda import Ticket
 from ha.sim.environment import Environment
 from ha.sim.host import Host
 from ha.sim.links import Connection
+from ha.sim.worker_files import WorkerFiles
 
 STEP_US = 20
 """The virtual time that a step takes: enough to slow a message storm down, and too little to affect any deadline."""
@@ -118,9 +120,14 @@ class Process:
         self._outbox: deque[Effect] = deque()
         self._timers: dict[str, Ticket | None] = {}
         self._turn: Ticket | None = None
-        self._writing = False
+        self.files = WorkerFiles(host, self)
+        self._saver = Saver(self.files, host.name, self.files.folder, self.files.stashed().values())
+        self._saver_ticket: Ticket | None = None
+        self._write_outcomes: list[OSError | None] = []
+        """The end of a write, while the process is frozen and cannot notice it."""
         self._last_now = 0
         self._busy_until_us = 0
+        self._follow_saver()
 
     def __repr__(self) -> str:
         return self.label
@@ -157,7 +164,7 @@ class Process:
     def thaw(self) -> None:
         """Resume the process, like SIGCONT."""
         self.frozen = False
-        self.carry_out()
+        self._serve_saver()
         self._want_turn()
 
     # Events ----------------------------------------------------------------------------------------------------------
@@ -177,7 +184,7 @@ class Process:
             self.post(Finished(operation, outcome))
 
     def _want_turn(self) -> None:
-        if self._turn is None and self._inbox and self.alive and not self.frozen and not self.host.paused:
+        if self._turn is None and self._inbox and self._is_running():
             agenda = self.env.agenda
             self._turn = agenda.after(max(STEP_US, self._busy_until_us - agenda.now_us), self._take_turn)
 
@@ -200,7 +207,7 @@ class Process:
         return Received(sender, message)
 
     def _step(self, event: Event) -> None:
-        now = self.host.clock.instant(self.env.agenda.now_us)
+        now = self._now()
         assert now >= self._last_now, "a machine's time never goes back"
         self._last_now = now
         self.steps += 1
@@ -225,7 +232,7 @@ class Process:
         if self.frozen or self.host.paused or self.ending:
             return None
         answer = None
-        for effect in self.machine.step(Received(sender, question), self.host.clock.instant(self.env.agenda.now_us)):
+        for effect in self.machine.step(Received(sender, question), self._now()):
             if isinstance(effect, Send | Reply) and effect.to == sender and isinstance(effect.message, kind):
                 answer = effect.message
             else:
@@ -236,7 +243,7 @@ class Process:
     # Effects ---------------------------------------------------------------------------------------------------------
 
     def carry_out(self) -> None:
-        while self._outbox and not self._writing and self.alive and not self.frozen and not self.host.paused:
+        while self._outbox and not self._saver.is_holding and self._is_running():
             if self.crash_after is not None:
                 if self.crash_after == 0:
                     self.env.log(self.label, "crash", "dies between two effects")
@@ -248,8 +255,14 @@ class Process:
             handler = _HANDLERS.get(type(effect))
             assert handler is not None, f"{self!r} wants {type(effect).__name__}, which a worker cannot do"
             handler(self, effect)
-        if self.ending and self.alive and not self._outbox and not self._writing:
+        if self.ending and self.alive and not self._outbox and not self._saver.is_holding:
             self._parent.exited(self)
+
+    def _is_running(self) -> bool:
+        return self.alive and not self.frozen and not self.host.paused
+
+    def _now(self) -> int:
+        return self.host.clock.instant(self.env.agenda.now_us)
 
     def _send(self, effect: Send) -> None:
         to = effect.to
@@ -322,18 +335,35 @@ class Process:
                 self._turn.cancel()
                 self._turn = None
 
-    def _persist(self, effect: Persist) -> None:
-        self._writing = True
-        self.host.disk.write(self, effect.name, effect.data)
+    def _save(self, effect: Persist | Keep) -> None:
+        self._saver.save(effect, self._now())
+        self._follow_saver()
 
-    def _keep(self, effect: Keep) -> None:
-        self.host.disk.keep(self, effect.name, effect.data)
+    def written(self, error: OSError | None) -> None:
+        self._write_outcomes.append(error)
+        self._serve_saver()
 
-    def written(self) -> None:
-        """Continue with the effects that waited for a Persist, whose data is now durable."""
-        assert self._writing
-        self._writing = False
+    def _serve_saver(self) -> None:
+        """Pass the end of a write and the time to the saver, and continue with the effects that it no longer holds."""
+        if not self._is_running():
+            return
+        if self._write_outcomes:
+            self._saver.on_written(self._write_outcomes.pop(), self._now())
+        self._saver.on_deadline(self._now())
+        self._follow_saver()
         self.carry_out()
+
+    def _follow_saver(self) -> None:
+        for news in self._saver.take_news():
+            if isinstance(news, Note):
+                self._note(news)
+            else:
+                self.post(news)
+        if self._saver_ticket is not None:
+            self._saver_ticket.cancel()
+        if (deadline := self._saver.deadline) is not None:
+            at_us = max(self.host.clock.reaches(deadline), self.env.agenda.now_us)
+            self._saver_ticket = self.env.agenda.at(at_us, self._serve_saver)
 
     def _execute(self, effect: Execute | Fence) -> None:
         assert effect.operation not in self.running, f"{self!r} runs {effect.operation!r} twice"
@@ -342,6 +372,7 @@ class Process:
 
     def _note(self, effect: Note) -> None:
         self.env.log(self.label, effect.level, effect.text)
+        self.files.on_logged(effect.event)
 
 
 _HANDLERS: dict[type, Any] = {
@@ -349,8 +380,8 @@ _HANDLERS: dict[type, Any] = {
     Reply: Process._reply,
     Arm: Process._arm,
     Disarm: Process._disarm,
-    Persist: Process._persist,
-    Keep: Process._keep,
+    Persist: Process._save,
+    Keep: Process._save,
     Execute: Process._execute,
     Fence: Process._execute,
     Note: Process._note,

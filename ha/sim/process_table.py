@@ -26,7 +26,7 @@ class ProcessTable:
         assert name not in self.running, f"two {name} on {host.name}"
         self._spawned += 1
         process = Process(env, host, name, machine, f"{host.name}-{name}-{self._spawned}", self._hooks, parent)
-        process.post(Started(process.incarnation, env.chance("seeds").getrandbits(64), host.disk.persisted(name)))
+        process.post(Started(process.incarnation, env.chance("seeds").getrandbits(64), process.files.load()))
         process.post(Wall(host.clock.wall_offset_ms(env.agenda.now_us)))
         for peer in list(self.running.values()):
             if links.allowed(name, peer.name):

@@ -69,7 +69,7 @@ def on_remote_nodes(cluster: Cluster, *, is_running: bool) -> Iterator[str]:
 
 def held_groups(root: Root) -> Iterator[str]:
     """Yield a sentence if a stopped node in haresources mode has not released its groups."""
-    saved = durable.load(root.state("haresources"), is_owner=False).get(RECORD) or b"null"
+    saved = durable.load(root.state("haresources")).get(RECORD) or b"null"
     record = msgspec.json.decode(saved, type=Record | None)
     if record is not None and record.boot_id == root.boot_id() and record.owned != "none":
         yield "the groups of haresources were not released"

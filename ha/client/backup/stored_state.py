@@ -74,7 +74,7 @@ def store_cib(root: Root, cib: str) -> None:
 
 def membership(root: Root) -> ccm_state.State:
     try:
-        return ccm_state.load(durable.load(root.state("ccm"), is_owner=False))
+        return ccm_state.load(durable.load(root.state("ccm")))
     except (ccm_state.StateError, durable.DurableError) as error:
         raise ClientError(Exit.DATA_ERROR, f"cannot read the node list in {root.state('ccm')}: {error}") from error
 

@@ -15,6 +15,7 @@ from pathlib import Path
 
 from ha import whole_file
 from ha.apphbd.io.stderr import to_stderr
+from ha.ipc import disk_files
 from ha.root import Root
 from ha.runner.model import NODE_STARTED_RECORD, STARTED_DEVICES_RECORD, VIEW_RECORD
 from ha.runner.spool import Spool
@@ -26,7 +27,7 @@ VERDICTS = ("last-check.json",)
 
 def discard_leftovers(root: Root) -> None:
     """Remove the volatile state that does not belong to the node's durable state. An error does not stop the node."""
-    for discard in (_discard_view, _discard_results, _discard_records, _discard_cib):
+    for discard in (_discard_view, _discard_results, _discard_records, _discard_cib, disk_files.discard_outdated):
         try:
             discard(root)
         except OSError as error:

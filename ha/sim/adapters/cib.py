@@ -56,7 +56,7 @@ class CibStore(Struct):
             done()
 
         assert self._in_flight is None, "one write at a time"
-        self._in_flight = (self.disk.agenda.after(delay_us, end), records)
+        self._in_flight = (self.disk.begin(delay_us, end), records)
 
     def process_died(self) -> None:
         if self._in_flight is None:
@@ -64,13 +64,17 @@ class CibStore(Struct):
         ticket, records = self._in_flight
         self._in_flight = None
         ticket.cancel()
-        self.cached += records[: self.disk.chance.randrange(len(records) + 1)]
+        if not (self.disk.fault or self.disk.hangs):
+            self.cached += records[: self.disk.chance.randrange(len(records) + 1)]
 
     def power_lost(self) -> None:
         """Keep a random prefix of the unsynced records, which the kernel may have written back, and lose the rest."""
         if not self.disk.is_lazy:
             self.journal += self.cached[: self.disk.chance.randrange(len(self.cached) + 1)]
         self.cached.clear()
+
+    def copy(self) -> CibStore:
+        return CibStore(self.disk, self.xml, list(self.journal), dropped=list(self.dropped))
 
     def sync(self) -> None:
         self.journal += self.cached
@@ -108,8 +112,8 @@ def serve(world: World, process: Process, operation: str, request: object) -> No
             _checkpoint(process, operation, request)
         case PublishCib():
             _publish(process, operation, request)
-        case KeepDropped() if process.host.disk.full:
-            process.finish(operation, no_space())
+        case KeepDropped() if error := _error_of(process.host.disk):
+            process.finish(operation, error)
         case KeepDropped():
             store(process.host).dropped.append(request.xml)
             process.finish(operation, f"cib-dropped-{request.version}.xml")
@@ -121,8 +125,8 @@ def serve(world: World, process: Process, operation: str, request: object) -> No
             raise AssertionError(f"no request of the cib: {request!r}")
 
 
-def no_space() -> OSError:
-    return OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+def _error_of(disk: Disk) -> OSError | None:
+    return OSError(errno.ENOSPC, os.strerror(errno.ENOSPC)) if disk.full else disk.error()
 
 
 def _load(process: Process, operation: str) -> None:
@@ -144,8 +148,8 @@ def _append(process: Process, operation: str, request: AppendRecords) -> None:
     delay_us = process.host.disk.sync_us() if request.durable else WRITE_US
 
     def done() -> None:
-        if process.host.disk.full:
-            process.finish(operation, no_space())
+        if error := _error_of(process.host.disk):
+            process.finish(operation, error)
             return
         found.cached += request.records
         if request.durable:
@@ -159,13 +163,16 @@ def _checkpoint(process: Process, operation: str, request: CheckpointCib) -> Non
     found, disk = store(process.host), process.host.disk
 
     def document_replaced() -> None:
-        if disk.full:
-            process.finish(operation, no_space())
+        if error := _error_of(disk):
+            process.finish(operation, error)
             return
         found.xml = request.xml
         found.begin(disk.sync_us(), (), journal_replaced)
 
     def journal_replaced() -> None:
+        if error := disk.error():
+            process.finish(operation, error)
+            return
         found.journal, found.cached = list(request.records), []
         process.finish(operation, None)
 

@@ -37,6 +37,7 @@ def test_a_half_written_file_is_not_loaded(tmp_path: Path) -> None:
     Store(tmp_path).save(Persist("view", b"whole", plain=True))
     (tmp_path / ("view" + whole_file.SUFFIX)).write_bytes(b"hal")
     assert durable.load(tmp_path) == {"view": b"whole"}
+    Store(tmp_path).save(Persist("view", b"next", plain=True))
     assert [path.name for path in tmp_path.iterdir()] == ["view"]
 
 
