@@ -13,12 +13,11 @@ from collections.abc import Sequence
 from ha import __version__
 from ha.attrd.msg import Attribute, Refresh, UpdateAttribute
 from ha.cib.language.node_names import node_key
-from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of, for_terminal
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, duration_or_none, exit_code_of, for_terminal
 from ha.cli.render.result import emit
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.attributes import expect_updated, name_pattern, query, update
-from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.nodes import target_node
 from ha.escaping import printable
 from ha.ipc.client import Connection, NotConnected, TimedOut
@@ -27,6 +26,8 @@ from ha.root import Root, RootError
 PROGRAM = "attrd_updater"
 TIMEOUT_MS = 25_000
 """Slightly longer than attrd's own timeout for a request."""
+SETS_DELAY = ("both", "delay-only")
+"""The commands that replace the dampening delay, even by 0."""
 
 
 def parser() -> argparse.ArgumentParser:
@@ -89,7 +90,8 @@ def _run(options: argparse.Namespace) -> list[Attribute]:
         if options.name or options.command in (None, "query"):
             raise SourceError(Exit.USAGE, "--pattern stands instead of --name, and only with -U, -B, -Y or -D")
         options.pattern = name_pattern(options.pattern)
-    delay_ms = _delay_ms(options)
+    if not (options.name or options.pattern or options.refresh or (options.command == "query" and options.all)):
+        raise SourceError(Exit.USAGE, "name the attribute with -n NAME")
     try:
         with Connection.open(Root.choose(options.root), "attrd", program=PROGRAM) as attrd:
             if options.refresh:
@@ -97,7 +99,7 @@ def _run(options: argparse.Namespace) -> list[Attribute]:
             if options.command == "query":
                 return _query(attrd, options)
             if options.command is not None and (options.name or options.pattern):
-                _update(attrd, options, delay_ms)
+                _update(attrd, options)
     except RootError as error:
         raise SourceError(Exit.USAGE, str(error)) from error
     except TimedOut as error:
@@ -107,18 +109,18 @@ def _run(options: argparse.Namespace) -> list[Attribute]:
     return []
 
 
-def _delay_ms(options: argparse.Namespace) -> int:
-    """Check that the required options are present, and return the dampening delay in ms. Raises SourceError."""
-    if not (options.name or options.pattern or options.refresh or (options.command == "query" and options.all)):
-        raise SourceError(Exit.USAGE, "name the attribute with -n NAME")
-    if options.command in ("both", "delay-only") and options.delay is None:
-        raise SourceError(Exit.USAGE, "-B and -Y need the dampening: -d TIME")
-    if options.delay is None:
-        return 0
-    try:
-        return round(parse_duration(options.delay) * 1000)
-    except DurationError as error:
-        raise SourceError(Exit.USAGE, f"-d {options.delay}: {error}") from error
+def _delay_ms(options: argparse.Namespace) -> int | None:
+    """Return the dampening delay in ms, or None if it is missing or invalid.
+
+    Neither is an error, because agents pass an unset parameter as the delay. Such an agent calls at every monitor, so
+    the warning goes only to a terminal, unless the command's purpose is to set the delay.
+    """
+    if (seconds := duration_or_none(options.delay or "")) is not None:
+        return round(seconds * 1000)
+    if options.command in SETS_DELAY or (options.delay is not None and sys.stderr.isatty()):
+        fault = "missing --delay" if options.delay is None else f"invalid --delay {options.delay!r}"
+        print(printable(f"{PROGRAM}: {fault}: expected a time such as 5s; the dampening is unchanged"), file=sys.stderr)
+    return None
 
 
 def _refresh(attrd: Connection) -> None:
@@ -145,7 +147,10 @@ def _new_values(attrd: Connection, options: argparse.Namespace) -> dict[str, str
     return {each.name: each.value if is_delay_only else options.operand for each in found}
 
 
-def _update(attrd: Connection, options: argparse.Namespace, delay_ms: int) -> None:
+def _update(attrd: Connection, options: argparse.Namespace) -> None:
+    delay_ms = _delay_ms(options)
+    if delay_ms is None and options.command == "delay-only":
+        return
     for name, value in _new_values(attrd, options).items():
         request = UpdateAttribute(
             request_id=attrd.new_request_id(),
@@ -154,8 +159,8 @@ def _update(attrd: Connection, options: argparse.Namespace, delay_ms: int) -> No
             node=options.node,
             set_id=options.set,
             private=options.private,
-            dampen_ms=delay_ms,
-            keep_dampening=options.command not in ("both", "delay-only"),
+            dampen_ms=delay_ms or 0,
+            keep_dampening=delay_ms is None or options.command not in SETS_DELAY,
             utilization=options.utilization,
         )
         update(attrd, request, TIMEOUT_MS, awaits_members=options.wait == "cluster")

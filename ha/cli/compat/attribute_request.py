@@ -11,6 +11,7 @@ import os
 import sys
 from collections.abc import Sequence
 
+from ha.cib.language.node_names import is_same_node
 from ha.cli.compat.tool_options import for_terminal
 from ha.cli.render.api_form import OLDEST, installed_form
 from ha.cli.render.result import emit
@@ -19,7 +20,7 @@ from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit, words
 from ha.client.source.attributes import name_pattern
 from ha.client.source.cib import chosen_file, open_cib
-from ha.client.source.nodes import target_node
+from ha.client.source.nodes import find_node, target_node
 from ha.client.source.pairs import NODE_SECTIONS, SECTIONS, Pair, Pairs, listed
 from ha.escaping import printable
 from ha.root import Root, RootError
@@ -27,11 +28,12 @@ from ha.root import Root, RootError
 LIFETIMES = {"reboot": "status", "forever": "nodes"}
 
 
-def section_of(word: str) -> str:
-    """Return the CIB section for a lifetime or a section name. Raises argparse.ArgumentTypeError."""
+def _section_of(word: str) -> str:
+    """Return the CIB section for a lifetime or a section name. Raises SourceError."""
     section = LIFETIMES.get(word.lower(), word.lower())
     if section not in SECTIONS:
-        raise argparse.ArgumentTypeError(f"invalid value {word!r}: expected {', '.join([*LIFETIMES, *SECTIONS])}")
+        expected = ", ".join([*LIFETIMES, *SECTIONS])
+        raise SourceError(Exit.USAGE, f"invalid --lifetime or --type {word!r}: expected {expected}")
     return section
 
 
@@ -43,14 +45,9 @@ def run_on_attribute(
 
     `given` holds their options: --root, --node, --id, --quiet and the value.
     """
-    try:
-        section = section_of(lifetime)
-    except argparse.ArgumentTypeError as error:
-        print(printable(f"{program}: --lifetime: {error}"), file=sys.stderr)
-        return Exit.USAGE
     options = argparse.Namespace(
-        request=[program], root=given.root or None, node=given.node or None, id=given.id, quiet=given.quiet, name=name,
-        type=section, command=command, operand=given.operand if command == "update" else None, default=default,
+        request=[program], root=given.root or None, node=given.node, id=given.id, quiet=given.quiet, name=name,
+        type=lifetime, command=command, operand=given.operand if command == "update" else None, default=default,
         output_as=output_as, output_to="-", set_name=None, pattern=None, promotion=None, utilization=False,
         wait=None,
     )  # fmt: skip
@@ -76,27 +73,50 @@ def _fill_in_defaults(options: argparse.Namespace) -> None:
     """Fill in the command, the name and the section that the options imply. Raises SourceError for bad usage."""
     options.command = options.command or "query"
     options.else_permanent = False
-    options.name, options.set_name, options.id = options.name or None, options.set_name or None, options.id or None
+    options.type = None if options.type is None else _section_of(options.type)
+    options.set_name, options.id = options.set_name or None, options.id or None
+    if options.id or options.promotion is not None:
+        options.name = options.name or None
     if options.promotion is not None:
         resource = options.promotion or os.environ.get("OCF_RESOURCE_INSTANCE")
-        if not resource:
+        if not resource and not options.name:
             raise SourceError(Exit.USAGE, "--promotion needs a resource (or OCF_RESOURCE_INSTANCE)")
-        options.name, options.type = f"master-{resource}", options.type or "status"
+        options.name, options.type = options.name or f"master-{resource}", options.type or "status"
     if options.pattern is not None:
         options.pattern = name_pattern(options.pattern)
         options.name = options.id = None
         if options.command != "query" and options.node and not options.type:
             options.type, options.else_permanent = "status", True
-    elif options.command != "query" and not options.name and not options.id:
+    elif not options.id and (options.command, options.name) in (("update", None), ("update", ""), ("delete", None)):
         raise SourceError(Exit.USAGE, "name the attribute with --name")
-    options.type = options.type or ("nodes" if options.node or options.name == "standby" else "crm_config")
+    is_of_node = options.node is not None or options.name == "standby"
+    options.type = options.type or ("nodes" if is_of_node else "crm_config")
+
+
+def _chosen_node(root: Root, options: argparse.Namespace) -> str:
+    """Return the node whose attributes are meant, or "" for a section without nodes. Raises SourceError."""
+    if options.type not in NODE_SECTIONS:
+        return ""
+    if options.node == "":  # a script's variable is unset, and it may have meant any node
+        raise SourceError(Exit.NO_SUCH_OBJECT, "--node is empty: name a node, or leave the option out")
+    return target_node(options.node) or root.node_name()
+
+
+def _require_known(root: Root, node: str, program: str) -> None:
+    """Raise SourceError if the CIB has no such node, because attrd accepts any name.
+
+    An agent's own node is not looked up, so that the most frequent call needs only attrd.
+    """
+    if not is_same_node(node, target_node(None) or root.node_name()):
+        find_node(open_cib(root, program), node, in_status=True)
 
 
 def _run_command(root: Root, options: argparse.Namespace) -> int:
-    node = (target_node(options.node) or root.node_name()) if options.type in NODE_SECTIONS else ""
-    if options.command != "query" and options.type == "status" and chosen_file() is None:
+    node = _chosen_node(root, options)
+    if options.command != "query" and options.type == "status" and options.name != "" and chosen_file() is None:
         if options.name is None and options.pattern is None:
             raise SourceError(Exit.USAGE, "attrd knows transient attributes by name only: use --name, not --id")
+        _require_known(root, node, options.request[0])
         value = options.operand if options.command == "update" else None
         name = options.name if options.pattern is None else options.pattern
         changed = set_transient(

@@ -25,7 +25,7 @@ from ha.cib.model.document import Document
 from ha.cib.model.query import section, select
 from ha.cib.msg import Operation, Written
 from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION, FEATURES
-from ha.cli.compat.tool_options import HIDDEN, ToolParser
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, duration_or_none
 from ha.cli.render.api_form import installed_form
 from ha.cli.render.result import Result, document_result, text_element
 from ha.client.errors import ClientError, SourceError
@@ -33,7 +33,6 @@ from ha.client.exit_codes import Exit, words
 from ha.client.source.access import marked_lines
 from ha.client.source.checksums import on_disk_sum, versioned_sum
 from ha.client.source.cib import CibSource, open_cib, places
-from ha.client.source.durations import parse_duration
 from ha.client.source.xml_input import STANDARD_INPUT, read_argument, read_file
 from ha.escaping import printable
 from ha.root import Root
@@ -58,7 +57,7 @@ NEEDS_XML = {"create", "modify", "replace", "patch"}
 
 def parser() -> ToolParser:
     p = ToolParser(PROGRAM, "Read and change the cluster information base (CIB).",
-                   ("commands", "data", "additional", "output"), add_help=False)  # fmt: skip
+                   ("commands", "data", "additional", "output"), add_help=False, refuses_surplus=True)  # fmt: skip
     p.add_argument("--help", action="help", help="show this help")
     p.add_argument("-$", "--version", action="version", version=f"cibadmin (Heartbeat) {__version__}")
     p.add_argument("-!", "--feature-set", dest="features", action="store_true", help=HIDDEN)
@@ -81,7 +80,7 @@ def parser() -> ToolParser:
     p.add_command("empty", "-a", "--empty", metavar="SCHEMA", nargs="?", help="print an empty CIB")
     what = p.add_argument_group("data")
     what.add_argument("-o", "--scope", "--obj_type", default="", metavar="SECTION", help="nodes, resources, status ...")
-    what.add_argument("-A", "--xpath", default="", metavar="XPATH")
+    what.add_argument("-A", "--xpath", metavar="XPATH")
     what.add_argument("-X", "--xml-text", metavar="XML")
     what.add_argument("-x", "--xml-file", metavar="FILE")
     what.add_argument("-p", "--xml-pipe", action="store_true", help="XML from standard input")
@@ -112,8 +111,8 @@ def parser() -> ToolParser:
 
 
 def _seconds(text: str) -> int:
-    """Parse --timeout into seconds. As in Pacemaker, a number below 1 means the default."""
-    return DEFAULT_TIMEOUT_S if text.startswith("-") else round(parse_duration(text)) or DEFAULT_TIMEOUT_S
+    """Parse --timeout into seconds. As in Pacemaker, an invalid value or a number below 1 means the default."""
+    return round(duration_or_none(text) or 0) or DEFAULT_TIMEOUT_S
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -130,6 +129,9 @@ def _run(options: argparse.Namespace) -> Result:
     if options.command is None and (options.xml_text is not None or options.xml_file or options.xml_pipe):
         # A query would exit with 0, and a script would take its change for done.
         raise ClientError(Exit.USAGE, "XML needs a command, such as --create or --modify; see --help")
+    if options.xpath == "":  # it must not select the whole CIB
+        raise ClientError(Exit.NO_SUCH_OBJECT, "--xpath is empty, so no element matches")
+    options.xpath = options.xpath or ""
     order = options.command or "query"
     try:
         return run_command(order, options)

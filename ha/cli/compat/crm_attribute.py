@@ -10,7 +10,7 @@ import argparse
 import sys
 from collections.abc import Sequence
 
-from ha.cli.compat.attribute_request import LIFETIMES, run, section_of
+from ha.cli.compat.attribute_request import LIFETIMES, run
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
 from ha.cli.render import option_lists
 from ha.cli.render.result import add_version, emit
@@ -27,6 +27,13 @@ class _Utilization(argparse.Action):
         namespace.utilization, namespace.type = True, "nodes"
 
 
+class _Promotion(argparse.Action):
+    """The action of -p: select a promotion score instead of an earlier --name. A later --name overrides it."""
+
+    def __call__(self, parser: object, namespace: argparse.Namespace, values: object, option: object = None) -> None:
+        namespace.promotion, namespace.name = values, None
+
+
 def parser() -> argparse.ArgumentParser:
     p = ToolParser(PROGRAM, "Read and set cluster options and node attributes.",
                    ("output", "selections", "command", "additional", "deprecated"))  # fmt: skip
@@ -41,9 +48,10 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("-n", "--name", "--attr-name", help="the option or attribute; without it, --query prints all")
     p.add_argument("-P", "--pattern", metavar="REGEX", help="instead of --name; a change with --node and no "
                    "lifetime takes the transient attributes that match, or else the permanent ones")  # fmt: skip
-    p.add_argument("-p", "--promotion", nargs="?", const="", metavar="RESOURCE", help="the promotion score")
-    p.add_argument("-t", "--type", type=section_of, metavar="SECTION", help=", ".join(SECTIONS))
-    p.add_argument("-l", "--lifetime", dest="type", type=section_of, choices=_Lifetimes(LIFETIMES),
+    p.add_argument("-p", "--promotion", action=_Promotion, nargs="?", const="", metavar="RESOURCE",
+                   help="the promotion score")  # fmt: skip
+    p.add_argument("-t", "--type", metavar="SECTION", help=", ".join(SECTIONS))
+    p.add_argument("-l", "--lifetime", dest="type", choices=_Lifetimes(LIFETIMES),
                    help="of a node attribute; the last of -t and -l counts")  # fmt: skip
     p.add_argument("-N", "--node", metavar="NODE", help="of which node (default: this one)")
     p.add_argument("-U", "--node-uname", dest="node", help=HIDDEN)
@@ -63,12 +71,12 @@ def parser() -> argparse.ArgumentParser:
 
 
 class _Lifetimes(tuple[str, ...]):
-    """The choices of -l. Help and completion list only the lifetimes, but every section name is accepted too."""
+    """The choices of -l. Help and completion list the lifetimes. The value is checked later, like that of -t."""
 
     __slots__ = ()
 
     def __contains__(self, section: object) -> bool:
-        return section in SECTIONS
+        return True
 
 
 def main(argv: Sequence[str] | None = None) -> int:

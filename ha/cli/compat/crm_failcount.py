@@ -52,6 +52,9 @@ def main(argv: Sequence[str] | None = None) -> int:
     if options.command is None:
         _warn("give a command: --query or --delete")
         return Exit.USAGE
+    if "" in (options.resource, options.node):
+        _warn("--resource and --node must not be empty")
+        return Exit.USAGE
     if not options.operation:
         options.interval = None
     try:

@@ -38,7 +38,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         options = parser().parse_args(argv)
     except SystemExit as ended:
         return exit_code_of(ended)
-    resource = options.resource or os.environ.get("OCF_RESOURCE_INSTANCE")
+    resource = os.environ.get("OCF_RESOURCE_INSTANCE") if options.resource is None else options.resource
     if not resource:
         print(
             f"{PROGRAM}: name the resource with --resource (agents have it in OCF_RESOURCE_INSTANCE)", file=sys.stderr

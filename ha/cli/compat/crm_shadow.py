@@ -34,10 +34,11 @@ PROGRAM = "crm_shadow"
 
 def parser() -> ToolParser:
     p = ToolParser(PROGRAM, "Try changes on a shadow copy of the configuration.",
-                   ("queries", "commands", "additional", "output"))  # fmt: skip
+                   ("queries", "commands", "additional", "output"), refuses_surplus=True)  # fmt: skip
     add_version(p)
     p.add_root()
-    command = p.add_argument_group("command (one of)").add_mutually_exclusive_group()
+    p.set_alternatives(COMMANDS)
+    command = p.add_argument_group("command (one of)")
     for short, name, text in (
         ("-w", "which", "print the name of the active shadow copy"),
         ("-F", "file", "print the path of the active shadow copy"),

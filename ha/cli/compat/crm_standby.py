@@ -38,6 +38,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         options = parser().parse_args(argv)
     except SystemExit as ended:
         return exit_code_of(ended)
+    options.node = options.node or None  # unlike crm_attribute, Pacemaker's script takes "" for the local node
     if options.command == "update":
         return _call(options, options.lifetime or "forever", "update")
     if options.command == "delete":

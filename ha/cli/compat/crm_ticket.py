@@ -128,9 +128,10 @@ def _check(options: argparse.Namespace) -> None:
             raise ClientError(Exit.USAGE, f"invalid attribute name {name!r}: expected an XML name other than id")
     if not options.command and not options.changes:
         raise ClientError(Exit.USAGE, "give a command, such as --info or --grant; see --help")
-    if (options.changes or options.command in ("get-attr", "cleanup")) and not options.ticket:
-        code = Exit.NO_SUCH_OBJECT if options.command == "get-attr" else Exit.USAGE
-        raise ClientError(code, "name the ticket with --ticket")
+    if (options.changes or options.command == "cleanup") and not options.ticket:
+        raise ClientError(Exit.USAGE, "name the ticket with --ticket")
+    if options.command == "get-attr" and options.ticket is None:
+        raise ClientError(Exit.NO_SUCH_OBJECT, "name the ticket with --ticket")
 
 
 def run_command(cib: CibSource, options: argparse.Namespace, now: int) -> Result:
@@ -175,7 +176,7 @@ def _titled(title: str, element: etree._Element) -> list[str]:
 
 
 def _is_selected(ticket: str | None, options: argparse.Namespace) -> bool:
-    return not options.ticket or ticket == options.ticket
+    return options.ticket in (None, ticket)
 
 
 def states(root: etree._Element) -> dict[str, dict[str, str]]:
@@ -188,7 +189,7 @@ def states(root: etree._Element) -> dict[str, dict[str, str]]:
 
 def listing(root: etree._Element, options: argparse.Namespace) -> Result:
     found = {ticket: state for ticket, state in states(root).items() if _is_selected(ticket, options)}
-    if options.ticket and not found:
+    if options.ticket is not None and not found:
         raise ClientError(Exit.NO_SUCH_OBJECT, f"ticket '{options.ticket}' is not in the CIB")
     lines = [_line(ticket, state, details=options.command == "details") for ticket, state in found.items()]
     return Result(list(found) if options.command == "raw" else lines, [ticket_xml.listing(found)])
@@ -211,7 +212,7 @@ def _shown(name: str, value: str) -> str:
 
 
 def query_xml(root: etree._Element, options: argparse.Namespace) -> Result:
-    path = f"status/tickets/ticket_state[@id={_literal(options.ticket)}]" if options.ticket else "status/tickets"
+    path = "status/tickets" + ("" if options.ticket is None else f"/ticket_state[@id={_literal(options.ticket)}]")
     found = root.find(path)
     if found is None:
         raise ClientError(Exit.NO_SUCH_OBJECT, "the CIB has no state for this ticket")

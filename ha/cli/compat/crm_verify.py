@@ -9,7 +9,7 @@ import time
 from collections.abc import Sequence
 
 from ha.cib.language.refusal import Refusal
-from ha.cli.render.help import Help
+from ha.cli.compat.option_syntax import Parser
 from ha.cli.render.result import add_output_options, add_version, emit
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
@@ -25,11 +25,9 @@ NOTICES_FROM = 3
 
 
 def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(
-        prog=PROGRAM,
-        description="Check a configuration for errors. Exit status 0: it is valid; 78: it is not.",
-        formatter_class=Help,
-    )
+    p = Parser(prog=PROGRAM, description="Check a configuration for errors. Exit status 0: it is valid; 78: it is not.")
+    p.add_argument("-?", "--help-all", "--help-data", "--help-additional", "--help-output", action="help",
+                   help=argparse.SUPPRESS)  # fmt: skip
     add_version(p)
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
     source = p.add_argument_group("the CIB to check (if several are given, the first in this list)")

@@ -23,7 +23,7 @@ from lxml import etree
 from ha import __version__
 from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import as_xml
-from ha.cli.compat.tool_options import ToolParser
+from ha.cli.compat.tool_options import ToolParser, duration_or_none
 from ha.cli.render.xml_result import XmlResult
 from ha.client.cluster_layer import is_corosync, node_ids
 from ha.client.errors import ClientError
@@ -120,7 +120,7 @@ def parser() -> argparse.ArgumentParser:
         "-y", "--delay", type=_delay, default=0, help="seconds to wait before fencing; -1 for no delay at all"
     )
     more.add_argument(
-        "--tolerance", type=_seconds, default=0, help="do nothing if the node was fenced within this many seconds"
+        "--tolerance", type=_tolerance, default=0, help="do nothing if the node was fenced within this many seconds"
     )
     more.add_argument("-T", "--tag", default="", help="the requester's name in logs and history")
     more.add_argument("-n", "--as-node-id", action="store_true", help="with --last: NODE is an id")
@@ -138,6 +138,11 @@ def _seconds(text: str) -> int:
     if seconds > MAX_TIMEOUT_S:
         raise argparse.ArgumentTypeError(f"invalid duration {text!r}: the limit is {MAX_TIMEOUT_S} s")
     return math.ceil(seconds)
+
+
+def _tolerance(text: str) -> int:
+    """Parse --tolerance into seconds. As in Pacemaker, an invalid value means none, so the node is fenced."""
+    return math.ceil(duration_or_none(text) or 0)
 
 
 def _delay(text: str) -> int:

@@ -8,10 +8,11 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
-from ha.cli.render.help import Help, Parser
+from ha.cli.compat.option_syntax import Parser
 from ha.cli.render.result import Result, check_target, emit
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.source.durations import DurationError, parse_duration
 from ha.escaping import printable
 from ha.root import RootError
 
@@ -27,7 +28,7 @@ class ToolParser(Parser):
         self, program: str, description: str, help_groups: Sequence[str] = (), usage_code: int = Exit.USAGE,
         **more: Any,
     ) -> None:  # fmt: skip
-        super().__init__(prog=program, description=description, formatter_class=Help, **more)
+        super().__init__(prog=program, description=description, **more)
         self._usage_code = usage_code
         self._request = [program]
         self._parsed = argparse.Namespace()
@@ -93,6 +94,14 @@ class _Command(argparse.Action):
 def exit_code_of(ended: SystemExit) -> int:
     """Return the code with which a parser ended: 0 after --help or --version."""
     return ended.code if isinstance(ended.code, int) else Exit.OK
+
+
+def duration_or_none(text: str) -> float | None:
+    """Return a duration in seconds, or None if it is invalid. This is for options where Pacemaker ignores that."""
+    try:
+        return parse_duration(text)
+    except DurationError:
+        return None
 
 
 def for_terminal(line: str) -> str:

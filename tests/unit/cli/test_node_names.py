@@ -16,6 +16,7 @@ def test_attrd_gets_the_node_in_lower_case(monkeypatch: pytest.MonkeyPatch) -> N
     assert attrd_updater.parser().parse_args(["-n", "x", "-U", "1", "-N", "Alpha"]).node == "alpha"
     nodes: list[str] = []
     monkeypatch.delenv("CIB_file", raising=False)
+    monkeypatch.setenv("OCF_RESKEY_CRM_meta_on_node", "alpha")
     attrd = SimpleNamespace(new_request_id=lambda: "1")
 
     def update(link, request, timeout_ms, **options):

@@ -281,7 +281,7 @@ def test_ban_with_a_lifetime_is_a_rule_that_ends(cib: Path) -> None:
         ("--ban -r web -N n1 --lifetime soon", 64),
         ("--locate", 64),
         ("--locate -r web", 0),
-        ("--move --ban -r web -N n1", 64),
+        ("--move --locate -r web", 0),
         ("-r web -g state", 0),
         ("--restart -r web", 7),
     ],

@@ -17,7 +17,7 @@ from ha.cib.language.node_names import is_same_node
 from ha.cli.compat.crm_mon.background import keep_up_to_date
 from ha.cli.compat.crm_mon.changes import changes_of_cluster, changes_of_file
 from ha.cli.compat.crm_mon.external_agent import ExternalAgent
-from ha.cli.render.help import Help
+from ha.cli.compat.option_syntax import Parser
 from ha.cli.render.monitor import xml_report
 from ha.cli.render.monitor.fences import Fences
 from ha.cli.render.monitor.html_report import page
@@ -45,8 +45,7 @@ CLEAR_SCREEN = "\033[H\033[J"
 
 
 def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(prog=PROGRAM, description="Show the state of the cluster.", add_help=False,
-                                formatter_class=Help)  # fmt: skip
+    p = Parser(prog=PROGRAM, description="Show the state of the cluster.", add_help=False)
     p.add_argument("-?", "--help", "--help-all", action="help", help="show this help and exit")
     topics = ("display", "additional", "deprecated", "output")
     p.add_argument(*(f"--help-{topic}" for topic in topics), action="help", help=argparse.SUPPRESS)
@@ -79,7 +78,8 @@ def parser() -> argparse.ArgumentParser:
     mode.add_argument("-x", "--xml-file", metavar="FILE", help="show this CIB once, not the running cluster")
     mode.add_argument("-s", "--simple-status", action="store_true", help="print one status line, for Nagios")
     output = p.add_argument_group("output")
-    output.add_argument("--output-as", choices=["console", "text", "xml", "html", "none"], default="console")
+    output.add_argument("--output-as", choices=["console", "text", "xml", "html", "none"], default="console",
+                        type=lambda form: form or "console")  # fmt: skip
     output.add_argument("--output-to", metavar="FILE", default="-")
     output.add_argument("-X", "--as-xml", action="store_true", help="the older XML form: <crm_mon>, without <status>")
     output.add_argument("--xml-legacy", action="store_true", help=argparse.SUPPRESS)
@@ -104,13 +104,12 @@ def parser() -> argparse.ArgumentParser:
     show.add_argument("--resource", metavar="ID", help="show only this resource, or the resources with this tag")
     show.add_argument(
         "-m", "--fence-history", nargs="?", const="2", choices=fencing_history.LEVELS, metavar="LEVEL",
+        type=lambda level: level or "0",
         help="fencing history: 0 none, 1 failed and pending actions (default without the option), 2 also "
         "successful ones (default without LEVEL), 3 everything",
     )  # fmt: skip
     show.add_argument("-V", "--verbose", action="count", default=0)
     show.add_argument("-Q", "--quiet", action="store_true", help="leave out the times in the summary")
-    # crmsh's `cluster wait_for_startup` passes an extra argument, which Pacemaker's crm_mon ignores.
-    p.add_argument("ignored", nargs="*", help=argparse.SUPPRESS)
     return p
 
 

@@ -24,11 +24,10 @@ from ha.cli.compat.crm_resource import (
 )
 from ha.cli.compat.crm_resource.in_xml import FORMS
 from ha.cli.compat.crm_resource.session import CommandError, Session, print_note
-from ha.cli.render.help import Help, Parser
+from ha.cli.compat.option_syntax import Parser
 from ha.cli.render.result import emit
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
-from ha.escaping import printable
 from ha.root import Root, RootError
 
 Handler = Callable[[Session], int]
@@ -79,11 +78,16 @@ SILENT = (
 """The commands whose XML result is their exit code and `Session.results`."""
 IN_XML = ("digests", *RUNS_AGENT, *SILENT)
 """The commands that need no element from `in_xml`, because they print their own XML or none."""
+IGNORES_NAMES = (
+    "list", "list_raw", "list_cts", "list_standards", "list_ocf_providers", "list_ocf_alternatives", "list_agents",
+    "show_metadata", "list_options", "wait",
+)  # fmt: skip
+"""The commands that do not look up --resource or --node."""
 
 
 def parser() -> argparse.ArgumentParser:
-    p = Parser(prog="crm_resource", description="Query and control the cluster's resources.",
-               formatter_class=Help)  # fmt: skip
+    p = Parser(prog="crm_resource", description="Query and control the cluster's resources.")
+    p.set_alternatives(COMMANDS)
     p.add_argument("--version", "-$", action="version", version=f"crm_resource (Heartbeat) {__version__}")
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
     p.add_argument("-x", "--xml-file", metavar="FILE", help="look at this CIB, not at the running cluster")
@@ -198,20 +202,11 @@ def _output_options(p: argparse.ArgumentParser) -> None:
     p.add_argument("-?", *(f"--help-{topic}" for topic in topics), action="help", help=argparse.SUPPRESS)
 
 
-def chosen(options: argparse.Namespace) -> list[str]:
-    """Return the names of the commands given on the command line."""
-    return [name for name in COMMANDS if getattr(options, name) not in (None, False)]
-
-
 def main(argv: Sequence[str] | None = None) -> int:
-    p = parser()
     try:
-        options, others = p.parse_known_args(argv)
-        if unknown := [word for word in others if word.startswith("-")]:
-            p.error(printable(f"unrecognized arguments: {' '.join(unknown)}"))
+        options = parser().parse_args(argv)
     except SystemExit as ended:
         return Exit.USAGE if ended.code else Exit.OK
-    options.overrides = [*options.overrides, *others]
     request = ["crm_resource", *(sys.argv[1:] if argv is None else argv)]
     target = os.devnull if options.output_as == "none" else options.output_to
     if target == "-":
@@ -226,12 +221,10 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _checked_command(options: argparse.Namespace) -> str:
-    """Return the one command given. Raises CommandError if there are several, or an option does not fit it."""
-    order, *others = chosen(options) or ["list"]
+    """Return the command. Raises CommandError if an option does not fit it."""
+    order = next((name for name in COMMANDS if getattr(options, name) not in (None, False)), "list")
     names_agent = bool(options.agent_class or options.agent or options.provider)
-    if others:
-        fault = f"choose one of --{' --'.join([order, *others]).replace('_', '-')}"
-    elif options.overrides and order not in ("digests", *RUNS_AGENT):
+    if options.overrides and order not in ("digests", *RUNS_AGENT):
         fault = f"{options.overrides[0]!r} belongs to no option"
     elif names_agent and options.resource:
         fault = "--resource cannot be used with --class, --agent and --provider"
@@ -248,9 +241,19 @@ def _checked_command(options: argparse.Namespace) -> str:
     raise CommandError(Exit.USAGE, fault)
 
 
+def _refuse_empty_names(options: argparse.Namespace) -> None:
+    """Raise CommandError for an empty --resource or --node, so that an unset variable does not select all of them."""
+    if options.order in IGNORES_NAMES:
+        return
+    for option in ("resource", "node"):
+        if getattr(options, option) == "":
+            raise CommandError(Exit.NO_SUCH_OBJECT, f"--{option} is empty: name a {option}, or leave the option out")
+
+
 def _run(options: argparse.Namespace, request: list[str]) -> int:
     try:
         name = options.order = _checked_command(options)
+        _refuse_empty_names(options)
         if options.xml_file is not None:
             os.environ["CIB_file"] = options.xml_file
             os.environ.pop("CIB_shadow", None)

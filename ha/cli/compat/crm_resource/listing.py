@@ -180,12 +180,11 @@ def _print_operations(session: Session, node: str, entry: Element) -> None:
     else:
         title = primitive_text(known, name, None, Style(pending=False))
     for operation in operations_of(session, entry):
-        done = execution_words(operation.get("op-status"))
-        echo(
-            f"{title}: {operation.get('operation_key')} (node={node}, call={operation.get('call-id')}, "
-            f"rc={operation.get('rc-code')}, last-rc-change='{moment(operation.get('last-rc-change'))}', "
-            f"exec={operation.get('exec-time')}ms): {done}"
-        )
+        details = f"node={node}, call={operation.get('call-id', '-1')}, rc={operation.get('rc-code', '-1')}"
+        if changed := moment(operation.get("last-rc-change")):
+            details += f", last-rc-change='{changed}', exec={operation.get('exec-time', '0')}ms"
+        key = operation.get("operation_key") or operation.get("id")
+        echo(f"{title}: {key} ({details}): {execution_words(operation.get('op-status'))}")
 
 
 def execution_words(status: str | None) -> str:

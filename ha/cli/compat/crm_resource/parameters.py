@@ -59,7 +59,7 @@ def value_of(session: Session) -> str | None:
         return resource.meta.get(name)
     if session.options.utilization:
         pair = find_pair(resource.xml, UTILIZATION, name)
-        return None if pair is None else str(pair.get("value"))
+        return None if pair is None else pair.get("value")
     nodes = list(resource.active)
     return parameters(resource, Candidate(nodes[0], 0) if len(nodes) == 1 else None).get(name)
 

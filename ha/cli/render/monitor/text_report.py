@@ -231,7 +231,7 @@ def _operations(cluster: Cluster, sections: Sections) -> Iterator[str]:
             yield f"    * {_threshold(history)}:"
             for operation in history.operations:
                 words = _operation_words(operation, sections.timing)
-                line = f"      * ({operation.get('call-id')}) {task_of(operation)}"
+                line = f"      * ({operation.get('call-id') or '-1'}) {task_of(operation)}"
                 yield f"{line}: {' '.join(words)}" if words else line
 
 

@@ -228,7 +228,7 @@ def _operation(parent: Element, operation: CibElement, form: ApiForm) -> None:
     interval = operation.get("interval") or "0"
     rc = integer(operation.get("rc-code")) or 0
     attributes = {
-        "call": str(operation.get("call-id")),
+        "call": str(operation.get("call-id") or "-1"),
         "task": task_of(operation),
         "rc": str(rc),
         "rc_text": rc_in_xml(rc, form),
