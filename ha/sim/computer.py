@@ -18,6 +18,7 @@ class Computer(ABC):
         self.name, self.clock, self.disk, self.agents = host.name, host.clock, host.disk, host.agents
         self.is_held_off = False
         """The operator keeps the machine off: not even a fence device can switch it on."""
+        self.boot_us = BOOT_US
         self._env = env
 
     @property
@@ -79,7 +80,7 @@ class Computer(ABC):
             if self.boot == boot:
                 self.power_on()
 
-        self._env.agenda.after(BOOT_US, booted)
+        self._env.agenda.after(self.boot_us, booted)
 
     def pause(self) -> None:
         """Freeze the whole machine, like a suspended guest: time passes, but no process runs."""

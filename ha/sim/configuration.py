@@ -14,6 +14,7 @@
     op_defaults timeout=30s
     node n2 standby=on
     node r1:remote standby=on
+    fencing_topology n1: board outlet-a,outlet-b
 
 Source: crmsh's reference of `crm configure`. Only these forms are supported; a scenario can give anything else as XML.
 """
@@ -25,7 +26,7 @@ from collections.abc import Callable, Mapping
 from lxml import etree
 
 SCORES = {"inf": "INFINITY", "-inf": "-INFINITY", "mandatory": "INFINITY"}
-SECTIONS = ("crm_config", "nodes", "resources", "constraints", "rsc_defaults", "op_defaults")
+SECTIONS = ("crm_config", "nodes", "resources", "constraints", "rsc_defaults", "op_defaults", "fencing-topology")
 
 
 class ConfigurationError(ValueError):
@@ -209,6 +210,15 @@ def _node(configuration: etree._Element, words: list[str]) -> None:
     _nvpairs(node, "instance_attributes", f"nodes-{name}", attributes)
 
 
+def _fencing_topology(configuration: etree._Element, words: list[str]) -> None:
+    target, *levels = words
+    if not target.endswith(":"):
+        raise ValueError(f"invalid target {target!r}: expected a colon at its end")
+    for index, devices in enumerate(levels, start=1):
+        attributes = {"id": f"level-{target[:-1]}-{index}", "target": target[:-1], "index": str(index)}
+        etree.SubElement(_section(configuration, "fencing-topology"), "fencing-level", attributes, devices=devices)
+
+
 _BUILDERS: dict[str, Callable[[etree._Element, list[str]], None]] = {
     "property": _property,
     "node": _node,
@@ -220,4 +230,5 @@ _BUILDERS: dict[str, Callable[[etree._Element, list[str]], None]] = {
     "order": _order,
     "rsc_defaults": _defaults,
     "op_defaults": _operation_defaults,
+    "fencing_topology": _fencing_topology,
 }

@@ -27,12 +27,15 @@ MONITOR_MS = 20
 class SwitchFault(Struct):
     """A rule that makes fencing of `node` go wrong, or of every node if that is ""."""
 
-    kind: Literal["fails", "hangs", "slow", "lies", "late"]
-    """As for agents, and also "late": the power is cut in time, but the result arrives `extra_ms` later."""
+    kind: Literal["fails", "hangs", "slow", "lies", "late", "resumes"]
+    """As for agents, and two more. "late": the power is cut in time, but the result arrives `extra_ms` later.
+    "resumes" is like "late", but the reboot of a paused machine only resumes it."""
     node: str = ""
     extra_ms: int = 0
     count: int | None = None
     """How many more requests the rule applies to. None means all."""
+    on_false_result: Callable[[], None] | None = None
+    """Called when the success of a reboot is reported that has only resumed the machine."""
 
 
 StatusFaultKind = Literal["says on", "says off", "fails", "hangs", "late"]
@@ -58,6 +61,8 @@ class PowerSwitch:
         self._nodes = nodes
         self.faults: list[SwitchFault] = []
         self.status_faults: list[StatusFault] = []
+        self.hanging_lists: set[str] = set()
+        """The nodes whose next `list` hangs."""
         self.checks = 0
         """How often an agent has asked whether the switch responds."""
         self.has_failed_check = False
@@ -77,14 +82,18 @@ class PowerSwitch:
         duration_ms = min(duration_ms, timeout_ms) if not (fault and fault.kind == "hangs") else timeout_ms
         ok = not timed_out and not (fault and fault.kind == "fails") and target in self._nodes
         lies = fault is not None and fault.kind == "lies"
-        late_ms = fault.extra_ms if fault and fault.kind == "late" else 0
+        late_ms = fault.extra_ms if fault and fault.kind in ("late", "resumes") else 0
         self._stay_busy(duration_ms + late_ms)
         boot = executor.boot
 
         def act() -> None:
             if not executor.is_up_since(boot):
                 return
-            if ok and not lies:
+            if ok and fault and fault.kind == "resumes" and action == "reboot" and self._nodes[target].paused:
+                self._nodes[target].resume()
+                if fault.on_false_result is not None:
+                    self._env.agenda.after(late_ms * MS, fault.on_false_result)
+            elif ok and not lies:
                 self._act(self._nodes[target], action)
             if late_ms:
                 self._env.agenda.after(late_ms * MS, end)
@@ -103,7 +112,19 @@ class PowerSwitch:
     def monitor(self, executor: Host, timeout_ms: int, finish: Callable[[SwitchOutcome], None]) -> None:
         """Check whether the switch responds. If it hangs, `finish` gets a timeout after `timeout_ms`."""
         self.checks += 1
-        fault = self._fault("")
+        self._check(executor, self._fault(""), timeout_ms, finish)
+
+    def list_outlets(self, executor: Host, timeout_ms: int, finish: Callable[[SwitchOutcome], None]) -> None:
+        """Like `monitor`, except that it also hangs once for each node of `hanging_lists`."""
+        if executor.name in self.hanging_lists:
+            self.hanging_lists.remove(executor.name)
+            self._check(executor, SwitchFault("hangs"), timeout_ms, finish)
+        else:
+            self.monitor(executor, timeout_ms, finish)
+
+    def _check(
+        self, executor: Host, fault: SwitchFault | None, timeout_ms: int, finish: Callable[[SwitchOutcome], None]
+    ) -> None:
         boot = executor.boot
         hangs = fault is not None and fault.kind == "hangs"
         duration_ms = timeout_ms if hangs else MONITOR_MS

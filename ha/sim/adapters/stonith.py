@@ -115,7 +115,8 @@ def _run(world: World, process: Process, operation: str, request: RunFenceAgent)
             )
             return
         output = "".join(f"{name},\n" for name in world.computers) if request.action == "list" else ""
-        world.switch.monitor(process.host, request.timeout_ms, lambda outcome: job.end(_result(outcome, output)))
+        call = world.switch.list_outlets if request.action == "list" else world.switch.monitor
+        call(process.host, request.timeout_ms, lambda outcome: job.end(_result(outcome, output)))
 
 
 def _result(outcome: SwitchOutcome, output: str = "") -> FenceAgentResult:
