@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from ha.log_events import NodeFenced
 from ha.machine import Execute, Outbox, Remote
 from ha.stonith.core.cluster import CRMD, EVERY_STONITHD, Cluster
-from ha.stonith.core.executor import Executor, Task
+from ha.stonith.core.executor import Executor, Priority, Task
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.host_checks import HostCheck, HostChecks
 from ha.stonith.core.plan import may_execute_own
@@ -88,7 +88,7 @@ class DeviceCalls:
             return
         task = Task(
             kind="fence", key=ticket.key, device=Device(ticket.device, ""), action=ticket.action, target=ticket.target,
-            timeout_ms=ADOPTED_TIMEOUT_MS, requester=ticket.requester, on_end=_nothing,
+            timeout_ms=ADOPTED_TIMEOUT_MS, requester=ticket.requester, on_end=_nothing, priority=Priority.FENCING,
         )  # fmt: skip
         task.on_end = lambda result: self._on_adopted_job_ended(task, result)
         self._adopted[ticket.key] = None
@@ -153,6 +153,7 @@ class DeviceCalls:
         task = Task(
             kind="fence", key=step.key, device=device, action=step.action, target=step.target,
             timeout_ms=max(1, step.timeout_ms), requester=requester, on_end=_nothing, skips_delays=step.skips_delays,
+            priority=Priority.FENCING,
         )  # fmt: skip
 
         def on_end(result: FenceAgentResult) -> None:

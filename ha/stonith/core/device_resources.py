@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from ha.cib.language.history import GENERIC_ERROR, NOT_INSTALLED, NOT_RUNNING, OK, UNIMPLEMENTED
 from ha.machine import Local, Outbox
-from ha.stonith.core.executor import Executor, Task
+from ha.stonith.core.executor import Executor, Priority, Task
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.started_devices import StartedDevices
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
@@ -67,7 +67,7 @@ class DeviceResources:
         task = Task(
             kind="monitor", key=message.request_id, device=device, action="monitor", target="",
             timeout_ms=device.timeout_ms("monitor", max(1, message.timeout_ms)),
-            requester=self._node, on_end=on_end,
+            requester=self._node, on_end=on_end, priority=Priority.OPERATION,
         )  # fmt: skip
         self._executor.submit(task)
 

@@ -5,12 +5,16 @@
 
 If a fencing arrives while a monitor or list runs on the same device, that call is killed and repeated afterwards.
 Fencing therefore never waits for a monitor to time out.
+
+A start or monitor of the device's resource comes next, because lrmd's timeout runs while it waits, and a failed start
+bans the device from the node. It passes the other calls, and kills one that holds it up for a quarter of its timeout.
 """
 
 from __future__ import annotations
 
 import random
 from collections.abc import Callable
+from enum import IntEnum
 
 from msgspec import Struct
 
@@ -31,11 +35,24 @@ GUARD_MARGIN_MS = 5_000
 RETRY_SHARE = 0.3
 """A failed call is retried only if more than this share of its timeout is left. Source: Pacemaker's fenced."""
 RETRY_PAUSE_MS = 1_000
+OPERATION_WAIT_SHARE = 0.25
+"""The share of its timeout for which a resource operation waits for a call of lower priority."""
+MAX_INTERRUPTIONS = 2
+"""A call fails when this many resource operations have killed it. A recurring monitor would repeat it for ever."""
+INTERRUPTED = FenceAgentResult(ok=False, fate="timeout", reason="the agent repeatedly held up the device's monitor")
 MAX_WAITING_TASKS = 100
 """The number of tasks that may wait for one device. A further task fails at once."""
 
 OnEnd = Callable[[FenceAgentResult], None]
 """Receives the final result of a task. For a fencing, this function must record the result and drop the job."""
+
+
+class Priority(IntEnum):
+    QUERY = 0
+    OPERATION = 1
+    """A start or monitor for lrmd."""
+    FENCING = 2
+    """A fencing, or a call that a fencing waits for."""
 
 
 class Task(Struct, eq=False):
@@ -55,23 +72,20 @@ class Task(Struct, eq=False):
     skip_reason: Callable[[], str] = str
     """Called just before the agent, possibly after a long wait. Returns a reason to fail without calling it, or ""."""
     skips_delays: bool = False
-    precedes_fencing: bool = False
-    """A fencing waits for this call, which therefore has the same priority."""
+    priority: Priority = Priority.QUERY
     begun_ms: Instant = 0
     is_retry: bool = False
     tries_left: int = 1
     """The number of tries that may still be made, including the one that is running."""
     job: str = ""
     preempted: bool = False
-    """The agent is being killed to let a fencing go first."""
+    """The agent is being killed to let a task of higher priority go first."""
+    interruptions: int = 0
+    """How often it has been killed for a resource operation."""
 
     @property
     def deadline_ms(self) -> Instant:
         return self.begun_ms + self.timeout_ms
-
-    @property
-    def is_urgent(self) -> bool:
-        return self.kind == "fence" or self.precedes_fencing
 
 
 class DeviceQueue(Struct):
@@ -80,6 +94,9 @@ class DeviceQueue(Struct):
     running: list[Task] = []
     waiting: list[Task] = []
     delayed: list[Task] = []
+
+    def add_waiting(self, task: Task) -> None:
+        self.waiting.insert(sum(each.priority >= task.priority for each in self.waiting), task)
 
 
 class Executor:
@@ -148,18 +165,31 @@ class Executor:
         return base + self._chance.randint(0, task.device.longest_delay_ms(task.target) - base)
 
     def _enqueue(self, queue: DeviceQueue, task: Task) -> None:
-        """Queue a task. An urgent one goes ahead of all others, and kills those that are running."""
-        if not task.is_urgent:
-            queue.waiting.append(task)
-            self._start_waiting(queue)
-            return
-        behind = next((i for i, waiting in enumerate(queue.waiting) if not waiting.is_urgent), len(queue.waiting))
-        queue.waiting.insert(behind, task)
-        for running in queue.running:
-            if not running.is_urgent and not running.preempted:
-                running.preempted = True
-                self._outbox.emit(Execute(f"kill {running.job}", KillFenceAgent(job=running.job)))
+        """Queue a task ahead of those of lower priority. For a fencing, kill those of them that are running."""
+        queue.add_waiting(task)
+        if task.priority is Priority.FENCING:
+            self._preempt(queue, task.priority)
         self._start_waiting(queue)
+        is_held_up = task in queue.waiting and any(each.priority is Priority.QUERY for each in queue.running)
+        if task.priority is Priority.OPERATION and is_held_up:
+            self._outbox.arm_in(f"operation {task.key}", int(OPERATION_WAIT_SHARE * task.timeout_ms))
+
+    def on_operation_overdue(self, key: str) -> None:
+        """Kill the queries that a resource operation is still waiting for."""
+        task = self.find(key)
+        if task is not None and task in (queue := self._queues[task.device.id]).waiting:
+            for query in self._preempt(queue, task.priority):
+                query.interruptions += 1
+                text = f"interrupting {query.action} by {task.device.id}, which holds up the device's start or monitor"
+                self._outbox.log("warning", text)
+
+    def _preempt(self, queue: DeviceQueue, priority: Priority) -> list[Task]:
+        """Kill the running tasks below this priority, and return them."""
+        tasks = [task for task in queue.running if task.priority < priority and not task.preempted]
+        for task in tasks:
+            task.preempted = True
+            self._outbox.emit(Execute(f"kill {task.job}", KillFenceAgent(job=task.job)))
+        return tasks
 
     # Starting and finishing ------------------------------------------------------------------------------------------
 
@@ -230,9 +260,12 @@ class Executor:
         queue = self._queues[task.device.id]
         self._outbox.disarm(f"guard {job}")
         queue.running.remove(task)
-        if task.preempted:
+        if task.interruptions >= MAX_INTERRUPTIONS:
+            self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
+            task.on_end(INTERRUPTED)
+        elif task.preempted:
             assert task.kind != "fence", "a fencing is never killed in favour of another call"
-            queue.waiting.append(task)
+            queue.add_waiting(task)
             self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
         elif self._should_retry(task, result):
             subject = f"{task.action} of {task.target}" if task.target else task.action

@@ -19,7 +19,7 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from ha.stonith.core.executor import Executor, OnEnd, Task
+from ha.stonith.core.executor import Executor, OnEnd, Priority, Task
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import Device
 from ha.stonith.model.execution import FenceAgentResult
@@ -85,6 +85,6 @@ class HostChecks:
             kind="list", key=check.key, device=check.device, action=action,
             target=check.target if action == "status" else "",
             timeout_ms=check.device.timeout_ms(action, check.timeout_ms), requester=self._node,
-            on_end=on_end_if_unchanged, precedes_fencing=check.is_urgent,
+            on_end=on_end_if_unchanged, priority=Priority.FENCING if check.is_urgent else Priority.QUERY,
         )  # fmt: skip
         self._executor.submit(task)

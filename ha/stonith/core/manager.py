@@ -423,6 +423,8 @@ class FenceManager:
                 self._device_calls.run_held()
             case "delay":
                 self._executor.on_delay_passed(timer)
+            case "operation":
+                self._executor.on_operation_overdue(name)
             case "guard":
                 self._executor.on_overdue(name)
             case "drill":
