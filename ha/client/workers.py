@@ -3,7 +3,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import contextlib
+from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 from ha.client.errors import ClientError
@@ -15,6 +16,7 @@ from ha.machine import Message
 from ha.root import Root
 
 ASK_TIMEOUT_MS = 10_000
+PROBE_INTERVAL_MS = 5_000
 
 T = TypeVar("T")
 
@@ -27,11 +29,47 @@ def ask(
 
     Raises ClientError: 102 if the worker does not run, 124 if it does not answer, 76 for another answer.
     """
+    with _connected(root, worker, program, min(timeout_ms, CONNECT_TIMEOUT_MS)) as link:
+        return _checked(worker, kind, link.ask(request(link.new_request_id()), timeout_ms))
+
+
+def ask_while_responsive(
+    root: Root, worker: str, kind: type[T], request: Callable[[str], Message], probe: Callable[[str], Message], *,
+    if_unanswered: str, program: str = "ha",
+) -> T:  # fmt: skip
+    """Like `ask`, for a request whose duration only the worker knows: wait for as long as it answers each `probe`.
+
+    `if_unanswered` is added to the error if the worker dies or hangs after the request was sent.
+    """
+    with _connected(root, worker, program, CONNECT_TIMEOUT_MS) as link:
+        request_id = link.new_request_id()
+        link.send(request(request_id))
+        is_probing = False
+        while True:
+            try:
+                answer = link.receive(ASK_TIMEOUT_MS if is_probing else PROBE_INTERVAL_MS)
+            except NotConnected as error:
+                if is_probing or not isinstance(error, TimedOut):
+                    raise type(error)(f"{error}: {if_unanswered}") from error
+                link.send(probe(link.new_request_id()))
+                is_probing = True
+                continue
+            if getattr(answer, "request_id", None) == request_id:
+                return _checked(worker, kind, answer)
+            is_probing = False
+
+
+@contextlib.contextmanager
+def _connected(root: Root, worker: str, program: str, timeout_ms: int) -> Iterator[Connection]:
+    """Yield a connection, and turn its failures into ClientError."""
     try:
-        with Connection.open(root, worker, program=program, timeout_ms=min(timeout_ms, CONNECT_TIMEOUT_MS)) as link:
-            answer = link.ask(request(link.new_request_id()), timeout_ms)
+        with Connection.open(root, worker, program=program, timeout_ms=timeout_ms) as link:
+            yield link
     except NotConnected as error:
         raise ClientError(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED, str(error)) from error
+
+
+def _checked(worker: str, kind: type[T], answer: Message) -> T:
     if not isinstance(answer, kind):
         raise ClientError(Exit.PROTOCOL, f"{worker} answered {type(answer).__name__}: is it another version?")
     return answer

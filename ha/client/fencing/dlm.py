@@ -73,12 +73,15 @@ def ensure_fenced(
     root: Root, name: str, fail_time_s: int, report: Callable[[str], None], *, timeout_s: float = TIMEOUT_S,
     head_start_s: float = HEAD_START_S,
 ) -> FenceEvent:  # fmt: skip
-    """Return the fencing of the node at or after `fail_time_s`, when there is one. Raises ClientError."""
+    """Return the fencing of the node at or after `fail_time_s`, when there is one. Raises ClientError.
+
+    The timeout does not end the wait for a fencing that is pending on this node.
+    """
     began = review_at = responsible_at = time.monotonic()
     reported = "no fencing is recorded"
-    while (event := confirmation(requests.history(root, name, program=PROGRAM), fail_time_s)) is None:
+    while (event := confirmation(events := requests.history(root, name, program=PROGRAM), fail_time_s)) is None:
         now = time.monotonic()
-        if now - began > timeout_s:
+        if now - began > timeout_s and not _is_pending(events):
             raise ClientError(Exit.TIMEOUT, f"{name} was not fenced within {timeout_s:g} s: {reported}")
         if now >= review_at:
             cluster = view_of(read_cib(root, PROGRAM), int(time.time()))
@@ -102,12 +105,16 @@ def read_nodes(root: Root) -> Nodes:
     return ask(root, "heartbeat", Nodes, lambda _: GetNodes(), program=PROGRAM)
 
 
+def _is_pending(events: Sequence[FenceEvent]) -> bool:
+    return any(event.state == "pending" and event.action != "on" for event in events)
+
+
 def _reason_to_wait(root: Root, cluster: Cluster, name: str, events: Sequence[FenceEvent]) -> str:
     return reason_to_wait(
         cluster,
         name,
         is_reachable=any(line.node == name and line.state in ("up", "active") for line in read_nodes(root).nodes),
-        is_pending=any(event.state == "pending" and event.action != "on" for event in events),
+        is_pending=_is_pending(events),
         is_disarmed=requests.status(root).disarmed_until_s > 0,
     )
 

@@ -8,7 +8,7 @@ import time
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.workers import ASK_TIMEOUT_MS, ask
+from ha.client.workers import ASK_TIMEOUT_MS, ask, ask_while_responsive
 from ha.root import Root
 from ha.stonith.msg import (
     ConfirmFenced,
@@ -26,8 +26,6 @@ from ha.stonith.msg import (
 )
 
 FENCE_TIMEOUT_S = 120
-ANSWER_MARGIN_MS = 5_000
-"""How much longer than the fencing itself stonithd may take to answer."""
 POLL_S = 0.2
 
 
@@ -37,7 +35,8 @@ def fence(
 ) -> Fenced:  # fmt: skip
     """Fence a node, and return when a device has confirmed it. Fails with 105 if no device can fence the node.
 
-    A negative `delay_s` also turns off the delays of the devices.
+    `timeout_s` limits each attempt, so with several devices or nodes the call can take longer. It ends without a result
+    only if stonithd dies (102) or hangs (124). A negative `delay_s` also turns off the delays of the devices.
     """
     target, timeout_ms, delay_ms = node_key(node), int(timeout_s * 1000), max(0, int(delay_s * 1000))
 
@@ -51,9 +50,11 @@ def fence(
             skips_delays=delay_s < 0,
         )
 
-    answer = ask(
-        root, "stonithd", Fenced, request, timeout_ms=timeout_ms + delay_ms + ANSWER_MARGIN_MS, program=program
-    )
+    def probe(number: str) -> GetFenceHistory:
+        return GetFenceHistory(request_id=number, target=target)
+
+    unknown = f"{target} may still be fenced; see: ha fencing history"
+    answer = ask_while_responsive(root, "stonithd", Fenced, request, probe, if_unanswered=unknown, program=program)
     if not answer.ok:
         code = Exit.NO_SUCH_OBJECT if answer.reason.startswith("none of ") else Exit.ERROR
         raise ClientError(code, f"{target} was not fenced ({action}): {answer.reason}")
