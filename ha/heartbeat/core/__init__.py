@@ -25,6 +25,7 @@ The path of a message:
     workers          takes a local worker's message and chooses the recipient nodes
     sender           queues it in each node's association
     association      the session with one peer; `outgoing` and `incoming` are its halves
+    path_size        shorter packets on a path that drops long ones
     pacing           the budget for bulk packets that all associations share
     transmitter      signs or encrypts a packet and chooses the addresses
     reception        authenticates a received packet and dispatches it by type

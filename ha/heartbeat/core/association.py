@@ -25,11 +25,16 @@ be recognized.
 
 from __future__ import annotations
 
+from typing import TypeAlias
+
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.heartbeat.core.incoming import Incoming, Violation
+from ha.heartbeat.core.modules import HEARTBEAT
 from ha.heartbeat.core.outgoing import Outgoing, QueueFull
 from ha.heartbeat.core.pacing import Budget
+from ha.heartbeat.core.path_size import PathSize
 from ha.heartbeat.model.stream import Ack, Chunk, Frame, Hello, StreamPacket
 from ha.machine import Instant
 
@@ -52,6 +57,18 @@ class Began(Struct, frozen=True):
     """Marks the start of a new session of the peer. Its earlier state, such as its connected modules, is void."""
 
 
+class Resized(Struct, frozen=True):
+    """Reports that packets to the peer now carry at most `size_bytes` of a message; see `path_size`."""
+
+    size_bytes: int
+    is_full: bool
+    needs_reset: bool
+    """Chunks in flight are too long, and the peer's release does not understand slices of them."""
+
+
+Arrival: TypeAlias = Began | Resized | Frame
+
+
 class Association:
     """The connection to one peer. `first_session` must be greater than any session number that this node has used."""
 
@@ -66,6 +83,8 @@ class Association:
         self.fragment_bytes = fragment_bytes
         self.max_repeat_ms = max_repeat_ms
         self.retry_factor = retry_factor
+        self.path = PathSize(fragment_bytes)
+        self.peer_takes_slices = False
         self.outgoing = Outgoing(fragment_bytes, max_repeat_ms, retry_factor)
         self.incoming = Incoming()
         self.hello_at: Instant | None = None
@@ -99,6 +118,9 @@ class Association:
         self.breaks += 1
         self.doubt_until = 0
         self.outgoing = Outgoing(self.fragment_bytes, self.max_repeat_ms, self.retry_factor)
+        self.outgoing.chunk_bytes = self.path.size_bytes
+        self.path.clear_suspicion()
+        self.peer_takes_slices = False
         self.incoming = Incoming()
         self.hello_at = None
         if up_modules is not None:
@@ -108,30 +130,49 @@ class Association:
         """Queue a frame. Raises QueueFull, after which the association must be reset."""
         self.outgoing.submit(frame)
 
-    def receive(self, packet: StreamPacket, now: Instant, up_modules: list[str]) -> list[Began | Frame]:
-        """Process a packet, and return the resulting session starts and frames in order. Raises Violation."""
-        arrivals: list[Began | Frame] = []
+    def receive(self, packet: StreamPacket, now: Instant, up_modules: list[str]) -> list[Arrival]:
+        """Process a packet, and return its results in order. Raises Violation."""
+        arrivals: list[Arrival] = []
         if isinstance(packet, Hello) and not self.established and packet.over >= self.session:
             self.session = packet.over + 1
             self.hello_at = now
         if not self._attach(packet, now, up_modules, arrivals):
             return arrivals
+        if isinstance(packet, Hello):
+            self.peer_takes_slices = packet.slices
         if packet.attached != self.session:
             self.answer_hello(now)
             return arrivals
         self.established = True
         if isinstance(packet, Hello):
             return arrivals
+        oldest = self.outgoing.oldest_number
         seen, missing = (packet.seen, packet.missing) if isinstance(packet, Ack) else (packet.acknowledged, ())
         if not self.outgoing.acknowledge(packet.acknowledged, seen, missing, now):
             raise Violation(f"acknowledgement of chunk {seen}, which was never sent")
-        if isinstance(packet, Chunk):
+        if self.outgoing.oldest_number != oldest:
+            self.path.clear_suspicion()
+        if isinstance(packet, Ack):
+            arrivals += self._review_path(now)
+        else:
             arrivals += self.incoming.receive(packet, now)
             if self.incoming.repeats >= DOUBTFUL_REPEATS:
                 self.doubt_until = now + DOUBT_MS
         return arrivals
 
-    def _attach(self, packet: StreamPacket, now: Instant, up_modules: list[str], arrivals: list[Began | Frame]) -> bool:
+    def _review_path(self, now: Instant) -> list[Resized]:
+        """Count an acknowledgement as the answer to a probe, and apply the size that follows."""
+        path = self.path
+        has_changed = path.on_acknowledgement(now)
+        if has_changed or path.is_suspected:
+            self.outgoing.end_back_off()
+        if not has_changed:
+            return []
+        self.outgoing.chunk_bytes = path.size_bytes
+        is_full = path.size_bytes == path.full_bytes
+        return [Resized(path.size_bytes, is_full, needs_reset=not (is_full or self.peer_takes_slices))]
+
+    def _attach(self, packet: StreamPacket, now: Instant, up_modules: list[str], arrivals: list[Arrival]) -> bool:
         """Attach to the packet's session if rules 1 and 2 allow it. Return False if the packet must be ignored."""
         if packet.session == self.attached:
             return True
@@ -166,7 +207,7 @@ class Association:
         packets: list[Outbound] = []
         if self.hello_at is not None and now >= self.hello_at:
             self.last_hello_at = now
-            packets.append(Outbound(Hello(self.session, self.attached, self.over, batches=True)))
+            packets.append(Outbound(Hello(self.session, self.attached, self.over, batches=True, slices=True)))
             self.hello_at = None if self.established else now + self.hello_wait_ms * self.retry_factor
             self.hello_wait_ms = min(
                 self.hello_wait_ms * 2, MAX_ESTABLISHED_HELLO_MS if self.established else MAX_HELLO_MS
@@ -174,6 +215,10 @@ class Association:
         if not self.established:  # the peer's address is unknown too, so data would go to all addresses
             return packets
         packets += self._data(now, budget)
+        if self.path.retry_at is not None:
+            is_quiet = not self.outgoing.pieces and self.outgoing.next_number > 1
+            if size := self.path.take_long_probe(now, is_quiet=is_quiet):
+                packets.append(self._probe(size))
         if self.incoming.ack_at is not None and now >= self.incoming.ack_at:
             seen, missing = self.incoming.gaps()
             packets.append(Outbound(Ack(self.session, self.attached, self.incoming.acknowledged, seen, missing)))
@@ -200,17 +245,44 @@ class Association:
                 data=frame.body[piece.start : piece.stop],
                 lazy=piece.timed_from > now,
             )
-            packets.append(Outbound(chunk, bulk=piece.repeats == 0 and len(frame.body) > self.fragment_bytes))
+            is_bulk = piece.repeats == 0 and len(frame.body) > self.fragment_bytes
+            if len(chunk.data) > self.path.size_bytes and self.peer_takes_slices:
+                packets += [Outbound(each, is_bulk) for each in _slices(chunk, self.path.size_bytes)]
+            else:
+                packets.append(Outbound(chunk, is_bulk))
+            is_oldest = piece.repeats and 1 < piece.number == self.outgoing.oldest_number
+            if is_oldest and self.path.on_oldest_repeated(len(chunk.data), piece.repeats):
+                packets.append(self._probe(0))
+        if packets:
+            self.path.on_data_sent(now)
         if packets and not self.incoming.ahead:
             self.incoming.acknowledgement_sent()  # the chunks carry it
         return packets
+
+    def _probe(self, size_bytes: int) -> Outbound:
+        """Return a duplicate of the first chunk with this much padding, which the peer only acknowledges."""
+        assert self.outgoing.oldest_number > 1, "the peer would take the probe for the first chunk"
+        chunk = Chunk(
+            session=self.session, attached=self.attached, number=1, order=1, acknowledged=self.incoming.acknowledged,
+            kind="message", from_module=HEARTBEAT, to_module=HEARTBEAT, remaining=0, push=True, data=bytes(size_bytes),
+        )  # fmt: skip
+        return Outbound(chunk)
 
     def deadline(self) -> Instant | None:
         """Return when `due` must next be called even if no packet arrives, or None if nothing is pending."""
         moments = [self.hello_at]
         if self.established:
-            moments += [self.incoming.ack_at, self.outgoing.deadline()]
+            moments += [self.incoming.ack_at, self.outgoing.deadline(), self.path.retry_at]
         return min((moment for moment in moments if moment is not None), default=None)
 
 
-__all__ = ["Association", "Began", "Outbound", "QueueFull", "Violation"]
+def _slices(chunk: Chunk, size_bytes: int) -> list[Chunk]:
+    """Split a chunk that was cut for a larger size. It keeps its number, because a long copy may still arrive."""
+    starts = range(0, len(chunk.data), size_bytes)
+    return [
+        replace(chunk, data=chunk.data[start : start + size_bytes], slice_count=len(starts), slice_index=index)
+        for index, start in enumerate(starts)
+    ]
+
+
+__all__ = ["Association", "Began", "Outbound", "QueueFull", "Resized", "Violation"]

@@ -8,9 +8,10 @@ streams of SCTP, RFC 9260).
 from __future__ import annotations
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.heartbeat.model import batch
-from ha.heartbeat.model.stream import LAZY_ACK_MS, MAX_MISSING_RANGES, Chunk, Frame
+from ha.heartbeat.model.stream import LAZY_ACK_MS, MAX_CHUNK_BYTES, MAX_MISSING_RANGES, Chunk, Frame
 from ha.heartbeat.model.wire import WireError
 from ha.machine import Instant
 
@@ -25,6 +26,8 @@ MAX_NAMES = 32_768
 ACK_DELAY_MS = 10
 ACK_EVERY_CHUNKS = 16
 GAP_EVERY_CHUNKS = 3  # while something is missing; fewer may only have overtaken each other
+FEW_MISSING_RANGES = 4  # while the peer misses our acknowledgements, in case they are too long for the path
+SLICE_COST_BYTES = 100  # what a stored slice costs beside its data
 
 
 class Violation(Exception):
@@ -50,6 +53,8 @@ class Incoming:
         self.ahead: dict[int, None] = {}
         """The numbers of chunks that have arrived beyond a gap."""
         self.lanes: dict[str, Lane] = {}
+        self.slices: dict[int, list[bytes]] = {}
+        """By number, the slices of each chunk that has arrived in part. A missing slice is empty."""
         self.waiting_bytes = 0
         self.unacknowledged = 0
         self.ack_at: Instant | None = None
@@ -70,6 +75,12 @@ class Incoming:
         self.repeats = 0
         if number > self.acknowledged + MAX_CHUNKS_AHEAD:
             return []
+        if chunk.slice_count:
+            if not (data := self._add_slice(chunk)):
+                return []
+            chunk = replace(chunk, data=data)
+        if self.slices:
+            self._drop_slices(number)
         self.ahead[number] = None
         while self.acknowledged + 1 in self.ahead:
             self.acknowledged += 1
@@ -79,6 +90,24 @@ class Incoming:
         delay_ms = LAZY_ACK_MS if chunk.lazy and not self.ahead else ACK_DELAY_MS
         self._ack_by(now if chunk.push or self.unacknowledged >= enough else now + delay_ms)
         return self._in_order(chunk)
+
+    def _add_slice(self, chunk: Chunk) -> bytes:
+        """Store a slice. Return the data of the whole chunk if it is now complete, and otherwise b""."""
+        if len(self.slices.get(chunk.number, ())) != chunk.slice_count:  # it is the first, or the peer cuts finer now
+            self._drop_slices(chunk.number)
+            self._count_waiting(chunk.slice_count * SLICE_COST_BYTES)
+            self.slices[chunk.number] = [b""] * chunk.slice_count
+        slices = self.slices[chunk.number]
+        self._count_waiting(len(chunk.data) - len(slices[chunk.slice_index]))
+        slices[chunk.slice_index] = chunk.data
+        if not all(slices):
+            return b""
+        if sum(map(len, slices)) > MAX_CHUNK_BYTES:
+            raise Violation(f"the slices of a chunk from {chunk.from_module} exceed {MAX_CHUNK_BYTES} bytes")
+        return b"".join(slices)
+
+    def _drop_slices(self, number: int) -> None:
+        self.waiting_bytes -= sum(len(each) + SLICE_COST_BYTES for each in self.slices.pop(number, ()))
 
     def _in_order(self, chunk: Chunk) -> list[Frame]:
         module = chunk.from_module
@@ -164,12 +193,13 @@ class Incoming:
         self.ack_at = deadline if self.ack_at is None else min(self.ack_at, deadline)
 
     def gaps(self) -> tuple[int, tuple[tuple[int, int], ...]]:
-        """Return the highest chunk number received and the missing ranges below it, truncated to MAX_MISSING_RANGES."""
+        """Return the highest chunk number received and the missing ranges below it, truncated to what fits a packet."""
+        limit = FEW_MISSING_RANGES if self.repeats > 1 else MAX_MISSING_RANGES
         ranges: list[tuple[int, int]] = []
         seen = self.acknowledged
         for number in sorted(self.ahead):
             if number > seen + 1:
-                if len(ranges) == MAX_MISSING_RANGES:
+                if len(ranges) == limit:
                     break
                 ranges.append((seen + 1, number - 1))
             seen = number

@@ -27,7 +27,7 @@ from msgspec import Struct
 from ha.heartbeat.core.modules import CCM, HEARTBEAT
 from ha.heartbeat.core.pacing import BYTES_PER_PACKET, Allowance, Budget
 from ha.heartbeat.model import batch
-from ha.heartbeat.model.stream import LAZY_ACK_MS, Frame
+from ha.heartbeat.model.stream import LAZY_ACK_MS, MAX_CHUNKS_OF_FRAME, Frame
 from ha.machine import Instant
 
 MAX_QUEUED_BYTES = 192 * 1024 * 1024  # three CIBs of the greatest size; beyond it the association is broken off
@@ -75,6 +75,10 @@ class Outgoing:
     def __init__(self, fragment_bytes: int, max_repeat_ms: int, retry_factor: int = 1) -> None:
         assert fragment_bytes > 0
         self.fragment_bytes = fragment_bytes
+        self.chunk_bytes = fragment_bytes
+        """The size of the chunks of further frames. It is smaller while the path drops long packets."""
+        self._begun: dict[str, int] = {}
+        """The size of the chunks of each module's partly sent frame. Its first chunk has announced their number."""
         self.min_repeat_ms = MIN_REPEAT_MS * retry_factor
         self.max_repeat_ms = max(max_repeat_ms, MIN_REPEAT_MS) * retry_factor
         self.queues: dict[str, deque[tuple[Frame, int]]] = {}
@@ -158,7 +162,7 @@ class Outgoing:
                     self._measure(now - piece.timed_from)
                 in_time = True
         if in_time:
-            self.repeat_ms = self._repeat_base_ms()
+            self.end_back_off()
         if freed:
             self.unanswered = 0
             self.flight_bytes -= freed
@@ -169,6 +173,10 @@ class Outgoing:
         """Update the round-trip estimate. Only chunks that were sent once give a valid sample (Karn)."""
         self.variation_ms += (abs(sample_ms - self.round_trip_ms) - self.variation_ms) / 4
         self.round_trip_ms += (sample_ms - self.round_trip_ms) / 8
+
+    def end_back_off(self) -> None:
+        """Return to the shortest timeout, because the peer has proved that it answers."""
+        self.repeat_ms = self._repeat_base_ms()
 
     def _repeat_base_ms(self) -> int:
         expected_ms = self.round_trip_ms + max(self.round_trip_ms, 4 * self.variation_ms)
@@ -186,7 +194,7 @@ class Outgoing:
         self.recover_below = self.next_number
 
     def _mark_missing(self, missing: tuple[tuple[int, int], ...], now: Instant) -> None:
-        oldest = next(iter(self.pieces), self.next_number)  # bounds the loop, whatever ranges the peer sends
+        oldest = self.oldest_number  # bounds the loop, whatever ranges the peer sends
         for first, last in missing:
             for number in range(max(first, oldest), min(last, self.next_number - 1) + 1):
                 piece = self.pieces.get(number)
@@ -320,14 +328,16 @@ class Outgoing:
 
     def _next_piece(self, module: str, now: Instant) -> Piece:
         queue = self.queues.pop(module)
-        if self.batches:
+        if self.batches and module not in self._begun:
             self._form_batch(queue)
         frame, start = queue.popleft()
         if not self._is_short(frame):
             self.allowance.spend(1)
-        stop = min(start + self.fragment_bytes, len(frame.body))
-        remaining = -(-(len(frame.body) - stop) // self.fragment_bytes)
+        size = self._begun.pop(module, 0) or max(self.chunk_bytes, len(frame.body) // MAX_CHUNKS_OF_FRAME + 1)
+        stop = min(start + size, len(frame.body))
+        remaining = -(-(len(frame.body) - stop) // size)
         if remaining:
+            self._begun[module] = size
             queue.appendleft((frame, stop))
         else:
             self.queued_bytes -= len(frame.body) + FRAME_COST_BYTES
@@ -346,6 +356,11 @@ class Outgoing:
             return self.paced_until
         timeout = next(iter(self.pieces.values())).timed_from + self.repeat_ms
         return timeout if self.paced_until is None else min(timeout, self.paced_until)
+
+    @property
+    def oldest_number(self) -> int:
+        """The number of the oldest chunk that is not acknowledged, whether or not it has been sent."""
+        return next(iter(self.pieces), self.next_number)
 
     def waiting(self) -> int:
         """Return the number of unacknowledged chunks plus queued frames."""

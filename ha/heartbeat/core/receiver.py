@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.heartbeat.core.api import Api
-from ha.heartbeat.core.association import Began, Violation
+from ha.heartbeat.core.association import Began, Resized, Violation
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.inquiries import Inquiries
 from ha.heartbeat.core.liveness import Liveness
@@ -49,6 +49,8 @@ class Receiver:
                 self.notifier.mark_modules_down(node)
                 if self.context.modules.congested:
                     self.sender.report_congestion(node)
+            elif isinstance(arrival, Resized):
+                self.sender.on_resized(node, arrival)
             else:
                 self._deliver_frame(node, arrival)
         self.sender.flush(node)

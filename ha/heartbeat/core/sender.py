@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.heartbeat.core.association import QueueFull
+from ha.heartbeat.core.association import QueueFull, Resized
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.modules import HEARTBEAT
 from ha.heartbeat.core.nodes import Node
@@ -49,6 +49,19 @@ class Sender:
         self.context.log("error", f"node {node.name}: resetting the connection: {why}")
         node.association.break_off(self.context.now, self.context.modules.names())
         self.flush(node)
+
+    def on_resized(self, node: Node, change: Resized) -> None:
+        """Log a new packet size. A peer that cannot take slices gets a new session, and the senders retry."""
+        if change.is_full:
+            self.context.log("notice", f"node {node.name}: the path passes long packets again")
+            return
+        self.context.log(
+            "warning",
+            f"node {node.name}: the path drops long packets and passes short ones; sending at most "
+            f"{change.size_bytes} bytes of a message per packet, which is slower. Check the MTU of the network",
+        )
+        if change.needs_reset:
+            self.reset_association(node, "its release cannot receive the messages in flight in shorter packets")
 
     def flush(self, node: Node) -> None:
         """Send the packets that are due to the node, and arm its timer for the next ones."""

@@ -26,6 +26,7 @@ MAX_MISSING_RANGES = 64  # in one acknowledgement; later gaps are reported when 
 MAX_CHUNK_BYTES = 64 * 1024
 MAX_MODULE_NAME_LENGTH = 32
 MAX_CHUNKS_OF_FRAME = 1 << 20
+MAX_SLICES = 1024  # of one chunk
 LAZY_ACK_MS = 60
 MAX_KNOWN_NAMES = 64  # cached validations: every chunk names two modules
 
@@ -57,6 +58,8 @@ class Hello(msgspec.Struct, frozen=True):
     over: int = 0
     batches: bool = False
     """The sender understands frames of the kinds "batch" and "congested"."""
+    slices: bool = False
+    """The sender understands a chunk that comes in slices."""
 
 
 class Chunk(msgspec.Struct, frozen=True, array_like=True, gc=False, omit_defaults=True):
@@ -79,6 +82,10 @@ class Chunk(msgspec.Struct, frozen=True, array_like=True, gc=False, omit_default
     data: bytes
     lazy: bool = False
     """Permits the acknowledgement to wait LAZY_ACK_MS for a chunk in the other direction. Only in a packed chunk."""
+    slice_count: Number = 0
+    """If not 0, the chunk is too long for the path and comes in this many packets. Only in a packed chunk."""
+    slice_index: Number = 0
+    """Which of those packets this is, from 0. `data` has only its slice."""
 
 
 class Ack(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -107,7 +114,8 @@ def to_fields(packet: StreamPacket, packed: bool = False) -> list[tuple[str, Val
         return [("t", ACK if isinstance(packet, Ack) else DATA), (PACKED, _encoder.encode(packet))]
     session: list[tuple[str, Value]] = [("ss", f"{packet.session:x}"), ("ps", f"{packet.attached:x}")]
     if isinstance(packet, Hello):
-        return [("t", HELLO), *session, ("over", f"{packet.over:x}"), ("batches", "1" if packet.batches else "0")]
+        abilities = [("batches", "1" if packet.batches else "0"), ("slices", "1" if packet.slices else "0")]
+        return [("t", HELLO), *session, ("over", f"{packet.over:x}"), *abilities]
     if isinstance(packet, Ack):
         ranges = " ".join(f"{first:x}-{last:x}" for first, last in packet.missing)
         return [
@@ -117,6 +125,7 @@ def to_fields(packet: StreamPacket, packed: bool = False) -> list[tuple[str, Val
             ("seen", f"{packet.seen:x}"),
             ("miss", ranges),
         ]
+    assert not packet.slice_count, "a peer that understands slices also understands packed chunks"
     return [
         ("t", DATA),
         *session,
@@ -139,7 +148,8 @@ def from_fields(fields: Fields) -> StreamPacket:
         return _unpacked(kind, fields.binary(PACKED))
     session, attached = _number(fields, "ss"), _number(fields, "ps")
     if kind == HELLO:
-        return Hello(session, attached, _number(fields, "over"), fields.text("batches") == "1")
+        batches, slices = fields.text("batches") == "1", fields.text("slices") == "1"
+        return Hello(session, attached, _number(fields, "over"), batches, slices)
     acknowledged = _number(fields, "ackseq")
     if kind == ACK:
         return _validated_ack(
@@ -186,6 +196,8 @@ def _validated_chunk(chunk: Chunk) -> Chunk:
     is_too_long = len(chunk.data) > MAX_CHUNK_BYTES or chunk.remaining >= MAX_CHUNKS_OF_FRAME
     if is_too_long or not 0 < chunk.order <= chunk.number:
         raise WireError("invalid chunk: its size, count or number is out of range")
+    if chunk.slice_count and not (chunk.slice_index < chunk.slice_count <= MAX_SLICES and chunk.data):
+        raise WireError("invalid slice of a chunk: it is empty, or its index or count is out of range")
     if not is_module_name(chunk.from_module) or (chunk.kind == "message" and not is_module_name(chunk.to_module)):
         raise WireError("invalid module name in a chunk")
     return chunk
