@@ -64,4 +64,4 @@ and ha.cli.server imports toolsd's daemon.
         > machine > escaping | log_events | masking | reachability | saved_text | system_calls
 """
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"

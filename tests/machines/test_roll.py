@@ -56,14 +56,15 @@ def test_three_nodes_reboot_and_a_failed_command_stops_the_roll(layer):
         assert_gaps_are_moves(cluster, client)
 
 
-def test_the_package_of_0_2_0_is_upgraded_in_place():
+def test_the_package_is_upgraded_in_place(release):
     install = "apt-get install --yes /root/heartbeat-ha.deb"
-    with serving("heartbeat", image_for("heartbeat", "0.2.0")) as cluster:
+    with serving("heartbeat", image_for("heartbeat", release)) as cluster:
         for machine in cluster.machines:
             deliver_package(machine)
         cluster.run_on_all("mv heartbeat-ha_*.deb heartbeat-ha.deb")
         with fetching(cluster) as client, cluster.disturbing():
-            cluster.run("n1", install)
+            if release == "0.2.0":  # which has no roll
+                cluster.run("n1", install)
             cluster.run("n1", f"ha cluster roll --in-place -- {install}", ROLL_TIMEOUT_S)
         assert client.gaps() == [] and len(client.servers()) == 1
         status = cluster.status("n1")

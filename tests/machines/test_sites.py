@@ -21,8 +21,8 @@ def group_nodes(cluster):
     return cluster.hosts_of(services.GROUP[0])
 
 
-def test_a_grant_of_0_2_0_survives_the_upgrade_and_not_a_power_cut():
-    with running("heartbeat", image_for("heartbeat", "0.2.0"), count=2) as cluster:
+def test_a_grant_survives_the_upgrade_and_not_a_power_cut(release):
+    with running("heartbeat", image_for("heartbeat", release), count=2) as cluster:
         make_a_site(cluster)
         for machine in cluster.machines:
             deliver_package(machine)

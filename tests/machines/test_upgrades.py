@@ -7,6 +7,7 @@ from tests.lab.machines import images
 from tests.machines.cluster import INSTALL, TIMEOUT_S, deliver_package, image_for, running
 
 FILES_THAT_BOB_READS = "runuser -u bob -- grep -rlsa -D skip power /var/lib/heartbeat /var/log/heartbeat || true"
+WITHOUT_POWER_DETECTION = ("0.1.0", "0.2.0")
 
 
 def await_fencing_status(cluster, text):
@@ -15,10 +16,10 @@ def await_fencing_status(cluster, text):
     )
 
 
-def reload_one_at_a_time(cluster, layer="heartbeat"):
+def reload_one_at_a_time(cluster, release, layer="heartbeat"):
     cluster.run("n1", "crm_resource -r power --meta --set-parameter detect-power-off --parameter-value true")
     for name in cluster.nodes:
-        if layer == "heartbeat" and name == cluster.nodes[-1]:
+        if layer == "heartbeat" and release in WITHOUT_POWER_DETECTION and name == cluster.nodes[-1]:
             await_fencing_status(cluster, f"{name} has an earlier release")
         before = cluster.run(name, "pgrep -f '^ha-crmd'")
         with cluster.disturbing():
@@ -29,22 +30,23 @@ def reload_one_at_a_time(cluster, layer="heartbeat"):
     cluster.check_services()
 
 
-def test_from_the_package_of_0_2_0(layer):
-    with running(layer, image_for(layer, "0.2.0")) as cluster:
-        assert "0.2.0" in cluster.run("n1", "ha --version")
+def test_from_the_package(release, layer):
+    with running(layer, image_for(layer, release)) as cluster:
+        assert release in cluster.run("n1", "ha --version")
         cluster.run_on_all("useradd -G haclient bob")
         cluster.run("n1", "crm_attribute --name enable-acl --update true")
-        assert all(cluster.run_on_all(FILES_THAT_BOB_READS))
+        if release == "0.2.0":
+            assert all(cluster.run_on_all(FILES_THAT_BOB_READS))
         for machine in cluster.machines:
             deliver_package(machine)
         with cluster.disturbing():
             cluster.run_on_all(INSTALL)
         assert cluster.run("n1", "dpkg --verify heartbeat-ha") == ""
         cluster.run_on_all("systemctl is-active pacemaker")  # which crmsh asks
-        reload_one_at_a_time(cluster, layer)
+        reload_one_at_a_time(cluster, release, layer)
         assert not any(cluster.run_on_all(FILES_THAT_BOB_READS)), "ACLs also cover the files of the earlier release"
 
-        # Release 0.2.0 has started these resources, and systemd has started the node from that release's unit.
+        # The earlier release has started these resources, and systemd has started the node from its unit.
         node = cluster.group_node()
         with cluster.disturbing(node):
             if layer == "corosync":
@@ -60,7 +62,7 @@ def test_from_the_make_install_of_0_1_0():
         assert "0.1.0" in cluster.run("n1", "ha --version")
         with cluster.disturbing():
             cluster.run_on_all(images.MAKE_INSTALL, timeout_s=600)
-        reload_one_at_a_time(cluster)
+        reload_one_at_a_time(cluster, "0.1.0")
         node = cluster.group_node()
         with cluster.disturbing(node):
             cluster[node].reboot()

@@ -22,7 +22,10 @@ from tests.lab.machines.layers import Image, cached, run_logged
 CODE_NAMES = {"12": "bookworm", "13": "trixie"}
 DEBIAN = os.environ.get("HA_DEBIAN", "12")
 """The version of Debian for the tests that name none."""
-RELEASES = {"0.1.0": "47458961", "0.2.0": "a562895f"}
+RELEASES = {"0.1.0": "47458961", "0.2.0": "a562895f", "0.3.0": "2e44638e"}
+*_, LAST_RELEASE = RELEASES
+PACKAGED_RELEASES = tuple(RELEASES)[1:]
+"""Release 0.1.0 had no package."""
 CURRENT = "current"
 """In place of a release: the working tree."""
 SPARE_PACKAGES = "/srv/packages"
@@ -209,13 +212,13 @@ def build_all() -> None:
         lambda: with_product(pacemaker("13")),
         lambda: with_product(pacemaker()),
         lambda: [with_product(pacemaker_and_remote(version)) for version in CODE_NAMES],
-        lambda: with_product(debian(), "0.2.0"),
+        lambda: with_product(debian(), LAST_RELEASE),
         lambda: with_source(first_release()),
         lambda: with_packages(debian(), "lintian"),
         lambda: with_packages(debian(), "ansible-core", "python3-apt"),
         lambda: with_product(with_packages(debian(), "msmtp-mta")),
         lambda: with_product(corosync()),
-        lambda: with_product(corosync(), "0.2.0"),
+        lambda: with_product(corosync(), LAST_RELEASE),
         lambda: with_product(quorum_device()),
         lambda: with_product(pacemaker_remote()),
     ]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A cluster of release 0.1.0, taken from the repository's history, is upgraded node by node under its resources."""
+"""A cluster of an earlier release, from the repository's history, is upgraded node by node under its resources."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ import pytest
 from lxml import etree
 
 from ha.cib.language.digests import operation_digest
+from tests.lab.machines.images import RELEASES
 from tests.real.installation.test_upgrade import PARTS, SOURCE, Installation, leader
 from tests.real.support import cluster
 
 pytestmark = pytest.mark.real
 
-RELEASE = "47458961"
 RELOAD_TIMEOUT_S = 180
 """The new files are compiled and checked first, which is slow on a busy machine."""
 MONITOR = 'interval="1s" timeout="20s"'
@@ -31,23 +31,26 @@ RESTARTED_BY_0_1_0 = {
     "traced": ({"trace_ra": "1"}, MONITOR),
 }
 """A DC of release 0.1.0 restarts these whenever it schedules the whole cluster, unless they are unmanaged."""
+WITHOUT_NODE_REPORTS = ("0.1.0", "0.2.0")
 
 
-def unpack_release(folder):
+def unpack_release(release, folder):
     if shutil.which("git") is None:
         pytest.skip("git is not installed")
-    archive = subprocess.run(["git", "-C", SOURCE, "archive", RELEASE, *PARTS], capture_output=True, check=False)
+    commit = RELEASES[release]
+    archive = subprocess.run(["git", "-C", SOURCE, "archive", commit, *PARTS], capture_output=True, check=False)
     if archive.returncode != 0:
-        pytest.skip(f"commit {RELEASE} (release 0.1.0) is not in this copy's history")
+        pytest.skip(f"commit {commit} (release {release}) is not in this copy's history")
     folder.mkdir()
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
 
 
 @pytest.fixture
-def installation(tmp_path):
-    """Release 0.1.0 is installed."""
-    unpack_release(tmp_path / "old")
-    shutil.copytree(tmp_path / "old/ha/cli/playground", tmp_path / "old/ha/playground")  # where the hub is started from
+def installation(tmp_path, release):
+    """The earlier release is installed."""
+    unpack_release(release, tmp_path / "old")
+    if not (hub := tmp_path / "old/ha/playground").exists():  # where the hub is started from
+        shutil.copytree(tmp_path / "old/ha/cli/playground", hub)
     installation = Installation(tmp_path)
     installation.switch_to(tmp_path / "old")
     return installation
@@ -75,11 +78,12 @@ def upgrade(c, node):
     c.settle()
 
 
-def check_status(c, node, earlier):
+def check_status(c, node, release, earlier):
     """The status passes its check, and names the nodes that still run the earlier release."""
     status = json.loads(c.run(node, "ha", "status", "--check", "--output-as", "json").stdout)
-    assert [each["name"] for each in status["nodes"] if each["release"] == "0.1.0"] == earlier
-    assert any(f"on {', '.join(earlier)} cannot be checked" in text for text in status["unchecked"]) is bool(earlier)
+    assert [each["name"] for each in status["nodes"] if each["release"] == release] == earlier
+    is_unchecked = any(f"on {', '.join(earlier)} cannot be checked" in text for text in status["unchecked"])
+    assert is_unchecked is (bool(earlier) and release in WITHOUT_NODE_REPORTS)
 
 
 def set_managed(c, names, value):
@@ -96,7 +100,9 @@ def recorded_digests(c, name):
 
 
 @pytest.mark.parametrize("dc_first", [True, False], ids=["dc-first", "dc-last"])
-def test_no_resource_is_restarted(installation, monkeypatch, dc_first):
+@pytest.mark.parametrize("release", RELEASES)
+def test_no_resource_is_restarted(installation, monkeypatch, release, dc_first):
+    must_unmanage = release == "0.1.0" and not dc_first
     resources = ORDINARY | RESTARTED_BY_0_1_0
     monkeypatch.setenv("PYTHONPATH", str(installation.current))
     with cluster.running(3) as c:
@@ -105,10 +111,10 @@ def test_no_resource_is_restarted(installation, monkeypatch, dc_first):
         xml = "".join(primitive(name, {"log": log, **own}, monitor) for name, (own, monitor) in resources.items())
         c.load(f"<configuration><resources>{xml}</resources></configuration>")
         c.run("n1", "crm_resource", "--wait")
-        if not dc_first:
+        if must_unmanage:
             set_managed(c, RESTARTED_BY_0_1_0, "false")
         current_digest = operation_digest({"log": str(log), "note": "a\nb\tc"})
-        assert current_digest not in recorded_digests(c, "newline"), "the nodes run release 0.1.0"
+        assert (current_digest in recorded_digests(c, "newline")) is (release != "0.1.0")
         before = changes(log)
         assert {line.split()[-3] for line in before} == set(resources), before
 
@@ -117,8 +123,8 @@ def test_no_resource_is_restarted(installation, monkeypatch, dc_first):
         for node in sorted(c.layout.nodes, key=lambda node: node == dc, reverse=dc_first):
             upgrade(c, node)
             earlier.remove(node)
-            check_status(c, node, earlier)
-        if not dc_first:
+            check_status(c, node, release, earlier)
+        if must_unmanage:
             set_managed(c, RESTARTED_BY_0_1_0, "true")
         for recheck in range(3):
             c.run("n1", "crm_attribute", "--name", "note", "--update", str(recheck))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A remote node in a cluster that is being upgraded from release 0.1.0, which knows no remote nodes."""
+"""A remote node in a cluster that is being upgraded. Release 0.1.0 knows no remote nodes."""
 
 from types import MappingProxyType
 
@@ -8,6 +8,7 @@ import pytest
 from tests.bench import lab_stack
 from tests.lab import remoted
 from tests.lab.hosts import Lab, now
+from tests.lab.machines.images import RELEASES
 from tests.real.installation.test_upgrade_from_release import unpack_release
 from tests.real.support import remote_lab
 
@@ -32,7 +33,7 @@ def c():
     """n2 is upgraded and the DC n1 is not. `local` runs on n3."""
     remote_lab.skip_without_remoted()
     with Lab(3, remotes=1) as lab:
-        unpack_release(lab.shared / "old")
+        unpack_release("0.1.0", lab.shared / "old")
         c = remote_lab.RemoteCluster(lab, OldRelease)
         with c.logs_on_failure():
             c.load(PRIMITIVE.format("local"), LOCATION.format("local", "n3"))
@@ -97,3 +98,22 @@ def test_a_remote_node_recovers_from_a_dc_of_the_old_release(c):
         upgrade(c, name)
     repair(c)
     assert c.run("cibadmin --query --scope status").stdout.count('uname="r1"') == 1
+
+
+@pytest.mark.parametrize("release", tuple(RELEASES)[1:])
+def test_a_remote_node_of_an_earlier_release_is_not_disturbed(release):
+    remote_lab.skip_without_remoted()
+    with Lab(3, remotes=1) as lab:
+        unpack_release(release, lab.shared / "old")
+        c = remote_lab.RemoteCluster(lab, OldRelease)
+        with c.logs_on_failure():
+            connection = remoted.connection_xml(lab["r1"], "2s", timeout="20s")
+            c.load(connection + PRIMITIVE.format("service"), LOCATION.format("service", "r1"))
+            c.wait(lambda: lab.running("service") == ["r1"], "the service runs on r1")
+            c.settle()
+            since = now()
+            for name in ("n2", "n3", "n1"):
+                upgrade(c, name)
+                c.settle()
+                c.move("r1", name)
+            assert (c.changes(since), c.powered_off(since)) == ([], set())

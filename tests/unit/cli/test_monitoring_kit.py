@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The metrics against release 0.1.0, promtool, the alert rules and the dashboard."""
+"""The metrics against earlier releases, promtool, the alert rules and the dashboard."""
 
 import re
 import subprocess
@@ -61,6 +61,21 @@ RELEASE_0_1_0 = {
     "ha_worker_state": "kind module state",
 }
 """The name and the labels of each metric."""
+RELEASE_0_3_0 = RELEASE_0_1_0 | {
+    "ha_cluster_corosync_quorum_votes": "type",
+    "ha_cluster_corosync_ring_errors": "",
+    "ha_cluster_problems": "severity",
+    "ha_cluster_state_current": "",
+    "ha_cluster_unchecked": "",
+    "ha_cluster_verdict": "verdict",
+    "ha_failover_phase_seconds": "phase",
+    "ha_failover_recovered": "",
+    "ha_fencing_last_timestamp_seconds": "node result",
+    "ha_node_lost": "node",
+    "ha_resource_instances_running": "resource",
+    "ha_resource_instances_wanted": "resource",
+    "ha_worker_silent_seconds": "kind module",
+}
 DC = State(request_id="r", node="n1", fsm="S_IDLE", dc="n1", idle=True)
 
 
@@ -103,12 +118,12 @@ def labels_by_name(text):
 
 
 @pytest.mark.parametrize("text_format", FORMATS)
-def test_names_labels_and_types_of_release_0_1_0_stay(families, text_format):
+def test_names_labels_and_types_of_earlier_releases_stay(families, text_format):
     text = render(families, text_format)
     found = labels_by_name(text)
-    assert {name: " ".join(sorted(found[name])) for name in RELEASE_0_1_0} == RELEASE_0_1_0
+    assert {name: " ".join(sorted(found[name])) for name in RELEASE_0_3_0} == RELEASE_0_3_0
     types = dict(re.findall(r"(?m)^# TYPE (\w+?)(?:_total)? (\w+)$", text))
-    for name in RELEASE_0_1_0:
+    for name in RELEASE_0_3_0:
         assert types[name.removesuffix("_total")] == ("counter" if name.endswith("_total") else "gauge")
 
 
