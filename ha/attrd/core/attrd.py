@@ -195,7 +195,7 @@ class Attrd:
         elif message.request_id == self._remote.query_id:
             self._remote.on_answer(message)
         else:
-            self._writer.on_answer(message)
+            self._writer.on_answer(message, self._owner.on_value_written)
 
     def _on_module_status(self, sender: Local, message: ModuleStatus) -> None:
         """Resend unanswered requests when the attrd of another node has started."""

@@ -105,8 +105,12 @@ class CibWriter:
 
     # Answers ---------------------------------------------------------------------------------------------------------
 
-    def on_answer(self, message: Answer) -> None:
-        """Record the node id that the cib has returned, or schedule another query if the node is not in the CIB yet."""
+    def on_answer(self, message: Answer, report: Callable[[Entry, int, str], None]) -> None:
+        """Record the node id that the cib has returned, or schedule another query if the node is not in the CIB yet.
+
+        A node that is in no view and not in the CIB may never arrive. Its values are reported as accepted, as in
+        Pacemaker, and stay scheduled.
+        """
         request, now = self._request, self._context.now
         if request is None or request.message.request_id != message.request_id:
             return
@@ -117,10 +121,14 @@ class CibWriter:
             except ValueError as error:
                 self._not_before[request.node] = now + RETRY_MS
                 self._context.log("error", f"cannot read the node_state of {request.node} from the CIB: {error}")
+        elif message.rc == NO_SUCH and self._context.may_be_remote(request.node):
+            self._not_before[request.node] = now + REMOTE_ARRIVAL_MS
+            for key in sorted(self._ready_at):
+                if key[0] == request.node and key in self._table.entries:
+                    report(self._table.entries[key], 0, "")
         else:
             # The changes that depend on this write keep waiting.
-            arrival_ms = REMOTE_ARRIVAL_MS if self._context.may_be_remote(request.node) else ARRIVAL_MS
-            self._not_before[request.node] = now + (arrival_ms if message.rc == NO_SUCH else RETRY_MS)
+            self._not_before[request.node] = now + (ARRIVAL_MS if message.rc == NO_SUCH else RETRY_MS)
 
     def on_written(self, message: Written, report: Callable[[Entry, int, str], None]) -> None:
         """Call `report(entry, rc, reason)` for each attribute of a finished write, and schedule a retry if it was

@@ -178,3 +178,14 @@ def test_a_clearing_removes_the_attributes_of_its_scope(host, scope, left):
     world.run(10_000)
     assert [world.table(name, "r1") for name in NODES] == [{f"r1:{name}": "10" for name in left}] * len(NODES)
     assert world.written("r1") == {name: "10" for name in left if name == SCORE}
+
+
+@pytest.mark.parametrize("host", ["n1", "n2"])
+def test_a_value_for_an_unknown_node_is_confirmed_and_written_when_it_arrives(host):
+    world = cluster(remote="other")
+    for value in ("1", "2"):
+        request = update(value)
+        assert world.ask(host, request, 1_000) == Updated(request_id=request.request_id)
+    assert (world.table(host, "r1"), world.written("r1")) == ({f"r1:{SCORE}": "2"}, {})
+    world.add_remote("r1")
+    assert_everywhere(world, {SCORE: "2"})
