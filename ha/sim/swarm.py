@@ -81,13 +81,17 @@ class Result(Struct):
 
 
 class Swarm:
-    """Runs one seed. `configuration` returns the resources for a plan, in the syntax of `ha.sim.configuration`."""
+    """Runs one seed. `configuration` returns the resources for a plan, in the syntax of `ha.sim.configuration`.
+
+    `fixed_plan` replaces the plan that the seed and the layer would give.
+    """
 
     def __init__(
-        self, seed: int, make_world: MakeWorld, configuration: Callable[[Plan], list[str]], layer: str = "heartbeat"
-    ) -> None:
+        self, seed: int, make_world: MakeWorld, configuration: Callable[[Plan], list[str]], layer: str = "heartbeat",
+        fixed_plan: Plan | None = None,
+    ) -> None:  # fmt: skip
         self.seed = seed
-        self.plan = plan(seed, layer)
+        self.plan = fixed_plan or plan(seed, layer)
         names = [f"n{number}" for number in range(1, self.plan.nodes + self.plan.newcomers + 1)]
         self.world = make_world(names, self.plan.options, seed)
         self.cluster = Cluster(self.world)
@@ -103,15 +107,27 @@ class Swarm:
         self._is_one_leaving = False
 
     def run(self) -> Result:
+        return self.attempt(self.prepare, self.finish)
+
+    def prepare(self) -> None:
+        """Start and configure the cluster, and wait until it is well."""
+        self._begin()
+        if self.configuration:
+            self.verdicts.watch()
+        self._check_health()
+
+    def finish(self) -> None:
+        """Inject the faults, heal them, and check the converged cluster."""
+        self._exercise()
+        self._check_replicas()
+        self._check_writes()
+        self._check_attributes()
+
+    def attempt(self, *phases: Callable[[], None]) -> Result:
+        """Run the phases until one fails, and return the result."""
         try:
-            self._begin()
-            if self.configuration:
-                self.verdicts.watch()
-            self._check_health()
-            self._exercise()
-            self._check_replicas()
-            self._check_writes()
-            self._check_attributes()
+            for phase in phases:
+                phase()
         except Violation as violation:
             return self._result(violation.guarantee, str(violation))
         except (NotIdle, OperatorError) as error:
