@@ -140,6 +140,27 @@ class GetMembership(Message, frozen=True, kw_only=True):
     """A client's request for the latest MembershipEvent."""
 
 
+class GetViewProof(Message, frozen=True, kw_only=True):
+    """A worker's request for a ViewProof from the time `since` or later, which is not in the future.
+
+    ccm answers once, as soon as it has the proof, which may be never. A request replaces the worker's earlier one, and
+    must be repeated if ccm restarts.
+    """
+
+    since: ha.machine.Instant
+
+
+class ViewProof(Message, frozen=True, kw_only=True):
+    """The reply to GetViewProof: the other members still held `view`, the one last sent to the worker, at `since`.
+
+    If it is `quorate`, no later view with quorum that lacks this node was installed anywhere before that time.
+    """
+
+    view: ViewId
+    quorate: bool
+    since: ha.machine.Instant
+
+
 class LayerSettings(Message, frozen=True, kw_only=True):
     """The settings that corosync runs with, sent to the crmd before any view and after each reload."""
 
@@ -313,6 +334,8 @@ class Report(msgspec.Struct, frozen=True):
     """Its release supports Casts."""
     early_ms: dict[str, int] = {}
     """As in View, for the nodes that its own heartbeat has declared dead."""
+    vouches: bool = False
+    """Its release supports AskToVouch."""
 
 
 class Ended(msgspec.Struct, frozen=True):
@@ -345,6 +368,21 @@ class Propose(Message, frozen=True, kw_only=True):
     """Set if a tie-breaker granted quorum: the view with quorum that this half comes from."""
     node_list: int = 0
     early_ms: dict[str, int] = {}
+
+
+class AskToVouch(Message, frozen=True, kw_only=True):
+    """A member's question whether it still counts as a member of `view`. `at` is the time on the sender's clock."""
+
+    view: ViewId
+    at: ha.machine.Instant
+
+
+class Vouch(Message, frozen=True, kw_only=True):
+    """The answer to AskToVouch, whose fields it repeats."""
+
+    view: ViewId
+    at: ha.machine.Instant
+    is_member: bool
 
 
 WINDOW = 256

@@ -13,6 +13,8 @@
     clique          the largest fully connected set of nodes
     flapping        excluding nodes that repeatedly fail and return
     responsiveness  excluding nodes whose ccm does not respond
+    heartbeat_restarts  a deadline for the other nodes while heartbeat keeps restarting
+    view_proof      proof, for workers, that the view is still current
     next_view       the members of a new view, and who joined or was lost
     view_status     whether a group has quorum and a view is settled
     quorum          the quorum rules
@@ -79,6 +81,12 @@ REPEAT_MS = 50
 REPEAT_MS_PER_NODE = 8
 """The least repeat delay per node, so that a round of all-to-all replies completes before the next requests."""
 
+RESTART_MS = 1_000
+"""The time allowed for replacing heartbeat, whose deadtime begins again then."""
+
+HUNG_CCM_MS = 1_500
+"""The time allowed for noticing and replacing another node's hung ccm."""
+
 
 def build(
     *,
@@ -99,7 +107,8 @@ def build(
     waits to be added. With `autojoin`, unknown nodes are added when heartbeat finds them.
 
     A ccm that does not respond gets two deadtimes and four keepalives before its node is excluded. That lets rmd
-    replace a hung ccm first (after 1 s, or 300 ms with the fast profile).
+    replace a hung ccm first (after 1 s, or 300 ms with the fast profile). If a ViewProof depends on its answer, it gets
+    one deadtime and the time for that replacement, so that it is excluded before this node's watchdog lease expires.
 
     `tie_breaker_wait_ms` is `HaCf.tie_breaker_wait_ms`. With any tie-breaker but a ping node, the shell must execute
     ReadRegister and WriteRegister.
@@ -111,6 +120,8 @@ def build(
         None if tie_breaker is None else _build_tie_breaker(context, tie_breaker, tie_breaker_wait_ms),
         autojoin=autojoin,
         silence_ms=2 * deadtime_ms + 4 * keepalive_ms,
+        proof_silence_ms=deadtime_ms + HUNG_CCM_MS,
+        restart_deadline_ms=deadtime_ms + RESTART_MS,
         initdead_ms=initdead_ms,
         repeat_ms=max(repeat_ms, _round_ms(len(nodes), deadtime_ms)),
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ha.ccm.core import multicast
+from ha.ccm.core import heartbeat_restarts, multicast, view_proof
 from ha.ccm.core.agreement import Agreement
 from ha.ccm.core.context import LOSSES, Context
 from ha.ccm.core.flapping import HOLD_TIMER, FlapDamping
@@ -20,6 +20,7 @@ from ha.ccm.core.view_status import ViewStatus
 from ha.ccm.msg import (
     NO_SUBSCRIBERS,
     Accept,
+    AskToVouch,
     Casts,
     CastsTaken,
     ChangeNodes,
@@ -30,6 +31,7 @@ from ha.ccm.msg import (
     FencesAbsentPeer,
     Flush,
     GetMembership,
+    GetViewProof,
     GoOnWithout,
     MembershipEvent,
     Multicast,
@@ -38,6 +40,7 @@ from ha.ccm.msg import (
     Propose,
     Reach,
     Synchronized,
+    Vouch,
 )
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeFenced, NodeStatus, PingStatus
 from ha.machine import (
@@ -63,14 +66,15 @@ HEARTBEAT, CRMD = Local("heartbeat"), Local("crmd")
 
 BATCHABLE = frozenset({Reach, NodeStatus, ModuleStatus, Accept})
 """Messages after which the review may be delayed a little, to cover several of them."""
-TRAFFIC = frozenset({Multicast, Casts, CastsTaken, LinkStatus})
+TRAFFIC = frozenset({Multicast, Casts, CastsTaken, LinkStatus, GetViewProof, AskToVouch, Vouch})
 """Messages that cannot change the membership, and so trigger no review."""
 
 
 class Ccm:
     """The membership state machine of one node; the package's docstring describes the protocol.
 
-    `silence_ms` is how long another node's ccm may fail to respond before that node is excluded.
+    `silence_ms` is how long another node's ccm may fail to respond before that node is excluded. `build` explains
+    the other times.
     """
 
     def __init__(
@@ -80,6 +84,8 @@ class Ccm:
         *,
         autojoin: bool,
         silence_ms: int,
+        proof_silence_ms: int,
+        restart_deadline_ms: int,
         initdead_ms: int,
         repeat_ms: int,
     ) -> None:
@@ -95,6 +101,9 @@ class Ccm:
         self.lifecycle = Lifecycle(context, self.agreement, tie_breaker, initdead_ms=initdead_ms)
         self.flap_damping = FlapDamping(context)
         self.responsiveness = Responsiveness(context, silence_ms=silence_ms, initdead_ms=initdead_ms)
+        self.heartbeat_restarts = heartbeat_restarts.HeartbeatRestarts(context, deadline_ms=restart_deadline_ms)
+        self.voucher = view_proof.Voucher(context)
+        self.prover = view_proof.ViewProver(context, view_status, self.responsiveness, silence_ms=proof_silence_ms)
         self.reviewer = Reviewer(
             context,
             self.lifecycle,
@@ -111,6 +120,8 @@ class Ccm:
         self.context.begin(now)
         self._dispatch(event)
         self.multicaster.advance()
+        self.voucher.follow_promises()
+        self.prover.advance()
         self.agreement.check_invariants()
         return self.context.take()
 
@@ -149,8 +160,11 @@ class Ccm:
             self.context.send(event.peer, self.context.last_event)
 
     def on_lost(self, event: Lost) -> None:
-        if isinstance(event.peer, Local) and event.peer in self.context.subscribers:
+        if event.peer == HEARTBEAT:
+            self.heartbeat_restarts.on_heartbeat_lost()
+        elif isinstance(event.peer, Local) and event.peer in self.context.subscribers:
             self.context.subscribers.remove(event.peer)
+            self.prover.on_worker_lost(event.peer)
 
     def on_fired(self, event: Fired) -> None:
         self.context.armed.pop(event.timer, None)
@@ -161,6 +175,10 @@ class Ccm:
             self.responsiveness.on_timeout(node)
         elif kind == HOLD_TIMER:
             self.flap_damping.on_hold_expired(node)
+        elif kind == heartbeat_restarts.TIMER:
+            self.on_node_status(HEARTBEAT, self.heartbeat_restarts.status_after_deadline(node))
+        elif event.timer in (view_proof.RETRY_TIMER, view_proof.SILENCE_TIMER):
+            self.prover.on_timer(event.timer)
         elif event.timer in (PUBLISH, LOSSES):
             self.reviewer.on_publish_due()
         elif event.timer == INITDEAD:
@@ -197,6 +215,7 @@ class Ccm:
         old_state, old_boot, old_generation = before.state, before.boot, before.generation
         life = self.context.incarnation_of(message.node)
         self.context.links.on_node_status(message)
+        self.heartbeat_restarts.on_node_status(message)
         if message.node == self.context.node:
             self.lifecycle.on_own_status(message)
             return
@@ -327,6 +346,22 @@ class Ccm:
         self.responsiveness.on_response(peer)
         self.agreement.on_accept(peer, message)
 
+    # Proof of the view ------------------------------------------------------------------------------------------------
+
+    def on_get_view_proof(self, sender: object, message: GetViewProof) -> None:
+        if isinstance(sender, Local):
+            self.prover.on_request(sender, message.since)
+        else:
+            self.context.log("warning", f"ignoring a request for proof from {sender}: not a worker of this node")
+
+    def on_ask_to_vouch(self, sender: object, message: AskToVouch) -> None:
+        if (peer := self._peer(sender)) is not None and self.lifecycle.is_participating():
+            self.voucher.on_question(peer, message)
+
+    def on_vouch(self, sender: object, message: Vouch) -> None:
+        if (peer := self._peer(sender)) is not None:
+            self.prover.on_vouch(peer, message)
+
     # Multicast --------------------------------------------------------------------------------------------------------
 
     def on_multicast(self, sender: object, message: Multicast) -> None:
@@ -342,6 +377,7 @@ class Ccm:
     def on_casts_taken(self, sender: object, message: CastsTaken) -> None:
         if (peer := self._peer(sender)) is not None:
             self.multicaster.on_acknowledged(peer, message)
+            self.prover.on_casts_taken(peer, message)
 
     def on_flush(self, sender: object, message: Flush) -> None:
         peer = self._peer(sender)
@@ -431,6 +467,9 @@ MESSAGES: dict[type[Message], Callable[..., None]] = {
     Reach: Ccm.on_reach,
     Propose: Ccm.on_propose,
     Accept: Ccm.on_accept,
+    GetViewProof: Ccm.on_get_view_proof,
+    AskToVouch: Ccm.on_ask_to_vouch,
+    Vouch: Ccm.on_vouch,
     Multicast: Ccm.on_multicast,
     Casts: Ccm.on_casts,
     CastsTaken: Ccm.on_casts_taken,

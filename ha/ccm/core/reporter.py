@@ -63,6 +63,7 @@ class Reporter:
             node_list=self.context.node_list.version,
             change=state.change,
             multicasts=True,
+            vouches=True,
             early_ms=self.context.links.early_ms(),
         )
         if report != old:

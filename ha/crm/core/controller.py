@@ -9,7 +9,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from ha.attrd.msg import Updated
-from ha.ccm.msg import ArbiterChoice, LayerSettings, MembershipEvent, NodesChanged, View
+from ha.ccm.msg import ArbiterChoice, LayerSettings, MembershipEvent, NodesChanged, View, ViewProof
 from ha.cib.msg import Answer, Changed, Leading, Written
 from ha.crm import msg
 from ha.crm.core.dc.dc import TIMERS as DC_TIMERS
@@ -273,7 +273,6 @@ class Controller:
         member, membership = self.member, self.member.membership
         if event.event == "NOT_PRIMARY" or event.view is None or event.view.id != membership.view_id:
             self._context.batches.discard_actions()
-        member.lease.on_membership_event()
         if event.event == "NOT_PRIMARY":
             membership.on_doubt()
             member.timeline.on_doubt()
@@ -304,6 +303,7 @@ class Controller:
         member.losses.on_view(view, self._context.now)
         member.cold_start.on_view(view)
         member.executor.on_new_view()
+        member.lease.on_new_view()
         member.shutdown.on_new_view()
         member.standby_writes.on_new_view()
         restarted = member.confirmations.on_view(view, has_new_members=stayed != set(view.names()))
@@ -455,6 +455,7 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ("heartbeat", NodeStatus): lambda member, m: None,  # heartbeat sends these two to every worker
     ("heartbeat", LinkStatus): lambda member, m: None,
     ("ccm", LayerSettings): lambda member, m: member.context.on_layer_settings(m),
+    ("ccm", ViewProof): Member.on_view_proof,
     ("lrmd", OperationResult): lambda member, m: member.on_result(m),
     ("lrmd", Cancelled): lambda member, m: member.executor.on_request_done(m.user_data),
     ("lrmd", Forgotten): lambda member, m: member.executor.on_forgotten(m),

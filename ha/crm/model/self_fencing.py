@@ -27,15 +27,22 @@ def least_corosync_timeout_ms(deadtime_ms: int, device_wait_ms: int) -> int:
     return deadtime_ms + device_wait_ms
 
 
+def proof_lifetime_ms(deadtime_ms: int, tie_breaker_wait_ms: int = 0, least_deadtime_ms: int = 0) -> int:
+    """Return how long a node may feed its watchdog after a quorum has last counted it as a member.
+
+    That is long enough for a healthy node to lose a peer, ask the tie-breaker and replace a hung worker, and to have
+    LEASE_MS left.
+    """
+    skew_ms = detection_skew_ms(deadtime_ms, tie_breaker_wait_ms) - (least_deadtime_ms or deadtime_ms)
+    return skew_ms + HUNG_WORKER_MS + LEASE_MS
+
+
 def least_wait_ms(
     deadtime_ms: int, watchdog_timeout_ms: int, tie_breaker_wait_ms: int = 0, least_deadtime_ms: int = 0
 ) -> int:
     """Return the smallest safe stonith-watchdog-timeout.
 
-    The peers begin to wait one deadtime after the node's last packet, or after `least_deadtime_ms` with an adaptive
-    detector. The node renews its lease for the last time at most SKEW_DEADTIMES deadtimes, the tie-breaker's wait and
-    HUNG_WORKER_MS after that packet. Its watchdog is last fed LEASE_MS later, and resets it after
-    `watchdog_timeout_ms`.
+    The peers begin to wait when they install a view without the node, which is after its last proof. Its watchdog is
+    last fed when that proof expires, and resets it after `watchdog_timeout_ms`.
     """
-    last_renewal_ms = detection_skew_ms(deadtime_ms, tie_breaker_wait_ms) + HUNG_WORKER_MS
-    return last_renewal_ms + LEASE_MS + watchdog_timeout_ms + MARGIN_MS - (least_deadtime_ms or deadtime_ms)
+    return proof_lifetime_ms(deadtime_ms, tie_breaker_wait_ms, least_deadtime_ms) + watchdog_timeout_ms + MARGIN_MS

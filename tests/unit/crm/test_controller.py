@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.attrd.msg import UpdateAttribute
-from ha.ccm.msg import Member, MembershipEvent, View, ViewId
+from ha.ccm.msg import GetViewProof, Member, MembershipEvent, View, ViewId, ViewProof
 from ha.crm import msg
 from ha.crm.core import Controller, build
 from ha.crm.core.dc.joins import Joiner, JoinPhase
@@ -138,7 +138,7 @@ def test_an_accepted_offer_is_binding_until_that_dc_is_gone() -> None:
     assert machine.member.role.dc_node == "" and machine.member.role.standing is Standing.CANDIDATE
 
 
-def test_a_long_absent_dc_is_replaced() -> None:
+def test_a_long_absent_dc_is_replaced_once_ccm_has_proved_the_view() -> None:
     machine = crmd()
     view(machine, "n1", "n2")
     machine.step(Received(Remote("n2", "crmd"), msg.LeaderIs(view=VIEW, term=1, dc="n2", established=True)), 3)
@@ -146,7 +146,10 @@ def test_a_long_absent_dc_is_replaced() -> None:
     machine.step(Received(Local("heartbeat"), ModuleStatus(node="n2", module="crmd", up=False)), 10)
     machine.step(Fired("election/absent"), 2_009)
     assert machine.member.role.dc_node == "n2"
-    machine.step(Fired("election/absent"), 2_010)
+    assert sent(machine.step(Fired("election/absent"), 2_010), GetViewProof)
+    machine.step(Received(Local("ccm"), ViewProof(view=VIEW, quorate=True, since=2_009)), 60_000)
+    assert machine.member.role.dc_node == "n2", "a silent ccm may be hiding a partition"
+    machine.step(Received(Local("ccm"), ViewProof(view=VIEW, quorate=True, since=2_010)), 60_001)
     assert machine.member.role.is_dc and machine.member.role.term == 3
 
 

@@ -8,22 +8,36 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ha.apphbd.msg import LEASE_MS
-from ha.ccm.msg import MembershipEvent
+from ha.ccm.msg import GetViewProof, MembershipEvent, ViewProof
+from ha.crm import msg
 from ha.crm.core import Controller
 from ha.crm.core.member.watchdog_lease import RENEW_MS
-from ha.crm.model.self_fencing import MARGIN_MS, least_wait_ms, wait_of
+from ha.crm.model.self_fencing import MARGIN_MS, least_wait_ms, proof_lifetime_ms, wait_of
 from ha.lrm.msg import GetHistory, History, OperationResult, Resource, RunOperation
-from ha.machine import Connected, Effect, Event, Fired, Local, Lost, Received, Send
+from ha.machine import Connected, Effect, Fired, Local, Lost, Received, Remote, Send
 from ha.rmd.msg import LeaseKept, ReleaseLease, RenewLease, ResetNode, WatchdogArmed
 from ha.stonith.msg import FencesItself, GetSelfFencingOption, ResetYourself, SelfFencingOption
-from tests.unit.crm.test_controller import crmd, notes, sent, view
+from tests.unit.crm.test_controller import VIEW, crmd, notes, sent, view
 
 TIMEOUT_MS = 10_000
 WEB = Resource(id="web", agent_class="ocf", provider="heartbeat", agent_type="Dummy")
 
 
+LIFETIME_MS = 5_500
+
+
 def take(machine: Controller, sender: str, message: object) -> list[Effect]:
-    return machine.step(Received(Local(sender), message), machine.member.context.now)  # type: ignore[arg-type]
+    return with_proofs(machine, machine.step(Received(Local(sender), message), machine.member.context.now))
+
+
+def prove(machine: Controller, since: int) -> list[Effect]:
+    held = machine.member.membership.view
+    return take(machine, "ccm", ViewProof(view=held.id, quorate=held.quorate, since=since))
+
+
+def with_proofs(machine: Controller, effects: list[Effect]) -> list[Effect]:
+    """Answer a request for proof at once, as a healthy ccm does."""
+    return effects + [each for asked in sent(effects, GetViewProof) for each in prove(machine, asked.message.since)]
 
 
 def leases(effects: list[Effect]) -> list[int]:
@@ -47,8 +61,12 @@ def told_peers(effects: list[Effect]) -> list[int]:
     return [e.message.wait_ms for e in effects if isinstance(e, Send) and isinstance(e.message, FencesItself)]
 
 
-def later(machine: Controller, event: Event | None = None) -> list[Effect]:
-    return machine.step(event or Fired("lease/renew"), machine.member.context.now + RENEW_MS)
+def later_without_proof(machine: Controller) -> list[Effect]:
+    return machine.step(Fired("lease/renew"), machine.member.context.now + RENEW_MS)
+
+
+def later(machine: Controller) -> list[Effect]:
+    return with_proofs(machine, later_without_proof(machine))
 
 
 def test_a_quorate_member_renews_the_lease_immediately_and_periodically() -> None:
@@ -74,7 +92,7 @@ def test_peers_do_not_rely_on_a_watchdog_that_stops_when_apphbd_is_killed(leased
     effects = take(machine, "stonithd", SelfFencingOption(wait_ms=-1))
     assert told_peers(effects) == [0] and "lacks magic close" in notes(effects)
     assert bool(leases(effects)) is leased
-    effects += [effect for _ in range(6) for effect in later(machine)]
+    effects += [effect for _ in range(7) for effect in later(machine)]
     assert sent(effects, ReleaseLease) and leases(later(machine)) == []
 
 
@@ -94,8 +112,8 @@ def test_a_disabled_lease_is_released_once_all_members_know() -> None:
     for _ in range(2):
         effects = later(machine)
         assert leases(effects) and not sent(effects, ReleaseLease)
-    view(machine, "n1", "n2", "n3", instance=2)  # a new view restarts the wait
-    for _ in range(5):
+    with_proofs(machine, view(machine, "n1", "n2", "n3", instance=2))  # a new view restarts the wait
+    for _ in range(6):
         assert leases(later(machine))
     assert sent(later(machine), ReleaseLease)
     assert leases(later(machine)) == []
@@ -111,29 +129,75 @@ def test_a_node_partitioned_before_all_members_know_keeps_the_lease() -> None:
         assert leases(effects) == [] and not sent(effects, ReleaseLease)
 
 
+def test_a_disabled_lease_is_kept_while_nothing_shows_that_the_peers_were_reachable() -> None:
+    machine, _ = armed("n1", "n2")
+    take(machine, "rmd", LeaseKept())
+    take(machine, "stonithd", SelfFencingOption(wait_ms=0))
+    assert not any(sent(later_without_proof(machine), ReleaseLease) for _ in range(20))
+
+
 def test_a_self_fencing_request_makes_rmd_reset_the_node() -> None:
     machine, _ = armed("n1", "n2")
     assert sent(take(machine, "stonithd", ResetYourself(reason="web cannot be stopped")), ResetNode)
 
 
-@pytest.mark.parametrize("doubt", ["in doubt", "ccm is gone", "ccm is back and silent", "no quorum", "evicted"])
-def test_a_possibly_partitioned_node_does_not_renew_the_lease(doubt: str) -> None:
+@pytest.mark.parametrize("ccm", ["silent", "in doubt", "gone", "back and silent"])
+def test_the_age_of_the_last_proof_bounds_the_lease(ccm: str) -> None:
     machine, _ = armed("n1", "n2")
-    match doubt:
-        case "in doubt":
-            take(machine, "ccm", MembershipEvent(event="NOT_PRIMARY", view=None))
-        case "ccm is gone":
-            machine.step(Lost(Local("ccm")), machine.member.context.now)
-        case "ccm is back and silent":
-            machine.step(Lost(Local("ccm")), machine.member.context.now)
-            machine.step(Connected(Local("ccm")), machine.member.context.now)
-        case "no quorum":
-            view(machine, "n1", instance=2)
-        case _:
-            take(machine, "ccm", MembershipEvent(event="EVICTED", view=None))
-    effects = later(machine)
-    assert leases(effects) == [] and sent(effects, GetHistory)
-    assert leases(take(machine, "lrmd", History(results=[result("start")], running=[]))) == []
+    proven_at = machine.member.context.now
+    take(machine, "lrmd", ACTIVE)
+    if ccm == "in doubt":
+        take(machine, "ccm", MembershipEvent(event="NOT_PRIMARY", view=None))
+    if ccm in ("gone", "back and silent"):
+        machine.step(Lost(Local("ccm")), proven_at)
+    if ccm == "back and silent":
+        machine.step(Connected(Local("ccm")), proven_at)
+    effects = [effect for _ in range(20) for effect in later_without_proof(machine)]
+    assert max(leases(effects)) == proven_at + LIFETIME_MS and sent(effects, GetHistory)
+    assert leases(take(machine, "lrmd", ACTIVE)) == []
+
+
+def test_a_late_proof_counts_from_its_own_time() -> None:
+    machine, _ = armed("n1", "n2")
+    (asked,) = sent([effect for _ in range(6) for effect in later_without_proof(machine)], GetViewProof)
+    assert leases(prove(machine, asked.message.since)) == [asked.message.since + LIFETIME_MS]
+
+
+def test_a_restarted_ccm_is_asked_for_the_proof_again() -> None:
+    machine, _ = armed("n1", "n2")
+    asked = sent([effect for _ in range(2) for effect in later_without_proof(machine)], GetViewProof)
+    assert asked and sent(machine.step(Connected(Local("ccm")), machine.member.context.now), GetViewProof) == asked
+
+
+def test_a_node_without_self_fencing_asks_for_no_proof() -> None:
+    machine, effects = armed("n1", "n2", wait_ms=0)
+    assert not sent(effects + view(machine, "n1", "n2", "n3", instance=2), GetViewProof)
+
+
+@pytest.mark.parametrize("is_evicted", [False, True])
+def test_a_node_that_has_lost_quorum_does_not_use_its_last_proof(is_evicted: bool) -> None:
+    machine, _ = armed("n1", "n2")
+    if is_evicted:
+        take(machine, "ccm", MembershipEvent(event="EVICTED", view=None))
+    else:
+        view(machine, "n1", instance=2)
+    assert leases(later(machine)) == []
+
+
+@pytest.mark.parametrize(("operation", "waits"), [("start", True), ("promote", True), ("stop", False)])
+def test_nothing_starts_under_a_lease_that_was_renewed_only_because_the_node_was_idle(operation, waits) -> None:
+    machine, _ = armed("n1", "n2")
+    offer = msg.JoinOffer(view=VIEW, term=1, incarnation="i", established=True)
+    machine.step(Received(Remote("n2", "crmd"), offer), machine.member.context.now)
+    take(machine, "lrmd", EMPTY)
+    for _ in range(3):
+        later_without_proof(machine)
+    assert leases(take(machine, "lrmd", EMPTY))
+    request = RunOperation(resource=WEB, operation=operation, interval_ms=0, timeout_ms=1, parameters={}, user_data="k")
+    order = Received(Remote("n2", "crmd"), msg.Order(view=VIEW, term=1, transition_key="k", what=request))
+    assert bool(sent(machine.step(order, machine.member.context.now), RunOperation)) is not waits
+    prove(machine, machine.member.context.now)
+    assert sent(machine.step(order, machine.member.context.now), RunOperation)
 
 
 ACTIVE = History(results=[result("start")], running=[])
@@ -159,6 +223,7 @@ def test_without_quorum_the_lease_is_renewed_only_if_nothing_is_active(history: 
 
 def test_an_unrequested_history_does_not_renew_the_lease() -> None:
     machine, _ = armed("n1", "n2")
+    take(machine, "lrmd", ACTIVE)  # the answer to the request before the first proof
     assert leases(take(machine, "lrmd", STOPPED)) == []
 
 
@@ -175,7 +240,7 @@ def test_a_restarted_crmd_releases_a_lease_that_is_no_longer_needed() -> None:
     view(machine, "n1", "n2")
     take(machine, "rmd", WatchdogArmed(timeout_ms=TIMEOUT_MS, leased=True))
     assert leases(take(machine, "stonithd", SelfFencingOption(wait_ms=0)))
-    for _ in range(4):
+    for _ in range(6):
         assert leases(later(machine))
     assert sent(later(machine), ReleaseLease)
 
@@ -191,7 +256,9 @@ def test_only_a_clean_shutdown_releases_the_lease() -> None:
 
 @given(deadtime_ms=st.integers(50, 60_000), timeout_ms=st.integers(1_000, 600_000), tie_ms=st.integers(0, 60_000))
 def test_the_reset_comes_before_peers_may_start(deadtime_ms: int, timeout_ms: int, tie_ms: int) -> None:
-    """The worst case of docs/internals/timing.md. Times count from the last packet that the peers received."""
+    """The least wait is the one that release 0.3.0 accepted, and it outlasts the lease of the last proof."""
+    lifetime_ms = proof_lifetime_ms(deadtime_ms, tie_ms)
+    assert least_wait_ms(deadtime_ms, timeout_ms, tie_ms) == lifetime_ms + timeout_ms + MARGIN_MS
     missed = deadtime_ms
     knows = 2 * deadtime_ms + tie_ms + 1_500
     reset = knows + LEASE_MS + timeout_ms

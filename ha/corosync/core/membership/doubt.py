@@ -38,6 +38,10 @@ class Echoes:
         self._last_sent_at = context.now
         self._running_since = context.now
         """The end of this worker's last pause."""
+        self.proven_at: Instant | None = None
+        """When a message was sent that has come back, and after whose return another was sent and has come back too."""
+        self._first_of_two: tuple[Instant, int] | None = None
+        """When a message that has come back was sent, and how many of those sent before its return are still out."""
 
     @property
     def _limit_ms(self) -> int:
@@ -61,8 +65,19 @@ class Echoes:
         self._last_sent_at = self._context.now
 
     def on_returned(self) -> None:
-        if self._sent_at:
-            self._confirmed_at = self._sent_at.popleft()
+        if not self._sent_at:
+            return
+        self._confirmed_at = self._sent_at.popleft()
+        sent_at, in_between = self._first_of_two or (None, 0)
+        if sent_at is not None and in_between:
+            self._first_of_two = sent_at, in_between - 1
+        else:
+            self.proven_at, self._first_of_two = sent_at, (self._confirmed_at, len(self._sent_at))
+
+    def hurry(self) -> None:
+        """Send an echo now, unless a message is on its way."""
+        if not self._sent_at:
+            self.send(wire.Echo())
 
     def review(self) -> None:
         """Send an echo every fifth of the token timeout. The timer never stops, so a longer gap is a pause."""

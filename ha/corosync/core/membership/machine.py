@@ -10,6 +10,7 @@ from ha.ccm.msg import (
     FencesAbsentPeer,
     GetMembership,
     GetRing,
+    GetViewProof,
     GoingOn,
     GoOnWithout,
     MembershipEvent,
@@ -25,6 +26,7 @@ from ha.corosync.core.membership.doubt import Echoes
 from ha.corosync.core.membership.endings import Endings
 from ha.corosync.core.membership.multicast import Multicaster
 from ha.corosync.core.membership.ring import Ring
+from ha.corosync.core.membership.view_proof import ViewProver
 from ha.corosync.core.membership.views import Views
 from ha.corosync.core.session import Missed, Session, SessionEvent
 from ha.corosync.model import api
@@ -72,6 +74,7 @@ class Membership:
         self._endings = Endings(context, self.views)
         self._absent_peer = AbsentPeer(context, self.views)
         self._multicaster = Multicaster(context)
+        self._prover = ViewProver(context, self.views)
         self._throttle = Throttle(context)
         self._connection: Connection | None = None
         self._unavailable = "not connected to corosync yet"
@@ -119,6 +122,7 @@ class Membership:
                     context.send(peer, self.views.last_event)
             case Lost(Local() as peer) if peer in context.subscribers:
                 context.subscribers.remove(peer)
+                self._prover.on_worker_lost(peer)
             case Received(Local() as sender, message):
                 self._on_worker_message(sender, message)
             case Received(Client() as client, message):
@@ -136,6 +140,7 @@ class Membership:
         connection = self._connection
         if connection is None:
             self._review_without_corosync()
+            self._prover.advance(None)
             return
         if not connection.is_hung and connection.echoes.is_hung():
             connection.is_hung = True
@@ -149,6 +154,7 @@ class Membership:
             if connection.agreement.is_settled and (view := self.views.announced) is not None:
                 self._multicaster.advance(view.id, connection.echoes.send)
         self._absent_peer.review(connection.ring, connection.agreement)
+        self._prover.advance(None if connection.is_hung else connection.echoes)
         connection.echoes.review()
         if connection.wants_votes and not self._is_reading_votes:
             connection.wants_votes, self._is_reading_votes = False, True
@@ -269,6 +275,8 @@ class Membership:
                 context.send(sender, operators.change_nodes(message, self._votes))
             case GetMembership():
                 context.send(sender, self._membership())
+            case GetViewProof():
+                self._prover.on_request(sender, message.since)
             case NothingRuns() if sender == HEARTBEAT:
                 context.save(is_leaving=True)
                 if self._connection is not None:

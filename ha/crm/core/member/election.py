@@ -15,8 +15,8 @@ majorities always share a member, so there is no second DC while the first one l
 * During a rolling upgrade the node with the oldest feature set is the DC, because all nodes understand what it writes.
   A DC hands over to an older node that joins. A DC that cannot read the CIB steps aside for a newer node. In a cluster
   with remote nodes, release 0.1.0 ranks last (`FeatureSets.claim_precedence`).
-* A crmd that has been down for ABSENT_MS is not counted, because the votes for it died with it. This does not apply
-  while the cluster may be partitioned, because that crmd may be alive and the DC on the other side.
+* A crmd that has been down for ABSENT_MS is not counted, because the votes for it died with it. This needs ccm's
+  proof that the view is still current, because in a partition that crmd may be alive and the DC on the other side.
 * Each DC of a view has a higher term than its predecessors, so that the messages of a dead DC can be recognised.
 
 Prior art: Raft's terms and votes (Ongaro 2014), here within a view that ccm has agreed on, and by seniority instead of
@@ -25,7 +25,7 @@ random timeouts.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from ha.ccm.msg import ViewId
 from ha.crm.core.member.feature_sets import FeatureSets
@@ -175,11 +175,11 @@ class Election:
         membership = self._membership
         if self._role.standing is not Standing.CANDIDATE:
             return
-        counted = [
-            node for node in membership.members if membership.may_be_partitioned or not membership.is_absent(node)
-        ]
-        if sum(node in self._votes for node in counted) * 2 <= len(counted):
-            return
+        members = membership.members
+        if not self._has_most_votes_of(members):
+            absent = [node for node in members if membership.is_absent(node)]
+            if not self._has_most_votes_of(set(members) - set(absent)) or not membership.confirm_absence(absent):
+                return
         self._role.become(Standing.DC, term=self._role.term, voted_for=self._context.node)
         self._context.disarm("election/wait")
         self._await_votes()
@@ -189,6 +189,9 @@ class Election:
                 self._offer_to(node)
             if node in self._votes:
                 self._on_change(JoinRequested(node, self._votes[node]))
+
+    def _has_most_votes_of(self, nodes: Collection[str]) -> bool:
+        return 2 * sum(node in self._votes for node in nodes) > len(nodes)
 
     def on_vote(self, sender: str, vote: JoinRequest) -> None:
         sets = self._feature_sets
@@ -377,6 +380,13 @@ class Election:
         self._context.arm_in("election/absent", ABSENT_MS)
         self._recompute_favourite()
 
+    def review_absences(self) -> None:
+        """Take back the vote from a crmd that is confirmed to be down, and count the votes without such crmds."""
+        chosen = self._role.voted_for
+        if chosen and self._membership.is_absent(chosen) and self._membership.confirm_absence([chosen]):
+            self._withdraw_vote(f"the crmd of {chosen} has been gone for {ABSENT_MS} ms")
+        self._count_votes()
+
     def _recompute_favourite(self) -> None:
         if self._role.standing is Standing.UNDECIDED:
             self._stand_or_wait()
@@ -388,9 +398,7 @@ class Election:
         elif timer == "election/absent":
             if self._membership.may_be_partitioned:
                 self._context.arm_in(timer, ABSENT_MS)
-            elif role.voted_for and self._membership.is_absent(role.voted_for):
-                self._withdraw_vote(f"the crmd of {role.voted_for} has been gone for {ABSENT_MS} ms")
-            self._count_votes()
+            self.review_absences()
         elif timer == "election/offer" and role.is_contender:
             self._repeat_offer()
         elif timer == "election/wait" and role.standing is Standing.VOTED:

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ha.ccm.msg import ViewId
+from ha.ccm.msg import ViewId, ViewProof
 from ha.cib.msg import Follow
 from ha.crm.core.member.agent_metadata import MetadataCache
 from ha.crm.core.member.alerts import Alerts
@@ -37,6 +37,7 @@ from ha.crm.core.member.standby_writes import StandbyWrites
 from ha.crm.core.member.start_state import StartState
 from ha.crm.core.member.timeline import Timeline
 from ha.crm.core.member.trials import Trials, without_validations
+from ha.crm.core.member.view_proofs import ViewProofs
 from ha.crm.core.member.voter import Voter
 from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.msg import JoinAck, Leave, Order, SetAlerts
@@ -50,7 +51,8 @@ class Member:
 
     def __init__(self, settings: Settings, on_role_change: Callable[[RoleChange], None]) -> None:
         self.context = context = Context(settings)
-        self.membership = membership = Membership(context)
+        self.proofs = ViewProofs(context)
+        self.membership = membership = Membership(context, self.proofs)
         self.role = role = Role(membership)
         self.fsm = Fsm(context)
         self.timeline = Timeline(context, membership)
@@ -74,7 +76,7 @@ class Member:
         self.standby_writes = StandbyWrites(context, membership, role)
         self.start_state = StartState(context, self.standby_writes)
         self.join = Join(context, membership, role, self.reports, self.remote_sessions, self.start_state)
-        self.lease = WatchdogLease(context, membership, self.executor)
+        self.lease = WatchdogLease(context, membership, self.proofs, self.executor)
         self.shutdown = Shutdown(context, role, self.executor, self.lease)
         self.router = RequestRouter(context, membership, role)
         self.node_reports = NodeReports(context, self.executor)
@@ -114,6 +116,7 @@ class Member:
             self._publish_attributes()
         elif worker == "ccm":
             self.confirmations.on_ccm_linked()
+            self.proofs.on_ccm_linked()
         elif worker == "rmd":
             self.engines.start()
             self.lease.renew()
@@ -157,6 +160,11 @@ class Member:
             self.membership.on_peer_down(message.node)
             self.election.on_peer_down()
 
+    def on_view_proof(self, proof: ViewProof) -> None:
+        self.proofs.on_proof(proof)
+        self.lease.on_proof()
+        self.election.review_absences()
+
     def set_knows_remote_nodes(self, node: str, knows: bool) -> None:
         self.reports.set_knows_remote_nodes(node, knows)
         self._feature_sets.set_knows_remote_nodes(node, knows)
@@ -184,7 +192,7 @@ class Member:
                 self.context.log("warning", text)
         elif isinstance(action.what, Leave):
             self.shutdown.on_permission(key, action.what)
-        else:
+        elif self.lease.permits(action.what):  # otherwise the DC retries
             self.executor.execute(key, action.what)
 
     def on_alerts_section(self, sender: str, message: SetAlerts) -> None:

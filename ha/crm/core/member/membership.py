@@ -3,8 +3,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from ha.ccm.msg import View, ViewId
 from ha.crm.core.member.context import Context
+from ha.crm.core.member.view_proofs import ViewProofs
 from ha.machine import Instant, Message
 
 ABSENT_MS = 2_000
@@ -14,8 +17,8 @@ ABSENT_MS = 2_000
 class Membership:
     """The current view and the liveness of peer crmds."""
 
-    def __init__(self, context: Context) -> None:
-        self._context = context
+    def __init__(self, context: Context, proofs: ViewProofs) -> None:
+        self._context, self._proofs = context, proofs
         self.view: View | None = None
         self.was_dc_before = False
         """This node was the DC when the current view arrived."""
@@ -74,6 +77,18 @@ class Membership:
             return False
         since = self._peer_down_since.get(node)
         return since is not None and self._context.now - since >= ABSENT_MS
+
+    def confirm_absence(self, nodes: Collection[str]) -> bool:
+        """Return True if these absent crmds are down rather than partitioned. If that is not known yet, ask ccm.
+
+        That ccm reports no partition is not enough, because ccm itself may be paused or mute.
+        """
+        if self.may_be_partitioned:
+            return False
+        since = max(self._peer_down_since[node] for node in nodes) + ABSENT_MS
+        if not (is_proven := self._proofs.covers(self.view_id, since)):
+            self._proofs.request(since)
+        return is_proven
 
     def is_reported_down(self, node: str) -> bool:
         """Return True if heartbeat's latest report is that the crmd of the node is down."""

@@ -4,9 +4,14 @@
 Problem. Without a fence device, the peers of a lost node wait for `stonith-watchdog-timeout` and then start its
 resources. By then the node must have stopped them or been reset, or there is a split brain.
 
-Rule. The crmd renews a lease with rmd, and the watchdog is fed only while the lease is valid. Each renewal lasts for
-LEASE_MS. The crmd renews while the node is in a view with quorum that ccm has no doubt about, or while lrmd reports
-that no resource is active. A dead crmd, a ccm in doubt and a hung lrmd therefore all let the lease expire.
+Rule. The crmd renews a lease with rmd, and the watchdog is fed only while the lease is valid. A renewal lasts for
+LEASE_MS at most, and needs fresh proof of one of two things:
+
+* A quorum counts this node as a member (`ha.ccm.msg.ViewProof`). The lease then ends no later than `proof_lifetime_ms`
+  after the time of that proof.
+* lrmd reports that no resource is active. A resource may then start only once a proof covers the lease.
+
+So a worker that is dead, paused, mute or restarted again and again lets the lease expire.
 
 * There is no lease if the peers would not wait long enough for this watchdog, or if killing apphbd would stop it.
 * Peers rely on the lease only after rmd has stored it and stonithd has announced it.
@@ -20,19 +25,23 @@ from enum import Enum
 from ha.apphbd.msg import LEASE_MS
 from ha.ccm.msg import ViewId
 from ha.crm.core.member.context import Context
-from ha.crm.core.member.executor import Executor
+from ha.crm.core.member.executor import Executor, LrmRequest
 from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.view_proofs import ViewProofs
 from ha.crm.model.history import may_change_state
-from ha.crm.model.self_fencing import least_wait_ms, wait_of
+from ha.crm.model.self_fencing import least_wait_ms, proof_lifetime_ms, wait_of
 from ha.crm.model.takeover import HUNG_WORKER_MS
-from ha.lrm.msg import GetHistory, History
+from ha.lrm.msg import GetHistory, History, RunOperation
 from ha.machine import Instant
 from ha.rmd.msg import ReleaseLease, RenewLease, ResetNode, WatchdogArmed
 from ha.stonith.msg import FencesItself, GetSelfFencingOption
 
 RENEW_MS = 1_000
+PROOF_REFRESH_MS = 1_500
+"""A proof of this age is replaced, which happens at every second renewal."""
 ANNOUNCEMENT_DEADTIMES = 3
 """After this many deadtimes, every node has either received an announcement or been removed from the view."""
+ACTIVATIONS = ("start", "promote", "migrate_from")
 TIMER = "lease/renew"
 
 
@@ -54,8 +63,8 @@ class Lease(Enum):
 
 
 class WatchdogLease:
-    def __init__(self, context: Context, membership: Membership, executor: Executor) -> None:
-        self._context, self._membership, self._executor = context, membership, executor
+    def __init__(self, context: Context, membership: Membership, proofs: ViewProofs, executor: Executor) -> None:
+        self._context, self._membership, self._proofs, self._executor = context, membership, proofs, executor
         self.state = Lease.OFF
         self.watchdog: WatchdogArmed | None = None
         """This node's watchdog as rmd has described it."""
@@ -63,8 +72,10 @@ class WatchdogLease:
         """Some node has a lease: the value of the cluster option have-watchdog. None until stonithd has reported it."""
         self._option_ms: int | None = None
         """stonith-watchdog-timeout. None until stonithd has reported it."""
-        self._is_view_current = False
-        """ccm has reported since it connected. A restarted ccm may not know its view yet."""
+        self._until: Instant = 0
+        """The end of the lease, as far as this crmd has renewed it."""
+        self._lacks_proof = False
+        """The last renewal was left out or shortened, so the next proof must not wait for the timer."""
         self._history_requested_at: Instant | None = None
         self._logged_problem = ""
         self._announced_ms: int | None = None
@@ -104,13 +115,16 @@ class WatchdogLease:
         self._option_ms = wait_ms
         self._decide()
 
-    def on_membership_event(self) -> None:
-        self._is_view_current = True
+    def on_new_view(self) -> None:
+        if self.state is not Lease.OFF:
+            self._refresh_proof()
+
+    def on_proof(self) -> None:
+        if self.state is not Lease.OFF and self._lacks_proof:
+            self._renew_by_proof()
 
     def on_unlinked(self, worker: str) -> None:
-        if worker == "ccm":
-            self._is_view_current = False
-        elif worker == "lrmd":
+        if worker == "lrmd":
             self._history_requested_at = None
 
     def _decide(self) -> None:
@@ -155,37 +169,67 @@ class WatchdogLease:
         return not problem
 
     def renew(self) -> None:
-        """Renew the lease if this node has quorum, or else ask lrmd whether anything is active. Runs every RENEW_MS."""
+        """Renew the lease by the last proof, or else ask lrmd whether anything is active. Runs every RENEW_MS."""
         if self.state is Lease.RELEASING and self._do_all_peers_know():
             self.release()
         if self.state is Lease.OFF:
             return
         self._context.arm_in(TIMER, RENEW_MS)
-        if self._has_certain_quorum:
-            self._renew_from(self._context.now)
-        elif self._history_requested_at is None and self._context.is_linked("lrmd"):
+        self._refresh_proof()
+        self._renew_by_proof()
+        if self._lacks_proof and self._history_requested_at is None and self._context.is_linked("lrmd"):
             self._history_requested_at = self._context.now
             self._context.send_to_worker("lrmd", GetHistory())
 
+    def permits(self, request: LrmRequest) -> bool:
+        """Return False if the request would make a resource active here while no proof covers the lease.
+
+        A lease that was renewed because nothing was active may outlast the wait of peers that have excluded this node.
+        A node without quorum knows that, and starts a resource only where the configuration accepts split brain.
+        """
+        is_activation = isinstance(request, RunOperation) and request.operation in ACTIVATIONS
+        if not is_activation or self.state is Lease.OFF or not self._has_quorum:
+            return True
+        self._refresh_proof()
+        return self._proven_until >= max(self._until, self._context.now + 1)
+
     @property
-    def _has_certain_quorum(self) -> bool:
+    def _has_quorum(self) -> bool:
         view = self._membership.view
-        if view is None or self._membership.is_in_doubt:
-            return False
-        is_ccm_current = self._is_view_current and self._context.is_linked("ccm")
-        return is_ccm_current and view.quorate and self._context.node in view.names()
+        return view is not None and view.quorate and self._context.node in view.names()
+
+    @property
+    def _proven_until(self) -> Instant:
+        """The latest time at which the last proof allows feeding the watchdog, or 0 without one."""
+        proven_at, settings = self._proofs.quorum_at, self._context.settings
+        lifetime_ms = proof_lifetime_ms(settings.deadtime_ms, settings.tie_breaker_wait_ms, settings.least_deadtime_ms)
+        return 0 if proven_at is None else proven_at + lifetime_ms
+
+    def _refresh_proof(self) -> None:
+        proven_at, now = self._proofs.quorum_at, self._context.now
+        is_old = proven_at is None or now - proven_at >= PROOF_REFRESH_MS
+        if is_old and self._has_quorum and not self._proofs.is_waiting:
+            self._proofs.request(now)
+
+    def _renew_by_proof(self) -> None:
+        whole = self._context.now + LEASE_MS
+        until = min(whole, self._proven_until) if self._has_quorum else 0
+        self._lacks_proof = until < whole
+        self._renew_until(until)
 
     def on_history(self, history: History) -> None:
-        """Without quorum, renew the lease if no resource is active and no operation could make one active."""
+        """Renew the lease without a proof if no resource is active and no operation could make one active."""
         requested_at, self._history_requested_at = self._history_requested_at, None
         if requested_at is None or self.state is Lease.OFF:
             return
         is_changing = any(map(may_change_state, (*history.running, *self._executor.pending_operations)))
         if not is_changing and history.leaves_nothing_active:
-            self._renew_from(requested_at)
+            self._renew_until(requested_at + LEASE_MS)
 
-    def _renew_from(self, since: Instant) -> None:
-        self._context.send_to_worker("rmd", RenewLease(until=since + LEASE_MS))
+    def _renew_until(self, until: Instant) -> None:
+        if until >= self._until and until > self._context.now:
+            self._until = until
+            self._context.send_to_worker("rmd", RenewLease(until=until))
 
     def on_stored(self) -> None:
         """Announce the lease, now that rmd has stored it durably."""
@@ -205,12 +249,13 @@ class WatchdogLease:
     def _do_all_peers_know(self) -> bool:
         """Return True once the end of the lease has been announced for long enough in one view with quorum."""
         view, since = self._announced_in
-        if not self._has_certain_quorum or self._announced_ms != 0:
+        if not self._has_quorum or self._announced_ms != 0:
             return False
         if view != self._membership.view_id:
             self._announced_in = (self._membership.view_id, self._context.now)
             return False
-        return self._context.now - since >= ANNOUNCEMENT_DEADTIMES * self._context.settings.deadtime_ms + HUNG_WORKER_MS
+        spread_ms = ANNOUNCEMENT_DEADTIMES * self._context.settings.deadtime_ms + HUNG_WORKER_MS
+        return self._proofs.covers(view, since + spread_ms)
 
     def reset_node(self, reason: str) -> None:
         """Have rmd reset this node, because the peers are fencing it through its watchdog."""
