@@ -25,6 +25,7 @@ What drives it:
   scenario               scripted tests with recorded traces; `configuration` reads their crm shell syntax
   swarm, plan            random clusters under random faults, by seed
   faults, administrators, closed_ports, corosync_faults, disaster, targeted_faults    the swarm's fault injectors
+  search                 one more fault after every step of a failover
   replay                 replays recordings of real workers
 
 Rules:

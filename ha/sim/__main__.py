@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""python -m ha.sim: runs the swarm, single seeds, scenarios and recordings.
+"""python -m ha.sim: runs the swarm, single seeds, the search, scenarios and recordings.
 
 Exit codes: 0 success; 1 a guarantee was violated, a trace differs or a cluster did not converge; 64 wrong usage; 65 a
 file is invalid; 66 a file cannot be read.
@@ -13,14 +13,20 @@ import multiprocessing
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator
+from fnmatch import fnmatchcase
 from functools import partial
 from pathlib import Path
+from typing import TypeVar
 
 from ha.recording import RecordingError, read
 from ha.sim.replay import replay
 from ha.sim.rounds import swarm_for
 from ha.sim.scenario import Scenario, ScenarioError, printed
+from ha.sim.search import forks
+from ha.sim.search.failover import CASES, Case
+from ha.sim.search.steps import FAULTS
 from ha.sim.stack import CLUSTER_LAYERS, build_recorded, make_world, make_world_on, swarm_configuration
 from ha.sim.swarm import Result
 
@@ -32,6 +38,9 @@ EXIT_NO_INPUT = 66
 
 SHOWN_LINES = 60
 """How many trace lines the swarm prints for a failed seed. `replay` prints all of them."""
+
+T = TypeVar("T")
+R = TypeVar("R")
 
 
 def run_seed(seed: int, layer: str = CLUSTER_LAYERS[0]) -> Result:
@@ -68,8 +77,20 @@ def seeds(text: str) -> range:
     return chosen
 
 
-def _results(chosen: range, jobs: int, layer: str) -> Iterator[Result]:
-    run = partial(run_seed, layer=layer)
+def positive(text: str) -> int:
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(f"invalid number {text!r}: expected 1 or more")
+    return int(text)
+
+
+def cases(pattern: str) -> list[Case]:
+    found = [case for name, case in CASES.items() if fnmatchcase(name, pattern)]
+    if not found:
+        raise argparse.ArgumentTypeError(f"no case matches {pattern!r}: there are {', '.join(CASES)}")
+    return found
+
+
+def _results(run: Callable[[T], R], chosen: Iterable[T], jobs: int) -> Iterator[R]:
     if jobs == 1:
         yield from map(run, chosen)
         return
@@ -80,7 +101,8 @@ def _results(chosen: range, jobs: int, layer: str) -> Iterator[Result]:
 def swarm(options: argparse.Namespace) -> int:
     begun = time.monotonic()
     failed: list[Result] = []
-    for number, result in enumerate(_results(options.seeds, options.jobs, options.layer), start=1):
+    results = _results(partial(run_seed, layer=options.layer), options.seeds, options.jobs)
+    for number, result in enumerate(results, start=1):
         if not result.ok:
             failed.append(result)
             _print_failure(result, SHOWN_LINES)
@@ -99,10 +121,14 @@ def _print_failure(result: Result, last_lines: int) -> None:
     plan = result.plan
     print(f"\nseed {result.seed} at commit {commit()}: {result.failure}")
     print(f"  {plan.nodes} nodes, fencing {'on' if plan.fencing else 'off'}, faults: {plan.profile}")
-    layer = "" if plan.layer == CLUSTER_LAYERS[0] else f" --ground {plan.layer}"
+    layer = _layer_option(plan.layer)
     print(f"  virtual time {result.virtual_ms / 1000:.3f} s; replay: python -m ha.sim replay {result.seed}{layer}")
     for line in result.trace[-last_lines:]:
         print("  " + line)
+
+
+def _layer_option(layer: str) -> str:
+    return "" if layer == CLUSTER_LAYERS[0] else f" --ground {layer}"
 
 
 def replay_seed(options: argparse.Namespace) -> int:
@@ -112,6 +138,40 @@ def replay_seed(options: argparse.Namespace) -> int:
         return EXIT_OK
     _print_failure(result, len(result.trace))
     return EXIT_BROKEN
+
+
+def search(options: argparse.Namespace) -> int:
+    begun = time.monotonic()
+    tried = failed = 0
+    choose = partial(forks.sample, every=options.every)
+    run = partial(forks.search, make_world=make_world, layer=options.layer, choose=choose)
+    for findings in _results(run, options.cases, options.jobs):
+        for number, failure in enumerate(findings.failures):
+            print(f"\n{forks.describe(findings.case, failure)} at commit {commit()}: {failure.result.failure}")
+            step = "" if failure.extra is None else f" {failure.extra.number} {failure.extra.fault}"
+            print(f"  replay: python -m ha.sim replay-step {findings.case.name}{step}{_layer_option(options.layer)}")
+            for line in failure.result.trace[-SHOWN_LINES:] if number == 0 else ():
+                print("  " + line)
+        faults = Counter(each.extra.fault for each in findings.runs if each.extra is not None)
+        counts = ", ".join(f"{faults[fault]} {fault}" for fault in FAULTS)
+        print(f"{findings.case.name}: {findings.steps} steps; {counts}; {len(findings.failures)} failed", flush=True)
+        tried, failed = tried + faults.total(), failed + len(findings.failures)
+    print(f"{tried} extra faults at commit {commit()}: {failed} failed, {time.monotonic() - begun:.0f} s")
+    return EXIT_BROKEN if failed else EXIT_OK
+
+
+def replay_step(options: argparse.Namespace) -> int:
+    case = CASES[options.case]
+    wanted = None if options.step is None else (options.step, options.fault)
+    try:
+        run, trace = forks.replay(case, make_world, options.layer, wanted)
+    except forks.NoSuchFault as error:
+        print(f"{case.name}: {error}", file=sys.stderr)
+        return EXIT_USAGE
+    print(*trace, sep="\n")
+    outcome = run.result.failure or f"ok, fingerprint {run.result.fingerprint}"
+    print(f"{forks.describe(case, run)} at commit {commit()}: {outcome}")
+    return EXIT_OK if run.result.ok else EXIT_BROKEN
 
 
 def scenario(options: argparse.Namespace) -> int:
@@ -178,6 +238,18 @@ def parser() -> argparse.ArgumentParser:
     command.add_argument("seed", type=int)
     _add_layer_option(command)
     command.set_defaults(run=replay_seed)
+    command = commands.add_parser("search", help="one more fault after every step of a failover")
+    command.add_argument("--cases", type=cases, default="*", metavar="PATTERN", help="such as '3-watchdog-*'")
+    command.add_argument("--every", type=positive, default=1, metavar="N", help="try only one in N extra faults")
+    command.add_argument("--jobs", type=positive, default=2)
+    _add_layer_option(command)
+    command.set_defaults(run=search)
+    command = commands.add_parser("replay-step", help="one run of the search, with its whole trace")
+    command.add_argument("case", choices=CASES, metavar="CASE")
+    command.add_argument("step", type=positive, nargs="?", metavar="STEP", help="without it, no extra fault follows")
+    command.add_argument("fault", choices=FAULTS, nargs="?", default=FAULTS[0])
+    _add_layer_option(command)
+    command.set_defaults(run=replay_step)
     command = commands.add_parser("scenario", help="run scenario files, and compare their traces")
     command.add_argument("files", type=Path, nargs="+", metavar="FILE")
     mode = command.add_mutually_exclusive_group()
