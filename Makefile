@@ -67,7 +67,7 @@ test-peers: setup ## as root: a core of the tests with the real corosync, pacema
 
 test-machines: setup ## as root: a cluster's life on hosts with systemd, from the package, with fencing: HA_DEBIAN=13 for Debian 13
 	$(BIN)/python -m tests.lab.machines.images
-	$(BIN)/python -m pytest -n 3 --dist worksteal -m 'not extra' tests/machines
+	$(BIN)/python -m pytest -n 3 --dist worksteal -m 'not extra and not release' tests/machines
 
 test-twins: setup ## as root: a broad sample of the scenarios whose outcome under Pacemaker is recorded (under eight minutes)
 	$(BIN)/python -m tests.twins gate
