@@ -11,7 +11,16 @@ from random import Random
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.sim import closed_ports, corosync_faults, power_status, targeted_faults
+from ha.sim import (
+    closed_ports,
+    corosync_faults,
+    disk_faults,
+    fencing_faults,
+    path_faults,
+    power_status,
+    targeted_faults,
+    worker_faults,
+)
 from ha.sim.administrators import ADMINISTRATORS, RESTARTS, WITH_FENCING, fail_during_migration
 from ha.sim.faults import (
     EVERYTHING,
@@ -105,6 +114,11 @@ STICKY = "rsc_defaults resource-stickiness=1000"
 POWER_OFF_SEEDS = 16_000_000
 """From this seed on, the cluster has `profile vm` and detect-power-off, and the faults of `ha.sim.power_status`."""
 
+PARTIAL_SEEDS = 17_000_000
+"""From this seed on, disks, paths, workers and fence devices fail only halfway (`ha.sim.partial_failures`)."""
+PARTIAL_WATCHDOG_MS = 15_000
+"""Twice this time is a sufficient stonith-watchdog-timeout for every deadtime and tie-breaker of these runs."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
@@ -197,6 +211,11 @@ class Plan(Struct, frozen=True):
 
     detects_power_off: bool = False
 
+    fails_partly: bool = False
+
+    deadtime_s: int = 0
+    """If set, it replaces the deadtime of `times`."""
+
     def monitor(self, interval_s: int) -> str:
         """Return the words that configure a monitor. Intervals are short in rounds, which wait for all monitors."""
         return f"op monitor interval={1 + interval_s % 2 if self.rounds else interval_s}s"
@@ -231,7 +250,18 @@ class Plan(Struct, frozen=True):
             return closed_ports.UNNOTICED
         return (closed_ports.HARMLESS + closed_ports.WITH_FENCING * self.fencing) * 3
 
+    def _with_partial_failures(self) -> tuple[FaultInjector, ...]:
+        base = EVERYTHING if self.fencing else SELF_FENCING if self.watchdog_ms else HARMLESS
+        workers = worker_faults.WITH_FENCING if self.fencing or self.watchdog_ms else worker_faults.WITHOUT_FENCING
+        partial = (
+            *disk_faults.FAILING_DISKS, *disk_faults.LOST_DISKS, *path_faults.LONG_PACKETS * 2, *workers * 3,
+            *(fencing_faults.WITH_DEVICES if self.fencing else (fencing_faults.boot_quickly,)),
+        )  # fmt: skip
+        return base + TIE_BREAKERS[self.tie_breaker] + partial * 2
+
     def _of_its_kind(self) -> tuple[FaultInjector, ...]:
+        if self.fails_partly:
+            return self._with_partial_failures()
         if self.detects_power_off:
             return power_status.UNNOTICED if self.profile == "pauses" else power_status.EVERYTHING
         base = EVERYTHING + WITH_FENCING if self.fencing else SELF_FENCING if self.watchdog_ms else HARMLESS
@@ -259,6 +289,7 @@ class Plan(Struct, frozen=True):
             "tie_breaker": self.tie_breaker, "detector": self.detector, "ground": self.layer,
             **({"qdevice": "yes"} if self.qdevice else {}),
             **({"watchdog": str(self.watchdog_ms)} if self.watchdog_ms else {}),
+            **({"deadtime": str(self.deadtime_s)} if self.deadtime_s else {}),
             **({"medium": "ucast"} if self.ucast else {}),
             **({"disks": "lazy"} if self.long_partition else {}),
             **({"listed": str(self.nodes), "autojoin": self.autojoin} if self.newcomers else {}),
@@ -280,6 +311,8 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= PARTIAL_SEEDS:
+        return _with_partial_failures(chance)
     if seed >= POWER_OFF_SEEDS:
         return _with_power_off_detection(chance)
     if seed >= ROUND_SEEDS:
@@ -330,6 +363,30 @@ def _drawn(seed: int) -> Plan:
         older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
         tie_breaker=chance.choice(TIE_BREAKER_CHOICES) if nodes % 2 == 0 and seed % 7 in TIE_BREAKER_SEEDS else "",
         detector="adaptive" if seed % 11 in ADAPTIVE_SEEDS else "fixed",
+    )
+
+
+def _with_partial_failures(chance: Random) -> Plan:
+    """Draw a plan with partial failures. A deadtime of 3 s is longer than the shortest interval between restarts."""
+    nodes = chance.choice((2, 2, 3, 3, 3, 3, 3, 4, MAX_NODES))
+    profile = chance.choice((*["all"] * 5, "spared"))
+    means = "watchdog" if profile == "spared" else chance.choice((*["device", "watchdog"] * 3, "none"))
+    needs_tie_breaker = nodes == 2 and means == "watchdog"
+    names = [f"n{number}" for number in range(1, nodes + 1)]
+    return Plan(
+        nodes=nodes,
+        fencing=means == "device",
+        fails_partly=True,
+        profile=profile,
+        faults=chance.randrange(2, 9),
+        drift_ppm=tuple(chance.choice((0, chance.randrange(-200, 200))) for _ in range(nodes)),
+        deadtime_s=chance.choice((0, 3)),
+        watchdog_ms=PARTIAL_WATCHDOG_MS if means == "watchdog" else 0,
+        watchdogs_fence=chance.random() < 0.8,
+        tie_breaker="register" if needs_tie_breaker or (nodes % 2 == 0 and chance.random() < 0.3) else "",
+        promotions=chance.random() < 0.2,
+        chained=chance.random() < 0.3,
+        variations=fencing_faults.levels_and_delays(chance, names) if means == "device" else (),
     )
 
 

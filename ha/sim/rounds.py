@@ -24,6 +24,7 @@ from ha.sim.computer import Computer
 from ha.sim.constraints import constraints_of
 from ha.sim.monitoring import Monitor, monitor_intervals
 from ha.sim.operators import Command, Round
+from ha.sim.partial_failures import PartialFailures
 from ha.sim.plan import plan
 from ha.sim.process import Process
 from ha.sim.remote.swarm import RemoteSwarm
@@ -175,6 +176,8 @@ class RemoteRounds(Rounds, RemoteSwarm):
 def swarm_for(seed: int) -> type[Swarm]:
     """Return the class that runs this seed."""
     drawn = plan(seed)
+    if drawn.fails_partly:
+        return PartialFailures
     if drawn.rounds:
         return RemoteRounds if drawn.remotes else Rounds
     return RemoteSwarm if drawn.remotes else Swarm

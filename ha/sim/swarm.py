@@ -99,7 +99,8 @@ class Swarm:
         primitives = [line.split() for line in self.configuration if line.startswith("primitive ")]
         self.resources = tuple(words[1] for words in primitives if not words[2].startswith(WITHOUT_AGENT))
         self.context = FaultContext(self.cluster, self.world.chance("faults"), self.resources)
-        self.verdicts = Verdicts(self.world, PROFILES["vm"].deadtime_ms if self.plan.times == "vm" else 0)
+        detection_ms = PROFILES["vm"].deadtime_ms if self.plan.times == "vm" else self.plan.deadtime_s * 1_000
+        self.verdicts = Verdicts(self.world, detection_ms)
         self.acknowledged: dict[str, str] = {}
         self._marks = 0
         self._lost: list[str] = []
@@ -259,7 +260,7 @@ class Swarm:
         restore_link_quality(self.cluster)
         self.cluster.behave()
         for node in world.nodes.values():
-            node.disk.slow_share, node.disk.full = 0.0, False
+            node.disk.repair()
             node.resume()
             for process in list(node.processes.values()):
                 process.crash_after = None

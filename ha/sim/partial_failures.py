@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The swarm's runs in which nodes fail only halfway: disks, paths, workers and fence devices.
+
+Problem. Such a fault does its harm by lasting, and the other runs heal everything soon after the last injection.
+
+Rule. Every fault runs its whole course. The plan's profile says what else is checked:
+
+    all      faults overlap, and the guarantees must hold
+    spared   with watchdogs, faults come one at a time, and no node is reset unless the fault was its own
+"""
+
+from __future__ import annotations
+
+from ha.sim import worker_faults
+from ha.sim.computer import Computer
+from ha.sim.faults import WORKERS, FaultContext
+from ha.sim.swarm import Swarm
+from ha.sim.world import Violation, Watcher
+
+
+class NoNeedlessReset(Watcher):
+    """Checks worker recovery under self-fencing: no node but the `victim` loses its power."""
+
+    def __init__(self) -> None:
+        self.victim = ""
+
+    def powered_off(self, node: Computer) -> None:
+        if node.name != self.victim:
+            cause = f"a fault of {self.victim}" if self.victim else "the restart of a worker"
+            raise Violation("worker recovery", f"the healthy node {node.name} is reset after {cause}")
+
+
+class PartialFailures(Swarm):
+    """Runs one seed whose plan has partial failures."""
+
+    def _inject_faults(self) -> None:
+        if self.plan.profile == "spared":
+            self._strike_one_at_a_time()
+            return
+        super()._inject_faults()
+        self._let_faults_end()
+
+    def _let_faults_end(self) -> None:
+        while self.world.agenda.now_us < self.context.undone_us:
+            self.world.run_until_us(self.context.undone_us)
+
+    def _strike_one_at_a_time(self) -> None:
+        context, check = self.context, NoNeedlessReset()
+        self.world.watch(check)
+        for _ in range(self.plan.faults):
+            if context.chance.random() < 0.6:
+                context.chance.choice((*WORKERS, worker_faults.reload_node, worker_faults.reload_node))(context)
+            else:
+                check.victim = context.node().name
+                _take_away(context, check.victim)
+            self._let_faults_end()
+            self._repair()
+            self._settle()
+            check.victim = ""
+        self.world.run_for(2 * self.plan.watchdog_ms)  # a lease that nothing renews shows only now
+
+
+def _take_away(context: FaultContext, name: str) -> None:
+    """Pause a node or its ccm, or cut its power, for a moment or for longer than its peers wait for its watchdog."""
+    chance, cluster = context.chance, context.cluster
+    node, lasts_ms = cluster.node(name), chance.randrange(100, chance.choice((4_000, 50_000)))
+    match chance.choice(("pause", "pause", "power", "ccm")):
+        case "pause":
+            node.pause()
+        case "power":
+            node.power_off("pulled plug")
+        case _:
+            cluster.world.log(name, "operator", "starve ccm")
+            cluster.process(name, "ccm").freeze()
+    cluster.world.run_for(lasts_ms)
