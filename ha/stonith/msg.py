@@ -161,6 +161,11 @@ class DeviceOperationDone(Message, frozen=True, kw_only=True):
     exec_ms: int = 0
 
 
+ROLL_CALL = ""
+"""The `device` of a RunDevice that only asks for `DeviceRan.lives`. It is not a message of its own, because releases
+before 0.4.0 answer this one too, with a refusal."""
+
+
 class RunDevice(Message, frozen=True, kw_only=True):
     """Asks an executor node to run one action of `device` against `target`. Sent by the coordinator.
 
@@ -196,6 +201,8 @@ class DeviceRan(Message, frozen=True, kw_only=True):
     exec_ms: int = 0
     is_unable: bool = False
     """The agent was not called, because the device does not have the target."""
+    lives: tuple[str, ...] | None = None
+    """In the answer to a ROLL_CALL: the incarnations that the sender's node has had since its stonithd started."""
 
 
 class FenceReport(Message, frozen=True, kw_only=True):

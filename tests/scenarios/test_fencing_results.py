@@ -2,6 +2,7 @@
 """What the crmd does with the result of a fencing: alerts, stonith-max-attempts, fence-reaction, and a late agent."""
 
 import pytest
+from lxml import etree
 
 from ha.lrm.msg import RunAlert
 from ha.machine import Send
@@ -91,8 +92,10 @@ def test_after_the_last_attempt_the_next_waits_for_the_recheck(count, limit):
 
 
 @pytest.mark.parametrize(("reaction", "panics"), [("stop", []), ("panic", ["n3"])])
-def test_a_node_that_survives_its_fencing_follows_fence_reaction(reaction, panics):
+def test_a_node_that_survives_a_network_fencing_follows_fence_reaction(reaction, panics):
     cluster = Running(properties=f"fence-reaction={reaction}")
+    cluster.configure("n1", to_xml(["primitive switch stonith:fence_switch params network_fencing=1"]))
+    cluster.run(3)
     cluster.break_switch(SwitchFault("lies", count=1))
     cluster.fence("n3", "n1")
     cluster.run(5)
@@ -167,3 +170,35 @@ def test_the_policy_suicide_spares_one_of_two_nodes_that_cannot_fence_the_other(
     cluster.power_off("n2")
     cluster.run(20)
     assert set(cluster.story.requests) == {"n2"}
+
+
+@pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
+@pytest.mark.parametrize("count", [2, 3])
+def test_a_suspended_node_that_its_fencing_resumes_keeps_its_resource(layer, count):
+    cluster = Running(count, layer=layer)
+    cluster.break_switch(SwitchFault("resumes", extra_ms=6_000))
+    cluster.node("n2").pause()
+    cluster.run(25)
+    assert {rc for _, rc in cluster.story.alerts} == {"1"}
+    assert (cluster.node("n2").boot, len(cluster.places()["web"])) == (1, 1)
+
+
+@pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
+@pytest.mark.parametrize("late_ms", [0, 3_000])
+def test_a_reboot_within_the_deadtime_is_a_success(layer, late_ms):
+    cluster = Running(layer=layer)
+    cluster.node("n3").boot_us = 100_000
+    cluster.break_switch(SwitchFault("late", extra_ms=late_ms))
+    cluster.fence("n3", "n1", "reboot")
+    cluster.run(10)
+    assert {rc for _, rc in cluster.story.alerts} == {"0"}
+
+
+def test_a_hanging_list_on_every_node_does_not_keep_the_device_from_starting():
+    cluster = Running()
+    cluster.world.switch.hanging_lists.update(cluster.world.nodes)
+    cluster.configure("n1", to_xml(["primitive spare stonith:fence_switch"]))
+    cluster.run(10)
+    assert not cluster.world.switch.hanging_lists
+    cib = etree.fromstring(cluster.query("n1").xml)
+    assert cib.xpath("//lrm_resource[@id='spare']/*[@operation='start']/@rc-code") == ["0"]

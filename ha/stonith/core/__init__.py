@@ -15,6 +15,7 @@ The node that receives a request is its coordinator. The node that calls a fence
     remote_targets    the session of a remote node, which takes the place of an incarnation
     plan              the levels and steps for one target
     attempts          follows a plan: asks one executor after another for each step
+    survivors         checks that the target of a power fencing is not still running
     confirmations     recent answers, for requests that are repeated
     rate_limit        disarmed fencing, and the limit on fencing many nodes at once
     device_calls      runs the steps that a coordinator has assigned to this node
@@ -36,6 +37,7 @@ The node that receives a request is its coordinator. The node that calls a fence
 Rules
 
 * A target is fenced only if an agent succeeded, an operator confirmed it, or its watchdog must have reset it.
+* A power fencing has failed if the same incarnation of its target answers afterwards.
 * A target executes its own fencing only if it is the only member.
 * A device is used only for a target that its configuration names, or that it has itself reported.
 * A request that is repeated after a restart gets the earlier result. No device is called twice (worker recovery).

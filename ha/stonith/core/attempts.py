@@ -2,7 +2,7 @@
 """Follows the plan of a fencing request. An attempt is one step of the plan, sent to one executor node.
 
 If an attempt fails, the next node that may use the device is asked. If all have failed, the next level is tried. The
-request succeeds when all steps of one level have.
+request succeeds when all steps of one level have, unless `survivors` finds the target still running.
 
 Each attempt gets the request's whole timeout, or the device's own pcmk_*_timeout. The request's deadline moves back
 accordingly.
@@ -22,6 +22,7 @@ from ha.stonith.core.rate_limit import RateLimit
 from ha.stonith.core.registry import NO_REMOTE_WATCHDOG, Registry
 from ha.stonith.core.request import MAX_REPORTED_FAILURES, Request
 from ha.stonith.core.started_devices import StartedDevices
+from ha.stonith.core.survivors import RETURNED_WAIT_MS, Success, Survivors
 from ha.stonith.msg import (
     DeviceRan,
     FenceAction,
@@ -47,6 +48,7 @@ class Attempts:
         rate_limit: RateLimit,
         device_calls: DeviceCalls,
         started: StartedDevices,
+        survivors: Survivors,
         on_finished: Callable[[Request, bool], None],
     ) -> None:
         self._outbox = outbox
@@ -56,6 +58,7 @@ class Attempts:
         self._rate_limit = rate_limit
         self._device_calls = device_calls
         self._started = started
+        self._survivors = survivors
         self._on_finished = on_finished
         self._requests: dict[str, Request] = {}
         device_calls.subscribe(self.on_device_result)
@@ -109,7 +112,7 @@ class Attempts:
             return
         level = request.plan.levels[request.level]
         if request.step >= len(level):
-            self._on_finished(request, True)
+            self._check_level(request, tuple(dict.fromkeys(device for device, _, _ in level)))
             return
         request.step_until_ms = self._outbox.now + request.timeout_ms
         device, action, _ = level[request.step]
@@ -129,6 +132,29 @@ class Attempts:
                 request.failures.append("a remote node cannot run fence agents")
         self._registry.sbd.warn_if_unknown(self._registry.device(device), request.target, action)
         self._try_next(request)
+
+    def _check_level(self, request: Request, devices: tuple[str, ...]) -> None:
+        """Finish a request whose level has succeeded. If the target is still running, go on to the next level."""
+
+        def on_verdict(failure: str) -> None:
+            if request.state == "over":
+                return
+            if not failure:
+                self._on_finished(request, True)
+                return
+            self._record_failure(request, f"{','.join(devices)} on {request.executor}: {failure}")
+            request.used, request.level, request.step = [], request.level + 1, 0
+            self._enter_step(request)
+
+        success = Success(
+            target=request.target, life=request.target_incarnation, action=request.action, devices=devices,
+            requested_at=request.requested_at,
+        )  # fmt: skip
+        level = request.level
+        self._survivors.check(success, on_verdict)
+        if request.state != "over" and request.level == level:
+            request.deadline_ms = max(request.deadline_ms, self._outbox.now + RETURNED_WAIT_MS + ATTEMPT_MARGIN_MS)
+            self._outbox.arm_at(f"expire {request.key}", request.deadline_ms)
 
     def _try_next(self, request: Request) -> None:
         """Send the current step to the next executor. If none is left, go on to the next level or optional step."""
@@ -259,9 +285,11 @@ class Attempts:
     def fail_attempt(self, request: Request, reason: str) -> None:
         """Log why the current attempt failed, and make the next one."""
         assert request.attempt is not None
-        text = f"{request.attempt.device} on {request.executor}: {reason}"
-        request.failures.append(text)
+        self._record_failure(request, f"{request.attempt.device} on {request.executor}: {reason}")
         request.attempt = None
-        self._outbox.log("error", f"{request.action} of {request.target}: {text}")
         self._outbox.disarm(f"repeat {request.key}")
         self._try_next(request)
+
+    def _record_failure(self, request: Request, text: str) -> None:
+        request.failures.append(text)
+        self._outbox.log("error", f"{request.action} of {request.target}: {text}")

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.ccm.msg import View, ViewId, lives
-from ha.machine import Everyone, Local, Outbox, Persist
+from ha.machine import Everyone, Instant, Local, Outbox, Persist
 from ha.stonith.model.records import VIEW, RecordError, decode, encode
 
 CRMD = Local("crmd")
@@ -22,6 +22,10 @@ class Cluster:
         """The members of the last view that ccm reported."""
         self.incarnations: dict[str, str] = {}
         """The latest incarnation of every node that has been a member since this stonithd started."""
+        self.own_lives: set[str] = set()
+        """All incarnations that the local node has had in that time."""
+        self.joined_at: dict[str, Instant] = {}
+        """When each of those nodes last became a member."""
         self.early_ms: dict[str, int] = {}
         """For each lost node that was reported as off: how much of its deadtime was skipped."""
         self.quorate = False
@@ -55,8 +59,10 @@ class Cluster:
         self.quorate = view is not None and view.quorate
         if view is not None:
             self.learn_view(view.id)
+            self.joined_at.update({node: self._outbox.now for node in view.names() if node not in self.members})
             self.members, self.early_ms = view.names(), view.early_ms
             self.incarnations.update(lives(view.members))
+            self.own_lives.update(member.life for member in view.members if member.node == self.node)
 
     def learn_view(self, view: ViewId | None) -> None:
         """Save `view` durably if it is newer than every view seen so far."""

@@ -34,6 +34,7 @@ from ha.stonith.core.request import (
     request_key,
 )
 from ha.stonith.core.started_devices import StartedDevices
+from ha.stonith.core.survivors import Survivors
 from ha.stonith.model.device import attempt_timeout_ms
 from ha.stonith.msg import (
     BY_HAND,
@@ -54,7 +55,7 @@ MAX_CAUSE_LENGTH = 200
 class Coordinator:
     def __init__(
         self, outbox: Outbox, cluster: Cluster, registry: Registry, log: FenceLog, device_calls: DeviceCalls,
-        started: StartedDevices,
+        started: StartedDevices, survivors: Survivors,
     ) -> None:  # fmt: skip
         self._outbox = outbox
         self._cluster = cluster
@@ -62,7 +63,9 @@ class Coordinator:
         self._registry = registry
         self._log = log
         self._rate_limit = RateLimit(outbox, cluster, registry)
-        self.attempts = Attempts(outbox, cluster, registry, self._rate_limit, device_calls, started, self._finish)
+        self.attempts = Attempts(
+            outbox, cluster, registry, self._rate_limit, device_calls, started, survivors, self._finish
+        )
         self._requests: dict[str, Request] = {}
         """The pending requests by key, oldest first."""
         self._confirmations = Confirmations(outbox)
@@ -145,6 +148,7 @@ class Coordinator:
             requesters=[(requester, message.request_id)],
             deadline_ms=self._outbox.now + delay_ms + timeout_ms,
             target_was_member=message.target in self._cluster.members,
+            requested_at=self._outbox.now,
             due_ms=self._outbox.now + delay_ms,
             rate_limited=rate_limit_ms > 0,
             cause=message.cause[:MAX_CAUSE_LENGTH] if message.cause.isprintable() else "",

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from ha.log_events import NodeFenced
-from ha.machine import Execute, Outbox, Remote
+from ha.machine import Execute, Instant, Outbox, Remote
 from ha.stonith.core.cluster import CRMD, EVERY_STONITHD, Cluster
 from ha.stonith.core.executor import Executor, Priority, Task
 from ha.stonith.core.history import FenceLog
@@ -26,6 +26,7 @@ from ha.stonith.core.host_checks import HostCheck, HostChecks
 from ha.stonith.core.plan import may_execute_own
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.self_fencing import SelfFencing, Wait
+from ha.stonith.core.survivors import Success, Survivors
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
 from ha.stonith.model.execution import FAILURE, DropFenceJob, FenceAgentResult, KeepFenceRecord
 from ha.stonith.model.records import OUTCOMES, Outcomes, Ticket, decode, encode
@@ -47,6 +48,7 @@ class DeviceCalls:
         executor: Executor,
         host_checks: HostChecks,
         self_fencing: SelfFencing,
+        survivors: Survivors,
     ) -> None:
         self._outbox = outbox
         self._cluster = cluster
@@ -57,6 +59,7 @@ class DeviceCalls:
         self._executor = executor
         self._host_checks = host_checks
         self._self_fencing = self_fencing
+        self._survivors = survivors
         self._outcomes: OrderedDict[str, DeviceRan] = OrderedDict()
         self._adopted: dict[str, RunDevice | None] = {}
         """The keys of the previous stonithd's running jobs, each with its request if that was received again."""
@@ -149,7 +152,7 @@ class DeviceCalls:
         if what in self._joined:
             self._joined[what][step.key] = requester
             return
-        self._joined[what] = {}
+        self._joined[what], began = {}, self._outbox.now
         task = Task(
             kind="fence", key=step.key, device=device, action=step.action, target=step.target,
             timeout_ms=max(1, step.timeout_ms), requester=requester, on_end=_nothing, skips_delays=step.skips_delays,
@@ -160,7 +163,7 @@ class DeviceCalls:
             result = self._checked(task, result)
             # First, because the local coordinator may request the same call again at once.
             joined = self._joined.pop(what)
-            self._announce_for_coordinator(step, task.requester, incarnation, result)
+            self._announce_for_coordinator(step, task.requester, incarnation, began, result)
             self._report_result(task.key, task.requester, result, task.job)
             for key, other in joined.items():
                 self._report_result(key, other, result)
@@ -189,7 +192,7 @@ class DeviceCalls:
         """Execute a step of fence_watchdog by waiting until the target's watchdog must have reset it."""
 
         def on_end(wait: Wait, result: FenceAgentResult) -> None:
-            self._announce_for_coordinator(step, wait.requester, incarnation, result)
+            self._announce_for_coordinator(step, wait.requester, incarnation, wait.begun, result)
             self._report_result(step.key, wait.requester, result)
 
         self._self_fencing.begin(step, requester, on_end)
@@ -216,17 +219,33 @@ class DeviceCalls:
         return replace(result, ok=False, rc=FAILURE, reason=objection) if objection else result
 
     def _announce_for_coordinator(
-        self, step: RunDevice, coordinator: str, incarnation: str, result: FenceAgentResult
+        self, step: RunDevice, coordinator: str, incarnation: str, began: Instant, result: FenceAgentResult
     ) -> None:
         """Announce a successful fencing to all nodes if its coordinator is the target or has left the cluster.
 
         `incarnation` is the target's at the time of the request. A target that has rejoined since is not known to be
-        down, so nothing is announced.
+        down, so nothing is announced. Neither is the fencing of a target that is still running.
         """
         is_silent = coordinator == step.target or coordinator not in self._cluster.members
         is_back = self._incarnation(step) != incarnation
         if not (result.ok and step.confirms and is_silent) or is_back or coordinator == self._node:
             return
+
+        def on_verdict(failure: str) -> None:
+            if failure:
+                self._outbox.log("error", f"{step.action} of {step.target} for {coordinator}: {step.device}: {failure}")
+            elif self._incarnation(step) == incarnation:
+                self._announce(step, coordinator, incarnation, result)
+            if coordinator != step.target or not failure:
+                self._switch_on(step)
+
+        success = Success(
+            target=step.target, life=incarnation, action=step.action, requested_at=began,
+            devices=tuple(dict.fromkeys((*step.then_on, step.device))),
+        )  # fmt: skip
+        self._survivors.check(success, on_verdict)
+
+    def _announce(self, step: RunDevice, coordinator: str, incarnation: str, result: FenceAgentResult) -> None:
         at_s = self._cluster.unix_s
         fenced = Fenced(
             request_id=step.key, target=step.target, action=step.action, ok=True, life=incarnation,
@@ -241,7 +260,6 @@ class DeviceCalls:
         self._outbox.send(CRMD, fenced)
         self._outbox.send(EVERY_STONITHD, FenceReport(fenced=fenced, event=event))
         self._log.add(event)
-        self._switch_on(step)
 
     def _switch_on(self, off: RunDevice) -> None:
         """Power the target on again after the "off" of a reboot whose coordinator is gone."""

@@ -48,6 +48,7 @@ from ha.stonith.core.sbd_monitor import SbdMonitor
 from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.self_fencing import SelfFencing
 from ha.stonith.core.started_devices import StartedDevices
+from ha.stonith.core.survivors import Survivors
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.device import QUERY_TIMEOUT_MS, Device
 from ha.stonith.model.execution import (
@@ -74,6 +75,7 @@ from ha.stonith.model.records import (
 )
 from ha.stonith.model.sbd import SbdWatchers
 from ha.stonith.msg import (
+    ROLL_CALL,
     DeviceOperation,
     DeviceRan,
     DrillOrder,
@@ -112,8 +114,11 @@ class FenceManager:
         self._device_tests = DeviceTests(outbox, cluster, registry, executor)
         self._started = started = StartedDevices(outbox, node)
         host_checks = HostChecks(node, registry, executor)
-        self._device_calls = DeviceCalls(outbox, cluster, registry, log, executor, host_checks, self._self_fencing)
-        self._coordinator = Coordinator(outbox, cluster, registry, log, self._device_calls, started)
+        self._survivors = survivors = Survivors(outbox, cluster, registry, log)
+        self._device_calls = DeviceCalls(
+            outbox, cluster, registry, log, executor, host_checks, self._self_fencing, survivors
+        )
+        self._coordinator = Coordinator(outbox, cluster, registry, log, self._device_calls, started, survivors)
         self._devices = DeviceResources(outbox, node, executor, registry, started)
         self._power = PowerQuestions(outbox, cluster, registry, executor, self._device_tests, started)
         queries = DeviceQueries(outbox, node, registry, executor, host_checks)
@@ -155,6 +160,7 @@ class FenceManager:
                 self._outbox.send(CIB, Subscribe(but_status=True))
             case Connected(Local("heartbeat")):
                 self._power.on_heartbeat_connected()
+                self._survivors.on_heartbeat_connected()
             case Fired(timer):
                 self._on_timer(timer)
             case Finished(operation, outcome):
@@ -237,9 +243,9 @@ class FenceManager:
                 self._on_configuration()
             case Local("ccm"), MembershipEvent():
                 self._on_membership_event(message)
-            case Local("heartbeat"), ModuleStatus():
-                is_back = message.up and message.module == "stonithd"
-                if is_back:
+            case Local("heartbeat"), ModuleStatus(module="stonithd"):
+                self._survivors.on_peer_status(message.node, is_up=message.up)
+                if message.up:
                     self._on_peer_started(message.node)
             case Local("heartbeat"), SilentNodes():
                 self._power.on_silent_nodes(message)
@@ -267,10 +273,13 @@ class FenceManager:
 
     def _on_peer_message(self, node: str, message: Message) -> None:
         match message:
+            case RunDevice() if message.device == ROLL_CALL:
+                self._survivors.on_question(message, node)
             case RunDevice():
                 self._cluster.learn_view(message.view)
                 self._device_calls.run(message, node)
             case DeviceRan():
+                self._survivors.on_answer(message, node)
                 self._coordinator.attempts.on_device_result(message, node)
             case SelfFencers():
                 self._watchdogs.on_reports(node, message)
@@ -348,6 +357,7 @@ class FenceManager:
             self._coordinator.on_first_view()
         self._self_fencing.on_membership_event(message)
         self._coordinator.on_members_changed()
+        self._survivors.review()
         self._device_tests.test_unseen_members()
 
     # The configuration -----------------------------------------------------------------------------------------------
@@ -431,6 +441,8 @@ class FenceManager:
                 self._device_tests.on_timer(name)
             case "watchdog":
                 self._self_fencing.on_timer(name)
+            case "survivor":
+                self._survivors.on_timer(timer)
             case "sbd":
                 self._sbd_monitor.check()
             case "armed":

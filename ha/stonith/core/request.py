@@ -32,6 +32,7 @@ class Request(Struct, eq=False):
     deadline_ms: Instant
     target_was_member: bool
     """The target was a member when the request arrived."""
+    requested_at: Instant = 0
     reserved_ms: int = 0
     """The part of the time until the deadline that was added for the target's watchdog."""
     due_ms: Instant = 0

@@ -1,25 +1,63 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which fence devices know whether a machine has power (the meta attribute detect-power-off)."""
+"""Which fence devices switch a machine's power, and which know whether it is off (meta attribute detect-power-off)."""
 
 from __future__ import annotations
 
+from enum import Enum, auto
+
 from ha.cib.language.values import is_true
-from ha.stonith.model.device import FENCE_LEGACY, AgentCapabilities, Device
+from ha.stonith.model.device import FENCE_LEGACY, FENCE_WATCHDOG, AgentCapabilities, Device
 from ha.stonith.model.sbd import uses_sbd
 
 NETWORK_AGENTS = frozenset({"fence_aws_vpc_net"})
 NETWORK_OPTIONS = ("network-fencing", "network_fencing")
 """With these, fence_azure_arm only blocks the network. As for NETWORK_AGENTS, the metadata does not show that."""
+RESUMING_AGENTS = frozenset({
+    "fence_nutanix_ahv", "fence_ovm", "fence_pve", "fence_skalar", "fence_vbox", "fence_virsh", "fence_virt",
+    "fence_vmware", "fence_vmware_rest", "fence_vmware_soap", "fence_vmware_vcloud", "fence_xvm",
+})  # fmt: skip
+"""Agents that report a guest as off while its hypervisor has suspended or saved it. Their "off" then does nothing, and
+their "on" resumes it. Source: the status functions of fence-agents."""
+
+
+class Method(Enum):
+    """How a device fences."""
+
+    POWER = auto()
+    """It cuts the power."""
+    OTHER = auto()
+    """It works through storage, the network or the node's watchdog."""
+    UNKNOWN = auto()
+    """Its agent does not have the action status, so it may not be a power switch."""
+
+
+def method_of(device: Device, metadata: AgentCapabilities) -> Method:
+    if device.agent == FENCE_WATCHDOG or _uses_storage_or_network(device, metadata):
+        return Method.OTHER
+    if _is_plugin(device, metadata) or not metadata.known:
+        return Method.UNKNOWN
+    if "reboot" not in metadata.actions:
+        return Method.OTHER  # typical of agents that block a port
+    return Method.POWER if "status" in metadata.actions else Method.UNKNOWN
 
 
 def device_obstacle(device: Device, metadata: AgentCapabilities) -> str:
     """Return why the device is not asked whether a silent node is off, or "" if it may be."""
     if not device.detects_power_off:
         return f"{device.id} does not have detect-power-off=true"
-    blocks_network = device.agent in NETWORK_AGENTS or any(map(is_true, map(device.parameters.get, NETWORK_OPTIONS)))
-    if blocks_network or device.needs_unfencing(metadata) or uses_sbd(device):
+    if device.agent in RESUMING_AGENTS:
+        return f"{device.agent} reports a suspended machine as off, and its fencing would resume that machine"
+    if _uses_storage_or_network(device, metadata):
         return f"{device.id} fences through storage or the network, and does not switch the power"
-    is_plugin = device.agent == FENCE_LEGACY or device.is_plugin(metadata)
-    if is_plugin or (metadata.known and "status" not in metadata.actions):
+    if _is_plugin(device, metadata) or (metadata.known and "status" not in metadata.actions):
         return f"the agent of {device.id} cannot read the power status"
     return ""
+
+
+def _uses_storage_or_network(device: Device, metadata: AgentCapabilities) -> bool:
+    blocks_network = device.agent in NETWORK_AGENTS or any(map(is_true, map(device.parameters.get, NETWORK_OPTIONS)))
+    return blocks_network or device.needs_unfencing(metadata) or uses_sbd(device)
+
+
+def _is_plugin(device: Device, metadata: AgentCapabilities) -> bool:
+    return device.agent == FENCE_LEGACY or device.is_plugin(metadata)

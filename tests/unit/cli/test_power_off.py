@@ -45,7 +45,9 @@ def test_only_exit_code_2_without_an_error_message_means_off(end, is_off):
 @pytest.mark.parametrize(
     ("profile", "agent", "place", "value", "words"),
     [
-        ("vm", "stonith:fence_virsh", "meta", "Yes", ""),
+        ("vm", "stonith:fence_ipmilan", "meta", "Yes", ""),
+        ("vm", "stonith:fence_virsh", "meta", "true", "reports a suspended machine as off"),
+        ("vm", "stonith:fence_vmware_soap", "meta", "true", "reports a suspended machine as off"),
         ("default", "stonith:fence_virsh", "meta", "false", ""),
         ("default", "stonith:fence_virsh", "meta", "true", "deadtime is shorter than 4000 ms"),
         ("vm", "stonith:fence_sbd", "meta", "true", "through storage or the network"),

@@ -11,6 +11,7 @@ from ha.ccm.msg import ViewId
 from ha.cib.msg import Changed, Version
 from ha.heartbeat.msg import ModuleStatus
 from ha.machine import Local, Message, Received, Remote
+from ha.stonith.core.survivors import ANSWER_WAIT_MS
 from ha.stonith.model.execution import FenceAgentResult, RunFenceAgent
 from ha.stonith.msg import (
     ConfirmFenced,
@@ -110,7 +111,7 @@ def test_the_target_never_runs_its_own_fence_agent() -> None:
     world.nodes["n1"].fences("n1")
     world.advance(1_000)
     assert world.called() == ["n2: power reboot n1"]
-    assert world.nodes["n1"].fenced()[0].executor == "n2"
+    assert world.nodes["n3"].fenced()[-1].executor == "n2"
 
 
 def test_the_executor_broadcasts_the_result_if_the_coordinator_was_the_target() -> None:
@@ -118,7 +119,7 @@ def test_the_executor_broadcasts_the_result_if_the_coordinator_was_the_target() 
     world.nodes["n1"].fences("n1", cause="stop of web failed")
     world.settle()
     world.nodes["n1"].up = False
-    world.advance(99)
+    world.advance(99 + ANSWER_WAIT_MS)
     assert world.nodes["n2"].fenced() == []
     world.advance(10)
     for name in ("n2", "n3"):

@@ -155,6 +155,7 @@ def test_a_fence_does_not_wait_for_a_hanging_monitor() -> None:
     node = world.nodes["n1"]
     node.device("start", "s")
     world.advance(100)
+    world.lose("n3")
     node.fences("n3")
     world.advance(200)
     assert node.fenced()[0].ok
@@ -171,7 +172,7 @@ def test_actions_of_a_device_run_one_at_a_time() -> None:
     assert len(world.called()) == 1
     world.advance(150)
     assert len(world.called()) == 2
-    world.advance(150)
+    world.advance(1_000)
     assert len(node.fenced()) == 2
 
 

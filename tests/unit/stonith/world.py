@@ -43,7 +43,7 @@ from ha.stonith.model.execution import (
 )
 from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers
 from ha.stonith.model.sbd_timeout import ReadSbdMsgwait
-from ha.stonith.msg import DeviceOperation, DeviceOperationDone, Fenced, FenceNode
+from ha.stonith.msg import ROLL_CALL, DeviceOperation, DeviceOperationDone, Fenced, FenceNode, RunDevice
 from tests.harness import Killed as Killed
 from tests.harness import Simulation, Worker
 
@@ -246,6 +246,8 @@ class World(Simulation):
         self.quorate = True
         self.mail: list[tuple[str, str, Message]] = []
         self.lost_mail: Callable[[str, str, Message], bool] = lambda sender, to, message: False
+        self.survivors: set[str] = set()
+        """The nodes that answer after their fencing. No agent stops a node here, but the others are silent then."""
         self.calls: list[Call] = []
         self.generation = 0
         self.nodes = {name: Node(self, name) for name in names}
@@ -298,7 +300,8 @@ class World(Simulation):
         while self.mail:
             sender, to, message = self.mail.pop(0)
             up = self.nodes[to].up and self.nodes[sender].up
-            if up and not self.lost_mail(sender, to, message):
+            is_off = isinstance(message, RunDevice) and message.device == ROLL_CALL and to not in self.survivors
+            if up and not is_off and not self.lost_mail(sender, to, message):
                 self.nodes[to].give(Received(Remote(sender, "stonithd"), message))
 
     def _settle_when_idle(self) -> None:

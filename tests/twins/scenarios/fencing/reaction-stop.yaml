@@ -3,6 +3,9 @@ covers: [fence-reaction]
 nodes: 3
 config:
   options: {fence-reaction: stop}
+  fencing:
+    devices:
+      power: {agent: fence_twin_bare}
 steps: |
   agent power reboot: result 0
   n1$ stonith_admin --reboot n3
