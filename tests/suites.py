@@ -4,7 +4,7 @@
     make test           not long, lab or slow; needs no root
     make test-long      long, and not lab, slow, extra or release
     make test-peers     the lab and slow tests that PEERS names
-    make test-machines  tests/machines, and not extra
+    make test-machines  tests/machines, and not extra or release
     make test-twins     the scenarios of tests/twins/gate.py, which are not run by pytest
     make test-extra     `extra`: the tests that EXTRA names, and not release
     make release-check  `release`: the other lab and slow tests, and those that RELEASE_ONLY names
@@ -32,6 +32,7 @@ LONG_SEARCHES = (
     "sim/test_rehearsed_losses.py",
     "sim/test_remote_swarm.py::test_a_seed_passes",
     "sim/test_rings.py",
+    "sim/test_search.py::test_a_sample_of_each_case_passes",
     "sim/test_swarm.py::test_a_disaster_that_one_node_survives",
     "sim/test_swarm.py::test_seeds_that_found_bugs",
     "sim/test_swarm.py::test_the_first_seeds_of_each_kind_pass",
@@ -90,9 +91,16 @@ RELEASE_ONLY = (
     # The gate has smaller runs of the same tests.
     "conformance/test_yaml_round_trip.py::test_export_and_apply_keep_the_decision[random]",
     "property/test_pe_long_chains.py",
-    "real/installation/test_upgrade_from_release.py::test_no_resource_is_restarted[dc-last]",
     "scenarios/test_on_corosync.py::test_scenario_outside_the_sample",
+    "sim/test_search.py::test_the_whole_search_passes",
     "sim/test_swarm.py::test_the_swarm_is_green",
+    # The gate upgrades from the last release, and from the `make install` of the first.
+    "machines/test_roll.py::test_the_package_is_upgraded_in_place[0.2.0]",
+    "machines/test_sites.py::test_a_grant_survives_the_upgrade_and_not_a_power_cut[0.2.0]",
+    "machines/test_upgrades.py::test_from_the_package[0.2.0-",
+    "real/installation/test_upgrade_from_release.py::test_no_resource_is_restarted[0.1.0-",
+    "real/installation/test_upgrade_from_release.py::test_no_resource_is_restarted[0.2.0-",
+    "real/installation/test_upgrade_from_release.py::test_no_resource_is_restarted[0.3.0-dc-first]",
     # tests/machines stops and upgrades whole clusters too.
     "real/failover/test_stop_and_start.py::test_services_start_again_after_every_node_was_stopped[3]",
     "real/installation/test_reload.py::test_nodes_are_upgraded_in_place_one_by_one",
@@ -136,12 +144,12 @@ EXTRA = (
     "machines/test_nodes.py::test_a_node_is_added_and_deleted_a_disk_fills_and_the_package_is_removed[corosync]",
     "machines/test_roll.py::test_three_nodes_reboot_and_a_failed_command_stops_the_roll[corosync]",
     "machines/test_tutorial.py::test_from_the_package_to_a_failover[corosync]",
-    "machines/test_upgrades.py::test_from_the_package_of_0_2_0[corosync]",
+    "machines/test_upgrades.py::test_from_the_package[0.3.0-corosync]",
     # Each takes several minutes. The gate always installs and upgrades the package, and runs pcs in test_clients.py.
     "machines/test_ansible.py",
     "machines/test_package.py::test_lintian_finds_no_error",
     "machines/test_pcs_cluster.py",
-    "machines/test_roll.py::test_the_package_of_0_2_0_is_upgraded_in_place",
+    "machines/test_roll.py::test_the_package_is_upgraded_in_place[0.3.0]",
 )
 """The tests that .ci/run runs last, so that a slow machine skips these first."""
 
