@@ -135,6 +135,8 @@ class Lead(Message, frozen=True, kw_only=True):
 
     view: ViewId
     members: tuple[str, ...]
+    patience_ms: int = 0
+    """How long to wait for a member that makes no progress (`ha.cib.model.patience`). 0 means for ever."""
 
 
 class Leading(Message, frozen=True, kw_only=True):
@@ -142,6 +144,25 @@ class Leading(Message, frozen=True, kw_only=True):
 
     view: ViewId
     version: Version
+
+
+class Waiting(Message, frozen=True, kw_only=True):
+    """To the local crmd: the CIB primary of `view` works, but cannot commit, or commits without some members.
+
+    It is repeated every second while that lasts, and sent once more when it has ended.
+    """
+
+    view: ViewId
+    blocked_ms: int
+    """For how long a change has waited for its commit without any progress. 0 if none waits."""
+    stalled: tuple[str, ...]
+    """The members that have made no progress for too long, and without which nothing can be committed."""
+    lagging: tuple[str, ...]
+    """The members that commits do not wait for until they have caught up."""
+    blocks_status: bool
+    """A change of the status is among those that wait."""
+    has_all_changes: bool
+    """This node has every change that was acknowledged."""
 
 
 class Follow(Message, frozen=True, kw_only=True):

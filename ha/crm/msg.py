@@ -91,6 +91,16 @@ class RunningAction(msgspec.Struct, frozen=True, kw_only=True):
     timeout_ms: int
 
 
+class Stall(msgspec.Struct, frozen=True, kw_only=True):
+    """Something that a crmd has waited for, without any progress, for longer than a healthy cluster needs."""
+
+    cause: str
+    """One of the codes of `ha.crm.model.stalls`. A later release may add others."""
+    node: str
+    """The node that is waited for."""
+    for_ms: int
+
+
 class State(Message, frozen=True, kw_only=True):
     """The state of a crmd, in answer to GetState."""
 
@@ -114,6 +124,8 @@ class State(Message, frozen=True, kw_only=True):
     """The membership view of this crmd. Release 0.1.0 does not send it."""
     running: tuple[RunningAction, ...] = ()
     """The oldest of the DC's pending operations, oldest first. Releases 0.1.0 and 0.2.0 do not send them."""
+    stalls: tuple[Stall, ...] = ()
+    """Releases before 0.4.0 do not send them."""
     report: NodeReport | None = None
     """Set if the request has `with_report`."""
     absence: Absence | None = None

@@ -23,6 +23,8 @@ class Context(Outbox):
         """The view of the last Lead or Follow from the local crmd."""
         self.writer = ""
         """The node that the local crmd last named as CIB primary; empty if there is none."""
+        self.patience_ms = 0
+        """That of the last Lead."""
         self.membership: View | None = None
         """The view that ccm last reported; None if this node is not a member, or before the first report."""
         self.ccm_has_reported = False
@@ -47,6 +49,9 @@ class Context(Outbox):
         if self._synchronized != view:
             self._synchronized = view
             self.report_synchronized()
+
+    def is_synchronized(self, view: ViewId) -> bool:
+        return self._synchronized == view
 
     def report_synchronized(self) -> None:
         """Send ccm the last view in which this node's CIB was up to date, if there was one."""

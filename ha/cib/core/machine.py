@@ -326,6 +326,7 @@ class Cib:
 
     def _on_lead(self, message: Lead) -> None:
         self._context.view, self._context.writer = message.view, self._context.node
+        self._context.patience_ms = message.patience_ms
         self._writer.on_lead(message.view, message.members)
 
     def _on_follow(self, message: Follow) -> None:
