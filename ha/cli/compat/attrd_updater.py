@@ -90,6 +90,11 @@ def _run(options: argparse.Namespace) -> list[Attribute]:
         if options.name or options.command in (None, "query"):
             raise SourceError(Exit.USAGE, "--pattern stands instead of --name, and only with -U, -B, -Y or -D")
         options.pattern = name_pattern(options.pattern)
+    if options.name == "" and options.pattern is None and not options.refresh:  # it must not select all attributes
+        if options.command == "query":
+            raise SourceError(Exit.NO_SUCH_OBJECT, "--name is empty, so no attribute matches")
+        if options.command == "delete":
+            return []
     if not (options.name or options.pattern or options.refresh or (options.command == "query" and options.all)):
         raise SourceError(Exit.USAGE, "name the attribute with -n NAME")
     try:

@@ -80,7 +80,7 @@ def _query(root: Root, options: argparse.Namespace) -> Result:
     if options.command == "quorum":
         item = ("cluster-info", {"quorum": yes_no(is_quorate)})
         return Result([str(int(is_quorate))], [item], Exit.OK if is_quorate else Exit.QUORUM)
-    command = "name" if (options.command, options.operand) == ("name-for-id", "0") else options.command
+    command = "name" if options.command == "name-for-id" and options.operand in ("", "0") else options.command
     # Agents ask for names often, and must get them even while the CIB cannot be read.
     numbers = {} if command in ("name", "partition") and options.output_as != "xml" else _numbers(root, members)
     match command:

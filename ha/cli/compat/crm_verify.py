@@ -9,7 +9,7 @@ import time
 from collections.abc import Sequence
 
 from ha.cib.language.refusal import Refusal
-from ha.cli.compat.option_syntax import Parser
+from ha.cli.option_syntax import Parser
 from ha.cli.render.result import add_output_options, add_version, emit
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit

@@ -197,7 +197,7 @@ class _Command:
         if options.confirm is not None:
             return self._confirm(self._node(options.confirm))
         if options.list_registered:
-            return self._list("")
+            return self._list(None)
         if options.list is not None:
             return self._list(self._node(options.list))
         if options.list_installed:
@@ -255,9 +255,12 @@ class _Command:
 
     # Devices ---------------------------------------------------------------------------------------------------------
 
-    def _list(self, target: str) -> int:
-        answer = self._ask(Devices, lambda number: ListDevices(request_id=number, target=target))
-        self._print_list(answer.devices, "fence device", "Registered fence devices", "device")
+    def _list(self, target: str | None) -> int:
+        """Print the devices that can fence `target`, or all for None."""
+        devices: Sequence[str] = ()
+        if target != "":  # stonithd takes "" for any node
+            devices = self._ask(Devices, lambda number: ListDevices(request_id=number, target=target or "")).devices
+        self._print_list(devices, "fence device", "Registered fence devices", "device")
         return Exit.OK
 
     def _targets(self, device: str) -> int:
@@ -375,6 +378,8 @@ class _Command:
     # History ---------------------------------------------------------------------------------------------------------
 
     def _events(self, target: str, *, forget: bool = False) -> list[FenceEvent]:
+        if not target:  # an unset variable must not clean up the history of all nodes
+            return []
         node = "" if target == "*" else target
         return history(self.root, node, forget=forget, timeout_ms=self.options.timeout * 1000, program=self.program)
 

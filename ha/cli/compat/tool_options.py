@@ -8,7 +8,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
-from ha.cli.compat.option_syntax import Parser
+from ha.cli.option_syntax import Parser
 from ha.cli.render.result import Result, check_target, emit
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit

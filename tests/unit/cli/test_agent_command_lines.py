@@ -75,6 +75,9 @@ def test_a_score_is_set(change, value, capsys):
         ("crm_attribute -n site -v 1 --attr", 64),
         ("crm_attribute -t '' -n site -v 1", 64),
         ("crm_attribute -t '' -z -N n1 -n cpu -G -d 0", 0),
+        ("attrd_updater -n '' -Q -A", 105),
+        ("attrd_updater -n '' -D", 0),
+        ("attrd_updater -n '' -U 1", 64),
         ("crm_master -N '' -v 1", 105),
         ("crm_master -r '' -v 1", 1),
         ("crm_standby -N '' -G ''", 0),
@@ -95,6 +98,8 @@ def test_a_score_is_set(change, value, capsys):
         ("cibadmin -Q ''", 64),
         ("cibadmin -Q --xpath ''", 105),
         ("crm_shadow --which ''", 64),
+        ("stonith_admin --history '' --cleanup", 0),
+        ("stonith_admin --list ''", 0),
     ],
 )
 def test_the_exit_code_of_a_call_that_changes_nothing(line, code, stored):

@@ -17,7 +17,7 @@ from ha.cib.language.node_names import is_same_node
 from ha.cli.compat.crm_mon.background import keep_up_to_date
 from ha.cli.compat.crm_mon.changes import changes_of_cluster, changes_of_file
 from ha.cli.compat.crm_mon.external_agent import ExternalAgent
-from ha.cli.compat.option_syntax import Parser
+from ha.cli.option_syntax import Parser
 from ha.cli.render.monitor import xml_report
 from ha.cli.render.monitor.fences import Fences
 from ha.cli.render.monitor.html_report import page

@@ -24,7 +24,7 @@ from ha.cli.compat.crm_resource import (
 )
 from ha.cli.compat.crm_resource.in_xml import FORMS
 from ha.cli.compat.crm_resource.session import CommandError, Session, print_note
-from ha.cli.compat.option_syntax import Parser
+from ha.cli.option_syntax import Parser
 from ha.cli.render.result import emit
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
