@@ -201,6 +201,8 @@ class DeviceRan(Message, frozen=True, kw_only=True):
     exec_ms: int = 0
     is_unable: bool = False
     """The agent was not called, because the device does not have the target."""
+    is_refused: bool = False
+    """The agent was not called, because the executor has no proof of its quorum."""
     lives: tuple[str, ...] | None = None
     """In the answer to a ROLL_CALL: the incarnations that the sender's node has had since its stonithd started."""
 

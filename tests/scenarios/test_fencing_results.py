@@ -202,3 +202,38 @@ def test_a_hanging_list_on_every_node_does_not_keep_the_device_from_starting():
     assert not cluster.world.switch.hanging_lists
     cib = etree.fromstring(cluster.query("n1").xml)
     assert cib.xpath("//lrm_resource[@id='spare']/*[@operation='start']/@rc-code") == ["0"]
+
+
+@pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_a_node_that_is_cut_off_during_the_delay_spares_the_new_majority(layer, is_paused):
+    cluster = Running(layer=layer)
+    cluster.configure("n1", to_xml(["primitive switch stonith:fence_switch params pcmk_delay_base=n3:20s;n1:60s"]))
+    cluster.run(3)
+    cluster.cut("n3", "n1")
+    cluster.cut("n3", "n2")
+    cluster.run(10)
+    assert cluster.story.requests == ["n3"]
+    cluster.heal()
+    cluster.cut("n1", "n2")
+    cluster.cut("n1", "n3")
+    if is_paused:
+        cluster.node("n1").pause()
+    cluster.run(20)
+    cluster.node("n1").resume()
+    cluster.run(10)
+    assert (cluster.node("n3").powered, cluster.node("n3").boot) == (True, 1)
+
+
+@pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
+def test_one_of_two_nodes_fences_a_peer_that_it_loses_while_the_fencing_for_a_failed_stop_is_delayed(layer):
+    cluster = Running(2, layer=layer)
+    cluster.configure("n1", to_xml(["primitive switch stonith:fence_switch params pcmk_delay_base=10s"]))
+    cluster.run(3)
+    cluster.misbehave(Misbehaviour("fails", "web", "stop", "n2", rc=1))
+    cluster.computer("n2").agents.break_resource("web")
+    cluster.run(2)
+    assert cluster.story.requests == ["n2"]
+    cluster.power_off("n2")
+    cluster.run(25)
+    assert cluster.places()["web"] == ["n1"]

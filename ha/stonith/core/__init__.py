@@ -21,6 +21,7 @@ The node that receives a request is its coordinator. The node that calls a fence
     device_calls      runs the steps that a coordinator has assigned to this node
     host_checks       asks a device whether it has the target, before it is used
     executor          the queue of agent calls for each device
+    permits           fresh proof that this node may still fence for the DC
     watchdogs         which nodes have reported an active watchdog
     self_fencing      waits until the target's watchdog must have reset it
     sbd_monitor       checks whether an sbd daemon runs on this node
@@ -43,6 +44,7 @@ Rules
 * A request that is repeated after a restart gets the earlier result. No device is called twice (worker recovery).
 * A delayed or refused request never counts as done, so the node's resources start nowhere else (single instance).
 * The coordinator and every executor reject requests from older membership views (single DC).
+* An executor calls an agent for the DC only with fresh proof of its view. An operator's request needs none.
 """
 
 from __future__ import annotations

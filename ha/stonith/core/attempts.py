@@ -165,6 +165,7 @@ class Attempts:
             request.failures.append(stale)
             self._on_finished(request, False)
             return
+        request.candidates = [node for node in request.candidates if node in (self._node, *self._cluster.members)]
         is_last = request.level + 1 >= len(request.plan.levels)
         if request.candidates and required and not is_last and self._outbox.now >= request.step_until_ms:
             self._postpone_executors(request)
@@ -179,9 +180,10 @@ class Attempts:
         request.executor = request.candidates.pop(0)
         request.attempts += 1
         left_ms = request.deadline_ms - self._outbox.now
+        suffix = " by hand" if request.is_handed_over else ""
         step = RunDevice(
             # The key describes the step and holds no counter, so that an executor recognises it after a restart.
-            key=f"{self._node} {request.key} {request.level}.{request.step} {device} {action}",
+            key=f"{self._node} {request.key} {request.level}.{request.step} {device} {action}{suffix}",
             device=device,
             action=action,
             target=request.target,
@@ -269,6 +271,8 @@ class Attempts:
             return
         request.exec_ms += message.exec_ms
         request.unable_attempts += message.is_unable
+        if message.is_refused and not (request.is_automatic or request.is_handed_over):
+            self._hand_to_operator(request)
         if not message.ok:
             self.fail_attempt(request, message.reason)
             return
@@ -281,6 +285,11 @@ class Attempts:
         request.step += 1
         self._outbox.disarm(f"repeat {request.key}")
         self._enter_step(request)
+
+    def _hand_to_operator(self, request: Request) -> None:
+        """Repeat the refused step for the operator who has joined the DC's request. An operator needs no quorum."""
+        request.view, request.skips_delays, request.is_handed_over = None, True, True
+        request.candidates.insert(0, request.executor)
 
     def fail_attempt(self, request: Request, reason: str) -> None:
         """Log why the current attempt failed, and make the next one."""

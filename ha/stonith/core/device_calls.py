@@ -156,7 +156,7 @@ class DeviceCalls:
         task = Task(
             kind="fence", key=step.key, device=device, action=step.action, target=step.target,
             timeout_ms=max(1, step.timeout_ms), requester=requester, on_end=_nothing, skips_delays=step.skips_delays,
-            priority=Priority.FENCING,
+            priority=Priority.FENCING, view=step.view,
         )  # fmt: skip
 
         def on_end(result: FenceAgentResult) -> None:
@@ -168,11 +168,14 @@ class DeviceCalls:
             for key, other in joined.items():
                 self._report_result(key, other, result)
 
-        was_lost = step.view is not None and step.target not in self._cluster.members
+        was_lost = step.target not in self._cluster.members
 
         def skip_reason() -> str:
-            """Return a reason to skip the call if the lost target has rejoined while the call was waiting."""
-            return f"{step.target} is a member again" if was_lost and step.target in self._cluster.members else ""
+            """Return a reason to skip the DC's call if the target has joined while the call was waiting."""
+            if step.view is None or step.target not in self._cluster.members:
+                return ""
+            has_joined = was_lost or self._cluster.joined_at[step.target] > began
+            return f"{step.target} is a member again" if has_joined else ""
 
         task.on_end, task.skip_reason = on_end, skip_reason
 
@@ -273,8 +276,9 @@ class DeviceCalls:
             self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
             return
         outcome = DeviceRan(
-            key=key, ok=result.ok, reason=result.reason, exec_ms=result.exec_ms, is_unable=result.fate == "unable"
-        )
+            key=key, ok=result.ok, reason=result.reason, exec_ms=result.exec_ms, is_unable=result.fate == "unable",
+            is_refused=result.fate == "refused",
+        )  # fmt: skip
         self._outcomes[key] = outcome
         if len(self._outcomes) > MAX_OUTCOMES:
             self._outcomes.popitem(last=False)

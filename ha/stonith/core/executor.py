@@ -15,10 +15,13 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 from enum import IntEnum
+from functools import partial
 
 from msgspec import Struct
 
+from ha.ccm.msg import ViewId
 from ha.machine import Execute, Fence, Instant, Outbox
+from ha.stonith.core.permits import Permits
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import Device
 from ha.stonith.model.execution import (
@@ -71,6 +74,8 @@ class Task(Struct, eq=False):
     on_end: OnEnd
     skip_reason: Callable[[], str] = str
     """Called just before the agent, possibly after a long wait. Returns a reason to fail without calling it, or ""."""
+    view: ViewId | None = None
+    """The view in which the DC has requested this fencing. If it is set, each try needs a permit."""
     skips_delays: bool = False
     priority: Priority = Priority.QUERY
     begun_ms: Instant = 0
@@ -89,7 +94,10 @@ class Task(Struct, eq=False):
 
 
 class DeviceQueue(Struct):
-    """The tasks of one device. Those in `delayed` wait for pcmk_delay_base, pcmk_delay_max or a retry."""
+    """The tasks of one device. Those in `delayed` wait for pcmk_delay_base, pcmk_delay_max or a retry.
+
+    A task counts as running while it waits for its permit.
+    """
 
     running: list[Task] = []
     waiting: list[Task] = []
@@ -100,11 +108,12 @@ class DeviceQueue(Struct):
 
 
 class Executor:
-    def __init__(self, outbox: Outbox, registry: Registry) -> None:
+    def __init__(self, outbox: Outbox, registry: Registry, permits: Permits) -> None:
         self._outbox = outbox
         self._incarnation = ""
         self._chance = random.Random(0)
         self._registry = registry
+        self._permits = permits
         self._queues: dict[str, DeviceQueue] = {}
         self._running: dict[str, Task] = {}
         """The running tasks, by job id."""
@@ -204,7 +213,20 @@ class Executor:
             if task.preempted or not task.is_retry:
                 task.begun_ms = self._outbox.now
             queue.running.append(task)
+            if task.view is None:
+                self._call(task)
+            else:
+                self._permits.ask(task.view, partial(self._on_permit, task), task.deadline_ms - self._outbox.now)
+
+    def _on_permit(self, task: Task, refusal: str) -> None:
+        needless = task.skip_reason()
+        if not (needless or refusal):
             self._call(task)
+            return
+        queue = self._queues[task.device.id]
+        queue.running.remove(task)
+        task.on_end(FenceAgentResult(ok=False, fate="error" if needless else "refused", reason=needless or refusal))
+        self._start_waiting(queue)
 
     def _may_begin(self, queue: DeviceQueue) -> bool:
         limit = queue.waiting[0].device.action_limit

@@ -7,7 +7,7 @@ from collections import deque
 
 from msgspec.structs import replace
 
-from ha.ccm.msg import MembershipEvent
+from ha.ccm.msg import MembershipEvent, ViewProof
 from ha.cib.msg import Answer, Changed, Subscribe
 from ha.heartbeat.msg import ModuleStatus, PowerIsOff, SilentNodes
 from ha.machine import (
@@ -41,6 +41,7 @@ from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.host_checks import HostChecks
+from ha.stonith.core.permits import Permits
 from ha.stonith.core.power_questions import HEARTBEAT, PowerQuestions
 from ha.stonith.core.registry import CIB, Registry
 from ha.stonith.core.remote_targets import QUERY_PREFIX
@@ -105,12 +106,13 @@ class FenceManager:
         self._outbox = outbox = Outbox()
         self._cluster = cluster = Cluster(outbox, node)
         self._watchdogs = Watchdogs(outbox, node)
-        self._self_fencing = SelfFencing(outbox, self._watchdogs)
+        self._permits = permits = Permits(outbox)
+        self._self_fencing = SelfFencing(outbox, self._watchdogs, permits)
         self._sbd = SbdReports(outbox, node)
         self._registry = registry = Registry(outbox, self._watchdogs, self._sbd, lambda: cluster.unix_ms, node)
         self._sbd_monitor = SbdMonitor(outbox, node, registry)
         self._log = log = FenceLog(outbox)
-        self._executor = executor = Executor(outbox, registry)
+        self._executor = executor = Executor(outbox, registry, permits)
         self._device_tests = DeviceTests(outbox, cluster, registry, executor)
         self._started = started = StartedDevices(outbox, node)
         host_checks = HostChecks(node, registry, executor)
@@ -158,6 +160,8 @@ class FenceManager:
                 self._sbd.send_to_crmd()
             case Connected(Local("cib")):
                 self._outbox.send(CIB, Subscribe(but_status=True))
+            case Connected(Local("ccm")):
+                self._permits.request_proof()
             case Connected(Local("heartbeat")):
                 self._power.on_heartbeat_connected()
                 self._survivors.on_heartbeat_connected()
@@ -243,6 +247,8 @@ class FenceManager:
                 self._on_configuration()
             case Local("ccm"), MembershipEvent():
                 self._on_membership_event(message)
+            case Local("ccm"), ViewProof():
+                self._permits.on_proof(message)
             case Local("heartbeat"), ModuleStatus(module="stonithd"):
                 self._survivors.on_peer_status(message.node, is_up=message.up)
                 if message.up:
@@ -349,6 +355,7 @@ class FenceManager:
         if message.view is None:
             self._self_fencing.on_membership_event(message)
             return
+        self._permits.request_proof()
         self._watchdogs.on_view(message.view)
         self._sbd.on_view(message.view)
         self._started.on_nodes_lost(message.view.lost)
@@ -441,6 +448,8 @@ class FenceManager:
                 self._device_tests.on_timer(name)
             case "watchdog":
                 self._self_fencing.on_timer(name)
+            case "permit":
+                self._permits.on_timer()
             case "survivor":
                 self._survivors.on_timer(timer)
             case "sbd":

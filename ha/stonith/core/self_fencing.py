@@ -8,17 +8,19 @@ The wait counts from the last moment at which any member may have seen the targe
 If power-off detection has skipped a part of the deadtime, that part is added.
 
 Only a partition with quorum may wait. A node without quorum loses its watchdog lease, and if neither side has quorum,
-neither may assume that the other was reset.
+neither may assume that the other was reset. A wait succeeds only with proof that this node still has quorum at its end.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from msgspec import Struct
 
 from ha.ccm.msg import MembershipEvent
 from ha.machine import Instant, Outbox, Remote
+from ha.stonith.core.permits import Permits
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.execution import FAILURE, SUCCESS, FenceAgentResult
 from ha.stonith.msg import ResetYourself, RunDevice
@@ -43,9 +45,10 @@ OnEnd = Callable[[Wait, FenceAgentResult], None]
 
 
 class SelfFencing:
-    def __init__(self, outbox: Outbox, watchdogs: Watchdogs) -> None:
+    def __init__(self, outbox: Outbox, watchdogs: Watchdogs, permits: Permits) -> None:
         self._outbox = outbox
         self._watchdogs = watchdogs
+        self._permits = permits
         self._waits: dict[str, Wait] = {}
         self._members: frozenset[str] = frozenset()
         self._quorate = False
@@ -81,8 +84,19 @@ class SelfFencing:
         if wait is not None:
             self._evaluate(wait)
 
-    def _evaluate(self, wait: Wait) -> None:
-        """Fail the wait, complete it, or arm its timer, depending on the membership and the time that has passed."""
+    def _on_permit(self, wait: Wait, asked_at: Instant, refusal: str) -> None:
+        if self._waits.get(wait.step.key) is not wait:
+            return
+        if refusal:
+            self._end(wait, refusal)
+        else:
+            self._evaluate(wait, proven_at=asked_at)
+
+    def _evaluate(self, wait: Wait, proven_at: Instant | None = None) -> None:
+        """Fail the wait, complete it, or arm its timer, depending on the membership and the time that has passed.
+
+        `proven_at` is a time at which this node has just been proved to have had quorum.
+        """
         target = wait.step.target
         if target in self._members and wait.was_lost:
             self._end(wait, f"{target} is a member again")
@@ -100,7 +114,11 @@ class SelfFencing:
             return
         due = max(self._lost_at.get(target, 0), self._last_join_at) + self._early_ms.get(target, 0) + wait_ms
         if self._outbox.now >= due and not self._in_doubt:
-            self._end(wait, "")
+            wait.was_lost = True
+            if proven_at is not None and proven_at >= due:
+                self._end(wait, "")
+            else:
+                self._permits.ask(None, partial(self._on_permit, wait, self._outbox.now))
             return
         text = f"waiting {due - self._outbox.now} ms for the watchdog of {target} to reset it"
         if not wait.was_lost:

@@ -54,9 +54,9 @@ class FenceAgentResult(msgspec.Struct, frozen=True, kw_only=True):
     ok: bool
     """The agent exited with code 0."""
     rc: int = 0
-    fate: Literal["done", "timeout", "not installed", "no secrets", "error", "revoked", "unable"] = "done"
+    fate: Literal["done", "timeout", "not installed", "no secrets", "error", "revoked", "unable", "refused"] = "done"
     """How the call ended. "done" means that the agent exited by itself, with any code. "unable" means that it was not
-    called, because the device does not have the target."""
+    called, because the device does not have the target, and "refused" that this node may no longer fence."""
     reason: str = ""
     output: str = ""
     exec_ms: int = 0

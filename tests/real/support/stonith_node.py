@@ -13,7 +13,7 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
-from ha.ccm.msg import Member, MembershipEvent, View, ViewId
+from ha.ccm.msg import GetViewProof, Member, MembershipEvent, View, ViewId, ViewProof
 from ha.cib.msg import Changed, Subscribe, Version
 from ha.ipc import codec
 from ha.ipc.frames import FrameReader, frame
@@ -72,6 +72,9 @@ class Stand:
             if isinstance(message, Hello):
                 welcome = Welcome(protocol=PROTOCOL, name=self.worker, node="n1", incarnation="stand")
                 stream.sendall(frame(codec.encode(welcome), MAX_FRAME_BYTES))
+            if isinstance(message, GetViewProof):
+                proof = ViewProof(view=VIEW, quorate=True, since=message.since)
+                stream.sendall(frame(codec.encode(proof), MAX_FRAME_BYTES))
             if self.greeting is not None and isinstance(message, self.after or Hello):
                 stream.sendall(frame(codec.encode(self.greeting), MAX_FRAME_BYTES))
 

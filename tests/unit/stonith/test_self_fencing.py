@@ -51,6 +51,15 @@ def test_a_lost_node_counts_as_fenced_after_the_watchdog_wait() -> None:
     assert cluster.calls == [], "no fence agent may run"
 
 
+def test_the_wait_does_not_succeed_without_proof_of_quorum() -> None:
+    cluster = world()
+    cluster.lose("n3")
+    cluster.nodes["n1"].fences("n3")
+    cluster.proves_views = False
+    cluster.advance(5 * WAIT_MS)
+    assert [ok for _, ok, _ in verdicts(cluster)] == [False]
+
+
 def test_a_node_without_a_known_active_watchdog_is_not_fenced() -> None:
     cluster = world("", "n3")
     cluster.lose("n3")

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 
-from ha.ccm.msg import EventName, Member, MembershipEvent, View, ViewId
+from ha.ccm.msg import EventName, GetViewProof, Member, MembershipEvent, View, ViewId, ViewProof
 from ha.cib.msg import Answer, Changed, Query, Subscribe, Version
 from ha.heartbeat.msg import ModuleStatus
 from ha.machine import (
@@ -128,6 +128,10 @@ class Node(Worker):
                 self.told.append(message)
             case Send(Local("lrmd"), DeviceOperationDone() as message):
                 self.lrmd.append(message)
+            case Send(Local("ccm"), GetViewProof(since=since)):
+                if self.name in self.world.members and self.world.proves_views:
+                    proof = ViewProof(view=self.world.view_id, quorate=self.world.quorate, since=since)
+                    self.give(Received(Local("ccm"), proof))
             case Send(Local("cib"), Subscribe()):
                 self.give(Received(Local("cib"), self.world.changed(whole=True)))
             case Send(Local("connectd"), message):
@@ -244,6 +248,7 @@ class World(Simulation):
         self.names = self.members = names
         self.lives = dict.fromkeys(names, "first")
         self.quorate = True
+        self.proves_views = True
         self.mail: list[tuple[str, str, Message]] = []
         self.lost_mail: Callable[[str, str, Message], bool] = lambda sender, to, message: False
         self.survivors: set[str] = set()

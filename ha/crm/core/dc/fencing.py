@@ -144,7 +144,11 @@ class Fencing:
         has_rejoined = outcome is FencingOutcome.REJOINED
         if pending.action is not None:
             self._finish(pending.action, result.ok and not has_rejoined, REJOINED if has_rejoined else result.reason)
-        elif has_rejoined or not result.ok:
+        # The peer may have been lost while the graph's request for it was pending, so that no other was made.
+        is_for_quorum = pending.action is None or (
+            result.target in self._losses.by_node and self._must_fence_for_quorum(result.target)
+        )
+        if is_for_quorum and (has_rejoined or not result.ok):
             attempts = self.failed_attempts.get(result.target, 0)
             self.failed_attempts[result.target] = attempts + 1
             delay_ms = min(MAX_RETRY_MS, RETRY_MS << min(attempts, 10))
