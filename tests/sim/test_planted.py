@@ -5,13 +5,16 @@ from __future__ import annotations
 
 import pytest
 
-from ha.sim.plan import ROUND_SEEDS
+from ha.sim.plan import PARTIAL_SEEDS, ROUND_SEEDS
 from ha.sim.rounds import swarm_for
 from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Result
 from ha.sim.workers import Wrap
 from ha.sim.world import World
-from tests.sim.planted import PLANTS, Plant
+from tests.sim import planted, planted_proofs
+from tests.sim.planted import Plant
+
+PLANTS = (*planted.PLANTS, *planted_proofs.PLANTS)
 
 
 def run(seed: int, *, cluster_layer_only: bool, wrap: Wrap | None) -> Result:
@@ -25,7 +28,7 @@ def run(seed: int, *, cluster_layer_only: bool, wrap: Wrap | None) -> Result:
 def test_the_swarm_finds_the_planted_bug(plant: Plant) -> None:
     """Some seed violates the expected guarantee with the bug, and passes without it."""
     found: list[str] = []
-    first = ROUND_SEEDS if plant.likely >= ROUND_SEEDS else 1
+    first = max(start for start in (1, ROUND_SEEDS, PARTIAL_SEEDS) if start <= plant.likely)
     for seed in (plant.likely, *range(first, first + plant.seeds)):
         result = run(seed, cluster_layer_only=plant.cluster_layer_only, wrap=plant.wrap)
         found.append(result.guarantee)

@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Deliberate bugs in which the absence of bad news counts as permission."""
+
+from __future__ import annotations
+
+from ha.ccm.msg import GetViewProof, ViewProof
+from ha.machine import Local, Received, Send
+from tests.sim.planted import Plant, Planted
+
+
+class CarelessCrmd(Planted):
+    """Asks ccm for no proof, and takes its view for proven as long as ccm has reported no doubt about it."""
+
+    worker = "crmd"
+
+    def filter_effects(self, event, effects, now):
+        member = self.inner.member
+        view, found = member.membership.view, list(effects)
+        if member.proofs.is_waiting and view is not None and not member.membership.may_be_partitioned:
+            found += self.inner.step(
+                Received(Local("ccm"), ViewProof(view=view.id, quorate=view.quorate, since=now)), now
+            )
+        return [each for each in found if not (isinstance(each, Send) and isinstance(each.message, GetViewProof))]
+
+
+PLANTS = (
+    Plant("a lease without proof", CarelessCrmd, "single instance", likely=17000055),
+    Plant("a DC elected without proof", CarelessCrmd, "single DC", likely=17000005),
+)
