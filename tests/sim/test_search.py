@@ -42,6 +42,15 @@ def test_the_whole_search_passes(case: str, layer: str) -> None:
     run_search("--cases", case, "--ground", layer)
 
 
+def test_the_survivor_of_a_pair_stops_nothing_if_ccm_dies_between_fencing_and_quorum() -> None:
+    def choose(extras):
+        return [each for each in extras if (each.fault, each.step.event) == ("kill", "ConfirmedDown")]
+
+    findings = forks.search(CASES["2-device-dc-off"], make_world, "heartbeat", choose)
+    assert len(findings.runs) > 1
+    assert [run.result.failure for run in findings.failures] == []
+
+
 def planting(bug: type[Planted], nodes: str, first_run: int):
     """Return a maker of worlds in which the worker has the bug on these nodes, from this run of the worker on."""
     runs: Counter[str] = Counter()

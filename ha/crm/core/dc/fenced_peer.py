@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Has the surviving instances of a clone notified of the demotion and the stop that the fencing of their peer implies.
+"""What follows when one of two nodes has fenced the other: the wait for quorum, and the notifications of clones.
 
-Problem. The scheduler creates these notifications in the graph that fences the node. In a two-node cluster there is no
-such graph, because the survivor fences its peer before it has quorum. Agents such as DRBD's and pgsql need them.
+Quorum follows the fencing only when ccm has saved a new view. The scheduler waits for that view, because a run before
+it would stop the survivor's resources.
+
+Problem. The surviving instances of a clone must be notified of the demotion and the stop that the fencing implies. The
+scheduler creates these notifications in the graph that fences the node. In a two-node cluster there is no such graph,
+because the survivor fences its peer before it has quorum. Agents such as DRBD's and pgsql need them.
 
 Rule. If the fenced peer had an instance with notify=true, it stays unclean in the status for one scheduler run with
 quorum. The fencing action of that graph succeeds at once, and marks the node as down.
@@ -18,8 +22,9 @@ from ha.crm.core.member.local_state import LocalState
 from ha.machine import Instant
 from ha.te.msg import RequestAction
 
-QUORUM_WAIT_MS = 1_000
-"""Quorum follows the fencing within milliseconds. If it does not, the notifications are omitted after this time."""
+QUORUM_WAIT_MS = 3_000
+"""Quorum follows the fencing within milliseconds, or when a dead or hung ccm has been replaced. If it does not, the
+scheduler runs after this time, and the notifications are omitted."""
 TIMER = "peer/quorum"
 
 
@@ -32,25 +37,27 @@ class FencedPeer:
         self._confirmations, self._departures = confirmations, departures
         self.node = ""
         """The peer that is fenced and not yet marked as down, or ""."""
-        self._deadline: Instant = 0
+        self._deadline: Instant | None = None
+        """The end of the wait for quorum, while it lasts."""
 
     @property
     def delays_scheduling(self) -> bool:
         """True until the fencing has brought quorum. A run before that would stop all resources."""
-        return bool(self.node) and not self._has_quorum
+        return (bool(self.node) or self._deadline is not None) and not self._has_quorum
 
     @property
     def _has_quorum(self) -> bool:
         return self._membership.view is not None and self._membership.view.quorate
 
     def on_fenced(self, node: str) -> None:
-        """Set `node` if this fencing is the one for quorum, and notifications must follow it."""
+        """Wait for quorum if this fencing is the one that brings it. Set `node` if notifications must follow."""
         record, configuration = self._status.copy.nodes.get(node), self._configuration.current
         if self._has_quorum or len(self._membership.nodes) != 2 or not configuration.stonith_enabled:
             return
+        self._deadline = self._context.now + QUORUM_WAIT_MS
+        self._context.arm_at(TIMER, self._deadline)
         if record is not None and record.is_lost and record.active_among(configuration.notified):
-            self.node, self._deadline = node, self._context.now + QUORUM_WAIT_MS
-            self._context.arm_at(TIMER, self._deadline)
+            self.node = node
             self._triggers.request_run(f"{node} was fenced")
 
     def answer(self, request: RequestAction) -> bool:
@@ -63,7 +70,9 @@ class FencedPeer:
         return True
 
     def review(self) -> None:
-        """Mark the peer as down if no graph is going to fence it. Call this only while the CIB is ready."""
+        """End the wait, and mark the peer as down if no graph will fence it. Call this only while the CIB is ready."""
+        if self._deadline is not None and (self._has_quorum or self._context.now >= self._deadline):
+            self._end_wait()
         if not self.node:
             return
         if self.node not in self._confirmations.fenced:
@@ -71,7 +80,7 @@ class FencedPeer:
             return
         triggers = self._triggers
         is_scheduling = triggers.demand is Demand.DUE or triggers.run is not Run.NONE or self._transition.id is not None
-        may_be_fenced = is_scheduling if self._has_quorum else self._context.now < self._deadline
+        may_be_fenced = is_scheduling if self._has_quorum else self._deadline is not None
         if not may_be_fenced:
             triggers.request_run(f"{self.node} was fenced")
             self._mark_down()
@@ -81,6 +90,10 @@ class FencedPeer:
         self.close()
 
     def close(self) -> None:
-        if self.node:
-            self.node = ""
+        self.node = ""
+        self._end_wait()
+
+    def _end_wait(self) -> None:
+        if self._deadline is not None:
+            self._deadline = None
             self._context.disarm(TIMER)
