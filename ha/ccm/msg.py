@@ -237,6 +237,22 @@ class ConfirmedDown(Message, frozen=True, kw_only=True):
     nodes: tuple[str, ...]
 
 
+class ViewUsed(Message, frozen=True, kw_only=True):
+    """From a local worker that has received a view older than `view`, which it has found on its disk.
+
+    ccm's own record of view numbers may have been lost with a failing disk. It continues above this one, because the
+    worker rejects older views.
+    """
+
+    view: ViewId
+
+    def is_ahead_of(self, held: View | None, promised: int) -> bool:
+        return held is not None and held.id < self.view and promised <= self.view.instance
+
+    def explanation(self) -> str:
+        return f"the saved view numbers were out of date; continuing after view {self.view.instance}"
+
+
 class Synchronized(Message, frozen=True, kw_only=True):
     """The cib's report that this node durably has all changes that were acknowledged before `view` began.
 

@@ -11,6 +11,7 @@ import hashlib
 
 from msgspec import Struct
 
+from ha.ccm.model import state as ccm_state
 from ha.ccm.msg import MembershipEvent, Multicast, NodesInForce, View, ViewId
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import Changed, Follow, Lead, Version
@@ -62,6 +63,11 @@ class SingleInstance(Watcher):
                 )
 
 
+def _has_forgotten(node: Computer, view: ViewId | None) -> bool:
+    """Return True if ccm's state on the disk is older than this view, so that the node may boot into an older one."""
+    return view is not None and ccm_state.load(node.disk.persisted("ccm")).promised < view.instance
+
+
 class _SeenView(Struct):
     members: tuple[tuple[str, int], ...]
     quorate: bool
@@ -80,6 +86,10 @@ class AgreedViews(Watcher):
     def __init__(self) -> None:
         self.views: dict[ViewId, _SeenView] = {}
         self.newest: dict[str, ViewId] = {}
+
+    def powered_on(self, node: Computer) -> None:
+        if _has_forgotten(node, self.newest.get(node.name)):
+            del self.newest[node.name]
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
         if not isinstance(effect, Send):
@@ -206,6 +216,10 @@ class NoStaleRequests(Watcher):
     def __init__(self) -> None:
         self._newest_view: dict[Process, ViewId] = {}
         self._executed_view: dict[str, ViewId] = {}
+
+    def powered_on(self, node: Computer) -> None:
+        if _has_forgotten(node, self._executed_view.get(node.name)):
+            del self._executed_view[node.name]
 
     def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
         if process.name == "crmd":

@@ -18,6 +18,7 @@
     next_view       the members of a new view, and who joined or was lost
     view_status     whether a group has quorum and a view is settled
     quorum          the quorum rules
+    last_man        withdrawing the right to start alone before the peer joins
     node_changes    adding and deleting nodes at run time
     forced_quorum   continuing without quorum on an operator's command
     tie_breaker     which half continues after an even split

@@ -181,6 +181,7 @@ class Agreement:
         group = self.context.links.group()
         return (
             group[0] == peer
+            and self.context.may_join(group)
             and proposal.node_list == self.context.node_list.version
             and lives(proposal.members) == self.context.incarnations_of(group)
             and self._quorum_is_right(proposal, group)
@@ -202,7 +203,7 @@ class Agreement:
         if self.is_awaiting_reports or self.is_booting() or self.context.is_losing_more():
             return False
         group = self.context.links.group()
-        if group[0] != self.context.node or not self._change_needed(group):
+        if group[0] != self.context.node or not self.context.may_join(group) or not self._change_needed(group):
             return False
         reports = self.context.links.reports()
         instance = max(self.context.state.promised, *(report.promised for report in reports.values())) + 1
@@ -320,7 +321,7 @@ class Agreement:
         last_man = self.context.state.last_man and (own or len(proposal.members) == 1)
         complete = self.context.state.complete or (own and len(proposal.members) == 2 and self._is_current_last_man())
         change = self.context.state.change
-        if change is not None and change.proposer == self.context.node:
+        if change is not None and change.proposer == self.context.node and not self.context.state.is_change_final:
             change = None  # withdraw it: only this node could have decided it (see `node_changes`)
         self.context.save(
             promise=proposal, promised=proposal.id.instance, last_man=last_man, complete=complete, change=change

@@ -41,6 +41,8 @@ class Peer(msgspec.Struct):
     """The reason, if the node is excluded because its ccm does not respond."""
     held: str = ""
     """The reason, if the node is excluded because it is flapping."""
+    refused: str = ""
+    """The reason, if the node is excluded because this one cannot write to its disk."""
     report: Report | None = None
     hears: frozenset[str] = frozenset()
     """The nodes that it receives from according to its report, including itself."""
@@ -91,6 +93,11 @@ class Connectivity:
     def set_flapping(self, node: str, reason: str) -> None:
         """Exclude a node because it is flapping. An empty `reason` ends the exclusion."""
         self.peers[node].held = reason
+        self._groups = None
+
+    def set_refused(self, node: str, reason: str) -> None:
+        """Exclude a node because of this node's disk. An empty `reason` ends the exclusion."""
+        self.peers[node].refused = reason
         self._groups = None
 
     # Input from the ccms ---------------------------------------------------------------------------------------------
@@ -160,7 +167,7 @@ class Connectivity:
             return True
         ended = self.ended.get(node)
         over = ended is not None and peer.report is not None and peer.report.life == ended.life
-        return peer.active and not peer.silent and not peer.held and not over
+        return peer.active and not (peer.silent or peer.held or peer.refused or over)
 
     def heard(self) -> tuple[str, ...]:
         return tuple(node for node in self.peers if self.hears(node))
@@ -263,7 +270,7 @@ class Connectivity:
 
     def _reason_missing(self, node: str) -> str:
         peer = self.peers[node]
-        return peer.silent or peer.held or peer.evidence or str(peer.state)
+        return peer.silent or peer.held or peer.refused or peer.evidence or str(peer.state)
 
     def why_lost(self, node: str, group: Iterable[str]) -> str:
         """Return a text that explains why `node` is not in `group`: which members have lost it, and for what reason."""

@@ -60,11 +60,11 @@ class Context(Outbox):
 
     # Effects ---------------------------------------------------------------------------------------------------------
 
-    def save(self, **changes: object) -> None:
-        """Change fields of the durable state. Later effects wait until the change is on disk."""
+    def save(self, confirm: str = "", **changes: object) -> None:
+        """Change fields of the durable state. For `confirm`, and for what later effects wait, see Persist."""
         self.state = replace(self.state, **changes)
         self.links.set_held_view(self.state.view)
-        self.emit(Persist(model.STATE_NAME, model.encode(self.state)))
+        self.emit(Persist(model.STATE_NAME, model.encode(self.state), confirm=confirm))
 
     def arm(self, timer: str, delay_ms: int, *, at_latest: bool = False) -> None:
         """Arm a timer unless it is armed already. With `at_latest`, also move a later deadline forward."""
@@ -106,6 +106,10 @@ class Context(Outbox):
         """Return the node's latest known incarnation: from its report, or else from the view that this node holds."""
         held = {} if self.state.view is None else lives(self.state.view.members)
         return self.links.incarnation_of(node) or held.get(node, "")
+
+    def may_join(self, group: tuple[str, ...]) -> bool:
+        """Return False while the disk may allow this node to start alone, and the group has another (`last_man`)."""
+        return len(group) == 1 or not self.state.last_man or self.state.claim == "this boot"
 
     def is_losing_more(self) -> bool:
         """Return True if heartbeat is about to declare more nodes dead."""

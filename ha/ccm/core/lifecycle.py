@@ -3,12 +3,14 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from ha.ccm import model
 from ha.ccm.core.agreement import Agreement
 from ha.ccm.core.connectivity import SETTLED
 from ha.ccm.core.context import Context
 from ha.ccm.core.tie_breaker import TieBreaker
-from ha.ccm.msg import Ended, Report
+from ha.ccm.msg import Ended, Report, ViewUsed
 from ha.heartbeat.msg import NodeStatus
 from ha.machine import Started
 
@@ -42,7 +44,7 @@ class Lifecycle:
             self.context.log("error", f"cannot use the saved membership state; starting as a new node: {error}")
         self.context.save(starts=self.context.state.starts + 1, **self._outdated_fields())
 
-    def _outdated_fields(self) -> dict[str, object]:
+    def _outdated_fields(self) -> dict[str, Any]:
         """Return the resets for saved fields that no longer fit the node list.
 
         The list differs if ha.cf was edited, or if a new list was learned just before the worker died.
@@ -99,6 +101,13 @@ class Lifecycle:
         if report.incarnation != self.context.incarnation and report.starts >= self.context.state.starts:
             self.context.save(starts=report.starts + 1)
 
+    def on_view_used(self, message: ViewUsed) -> None:
+        state = self.context.state
+        if message.is_ahead_of(state.view, state.promised):
+            self.context.log("warning", message.explanation())
+            self.agreement.withdraw_proposal()
+            self.context.save(promised=message.view.instance + 1, promise=None)
+
     def on_ended(self, ended: Ended) -> None:
         """Apply a peer's report that an incarnation has left or was fenced. If it is this node's, start a new one."""
         if ended.node == self.context.node:
@@ -123,7 +132,8 @@ class Lifecycle:
         self.context.links.restore_ended({})
         life = f"{self.context.incarnation}.{self._incarnations}"
         evicted = held or (self.context.state.evicted and boot == self.context.state.boot)
+        last_man = state.last_man and (state.claim == "lasting" or boot == state.boot)
         self.context.save(life=life, boot=boot, view=None, promise=None, base=None, ended={},
-                          complete=False, complete_in=0, evicted=evicted)  # fmt: skip
+                          complete=False, complete_in=0, evicted=evicted, last_man=last_man)  # fmt: skip
         if held:
             self.context.send_evicted()

@@ -10,8 +10,9 @@ from ha.ccm.core.agreement import Agreement
 from ha.ccm.core.context import LOSSES, Context
 from ha.ccm.core.flapping import HOLD_TIMER, FlapDamping
 from ha.ccm.core.forced_quorum import ForcedQuorum
+from ha.ccm.core.last_man import WITHDRAWAL, LastManClaim
 from ha.ccm.core.lifecycle import INITDEAD, Lifecycle
-from ha.ccm.core.node_changes import NodeChanges
+from ha.ccm.core.node_changes import STORED, NodeChanges
 from ha.ccm.core.reporter import Reporter
 from ha.ccm.core.responsiveness import RESPONSE_TIMER, Responsiveness
 from ha.ccm.core.review import PUBLISH, REVIEW, Reviewer
@@ -40,6 +41,7 @@ from ha.ccm.msg import (
     Propose,
     Reach,
     Synchronized,
+    ViewUsed,
     Vouch,
 )
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeFenced, NodeStatus, PingStatus
@@ -104,6 +106,7 @@ class Ccm:
         self.heartbeat_restarts = heartbeat_restarts.HeartbeatRestarts(context, deadline_ms=restart_deadline_ms)
         self.voucher = view_proof.Voucher(context)
         self.prover = view_proof.ViewProver(context, view_status, self.responsiveness, silence_ms=proof_silence_ms)
+        self.claim = LastManClaim(context)
         self.reviewer = Reviewer(
             context,
             self.lifecycle,
@@ -113,6 +116,7 @@ class Ccm:
             view_status,
             self.flap_damping,
             self.responsiveness,
+            self.claim,
             repeat_ms=repeat_ms,
         )
 
@@ -181,6 +185,8 @@ class Ccm:
             self.prover.on_timer(event.timer)
         elif event.timer in (PUBLISH, LOSSES):
             self.reviewer.on_publish_due()
+        elif event.timer == WITHDRAWAL:
+            self.claim.on_timer()
         elif event.timer == INITDEAD:
             self.agreement.on_initdead()
         elif event.timer in (DEADLINE, RETRY):
@@ -195,8 +201,13 @@ class Ccm:
         """Ignore a change of the wall clock, on which no decision of ccm depends."""
 
     def on_finished(self, event: Finished) -> None:
-        assert self.tie_breaker is not None, "ccm executes nothing else"
-        self.tie_breaker.on_finished(event.operation, event.outcome)
+        if event.operation == WITHDRAWAL:
+            self.claim.on_confirmed()
+        elif event.operation == STORED:
+            self.node_changes.on_stored()
+        else:
+            assert self.tie_breaker is not None, "ccm executes nothing else"
+            self.tie_breaker.on_finished(event.operation, event.outcome)
 
     def on_received(self, event: Received) -> None:
         handler = MESSAGES.get(type(event.message))
@@ -288,6 +299,12 @@ class Ccm:
                 self.context.save(synchronized=message.view)
         else:
             self.context.log("warning", f"ignoring a report on the CIB from {sender}, which is not the cib")
+
+    def on_view_used(self, sender: object, message: ViewUsed) -> None:
+        if isinstance(sender, Local):
+            self.lifecycle.on_view_used(message)
+        else:
+            self.context.log("warning", f"ignoring a view number from {sender}: not a worker of this node")
 
     def on_get_membership(self, sender: object, message: GetMembership) -> None:
         answer = self.context.last_event or MembershipEvent(event="EVICTED", view=None)
@@ -461,6 +478,7 @@ MESSAGES: dict[type[Message], Callable[..., None]] = {
     PingStatus: Ccm.on_ping_status,
     ConfirmedDown: Ccm.on_confirmed_down,
     Synchronized: Ccm.on_synchronized,
+    ViewUsed: Ccm.on_view_used,
     GetMembership: Ccm.on_get_membership,
     FencesAbsentPeer: Ccm.on_fences_absent_peer,
     GoOnWithout: Ccm.on_go_on_without,

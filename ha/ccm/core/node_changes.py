@@ -29,6 +29,10 @@ Why there is no split brain
 Acknowledged CIB changes are on the disks of a majority by the list of their time (durable configuration). Step 2
 ensures that a majority by the new list has them too, before that list takes effect.
 
+A failing disk may lose what was saved (`ha.shell.saving`). So a member acknowledges only what its disk has confirmed,
+and the coordinator decides only when its disk has confirmed that it will not withdraw the change. A forced change does
+not wait: if it is lost, so is the quorum that it gave.
+
 A deleted node has no vote, its packets are ignored, and it returns only by being added. Its own list is outdated, so by
 the first point it cannot form a quorum. It is sent the new list when it makes contact. Otherwise it would consider the
 others lost, and in a two-node cluster fence its peer.
@@ -58,6 +62,9 @@ CRMD = Local("crmd")
 MAX_WAITING_REQUESTS = 2 * MAX_NODES
 """The most change requests that may wait at a time. Further ones are refused."""
 
+STORED = "change-stored"
+"""The confirmation that the disk has this node's change."""
+
 Requester: TypeAlias = Local | Remote
 
 
@@ -86,6 +93,9 @@ class NodeChanges:
         """Nodes that heartbeat reports as active but that are not in the node list."""
         self._refused: dict[str, str] = {}
         """By node, the problem that was last logged, so that it is logged once."""
+        self._storing: tuple[Change, str] | None = None
+        """The change whose confirmation is awaited, and the coordinator that has proposed it."""
+        self._stored: Change | None = None
 
     def advance(self) -> bool:
         """Take the next step of a node list change, if one is due. Return True if anything changed."""
@@ -138,7 +148,7 @@ class NodeChanges:
     def _offer(self, change: Change) -> None:
         assert self.context.may_follow(change)
         self.accepted = set()
-        self.context.save(change=change)
+        self.context.save(change=change, is_change_final=False)
         self.agreement.record_progress()
         self.send_proposal()
 
@@ -164,10 +174,31 @@ class NodeChanges:
             self.accepted.add(node)
 
     def _decide_when_accepted(self, change: Change) -> bool:
-        if self.awaited():
+        if self.awaited() or not self._store(change, self.context.node):
             return False
         self._decide(change)
         return True
+
+    def _store(self, change: Change, coordinator: str) -> bool:
+        """Save the change. Return True once the disk has confirmed it, or at once if it is forced."""
+        is_final = coordinator == self.context.node
+        if change.forced:
+            if self.context.state.change != change:
+                self.context.save(change=change, is_change_final=False)
+            return True
+        if self._stored == change == self.context.state.change:
+            return True
+        if self._storing is None:
+            self._storing = change, coordinator
+            self.context.save(change=change, is_change_final=is_final, confirm=STORED)
+        return False
+
+    def on_stored(self) -> None:
+        """Acknowledge the change that the disk has confirmed. A coordinator decides in its next review."""
+        assert self._storing is not None
+        (self._stored, coordinator), self._storing = self._storing, None
+        if coordinator != self.context.node and self._stored == self.context.state.change:
+            self.on_proposal(coordinator, self._stored)
 
     def _decide(self, change: Change) -> None:
         was_alone = self.context.nodes == (self.context.node,)
@@ -284,10 +315,9 @@ class NodeChanges:
             view is None or not self.context.is_installed or view.id != change.view
             or state.promised != view.id.instance or coordinator not in view.names()
             or not self.context.may_follow(change) or self.context.synchronized != view.id
+            or not self._store(change, coordinator)
         ):  # fmt: skip
             return False
-        elif state.change != change:
-            self.context.save(change=change)
         enrolled = Enrolled(view=change.view, version=change.nodes.version)
         self.context.send(Remote(coordinator, "ccm"), enrolled)
         return True

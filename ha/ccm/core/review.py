@@ -7,6 +7,7 @@ from ha.ccm.core.agreement import Agreement
 from ha.ccm.core.connectivity import SETTLED
 from ha.ccm.core.context import Context
 from ha.ccm.core.flapping import FlapDamping
+from ha.ccm.core.last_man import LastManClaim
 from ha.ccm.core.lifecycle import Lifecycle
 from ha.ccm.core.node_changes import NodeChanges
 from ha.ccm.core.reporter import Reporter
@@ -52,6 +53,7 @@ class Reviewer:
         view_status: ViewStatus,
         flap_damping: FlapDamping,
         responsiveness: Responsiveness,
+        claim: LastManClaim,
         *,
         repeat_ms: int,
     ) -> None:
@@ -63,6 +65,7 @@ class Reviewer:
         self.view_status = view_status
         self.flap_damping = flap_damping
         self.responsiveness = responsiveness
+        self.claim = claim
         self._repeat_ms = repeat_ms
         self._repeat_delay_ms = repeat_ms
         self._has_unpublished = False
@@ -90,6 +93,7 @@ class Reviewer:
         self._review_from = self.context.now + len(self.context.nodes) // NODES_PER_REVIEW_MS
         before = self.agreement.proposal
         self.flap_damping.admit_needed_nodes()
+        self.claim.review()
         self.agreement.advance()
         while self.node_changes.advance():  # each step of a node list change may call for a new view
             self.agreement.advance()
@@ -165,7 +169,7 @@ class Reviewer:
         if settled and whole and synchronized and not state.complete:
             self.context.save(complete=True)
         if synchronized and self._is_alone_of_two() and not state.last_man:
-            self.context.save(last_man=True)
+            self.context.save(last_man=True, claim="lasting")
 
     def _is_alone_of_two(self) -> bool:
         view = self.context.state.view

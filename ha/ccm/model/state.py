@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Literal, TypeAlias
 
 import msgspec
 from msgspec.structs import replace
@@ -18,6 +19,17 @@ COROSYNC_STATE_NAME = "corosync-membership"
 
 STATE_LIMIT_BYTES = 1 << 20
 """A larger record is rejected as invalid. 256 members with evidence need about 150 KB."""
+
+Claim: TypeAlias = Literal["lasting", "withdrawing", "this boot"]
+"""Whether having had quorum alone counts after a boot (`ha.ccm.core.last_man`). Only "lasting" does, and only with
+"this boot" is it certain that the disk does not say so."""
+
+
+def refusal_text(node: str, peer: str) -> str:
+    return (
+        f"{peer} cannot join until {node} can write to its disk, which still allows {node} to start alone after a "
+        "reboot. Resources keep running here"
+    )
 
 
 class State(msgspec.Struct, frozen=True, kw_only=True):
@@ -52,10 +64,13 @@ class State(msgspec.Struct, frozen=True, kw_only=True):
     last_man: bool = False
     """For two nodes: this one had quorum alone with the whole CIB, so it may start alone again, and its peer may not.
     """
+    claim: Claim = "lasting"
     nodes: NodeList | None = None
     """The node list that was agreed last. None while that of ha.cf applies."""
     change: Change | None = None
     """A node list change that this node has accepted, and that may have been decided."""
+    is_change_final: bool = False
+    """This node, its coordinator, is about to decide `change`, and so can no longer withdraw it."""
 
 
 class StateError(ValueError):

@@ -72,6 +72,7 @@ def test_of_two_rebooted_nodes_only_the_last_with_quorum_starts_alone():
     n2.kill()
     world.run()
     assert (n1.event, n1.view.left) == ("NEW_MEMBERSHIP", ("n2",))
+    world.synchronize(n1)
     n1.kill()
     for host in (n1, n2):
         host.boot_id = "second"

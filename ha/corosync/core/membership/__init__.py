@@ -10,6 +10,7 @@
     agreement   the rounds in which the members report, accept and install a view
     proposal    the next view, as a function of the reports
     quorum      the quorum rules
+    last_man    withdrawing the right to start alone before another node joins
     views       installing a view, eviction, and the events for this node's workers
     doubt       whether the installed view may be out of date
     endings     incarnations that have left or were fenced

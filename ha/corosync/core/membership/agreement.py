@@ -15,6 +15,7 @@ from ha.corosync.core.membership.absences import Absences
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.doubt import Echoes
 from ha.corosync.core.membership.endings import Endings
+from ha.corosync.core.membership.last_man import is_withholding
 from ha.corosync.core.membership.ring import Ring
 from ha.corosync.core.membership.views import Views
 from ha.corosync.core.membership.wire import Accept, Leaving, Proposal, Report, Standing
@@ -216,14 +217,17 @@ class Agreement:
         members = lives(report.held.members)
         return (
             report.standing.votes != own.standing.votes
+            or report.promised > report.held.id.instance
             or quorum.why_no_quorum(standings) != self.withheld
             or any(members.get(ended.node) == ended.life for ended in report.ended)
         )
 
     def _report(self) -> Report | None:
-        """Return this node's report, or None until corosync has decided on the quorum of the ring."""
+        """Return this node's report, or None until corosync has decided on the quorum of the ring, or if withheld."""
         context, state, ring = self._context, self._context.state, self._ring
         if ring.current is None or ring.verdict is None or ring.process not in ring.group:
+            return None
+        if is_withholding(context, ring):
             return None
         return Report(
             ring=ring.current.ring,
@@ -254,5 +258,5 @@ class Agreement:
             self._views.doubt("corosync does not deliver messages, or this node was paused")
         elif view.quorate and ring.verdict is False:
             self._views.doubt(quorum.NO_VERDICT)
-        elif self.is_settled:
+        elif self.is_settled or (is_withholding(self._context, ring) and len(view.members) == 1):
             self._views.confirm()

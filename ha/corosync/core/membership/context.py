@@ -43,13 +43,18 @@ class Context(Outbox):
         self.log("info", f"this node starts a new incarnation: {reason}")
         life = f"{self.run}.{self._incarnations}"
         old = self.state
-        self._store(
-            State(promised=old.promised, last_quorum=old.last_quorum, life=life, boot=self.boot_id, evicted=evicted)
-        )
+        is_void = old.last_quorum == (self.node,) and old.claim != "lasting" and old.boot != self.boot_id
+        kept = State(promised=old.promised, last_quorum=() if is_void else old.last_quorum, claim=old.claim)
+        self._store(replace(kept, life=life, boot=self.boot_id, evicted=evicted))
 
     def save(self, **changes: object) -> None:
-        """Change fields of the durable state. Later effects wait until the change is on disk."""
+        """Change fields of the durable state. For what later effects wait, see Persist."""
         self._store(replace(self.state, **changes))
+
+    def save_confirmed(self, confirm: str, **changes: object) -> None:
+        """Save the state even if it is unchanged. A Finished named `confirm` follows when the disk has it."""
+        self.state = replace(self.state, **changes)
+        self.emit(Persist(state.STATE_NAME, state.encode(self.state), confirm=confirm))
 
     def _store(self, new: State) -> None:
         if new != self.state:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.ccm.core.last_man import WITHDRAWAL
 from ha.ccm.msg import (
     NO_SUBSCRIBERS,
     ChangeNodes,
@@ -17,6 +18,7 @@ from ha.ccm.msg import (
     Multicast,
     RingStatus,
     Synchronized,
+    ViewUsed,
 )
 from ha.corosync.core.membership import operators, wire
 from ha.corosync.core.membership.absent_peer import AbsentPeer
@@ -24,6 +26,7 @@ from ha.corosync.core.membership.agreement import Agreement
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.doubt import Echoes
 from ha.corosync.core.membership.endings import Endings
+from ha.corosync.core.membership.last_man import LastManClaim, is_withholding
 from ha.corosync.core.membership.multicast import Multicaster
 from ha.corosync.core.membership.ring import Ring
 from ha.corosync.core.membership.view_proof import ViewProver
@@ -73,6 +76,7 @@ class Membership:
         self._session = Session(context, wire.GROUP, follows_quorum=True)
         self._endings = Endings(context, self.views)
         self._absent_peer = AbsentPeer(context, self.views)
+        self._claim = LastManClaim(context)
         self._multicaster = Multicaster(context)
         self._prover = ViewProver(context, self.views)
         self._throttle = Throttle(context)
@@ -129,6 +133,8 @@ class Membership:
                 self._on_client_request(client, message)
             case Received(sender, message):
                 self._ignore(sender, message)
+            case Finished(operation) if operation == WITHDRAWAL:
+                self._claim.on_confirmed()
             case Finished(operation, outcome) if operation == VOTES:
                 self._is_reading_votes = False
                 if self._connection is not None and isinstance(outcome, api.Votes):
@@ -150,9 +156,12 @@ class Membership:
         if connection.is_hung:
             self._deliver_locally()
         else:
+            self._claim.review(connection.ring, is_synchronized=self.views.is_synchronized)
             connection.agreement.review()
             if connection.agreement.is_settled and (view := self.views.announced) is not None:
                 self._multicaster.advance(view.id, connection.echoes.send)
+            elif is_withholding(self.context, connection.ring):
+                self._deliver_locally()
         self._absent_peer.review(connection.ring, connection.agreement)
         self._prover.advance(None if connection.is_hung else connection.echoes)
         connection.echoes.review()
@@ -264,6 +273,8 @@ class Membership:
                 self._multicaster.queue.submit(sender.module, message)
             case Synchronized():
                 self.views.on_synchronized(message.view)
+            case ViewUsed():
+                self.views.on_view_used(message)
             case ConfirmedDown():
                 for node in message.nodes:
                     self._on_confirmed_down(node)

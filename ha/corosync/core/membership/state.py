@@ -21,6 +21,8 @@ class State(msgspec.Struct, frozen=True, kw_only=True):
     promised: int = 0
     """No view with this number or a lower one may be accepted."""
     last_quorum: tuple[str, ...] = ()
+    claim: default_layer.Claim = "lasting"
+    """Applies while `last_quorum` is this node alone."""
 
     # The rest is valid for one incarnation.
     life: str = ""

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.ccm.core.next_view import as_seen, describe_change, event_name
-from ha.ccm.msg import EventName, Member, MembershipEvent, View, ViewId, lives
+from ha.ccm.msg import EventName, Member, MembershipEvent, View, ViewId, ViewUsed, lives
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.wire import Proposal, Standing
 from ha.corosync.model.settings import Settings
@@ -53,13 +53,19 @@ class Views:
 
     # The CIB ---------------------------------------------------------------------------------------------------------
 
+    @property
+    def is_synchronized(self) -> bool:
+        """Return True if the view has quorum, and this node's disk has its CIB."""
+        view = self.announced
+        return view is not None and view.id == self._synchronized and view.quorate
+
     def on_synchronized(self, view: ViewId) -> None:
         self._synchronized = view
         self._apply_synchronized()
 
     def _apply_synchronized(self) -> None:
         view = self.announced
-        if view is not None and view.id == self._synchronized and view.quorate:
+        if view is not None and self.is_synchronized:
             self.is_current = True
             if len(view.members) == len(view.votes) == 2:
                 self._context.save(complete=True)
@@ -82,6 +88,11 @@ class Views:
             complete=len(proposal.votes) == 2 and (state.complete or was_last_man),
         )
 
+    def on_view_used(self, message: ViewUsed) -> None:
+        if message.is_ahead_of(self._context.state.view, self._context.state.promised):
+            self._context.log("warning", message.explanation())
+            self._context.save(promised=message.view.instance + 1)
+
     def install(self, agreed: Proposal, why_lost: Callable[[str], str], withheld: str = "") -> None:
         """Save the view and send it to the workers. `withheld` is why it has no quorum."""
         context, state, before = self._context, self._context.state, self._context.state.view
@@ -91,7 +102,8 @@ class Views:
         bare = View(agreed.id, agreed.members, agreed.quorate, votes=agreed.votes)
         view = as_seen(bare, before, context.node, state.ended, why_lost)
         last_quorum = tuple(sorted(view.names())) if view.quorate else state.last_quorum
-        context.save(view=view, evicted=False, without=agreed.without, last_quorum=last_quorum)
+        claim = state.claim if last_quorum == state.last_quorum else "this boot"
+        context.save(view=view, evicted=False, without=agreed.without, last_quorum=last_quorum, claim=claim)
         if not view.quorate:
             self.on_gap()
         self.forced = ()
