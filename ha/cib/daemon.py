@@ -24,7 +24,7 @@ schema.load().prepare()
 
 def main(root: Root) -> int:
     """Run the worker until rmd stops it, and return the exit status."""
-    settings = {"node": root.node_name()}
+    settings = {"node": root.node_name(), "folder": str(root.cib_dir)}
     pacemaker = None
     if cluster_layer(root) == "corosync":
         run = os.environ.get(PAIR_VARIABLE) or str(os.getpid())

@@ -252,7 +252,9 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True):
     durable: bool = False
     """A status update that every working disk must sync before the commit."""
     fork: Fork | None = None
-    """Only in the first entry after quorum was forced."""
+    """Only in the first entry after quorum was forced, or rests on a member with an empty disk."""
+    status_only: bool = False
+    """The view has quorum, but too few working disks (`ha.cib.core.storage`). `quorate` is False then."""
 
 
 class Known(msgspec.Struct, frozen=True):
@@ -311,6 +313,8 @@ class Have(Message, frozen=True, kw_only=True):
     """That of the last Collect that the member has received; 0 if none since its start, and None from release 0.1.0."""
     tickets: TicketReport | None = None
     """None from release 0.2.0 and older."""
+    status_only: Ballot | None = None
+    """The ballot of the member's newest status-only entry, if that is later than `state`."""
 
 
 class CannotStore(Message, frozen=True, kw_only=True):
@@ -349,6 +353,7 @@ class Whole(Message, frozen=True, kw_only=True):
     xml: str
     requests: tuple[Known, ...] = ()
     fork: Fork | None = None
+    status_only: Ballot | None = None
 
 
 class Discarded(Message, frozen=True, kw_only=True):

@@ -132,6 +132,8 @@ class Admission:
         return not (self._context.quorate(self._followers.ballot.view) and self._disks.are_enough_to_commit())
 
     def _why_read_only(self) -> str:
+        if self._disks.are_enough_to_commit() and self._context.is_status_only:
+            return "cannot change the configuration yet: the disks have only just recovered; try again"
         if self._disks.are_enough_to_commit():
             return "cannot change the configuration: this partition has no quorum"
         failing = sorted(self._disks.errors())

@@ -13,7 +13,7 @@ from ha.cib.core.replica import Replica
 from ha.cib.msg import Ballot, Version
 from ha.machine import Instant
 
-_NO_VIEW = ViewId(-1, "")
+_NO_BALLOT = Ballot(ViewId(-1, ""), 0, "")
 
 
 def round_after(last: int, now: Instant) -> int:
@@ -24,14 +24,13 @@ def round_after(last: int, now: Instant) -> int:
     return ((last >> 32) + 1) << 32 | (now & 0xFFFFFFFF)
 
 
-def rank(state: Ballot | None, version: Version) -> tuple[ViewId, int, str, Version]:
+def rank(state: Ballot | None, status_only: Ballot | None, version: Version) -> tuple[Ballot, Ballot, Version]:
     """Return a sort key under which the newest copy of the CIB is the greatest.
 
-    The ballot of the last entry written with quorum, `state`, counts first. The version breaks ties.
+    The ballot of the last entry written with quorum, `state`, counts first. A later status-only ballot comes next,
+    because its DC has acted on that status. The version breaks ties.
     """
-    if state is None:
-        return _NO_VIEW, 0, "", version
-    return state.view, state.round, state.writer, version
+    return state or _NO_BALLOT, status_only or _NO_BALLOT, version
 
 
 def opening_version(context: Context, replica: Replica, view: ViewId, members: Collection[str]) -> Version:

@@ -15,9 +15,11 @@ Caller = Local | Remote | Client
 class Context(Outbox):
     """The cib's outbox, with what this node knows about the membership, the CIB primary and the members' disks."""
 
-    def __init__(self, node: str) -> None:
+    def __init__(self, node: str, folder: str) -> None:
         super().__init__()
         self.node = node
+        self.folder = folder
+        """Where the CIB is stored, for the log."""
         self.wall_offset_ms = 0
         self.view: ViewId | None = None
         """The view of the last Lead or Follow from the local crmd."""
@@ -33,6 +35,8 @@ class Context(Outbox):
         """Why this node cannot write its CIB to disk; empty if it can."""
         self.failing_disks: dict[str, str] = {}
         """The disk error of each member that has one, as the CIB primary last reported."""
+        self.is_status_only = False
+        """This node's ballot has too few working disks (`storage`)."""
         self._synchronized: ViewId | None = None
 
     def view_of(self, view: ViewId) -> View | None:
@@ -40,9 +44,9 @@ class Context(Outbox):
         return self.membership if self.membership is not None and self.membership.id == view else None
 
     def quorate(self, view: ViewId) -> bool:
-        """Return True if `view` is ccm's current view and has quorum."""
+        """Return True if `view` is ccm's current view and has quorum, unless this node's ballot is status-only."""
         known = self.view_of(view)
-        return known is not None and known.quorate
+        return known is not None and known.quorate and not self.is_status_only
 
     def mark_synchronized(self, view: ViewId) -> None:
         """Report to ccm, once per view, that this node's disk has every change acknowledged before `view`."""

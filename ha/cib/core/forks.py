@@ -7,9 +7,14 @@ acknowledged changes that the cluster has never had. The versions do not show th
 Rule. The first entry with forced quorum records the CIB that it continues, as a Fork. A discarded CIB is *newer* if it
 went beyond that one, with another configuration. Its node and the sender of the prevailing CIB both save it, under a
 name for which `ha status` looks.
+
+A quorum that needs a member with an empty disk is treated alike. That member may be new, or its disk may have been
+wiped, together with changes that only absent nodes still have.
 """
 
 from __future__ import annotations
+
+from collections.abc import Set
 
 from ha.ccm.msg import ViewId
 from ha.cib.core.context import Context
@@ -18,9 +23,19 @@ from ha.cib.model.store import NEWER, KeepDropped
 from ha.cib.msg import Discarded, Fork, Position
 
 
-def fork_for(context: Context, replica: Replica, view: ViewId) -> Fork | None:
-    """Return the Fork for the opening entry of a ballot in `view`, or None unless its quorum was forced."""
-    return Fork(view, replica.position()) if context.quorate(view) and replica.predates_era_of(view) else None
+def fork_for(context: Context, replica: Replica, view: ViewId, blank: Set[str]) -> Fork | None:
+    """Return the Fork for the opening entry of a ballot in `view`, or None if the members have every change.
+
+    `blank` are the members that have never had the cluster's CIB.
+    """
+    known = context.view_of(view)
+    if known is None or not context.quorate(view):
+        return None
+    # A change is on a majority. So one of the members has it, unless the other nodes could have been that majority.
+    may_lack_changes = known.has_majority(known.votes.keys() - (set(known.names()) - blank))
+    is_whole = known.votes.keys() <= set(known.names())
+    is_fork = replica.predates_era_of(view) or (may_lack_changes and not is_whole and replica.state is not None)
+    return Fork(view, replica.position()) if is_fork else None
 
 
 def is_newer(discarded: Position, fork: Fork | None) -> bool:

@@ -13,14 +13,13 @@ from ha.cib.core.context import Context
 from ha.cib.core.replica import Replica
 from ha.cib.model.store import MAX_JOURNAL_BYTES, AppendRecords, Change, CheckpointCib, Record, encode_record
 from ha.cib.msg import Entry
+from ha.ipc.disks import HANGS, WRITE_TIMEOUT_MS, failure_note, recovery_note
 from ha.ipc.log_limits import Trouble
 from ha.machine import Instant
 
 RETRY_MS = 500
 MAX_RETRY_MS = 8_000
 """A failed write is retried after RETRY_MS. The delay doubles with each failure, up to this limit."""
-WRITE_TIMEOUT_MS = 5_000
-"""A write that takes longer counts as failed until it completes, because a dying disk can block it for minutes."""
 CHECKPOINT_DELAY_MS = 2_000
 """cib.xml is updated within this time after a change of the configuration. Until then, only the journal has the change.
 """
@@ -40,6 +39,7 @@ class Journal:
         self._waiting: list[tuple[bytes, bool]] = []
         self._in_flight: AppendRecords | CheckpointCib | None = None
         self._began_at: Instant = 0
+        self._is_watching = False
         self._is_backing_off = False
         self._retry_ms = RETRY_MS
         self._trouble = Trouble()
@@ -137,6 +137,7 @@ class Journal:
         self._serial += 1
         self._covers = self.queued - len(self._waiting)
         self._context.execute(f"store:{self._serial}", request)
+        self._watch_for_hang()
 
     def on_finished(self, operation: str, outcome: object) -> None:
         """Record the outcome of an append or checkpoint, and start the next write, or a retry if it failed."""
@@ -148,7 +149,7 @@ class Journal:
             self._is_backing_off = True
             self._context.arm_in("store-again", self._retry_ms)
             self._retry_ms = min(2 * self._retry_ms, MAX_RETRY_MS)
-            self._fail(str(outcome))
+            self._fail(outcome.strerror or str(outcome))
             return
         self.durable = self._covers
         if self._context.disk_error and not self._checkpoint_wanted:
@@ -165,27 +166,30 @@ class Journal:
         self._is_backing_off = False
         self.flush()
 
-    def check_timeout(self) -> None:
-        """Treat the disk as failing if the write in flight has exceeded WRITE_TIMEOUT_MS. Callers poll this while they
-        wait.
-        """
-        late_ms = self._context.now - self._began_at
-        if self._in_flight is not None and not self._context.disk_error and late_ms >= WRITE_TIMEOUT_MS:
-            self._fail(f"a write has not finished within {late_ms} ms")
+    def _watch_for_hang(self) -> None:
+        """Arm the timer for the write in flight, unless it is still armed for an earlier one."""
+        if self._in_flight is not None and not self._is_watching:
+            self._is_watching = True
+            self._context.arm_at("store-hangs", self._began_at + WRITE_TIMEOUT_MS)
+
+    def on_hang_timer(self) -> None:
+        """Treat the disk as failing if the write in flight has exceeded WRITE_TIMEOUT_MS."""
+        self._is_watching = False
+        if self._context.now < self._began_at + WRITE_TIMEOUT_MS:
+            self._watch_for_hang()
+        elif self._in_flight is not None and not self._context.disk_error:
+            self._fail(HANGS)
 
     def _fail(self, reason: str) -> None:
         self._context.disk_error = reason
         self._waiting.clear()
         self._checkpoint_wanted = True
         if self._trouble.goes_on(self._context.now):
-            self._context.log(
-                "critical",
-                f"cannot write the CIB to disk: {reason}; this node keeps it in memory only, and does not count "
-                "towards storing changes. Free disk space, or mount the disk writable",
-            )
+            consequence = "it keeps the CIB in memory only, and does not count towards storing changes"
+            self._context.emit(failure_note(self._context.node, self._context.folder, reason, consequence))
         self._on_progress()
 
     def _recover(self) -> None:
         self._context.disk_error, self._retry_ms = "", RETRY_MS
         if self._trouble.is_over():
-            self._context.log("notice", f"the CIB can be written again: {self._replica.head.version} is on disk")
+            self._context.emit(recovery_note(self._context.node, self._context.folder))

@@ -165,7 +165,7 @@ def _read_journal(replica: Replica, records: tuple[bytes, ...]) -> tuple[list[En
 
 def _take_base(replica: Replica, base: Base) -> None:
     """Restore the ballots and the known requests from the journal's first record."""
-    replica.state, replica.fork = base.state, base.fork
+    replica.state, replica.status_only, replica.fork = base.state, base.status_only, base.fork
     if not base.committed:
         replica.published = Document.empty().snapshot()
     if base.promised is not None:

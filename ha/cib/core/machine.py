@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ha.ccm.msg import MembershipEvent
+from ha.ccm.msg import MembershipEvent, ViewId, ViewUsed
 from ha.cib.core.callers import Callers
 from ha.cib.core.context import Caller, Context
 from ha.cib.core.forks import save_newer
@@ -70,13 +70,14 @@ MAX_EARLY = 4096
 """The most messages that are queued while the CIB is loaded from disk. Later ones are dropped, and their senders retry.
 """
 LOAD_RETRY_MS = 1_000
+DEFAULT_FOLDER = "/var/lib/heartbeat/crm"
 
 
 class Cib:
     """The state machine of one node's cib. Its `version` and `digest` are those of the published CIB."""
 
-    def __init__(self, node: str, schema: Schema) -> None:
-        self._context = Context(node)
+    def __init__(self, node: str, schema: Schema, folder: str = DEFAULT_FOLDER) -> None:
+        self._context = Context(node, folder)
         self._replica = Replica()
         self._journal = Journal(self._context, self._replica, self._on_journal_progress)
         self._readers = Readers(self._context, self._replica)
@@ -91,6 +92,8 @@ class Cib:
         self._users = Users(self._context, self._on_request)
         self._loading: Iterator[None] = iter(())
         self._is_loaded = False
+        self._view_on_disk: ViewId | None = None
+        """The view of the promise that this worker has loaded."""
         self._load_trouble = Trouble()
         self._early: deque[Received] = deque()
         self._peer_handlers: dict[type, Callable[[str, Any], None]] = {
@@ -116,6 +119,7 @@ class Cib:
             "member": self._member.on_timer,
             "settle": self._journal.on_checkpoint_timer,
             "store-again": self._journal.on_retry_timer,
+            "store-hangs": self._journal.on_hang_timer,
             "publish-again": self._readers.on_retry_timer,
         }
 
@@ -196,6 +200,7 @@ class Cib:
             self._context.log("warning", note)
         rebuilt = yield from rebuild(self._replica, loaded)
         self._is_loaded = True
+        self._view_on_disk = None if self._replica.promised is None else self._replica.promised.view
         self._readers.resume(loaded.generation, is_published=bool(loaded.published))
         is_taken_over = self._take_over_if_newer(loaded.offered)
         head = self._replica.head
@@ -343,10 +348,12 @@ class Cib:
 
     def _on_membership(self, message: MembershipEvent) -> None:
         self._context.membership, self._context.ccm_has_reported = message.view, True
+        if message.view is not None and self._view_on_disk is not None and message.view.id < self._view_on_disk:
+            self._context.send(Local("ccm"), ViewUsed(view=self._view_on_disk))
         if not self._context.writer:
             self._callers.on_primary_changed()
 
 
-def build(*, node: str) -> Cib:
+def build(*, node: str, folder: str = DEFAULT_FOLDER) -> Cib:
     """Return the state machine for the cib of `node`."""
-    return Cib(node, load())
+    return Cib(node, load(), folder)

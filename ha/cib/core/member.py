@@ -153,7 +153,7 @@ class Member:
         head, state = self._replica.head, self._replica.state
         return Have(
             ballot=ballot, state=state, version=head.version, digest=head.digest, serial=self._serial,
-            tickets=report_of(self._replica),
+            tickets=report_of(self._replica), status_only=self._replica.status_only,
         )  # fmt: skip
 
     def on_fetch(self, node: str, message: Fetch) -> None:
@@ -218,7 +218,6 @@ class Member:
     def on_timer(self) -> None:
         """Report this node's version to the primary if no entry was committed since the timer was armed."""
         watched, self._watched = self._watched, None
-        self._journal.check_timeout()
         promised, pending = self._replica.promised, self._replica.pending
         if not pending or promised is None or promised.writer == self._context.node:
             self._timeouts = 0
@@ -272,6 +271,7 @@ def whole_of(replica: Replica, ballot: Ballot, seq: int) -> Whole:
         xml=replica.head.to_bytes().decode(),
         requests=replica.known_requests(),
         fork=replica.fork,
+        status_only=replica.status_only,
     )
 
 
@@ -281,7 +281,7 @@ def install(context: Context, replica: Replica, sender: str, message: Whole) -> 
     """
     old, position = replica.head, replica.position()
     replica.install(message.xml, message.digest, message.state, message.seq, message.requests)
-    replica.fork = message.fork
+    replica.fork, replica.status_only = message.fork, message.status_only
     context.log_if_too_new(replica.head)
     if position.configuration == replica.position().configuration:
         return

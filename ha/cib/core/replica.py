@@ -54,6 +54,8 @@ class Replica:
         self.pending: deque[Pending] = deque()
         self.state: Ballot | None = None
         """The ballot of the newest entry that was written with quorum."""
+        self.status_only: Ballot | None = None
+        """The ballot of the newest status-only entry, if that is later than `state`."""
         self.promised: Ballot | None = None
         """The highest ballot that this node has promised."""
         self.requests: OrderedDict[str, Version] = OrderedDict()
@@ -136,7 +138,9 @@ class Replica:
     def record_origin(self, entry: Entry) -> None:
         """Record the request id of an applied entry, and its ballot if it was written with quorum."""
         if entry.quorate:
-            self.state = entry.ballot
+            self.adopt_state(entry.ballot, None)
+        elif entry.status_only:
+            self.status_only = entry.ballot
         self.fork = entry.fork or self.fork
         if entry.request_id:
             self.remember(entry.request_id, entry.version)
@@ -176,9 +180,9 @@ class Replica:
         while len(self.requests) > MAX_REQUESTS:
             self.requests.popitem(last=False)
 
-    def adopt_state(self, state: Ballot | None) -> None:
-        """Take over the `state` of a member that has the same CIB as this node."""
-        self.state = state
+    def adopt_state(self, state: Ballot | None, status_only: Ballot | None) -> None:
+        """Set the ballots by which the head is ranked, such as those of a member with the same CIB."""
+        self.state, self.status_only = state, status_only
 
     def mark_published(self, snapshot: Snapshot) -> None:
         self.published = snapshot
@@ -202,6 +206,7 @@ class Replica:
             promised=self.promised,
             requests=self.known_requests(),
             fork=self.fork,
+            status_only=self.status_only,
         )
 
     def position(self) -> Position:

@@ -1,26 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The rules for how many disks must store a change before it is acknowledged (the durable configuration guarantee).
+"""Which members can store a change, and what the CIB primary does when they are too few (`ha.cib.model.durability`).
 
-Problem. If a commit had to wait for every member, one full or broken disk would block the whole cluster.
+Problem. All disks may fill at once. A primary that waited for them would leave the cluster without a DC, so that no
+failed resource or node is recovered.
 
-Rule. A change counts as durable when it is on the disks of one of these sets of nodes:
-
-* All members of the view. Every later view with quorum contains one of them.
-* A majority of the whole cluster, for the same reason.
-* One node of a two-node cluster. The other node has every change in memory before it is acknowledged, and cannot become
-  CIB primary before its own disk has them all. After a power cut it has no quorum without the first node
-  (`ha.ccm.core.quorum`).
-
-Without quorum only the status is written, and durability is not guaranteed.
+Rule. With too few working disks, a ballot is *status-only*. Like one without quorum, it refuses changes of the
+configuration and does not raise the rank of the CIB, so it needs no durable promises, and can displace no acknowledged
+change. The primary starts a new ballot when enough disks work again.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
-
 from ha.ccm.msg import View
 from ha.cib.core.context import Context
 from ha.cib.core.followers import Followers
+from ha.cib.model.durability import are_enough_disks
 
 
 class Disks:
@@ -40,15 +34,24 @@ class Disks:
     def are_enough_to_commit(self) -> bool:
         """Return True if enough members have a working disk for a write to count as durable.
 
-        That is all of them, a majority of the votes, or one node of a two-node cluster. A view without quorum always
-        passes.
+        A view without quorum always passes: only the status is written, and durability is not guaranteed.
         """
-        if not self.errors():
+        if not (failing := self.errors().keys()):
             return True
-        view, working = self._view(), self._working()
-        if view is None:
-            return False
-        return not view.quorate or view.has_majority(working) or _is_one_of_two(view, working)
+        view = self._view()
+        return view is not None and (not view.quorate or are_enough_disks(view, self._members(), failing))
+
+    def needs_new_ballot(self) -> bool:
+        """Return True if a status-only ballot is no longer needed, or if one must get the status past a change of the
+        configuration that cannot be committed.
+        """
+        if self._context.is_status_only:
+            return self.are_enough_to_commit()
+        return self._followers.first_uncommitted_configuration() is not None and self.are_too_few()
+
+    def are_too_few(self) -> bool:
+        """Return True if the ballot's view is known, and has too few working disks."""
+        return self._view() is not None and not self.are_enough_to_commit()
 
     def sync_sources(self) -> set[str]:
         """Return the members among which a new CIB primary must look for the newest CIB.
@@ -67,8 +70,3 @@ class Disks:
 
     def _working(self) -> set[str]:
         return self._members() - self.errors().keys()
-
-
-def _is_one_of_two(view: View, working: Collection[str]) -> bool:
-    """Return True if exactly one disk works in a cluster of two members with equal votes."""
-    return len(view.votes) == len(view.members) == 2 and len(working) == 1 and len(set(view.votes.values())) == 1

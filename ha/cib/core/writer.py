@@ -109,6 +109,8 @@ class Writer:
         self._is_resend_armed = False
         self._ticket_reports: dict[str, TicketReport | None] = {}
         """Each member's tickets, from before this node adopted another CIB."""
+        self._blank: set[str] = set()
+        """The members that have reported a CIB that was never written with quorum."""
 
     @property
     def _ballot(self) -> Ballot:
@@ -136,7 +138,7 @@ class Writer:
         last = promised.round if promised is not None and promised.view == view else 0
         ballot = Ballot(view, round_after(last, self._context.now), self._context.node)
         self._members = members
-        self.phase = Phase.COLLECTING
+        self.phase, self._context.is_status_only = Phase.COLLECTING, False
         self._followers.begin(ballot, [node for node in members if node != self._context.node])
         self._report_failing_disks()
         self._commits.reset()
@@ -152,7 +154,7 @@ class Writer:
 
     def become_idle(self) -> None:
         """Stop being the CIB primary. Callers retry their unanswered writes with the next one."""
-        self.phase = Phase.IDLE
+        self.phase, self._context.is_status_only = Phase.IDLE, False
         self._followers.end()
         self._replies.reset()
         self._is_resend_armed = False
@@ -180,17 +182,20 @@ class Writer:
             return
         if not self._context.disk_error and self._journal.durable < self._promise_record:
             return
-        if not self._disks.are_enough_to_commit():
-            return  # promises that a restart can erase do not shut out an older primary
-        ranks = {node: rank(have.state, have.version) for node, have in reports.items()}
-        ranks[self._context.node] = rank(self._replica.state, self._replica.head.version)
+        self._context.is_status_only = self._disks.are_too_few()
+        if not (self._context.is_status_only or self._disks.are_enough_to_commit()):
+            return  # ccm has not reported the view yet
+        ranks = {node: rank(have.state, have.status_only, have.version) for node, have in reports.items()}
+        ranks[self._context.node] = rank(self._replica.state, self._replica.status_only, self._replica.head.version)
+        self._blank = {node for node, have in reports.items() if have.state is None}
+        self._blank |= {self._context.node} if self._replica.state is None else set()
         self._ticket_reports = {node: have.tickets for node, have in reports.items()}
         self._ticket_reports[self._context.node] = report_of(self._replica)
         source = max(sorted(self._disks.sync_sources()), key=lambda node: (ranks[node], node == self._context.node))
         if source == self._context.node:
             self._become_leading()
         elif reports[source].digest == self._replica.head.digest:
-            self._replica.adopt_state(reports[source].state)
+            self._replica.adopt_state(reports[source].state, reports[source].status_only)
             self._become_leading()
         else:
             self.phase, self._source = Phase.FETCHING, source
@@ -227,7 +232,7 @@ class Writer:
         self._commits.await_record(self._journal.queued, 0)
         adopted, has_quorum = states_in(self._replica.document.root), self._context.quorate(self._ballot.view)
         tickets = opening_tickets(self._context, adopted, self._ticket_reports, has_quorum=has_quorum)
-        fork = fork_for(self._context, self._replica, self._ballot.view)
+        fork = fork_for(self._context, self._replica, self._ballot.view, self._blank)
         sent_later = []
         for node, peer in self._followers.members.items():
             assert peer.have is not None, "all members have reported their versions"
@@ -241,7 +246,7 @@ class Writer:
         set_version(transaction, opening_version(self._context, self._replica, self._ballot.view, self._members))
         fold_node_names(transaction)
         store_states(transaction, tickets)
-        self._append_entry(transaction, None, configuration=True, fork=fork)
+        self._append_entry(transaction, None, configuration=not self._context.is_status_only, fork=fork)
         for node in sent_later:
             self._send_whole(node)
         self._on_ready()
@@ -286,6 +291,7 @@ class Writer:
             durable=durable,
             committed=self._replica.published.version,
             fork=fork,
+            status_only=self._context.is_status_only,
         )
         self._replica.add_pending(entry)
         self._followers.add(entry)
@@ -409,7 +415,8 @@ class Writer:
         """Ask again each follower whose answer is overdue. Messages are lost when a worker on their way restarts."""
         if self.phase is Phase.IDLE:
             return
-        self._journal.check_timeout()
+        if self.phase is Phase.LEADING and self._disks.needs_new_ballot():
+            self._become_collecting(self._ballot.view, self._members)
         newest = self._followers.seq
         for node, peer in self._followers.members.items():
             silent_ms = self._context.now - peer.answered_at

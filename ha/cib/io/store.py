@@ -31,8 +31,8 @@ MAX_WAITING_CONFIGURATIONS = 8
 class StoreAdapter:
     """Executes the cib's I/O requests.
 
-    Synced writes run in a thread, so that a slow disk cannot block the event loop. `pacemaker` is given on
-    the corosync layer.
+    Every write runs in a thread, because even one without a sync blocks on a frozen file system. Those without a sync
+    have their own, so that they do not wait for the history. `pacemaker` is given on the corosync layer.
     """
 
     requests: tuple[type, ...] = (LoadCib, AppendRecords, CheckpointCib, PublishCib, KeepDropped, FindUser)
@@ -56,6 +56,7 @@ class StoreAdapter:
     def open(self, loop: Loop) -> None:
         self._loop = loop
         self._disk = Threads("cib-store", 1, loop.call_threadsafe)
+        self._appender = Threads("cib-append", 1, loop.call_threadsafe)
         if self._pacemaker is not None:
             self._copier = Copier(self._pacemaker, loop)
 
@@ -67,7 +68,7 @@ class StoreAdapter:
             case AppendRecords(records, True):
                 self._disk.run(partial(self._files.append, records, True), finish)
             case AppendRecords(records, False):
-                finish(self._try_append(records))
+                self._appender.run(partial(self._files.append, records, False), finish)
             case CheckpointCib():
                 self._disk.run(partial(self._files.checkpoint, request), finish)
             case PublishCib():
@@ -142,13 +143,6 @@ class StoreAdapter:
         if self._copier is not None and request.version != self._version_from_disk:
             self._copier.on_published(request)
 
-    def _try_append(self, records: tuple[bytes, ...]) -> OSError | None:
-        try:
-            self._files.append(records, durable=False)
-        except OSError as error:
-            return error
-        return None
-
     def _try_publish(self, request: PublishCib) -> OSError | None:
         assert self._publisher is not None, "loading comes first"
         try:
@@ -173,6 +167,7 @@ class StoreAdapter:
 
     def close(self) -> None:
         self._disk.close(LAST_WRITE_S)
+        self._appender.close(LAST_WRITE_S)
         if self._copier is not None:
             self._copier.close(LAST_COPY_S)
         self._files.close()

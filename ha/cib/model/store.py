@@ -29,6 +29,7 @@ class Base(msgspec.Struct, frozen=True, kw_only=True, tag="base"):
     promised: Ballot | None = None
     requests: tuple[Known, ...] = ()
     fork: Fork | None = None
+    status_only: Ballot | None = None
 
 
 class Promise(msgspec.Struct, frozen=True, kw_only=True, tag="promise"):

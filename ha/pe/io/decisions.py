@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import gc
 import time
 import traceback
@@ -11,7 +10,7 @@ import traceback
 from ha.cib.model.release import why_not_schedulable
 from ha.pe.io.cached_cib import CachedCib
 from ha.pe.io.collector import paused_collector
-from ha.pe.io.saved_inputs import SavedInputs
+from ha.pe.io.saved_inputs import InputWriter, SavedInputs
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide, Decided
 from ha.root import Root
@@ -28,13 +27,11 @@ class DecisionAdapter:
     requests: tuple[type, ...] = (Decide,)
 
     def __init__(self, inputs: SavedInputs, root: Root | None = None) -> None:
-        self._inputs = inputs
+        self._inputs = InputWriter(inputs)
         self._kept = CachedCib(root)
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
-        with contextlib.suppress(OSError):  # with a full disk the folder cannot be created, and no input is saved
-            self._inputs.open()
 
     def execute(self, operation: str, request: object) -> None:
         assert isinstance(request, Decide)
@@ -44,8 +41,8 @@ class DecisionAdapter:
         self._kept.close()
 
 
-def decide(request: Decide, inputs: SavedInputs, kept: CachedCib) -> Decided:
-    """Save the input and run the scheduler on it. If the disk is full, the scheduler still runs."""
+def decide(request: Decide, inputs: InputWriter, kept: CachedCib) -> Decided:
+    """Save the input and run the scheduler on it. If the disk fails or hangs, the scheduler still runs."""
     with paused_collector():
         outcome = _decide(request, inputs, kept)
         # The objects of a run form reference cycles. By itself the collector would free them only after eleven runs,
@@ -54,14 +51,11 @@ def decide(request: Decide, inputs: SavedInputs, kept: CachedCib) -> Decided:
         return outcome
 
 
-def _decide(request: Decide, inputs: SavedInputs, kept: CachedCib) -> Decided:
+def _decide(request: Decide, inputs: InputWriter, kept: CachedCib) -> Decided:
     if why := why_not_schedulable(request.cib_xml):
         return Decided(error=why, is_too_new=True)  # a setting that we would ignore might forbid a start
     began = time.monotonic_ns()
-    try:
-        saved_as = inputs.save(request)
-    except OSError:
-        saved_as = ""
+    saved_as = inputs.save(request)
     try:
         decision = kept.schedule(request)
     except CibError as error:
@@ -70,8 +64,7 @@ def _decide(request: Decide, inputs: SavedInputs, kept: CachedCib) -> Decided:
         # Crashing would not help, as the same input would crash every replacement worker. Report it; the crmd retries.
         fault = f"internal error in the scheduler: {traceback.format_exc()}"
         return Decided(error=fault, saved_as=saved_as, took_ms=(time.monotonic_ns() - began) // 1_000_000)
-    with contextlib.suppress(OSError):  # failing to remove old inputs must not discard the result
-        inputs.set_limit(decision.cluster.options.pe_input_series_max)
+    inputs.set_limit(decision.cluster.options.pe_input_series_max)
     return Decided(
         graph=decision.graph_xml.decode(),
         saved_as=saved_as,

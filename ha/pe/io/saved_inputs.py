@@ -3,11 +3,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 from collections import deque
+from collections.abc import Callable
 from itertools import islice
 from pathlib import Path
+from threading import Thread
 
 from ha import whole_file
 from ha.pe.model.requests import Decide
@@ -24,6 +27,9 @@ MIN_KEPT = 10
 
 SIZES_READ_PER_SAVE = 50
 """How many older files have their size read per save. A new DC has no time to stat thousands of files at once."""
+
+SAVE_TIMEOUT_S = 1.0
+"""How long a decision waits for the disk, which only a frozen or dying one needs."""
 
 _NAME = re.compile(r"^pe-input-(\d+)\.xml$")
 
@@ -102,3 +108,35 @@ class SavedInputs:
             number = self._saved.popleft()
             self._bytes -= self._sizes.pop(number, 0)
             _path(self.folder, number).unlink(missing_ok=True)
+
+
+class InputWriter:
+    """Uses SavedInputs from a thread of its own, so that a failing or hanging disk does not hold up a decision."""
+
+    def __init__(self, inputs: SavedInputs) -> None:
+        self._inputs = inputs
+        self._is_open = False
+        self._thread: Thread | None = None
+
+    def save(self, request: Decide) -> str:
+        """Return the path of the saved input, or "" if it could not be saved in time."""
+        paths: list[str] = []
+        self._attempt(lambda: paths.append(self._inputs.save(request)))
+        return "".join(paths)
+
+    def set_limit(self, number: int) -> None:
+        self._attempt(lambda: self._inputs.set_limit(number))
+
+    def _attempt(self, work: Callable[[], None]) -> None:
+        """Wait for `work` for at most SAVE_TIMEOUT_S. While earlier work still hangs, leave it out."""
+        if self._thread is None or not self._thread.is_alive():
+            self._thread = Thread(target=self._run, args=(work,), name="pengine-inputs", daemon=True)
+            self._thread.start()
+            self._thread.join(SAVE_TIMEOUT_S)
+
+    def _run(self, work: Callable[[], None]) -> None:
+        with contextlib.suppress(OSError):  # the decision names no input then, and the cib reports the disk
+            if not self._is_open:
+                self._inputs.open()
+                self._is_open = True
+            work()

@@ -7,10 +7,10 @@ from collections import deque
 
 import pytest
 
-from ha.cib.core.journal import WRITE_TIMEOUT_MS
 from ha.cib.language.refusal import Rc
 from ha.cib.model.store import AppendRecords, CheckpointCib
 from ha.cib.msg import Changed, GetStorage, Storage, Write
+from ha.ipc.disks import WRITE_TIMEOUT_MS
 from ha.machine import Fired
 from tests.unit.cib.test_replication import three
 from tests.unit.cib.world import CLIENT, World
@@ -44,7 +44,7 @@ def test_writes_commit_while_one_disk_fails() -> None:
     world.restart("n3", power=True)
     assert b'name="a" value="2"' in failing.disk.xml
     world.settle()
-    assert any("can be written again" in note for note in failing.notes)
+    assert any("n3 can write /var/lib/heartbeat/crm again" in note for note in failing.notes)
 
 
 def test_writes_commit_while_the_disk_of_the_primary_fails() -> None:
@@ -96,7 +96,7 @@ def test_a_hung_disk_write_counts_as_failed_until_it_finishes() -> None:
 
 
 def test_a_change_stored_by_one_of_two_nodes_survives_a_restart_of_the_other() -> None:
-    """n2 has the change in memory, then only in shared memory. It becomes the primary once its disk works again."""
+    """n2 has the change in memory, then only in shared memory. It accepts further ones once its disk works."""
     world = World("n1", "n2")
     world.settle()
     world.view("n1", "n2")
@@ -109,10 +109,15 @@ def test_a_change_stored_by_one_of_two_nodes_survives_a_restart_of_the_other() -
     world.views.pop("n1")
     world.view("n2", quorate=True)
     world.settle()
-    assert not world.leading("n2"), "n2 cannot store anything durably yet"
+    assert world.leading("n2"), "the DC must be able to write the status"
+    status, refused = world.node_state("n2", "online"), world.option("n2", "c", "d")
+    world.settle()
+    assert [world.nodes["n2"].written(each).outcome for each in (status, refused)] == ["committed", "refused"]
     world.nodes["n2"].disk.is_read_only = False
     world.settle(10)
-    assert world.leading("n2")
+    accepted = world.option("n2", "c", "d")
+    world.settle()
+    assert world.nodes["n2"].written(accepted).outcome == "committed"
     assert b'name="a"' in world.nodes["n2"].disk.xml
 
 
