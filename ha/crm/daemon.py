@@ -15,6 +15,7 @@ from ha.node_config import load_as_member
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
 from ha.shell import PROFILE_BEATS, run_worker
+from ha.shell.disk_check import DiskCheck
 
 EXIT_CONFIG = 78
 """The exit code for an unusable ha.cf or corosync.conf (EX_CONFIG in sysexits.h)."""
@@ -40,4 +41,5 @@ def main(root: Root) -> int:
         "start_id": os.environ.get(PAIR_VARIABLE, ""),
     }
     machine = build(**settings)
-    return run_worker("crmd", machine, root=root, beat=PROFILE_BEATS[ha_cf.profile], settings=settings)
+    beat = PROFILE_BEATS[ha_cf.profile]
+    return run_worker("crmd", machine, root=root, adapters=[DiskCheck()], beat=beat, settings=settings)

@@ -14,6 +14,7 @@ import ha.machine
 from ha.ccm.msg import ViewId
 from ha.cib.msg import Version
 from ha.heartbeat.msg import NodeLine
+from ha.ipc.disks import DiskFault
 from ha.lrm.msg import (
     CancelOperation,
     ForgetResource,
@@ -46,6 +47,8 @@ class GetState(Message, frozen=True, kw_only=True):
     node: str = ""
     with_report: bool = False
     """The State is to include a NodeReport. Releases 0.1.0 and 0.2.0 ignore this, and answer without one."""
+    with_disks: bool = False
+    """The NodeReport is to include `disks`."""
     with_links: bool = False
     """The NodeReport is to include `peers`."""
 
@@ -66,6 +69,8 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     """The remote and guest nodes whose operations are included."""
     peers: tuple[NodeLine, ...] | None = None
     """The nodes and links as heartbeat sees them, if the request has `with_links` and heartbeat has answered."""
+    disks: tuple[DiskFault, ...] = ()
+    """The node's disks that cannot be written, if the request has `with_disks`."""
 
 
 class RestartLoop(msgspec.Struct, frozen=True, kw_only=True):

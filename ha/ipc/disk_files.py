@@ -35,24 +35,25 @@ def record_fault(root: Root, worker: str, fault: DiskFault | None) -> None:
 
 
 def read_faults(root: Root) -> tuple[DiskFault, ...]:
-    """Return the faults that the workers have recorded or, without any, that of an idle disk. Raises OSError."""
+    """Return the faults that the workers have recorded, and that of an idle disk."""
     faults = []
     for path in sorted(root.run_dir.glob(f"{FAULT_PREFIX}*.json")):
         try:
             faults.append(msgspec.json.decode(path.read_bytes(), type=DiskFault))
         except FileNotFoundError:
             continue  # the fault has just ended
-        except msgspec.DecodeError as error:
-            raise OSError(errno.EINVAL, str(error), str(path)) from error
-    if not faults and (reason := why_unwritable(root)):
+        except (OSError, msgspec.DecodeError) as error:
+            faults.append(DiskFault(str(root.state_dir), f"the reason in {path} is unreadable: {error}"))
+    if all(each.worker == "logd" for each in faults) and (reason := _why_unwritable(root)):
         faults.append(DiskFault(str(root.state_dir), reason))
     return tuple(faults)
 
 
-def why_unwritable(root: Root) -> str:
+def _why_unwritable(root: Root) -> str:
     """Return why the disk of the state directory would refuse a write, or "".
 
-    An idle node writes nothing, so no worker notices. Neither does this check, which a frozen file system would block.
+    An idle node writes nothing, so no worker notices. The check writes nothing either, so it cannot hang on a frozen
+    file system.
     """
     try:
         found = os.statvfs(root.state_dir)

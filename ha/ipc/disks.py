@@ -24,7 +24,7 @@ class DiskFault(Struct, frozen=True):
 
 
 class ReadDiskFaults(Struct, frozen=True):
-    """A request for this node's faults. The outcome is a tuple of DiskFault, or an OSError."""
+    """A request for this node's faults. The outcome is a tuple of DiskFault."""
 
 
 def failure_note(node: str, path: str, reason: str, consequence: str) -> Note:

@@ -20,7 +20,7 @@ class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"
 
 
 class Record(Message, frozen=True, kw_only=True):
-    """One log line, which a worker sends to logd as a datagram without waiting."""
+    """One log line, which a worker sends to logd as a datagram without waiting, or a logd to the other nodes."""
 
     at_ms: int
     """Unix time in milliseconds."""

@@ -9,6 +9,7 @@ adapters   the interface of an I/O adapter
 links      Unix-socket connections to other workers and to clients
 saving     when Persist and Keep are written, also on a failing disk
 durable    their files
+disk_check an adapter that reads the faults of this node's disks
 pair_file  a file format with two slots, for fast durable writes
 threads    a pool for blocking calls
 beats      heartbeats to apphbd

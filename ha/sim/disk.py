@@ -68,11 +68,17 @@ class Disk(Struct):
     """No write ends."""
     delay_us: int = 0
     """Added to every sync."""
+    troubled_at_us: int = -1
+    """When a write last met one of `fault` and `hangs`, or -1 if none has since the last repair."""
     files: dict[str, dict[str, bytes]] = {}
     stores: dict[str, Store] = {}
     """By the name of the worker that owns them."""
     _in_flight: dict[Writer, tuple[str, bytes, bool, Ticket]] = {}
     _hanging: list[Ticket] = []
+
+    @property
+    def is_faulty(self) -> bool:
+        return bool(self.full or self.fault or self.hangs or self.delay_us)
 
     def persisted(self, module: str) -> dict[str, bytes]:
         return dict(self.files.get(module, {}))
@@ -91,6 +97,7 @@ class Disk(Struct):
     def _end(self, ticket: Ticket) -> None:
         if self.hangs:
             self._hanging.append(ticket)
+            self.troubled_at_us = self.troubled_at_us if ticket.action is None else self.agenda.now_us
         elif ticket.action is not None:
             ticket.action()
 
@@ -103,6 +110,7 @@ class Disk(Struct):
         """Return the error with which a write fails now, if any."""
         if not self.fault or (self.fault == "no space" and not needs_space):
             return None
+        self.troubled_at_us = self.agenda.now_us
         number = errno.EROFS if self.fault == "read-only" else errno.ENOSPC
         return OSError(number, os.strerror(number))
 
@@ -135,7 +143,7 @@ class Disk(Struct):
     def repair(self) -> None:
         """End every fault. The writes that hang complete at once."""
         self.slow_share, self.full, self.fault, self.hangs, self.delay_us = 0.0, False, "", False, 0
-        hanging, self._hanging = self._hanging, []
+        hanging, self._hanging, self.troubled_at_us = self._hanging, [], -1
         for ticket in hanging:
             self.agenda.after(0, partial(self._end, ticket))
 

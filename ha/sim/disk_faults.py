@@ -105,9 +105,7 @@ def _have_same_configuration(nodes: list[Node]) -> bool:
 
 
 def _is_saved(node: Node) -> bool:
-    disk = node.disk
-    is_working = not (disk.full or disk.fault or disk.hangs or disk.delay_us)
-    return is_working and not recorded_faults(node.host) and not unsaved(node.host, "ccm")
+    return not (node.disk.is_faulty or recorded_faults(node.host) or unsaved(node.host, "ccm"))
 
 
 def _members(node: Node) -> set[str]:

@@ -2,7 +2,8 @@
 """A fake of `ha.client.status.reading`: collects from the production cores what `ha status` asks them on a node.
 
 The cores answer in one instant, so that the run of a seed stays as it is. A peer answers if it is in the node's view
-and no cut is between them. Left out: apphbd, the fencing history, links, disks and `ha config check`.
+and no cut is between them. Left out: apphbd, the fencing history, links, the check of an idle disk
+and `ha config check`.
 """
 
 from __future__ import annotations
@@ -12,16 +13,19 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus
+from ha.cib.msg import GetStorage, Storage
 from ha.client.source.member_reports import reports_from
 from ha.client.status.corosync import Corosync
+from ha.client.status.disks import disk_problems, faults_of
 from ha.client.status.observations import Observations
-from ha.crm.core.member.node_reports import report_of
+from ha.crm.core.member.node_reports import DISKS, Answer, report_of
 from ha.crm.msg import GetState, State
 from ha.lrm.msg import Account, GetAccount
 from ha.machine import Client, Local, Message
 from ha.rmd.msg import GetWorkers, Workers
 from ha.sim.node import Node
 from ha.sim.programs import ROOT_UID
+from ha.sim.worker_files import recorded_faults
 from ha.sim.world import World
 from ha.stonith.msg import FencingStatus, GetFencingStatus
 
@@ -40,11 +44,17 @@ def observe(world: World, node: Node, members: list[str]) -> Observations:
     if node.name not in states:
         states = {}  # this node's crmd forwards the requests
     is_on_corosync = world.options.get("ground", "heartbeat") != "heartbeat"
+    reports = reports_from(node.name, members, states, is_own_crmd_down="crmd" not in node.processes)
+    storage = _ask(node, "cib", GetStorage(request_id=""), Storage)
+    faults = faults_of(
+        node.name, tuple(recorded_faults(node.host).values()), reports, storage.failing if storage else {}
+    )
     return Observations(
         node=node.name,
         dc=states.get(states[node.name].dc) if states else None,
         fencing=_ask(node, "stonithd", GetFencingStatus(request_id=""), FencingStatus),
-        reports=reports_from(node.name, members, states, is_own_crmd_down="crmd" not in node.processes),
+        reports=reports,
+        causes=tuple(disk_problems(faults, view)),
         corosync=Corosync(_ask(node, "ccm", GetRing(), RingStatus), view) if is_on_corosync else None,
         has_tie_breaker=bool(world.options.get("tie_breaker")),
     )
@@ -54,9 +64,10 @@ def _state_with_report(node: Node) -> State | None:
     state = _ask(node, "crmd", GetState(request_id=""), State)
     if state is None:
         return None
-    answers: dict[str, Workers | Account | None] = {"rmd": _ask(node, "rmd", GetWorkers(), Workers, CRMD)}
+    answers: dict[str, Answer | None] = {"rmd": _ask(node, "rmd", GetWorkers(), Workers, CRMD)}
     for worker in ("lrmd", "connectd") if "connectd" in node.processes else ("lrmd",):
         answers[worker] = _ask(node, worker, GetAccount(serial=0), Account, CRMD)
+    answers[DISKS] = tuple(recorded_faults(node.host).values())
     return replace(state, report=report_of(answers, {name: each for name, each in answers.items() if each is not None}))
 
 

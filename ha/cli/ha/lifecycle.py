@@ -15,6 +15,7 @@ from ha.cli.render.change_fields import record_plan
 from ha.client import lifecycle
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.status.reading import disk_warnings
 from ha.client.workers import require_running_cluster
 from ha.playground import control, layout
 from ha.playground.layout import PlaygroundError
@@ -100,6 +101,8 @@ def stop(everywhere: bool, mode: Mode, root: Root) -> None:
         terminal.line(f"the cluster does not run on {own}")
         return
     has_crm = not haresources_mode(root)
+    for warning in disk_warnings(root, [own]) if has_crm and not everywhere else ():
+        terminal.warn(warning)
     if mode.dry_run:
         terminal.line(f"The cluster would be stopped on {'all nodes' if everywhere else own}.")
         if has_crm:

@@ -24,7 +24,7 @@ from ha.client.roll.problems import outages
 from ha.client.source.attributes import query
 from ha.client.source.roll_record import ATTRIBUTE, Record, newest_record
 from ha.client.status.members import online_members
-from ha.client.status.reading import read_status
+from ha.client.status.reading import disk_warnings, read_status
 from ha.client.status.roll import is_about_roll
 from ha.ipc.client import Connection, NotConnected
 from ha.pe.model.document import CibError
@@ -54,6 +54,9 @@ class LiveCluster:
     def problems(self) -> list[str]:
         """Return the problems that `ha status` shows here, apart from the roll itself."""
         return [each.text for each in read_status(self._root).problems if not is_about_roll(each)]
+
+    def disk_warnings(self, names: Iterable[str]) -> list[str]:
+        return disk_warnings(self._root, names)
 
     def outages(self) -> list[str]:
         return outages(read_cluster(self._root))

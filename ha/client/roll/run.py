@@ -59,6 +59,7 @@ class Roll:
         if obstacles and not job.in_place:
             raise _refusal(describe_obstacles(obstacles))
         warnings += [f"if a reload fails, {line}" for line in describe_obstacles(obstacles).splitlines()]
+        warnings += self._cluster.disk_warnings(order) if job.reboot else []
         return RollPlan(job, record, tuple(order), self._finisher_for(job, record, order, nodes), tuple(warnings))
 
     def _finisher_for(self, job: Job, record: Record, order: list[str], nodes: list[str]) -> str | None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Reports nodes that cannot write the CIB to disk. The cib worker is asked, since the CIB does not record this."""
+"""Asks which disks cannot be written, since the CIB does not record this."""
 
 from __future__ import annotations
 
@@ -13,16 +13,19 @@ from ha.root import Root
 ANSWER_TIMEOUT_MS = 2_000
 
 
-def disk_findings(root: Root) -> Iterator[tuple[str, str]]:
-    """Yield (problem, remedy) for each node with a failing disk. Yield nothing without a running cib worker."""
-    if chosen_file() is not None:
-        return
+def cib_errors(root: Root) -> dict[str, str]:
+    """Return the error of each node that cannot write the CIB. Return none without a running cib worker."""
     try:
         with Connection.open(root, "cib", program="ha", timeout_ms=ANSWER_TIMEOUT_MS) as cib:
             answer = cib.ask(GetStorage(request_id=cib.new_request_id()), ANSWER_TIMEOUT_MS)
     except NotConnected:
-        return
-    for node, reason in sorted(answer.failing.items()) if isinstance(answer, Storage) else ():
+        return {}
+    return answer.failing if isinstance(answer, Storage) else {}
+
+
+def disk_findings(root: Root) -> Iterator[tuple[str, str]]:
+    """Yield (problem, remedy) for each node that cannot write the CIB."""
+    for node, reason in sorted(cib_errors(root).items()) if chosen_file() is None else ():
         yield (
             f"{node} cannot write the CIB to its disk: {reason}",
             f"free disk space on {node}, or mount the disk writable; until then only the other nodes store changes",

@@ -11,6 +11,7 @@ from collections.abc import Collection, Mapping
 from typing import Literal, TypeAlias
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.crm.msg import GetState, NodeReport, State
 from ha.ipc.client import Connection, NotConnected, TimedOut
@@ -48,7 +49,8 @@ def member_reports(
         with Connection.open(root, "crmd", program="ha", timeout_ms=timeout_ms) as crmd:
             asked = {crmd.new_request_id(): node for node in dict.fromkeys([own, *nodes])}
             for request_id, node in asked.items():
-                crmd.send(GetState(request_id=request_id, node=node, with_report=True, with_links=with_links))
+                question = GetState(request_id=request_id, node=node, with_report=True, with_disks=True)
+                crmd.send(replace(question, with_links=with_links))
             while asked:
                 answer = crmd.receive(int((deadline_s - time.monotonic()) * 1000))
                 if isinstance(answer, State) and answer.request_id in asked:

@@ -11,7 +11,7 @@ Severity = Literal["error", "warning"]
 NodeState = Literal["online", "standby", "maintenance", "pending", "offline", "unclean"]
 NodeKind = Literal["cluster", "remote", "guest"]
 ResourceState = Literal["started", "starting", "stopping", "stopped", "failed", "blocked", "unknown"]
-Check = Literal["scheduler", "fencing", "monitors", "workers"]
+Check = Literal["scheduler", "fencing", "monitors", "workers", "disks"]
 Verdict = Literal["error", "warning", "busy", "unchecked", "well"]
 """The first that applies: `--check` fails; there is a warning; actions run; something was not checked; all is well."""
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
@@ -13,7 +13,8 @@ from msgspec.structs import replace
 
 from ha import __version__
 from ha.apphbd.msg import Clients, GetClients
-from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus
+from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus, View
+from ha.cib.language.node_names import node_key
 from ha.client.check import current_findings
 from ha.client.cluster_layer import is_corosync, node_settings
 from ha.client.errors import ClientError, SourceError
@@ -21,7 +22,7 @@ from ha.client.exit_codes import Exit
 from ha.client.fencing import history, requests
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import chosen_file, read_cib
-from ha.client.source.disks import disk_findings
+from ha.client.source.disks import cib_errors
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.client.source.tie_breaker import tie_breaker_findings
 from ha.client.source.unknown_nodes import unknown_node_findings
@@ -29,6 +30,7 @@ from ha.client.status import local
 from ha.client.status.absent_peer import newer_configurations
 from ha.client.status.actions import is_slow
 from ha.client.status.corosync import Corosync, link_problems, membership_problems
+from ha.client.status.disks import Faults, disk_problems, faults_of, warning_before_stop
 from ha.client.status.haresources import status_of_pair
 from ha.client.status.members import online_members
 from ha.client.status.model import Finding, Links, Peer, Problem, Pulse, Status, error, warning
@@ -38,6 +40,7 @@ from ha.crm.msg import GetState, State
 from ha.haresources.msg import GetHolding, Holding
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import Connection, NotConnected
+from ha.ipc.disk_files import read_faults
 from ha.ipc.restrictions import are_files_closed
 from ha.machine import Message
 from ha.pe.model.cluster import Cluster
@@ -121,6 +124,8 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
         findings = (*_node_findings(root, cluster, down, corosync), *_check_problems(root, cib, cluster))
     reports, dc = of_crmd.result() if of_crmd else ({}, None)
     fencing = of_stonithd.result() if of_stonithd else None
+    faults = _disk_faults(root, reports, asks_cib="cib" not in down)
+    disks = disk_problems(faults, _view_of_ccm(root) if faults and "ccm" not in down else None)
     return Observations(
         node=root.node_name() if own is None else own.name,
         dc=dc,
@@ -131,9 +136,27 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
         corosync=corosync,
         has_tie_breaker=any(line.name == "tie_breaker" for line in ha_cf_directives(root)),
         is_cib_partial=is_partial,
-        causes=tuple(local.worker_problems(root, down)),
+        causes=(*local.worker_problems(root, down), *disks),
         other_findings=findings,
     )
+
+
+def disk_warnings(root: Root, leaving: Iterable[str]) -> list[str]:
+    """Return what the cluster would lose, because of a failing disk, while one of these nodes is stopped."""
+    view = _view_of_ccm(root)
+    reports = {} if view is None else member_reports(root, view.names(), MEMBERS_TIMEOUT_MS)
+    faults = _disk_faults(root, reports, asks_cib=view is not None)
+    return [text for node in leaving if (text := warning_before_stop(node, faults, view))]
+
+
+def _disk_faults(root: Root, reports: dict[str, MemberReport], *, asks_cib: bool) -> Faults:
+    by_key = {node_key(name): report for name, report in reports.items()}
+    return faults_of(root.node_name(), read_faults(root), by_key, cib_errors(root) if asks_cib else {})
+
+
+def _view_of_ccm(root: Root) -> View | None:
+    membership = _ask(root, "ccm", GetMembership(), MembershipEvent)
+    return None if membership is None else membership.view
 
 
 def _ask_members(root: Root, members: list[str], *, has_dc: bool) -> tuple[dict[str, MemberReport], State | None]:
@@ -152,14 +175,12 @@ def _ask_stonithd(root: Root) -> FencingStatus | None:
 
 
 def _node_findings(root: Root, cluster: Cluster, down: dict[str, str], corosync: Corosync | None) -> Iterator[Finding]:
-    """Yield the problems of this node's tie-breaker, disk and links."""
+    """Yield the problems of this node's tie-breaker, saved configurations and links."""
     if are_files_closed(root):
         yield "this node's state files, such as the tie-breaker's, can be read only by root while enable-acl is set"
     if corosync is None:
         yield from (error(*found) for found in tie_breaker_findings(root))
     yield from newer_configurations(root.cib_dir)
-    if "cib" not in down:
-        yield from (error(*found) for found in disk_findings(root))
     if "heartbeat" not in down:
         yield from _peer_problems(root)
         is_whole = cluster.quorate and all(is_there(each) or each.is_remote_kind for each in cluster.nodes)
@@ -177,9 +198,8 @@ def _pair_status(root: Root) -> Status:
     status = status_of_pair(holding, _cluster_name(root))
     nodes = tuple(replace(each, release=__version__) if each.name == holding.node else each for each in status.nodes)
     unchecked = f"without a CRM, no resource is monitored, and the workers on {holding.peer} cannot be asked"
-    return concluded(
-        replace(status, nodes=nodes), (*local.worker_problems(root, down), *status.problems, *last, unchecked)
-    )
+    causes = (*local.worker_problems(root, down), *disk_problems(_disk_faults(root, {}, asks_cib=False), None))
+    return concluded(replace(status, nodes=nodes), (*causes, *status.problems, *last, unchecked))
 
 
 def _view(cib: bytes) -> Cluster:
@@ -190,10 +210,10 @@ def _view(cib: bytes) -> Cluster:
 
 
 def _check_problems(root: Root, cib: bytes | None, cluster: Cluster | None) -> tuple[Problem, ...]:
-    """Return the errors of `ha config check`, except the missing fence device, which `status_of` reports."""
+    """Return the errors of `ha config check`, except a missing fence device and disks, which have their own."""
     problems = []
     for finding in current_findings(root, cib, cluster):
-        if finding.code != "no-fence-device":
+        if finding.code not in ("no-fence-device", "disk"):
             remedy = finding.remedy or "correct it, then: ha config check"
             if finding.checked_at and "ha config check" not in remedy:
                 remedy += "; then check again: ha config check"

@@ -7,6 +7,7 @@ Rules:
   and form the next batch. When the queue is full, new lines are dropped and counted.
 * A failed write loses its lines. Their number is logged when the target works again.
 * logd queues its own log lines directly. A Note effect would be sent back to logd.
+* A line about a failing disk also goes to the other nodes' logs, because this node's log may be on that disk.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
+from ha.log_events import DiskFailed, DiskRecovered
 from ha.logd.core.evidence import EXPIRY_TIMER, Evidence
 from ha.logd.model import (
     LEVELS,
@@ -33,6 +35,7 @@ from ha.machine import (
     Connected,
     Effect,
     Event,
+    Everyone,
     Execute,
     Finished,
     Fired,
@@ -66,6 +69,8 @@ GATHER_MS = 50
 
 RETRY_MS = 1_000
 """The delay before a failed target is retried, unless a new line retries it sooner."""
+
+SHARED_EVENTS = (DiskFailed.__struct_config__.tag, DiskRecovered.__struct_config__.tag)
 
 
 class Outlet(Struct):
@@ -104,6 +109,9 @@ class Logd:
     def step(self, event: Event, now: Instant) -> list[Effect]:
         self._outbox.begin(now)
         match event:
+            case Received(sender=Remote(node, "logd"), message=Record() as record):
+                if node != self._node and _is_shared(record):
+                    self._log_own(record.level, f"from {node}: {record.text}")
             case Received(sender=Remote() as peer, message=message):
                 self._evidence.on_remote_message(peer, message)
             case Received(message=Record() as record):
@@ -153,6 +161,8 @@ class Logd:
             self._log_own("warning", text)
         if LEVELS.index(record.level) >= LEVELS.index(self._levels.get(record.module, self._level)):
             self._route(record)
+        if _is_shared(record):
+            self._outbox.send(Everyone("logd"), record)
 
     def _route(self, record: Record) -> None:
         targets: Iterable[Target] = ("debug",) if record.level == "debug" else ("log", "syslog")
@@ -267,3 +277,7 @@ class Logd:
         now = self._outbox.now
         at_ms = now + self._offset_ms
         return Record(at_ms=at_ms, boot_ms=now, module="logd", node=self._node, pid=self._pid, level=level, text=text)
+
+
+def _is_shared(record: Record) -> bool:
+    return record.event is not None and record.event.get("name") in SHARED_EVENTS

@@ -12,9 +12,13 @@ import socket
 import stat
 import threading
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
+from ha.ipc.disks import HANGS, WRITE_TIMEOUT_MS, failure_note, recovery_note
+from ha.ipc.log_limits import Trouble
 from ha.logd.model import ReopenFiles, Target, Write, Written
+from ha.machine import Instant, Note
 from ha.shell import Loop
 
 LAST_LINES_S = 1.0
@@ -114,6 +118,46 @@ class Syslog:
         return Written()
 
 
+class FileWatch:
+    """Reports a log file whose writes fail or hang, as the other workers report their state."""
+
+    def __init__(self, loop: Loop, path: Path) -> None:
+        self._loop = loop
+        self._path = str(path)
+        self._began_at: Instant | None = None
+        self._is_timer_set = False
+        self._trouble = Trouble()
+
+    def on_begun(self) -> None:
+        self._began_at = self._loop.now()
+        if not self._is_timer_set:
+            self._check_hang()
+
+    def on_ended(self, outcome: object) -> None:
+        self._began_at = None
+        if isinstance(outcome, OSError):
+            self._fail(outcome.strerror or str(outcome))
+        elif self._trouble.is_over():
+            self._log(recovery_note(self._loop.node, self._path))
+
+    def _check_hang(self) -> None:
+        self._is_timer_set = False
+        if self._began_at is None:
+            return
+        if self._loop.now() >= self._began_at + WRITE_TIMEOUT_MS:
+            self._fail(HANGS)
+        else:
+            self._is_timer_set = True
+            self._loop.call_at(self._began_at + WRITE_TIMEOUT_MS, self._check_hang)
+
+    def _fail(self, reason: str) -> None:
+        if self._trouble.goes_on(self._loop.now()):
+            self._log(failure_note(self._loop.node, self._path, reason, "lines are missing from this log"))
+
+    def _log(self, note: Note) -> None:
+        self._loop.note(note.level, note.text, note.event)
+
+
 class Outlets:
     """Serves Write and ReopenFiles."""
 
@@ -126,13 +170,18 @@ class Outlets:
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
+        log = self._targets.get("log")
+        self._watch = None if log is None else FileWatch(loop, log.path)
 
     def execute(self, operation: str, request: object) -> None:
         match request:
             case Write(target, lines):
                 with self._idle:
                     self._in_flight += 1
-                self._loop.in_thread(operation, self._write, target, lines)
+                watch = self._watch if target == "log" else None
+                if watch is not None:
+                    watch.on_begun()
+                self._loop.threads.run(partial(self._write, target, lines), partial(self._on_written, operation, watch))
             case ReopenFiles():
                 self._loop.in_thread(operation, self._reopen)
             case _:
@@ -150,6 +199,11 @@ class Outlets:
             with self._idle:
                 self._in_flight -= 1
                 self._idle.notify_all()
+
+    def _on_written(self, operation: str, watch: FileWatch | None, outcome: object) -> None:
+        if watch is not None:
+            watch.on_ended(outcome)
+        self._loop.finish(operation, outcome)
 
     def _reopen(self) -> Written:
         for target in self._targets.values():

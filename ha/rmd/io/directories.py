@@ -84,12 +84,14 @@ def prepare(root: Root, *, takeover: bool = False) -> None:
                 _change_owner(path, *owner, whole=path not in (root.run_dir, root.state_dir))
         except OSError as error:
             if error.errno in _FULL:
-                raise _no_space(path, error) from error
+                raise _cannot_write(path, error) from error
             who = pwd.getpwuid(os.geteuid()).pw_name
             raise DirectoryError(
                 f"{path} cannot be created or used by {who}: {error.strerror}; run rmd as root, or give --root a "
                 "directory of your own"
             ) from error
+        if os.statvfs(path).f_flag & os.ST_RDONLY:
+            raise _cannot_write(path, OSError(errno.EROFS, os.strerror(errno.EROFS)))
         if not os.access(path, os.W_OK | os.X_OK):
             raise DirectoryError(f"{path} is not writable: run rmd as its owner, or give --root another directory")
     _prepare_for_agents(root)
@@ -100,21 +102,22 @@ def prepare(root: Root, *, takeover: bool = False) -> None:
 
 
 def check_space(root: Root) -> None:
-    """Raise DirectoryError if the disk of the state directory is full.
+    """Raise DirectoryError if the disk of the state directory is full or has failed.
 
-    A running node survives that. New workers send nothing until they have stored their incarnation.
+    A running node survives that. A new one must not take on resources with a state that it may be unable to update.
     """
     try:
         with tempfile.TemporaryFile(dir=root.state_dir) as probe:
             probe.write(os.urandom(START_SPACE_BYTES))  # a file system may compress zeros
     except OSError as error:
-        raise _no_space(root.state_dir, error) from error
+        raise _cannot_write(root.state_dir, error) from error
 
 
-def _no_space(path: Path, error: OSError) -> DirectoryError:
+def _cannot_write(path: Path, error: OSError) -> DirectoryError:
+    remedy = "free space on that disk" if error.errno in _FULL else "repair that disk, and mount it writable"
     return DirectoryError(
         f"cannot write in {path}: {error.strerror}. The workers cannot start without storing their state there; "
-        "free space on that disk"
+        f"{remedy}"
     )
 
 

@@ -74,6 +74,9 @@ class World:
     def active_on(self, node):
         return [] if node in self.standby else ["web"]
 
+    def disk_warnings(self, names):
+        return []
+
     def rehearse(self, names):
         return {name: self.obstacles[name] for name in names if name in self.obstacles}
 

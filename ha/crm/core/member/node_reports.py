@@ -17,13 +17,18 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.executor import Executor
 from ha.crm.msg import NodeReport
 from ha.heartbeat.msg import GetNodes, Nodes
+from ha.ipc.disks import DiskFault, ReadDiskFaults
 from ha.lrm.msg import Account, GetAccount
+from ha.machine import Execute
 from ha.rmd.msg import GetWorkers, Workers
 
 ANSWER_TIMEOUT_MS = 1_500
 """A program waits longer than this for the crmd, so that a hung lrmd is not taken for a hung crmd."""
 
-Answer: TypeAlias = Workers | Nodes | Account
+DISKS = "disks"
+"""The operation that reads the disks' faults. Its outcome is awaited like the answer of a worker."""
+
+Answer: TypeAlias = Workers | Nodes | Account | tuple[DiskFault, ...]
 Answers: TypeAlias = Mapping[str, Answer]
 """By worker."""
 
@@ -40,13 +45,16 @@ class NodeReports:
         self._context, self._executor = context, executor
         self._collections: dict[int, _Collection] = {}
         """By serial. Each lasts for at most ANSWER_TIMEOUT_MS."""
+        self._is_reading_disks = False
 
     def sources(self) -> tuple[str, ...]:
         """Return the workers that contribute to a report now."""
         has_remote_nodes = self._executor.connections or self._context.is_linked("connectd")
         return ("rmd", "lrmd", "connectd") if has_remote_nodes else ("rmd", "lrmd")
 
-    def collect(self, deliver: Callable[[NodeReport], None], *, with_links: bool = False) -> None:
+    def collect(
+        self, deliver: Callable[[NodeReport], None], *, with_links: bool = False, with_disks: bool = False
+    ) -> None:
         """Ask the workers, and call `deliver` when all have answered or the time is up."""
         context, asked = self._context, self.sources()
         serial, awaited = context.next_serial(), {worker for worker in asked if context.is_linked(worker)}
@@ -56,11 +64,22 @@ class NodeReports:
         if with_links and context.is_linked("heartbeat"):
             awaited.add("heartbeat")
             context.send_to_worker("heartbeat", GetNodes())
+        if with_disks:
+            awaited.add(DISKS)
+            if not self._is_reading_disks:
+                self._is_reading_disks = True
+                context.emit(Execute(DISKS, ReadDiskFaults()))
         context.arm_in(f"node-reports/{serial}", ANSWER_TIMEOUT_MS if awaited else 0)
 
     def on_listing(self, worker: str, message: Workers | Nodes) -> None:
         for serial in list(self._collections):  # these answers do not name their requests
             self._on_answer(serial, worker, message)
+
+    def on_disks_read(self, outcome: object) -> None:
+        self._is_reading_disks = False
+        assert isinstance(outcome, tuple), outcome
+        for serial in list(self._collections):
+            self._on_answer(serial, DISKS, outcome)
 
     def on_account(self, worker: str, message: Account) -> None:
         self._on_answer(message.serial, worker, message)
@@ -99,4 +118,5 @@ def report_of(asked: Collection[str], answers: Answers) -> NodeReport:
         operations=tuple(line for account in accounts for line in account.operations),
         remote_nodes=tuple(node for account in accounts for node in account.remote_nodes),
         peers=next((tuple(answer.nodes) for answer in answers.values() if isinstance(answer, Nodes)), None),
+        disks=next((answer for answer in answers.values() if isinstance(answer, tuple)), ()),
     )
