@@ -24,6 +24,7 @@ from ha.sim.configuration import to_xml
 from ha.sim.node import Node
 from ha.sim.plan import WATCHDOG_MS, Plan
 from ha.sim.search.steps import ExtraFault, Step, StepRecorder, extra_faults
+from ha.sim.stack import SYNC_TIMEOUT_MS
 from ha.sim.swarm import SETTLE_LIMIT_MS, TAKEOVER_MS, MakeWorld, Swarm
 from ha.sim.targeted_faults import NoSpinning
 from ha.sim.world import Violation, Watcher
@@ -170,7 +171,8 @@ class Failover(Swarm):
         if node == self._lost_node and all(self.cluster.node(name).powered for name in others):
             self._await_takeover()
             return
-        self.world.run_for(TAKEOVER_MS)
+        # A documented limit: a quorum device may vote for the isolated node before that has learnt of its rejection.
+        self.world.run_for(TAKEOVER_MS + SYNC_TIMEOUT_MS * self.plan.qdevice)
         self._reconnect_all()
         if extra.fault == "isolate":
             self._isolate(node)
