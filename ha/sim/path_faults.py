@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Fault injectors for paths that drop long packets and pass short ones, so that every node still looks alive.
 
-They affect heartbeat's own media. The simulated corosync sends no packets, and knet finds a path's MTU by itself.
+They affect heartbeat's own media. The simulated corosync sends no packets, so it does not notice them.
 """
 
 from __future__ import annotations

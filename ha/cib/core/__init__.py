@@ -18,6 +18,7 @@ writer      the phases of a ballot; start reading here
 ballots     the numbers that order primaries and their CIBs
 admission   retries, validation and quorum checks of writes
 followers   the log, and each follower's progress in it
+stragglers  followers that make no progress
 commits     the commit point
 replies     answers to writes
 storage     how many disks must store a change

@@ -2,7 +2,7 @@
 """Commits on the CIB primary: finds the entries that are stored widely enough, publishes them and answers their writes.
 
 An entry is committed when every member has applied it and every working disk has stored it. `storage` says how many
-disks must work.
+disks must work, and `stragglers` when a member is not waited for.
 """
 
 from __future__ import annotations
@@ -87,7 +87,7 @@ class Commits:
         return seq if blocked is None else min(seq, blocked - 1)
 
     def report_leading(self) -> None:
-        """Report to the local crmd that this node is the CIB primary and that all members have its CIB."""
+        """Report to the local crmd that this node is the CIB primary and that the members have its CIB."""
         leading = Leading(view=self._followers.ballot.view, version=self._replica.published.version)
         self._context.send(Local("crmd"), leading)
 
@@ -97,7 +97,7 @@ class Commits:
         The `requesting_nodes` get it at once, because a node must publish a change before it answers its caller.
         """
         is_delayed = False
-        for node in self._followers.members:
+        for node in self._followers.everyone:
             if self._followers.send_entries(node):
                 continue
             if at_once or node in requesting_nodes:

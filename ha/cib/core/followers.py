@@ -76,6 +76,20 @@ class Follower(Struct):
     """Why the follower cannot write to its disk; empty if it can."""
     stuck: int = -1
     """The entry after which the log was last resent, if the follower has applied nothing since."""
+    waited_ms: int = 0
+    """For how long it has owed an answer without getting any further."""
+    furthest: tuple[bool, int] = (False, -1)
+    """Whether it has promised, and the most that it has stored. A cib that restarts may repeat its steps for ever."""
+
+    @property
+    def stored(self) -> int:
+        """The last entry that the follower has stored as well as it can."""
+        return self.applied if self.disk_error else self.acked
+
+    def count_wait(self, elapsed_ms: int, *, is_owing: bool) -> None:
+        reached = max(self.furthest, (self.have is not None, self.stored))
+        self.waited_ms = self.waited_ms + elapsed_ms if is_owing and reached == self.furthest else 0
+        self.furthest = reached
 
     def on_have(self, have: Have, now: Instant) -> None:
         """Record the follower's report of its CIB version."""
@@ -128,6 +142,9 @@ class Followers:
         self._ballot: Ballot | None = None
         self._log: deque[Entry] = deque()
         self.members: dict[str, Follower] = {}
+        """The followers that a commit waits for."""
+        self.lagging: dict[str, Follower] = {}
+        """The followers that are still sent the log, but do not count (`stragglers`)."""
         self.seq = 0
         """The number of the newest entry."""
         self.committed = -1
@@ -139,16 +156,28 @@ class Followers:
         assert self._ballot is not None, "a ballot has been started"
         return self._ballot
 
+    @property
+    def everyone(self) -> dict[str, Follower]:
+        """All followers, including the lagging ones."""
+        return self.members | self.lagging if self.lagging else self.members
+
+    def leave_behind(self, node: str) -> None:
+        self.lagging[node] = self.members.pop(node)
+
+    def take_back(self, node: str) -> None:
+        self.members[node] = self.lagging.pop(node)
+        self.members[node].waited_ms = 0
+
     def begin(self, ballot: Ballot, nodes: Iterable[str]) -> None:
         """Start a ballot with an empty log, and with followers whose progress is unknown."""
         self._ballot = ballot
-        self.members = {node: Follower() for node in nodes}
+        self.members, self.lagging = {node: Follower() for node in nodes}, {}
         self._log.clear()
         self.seq, self.committed = 0, -1
 
     def end(self) -> None:
         """Forget the followers, so that their late answers are ignored."""
-        self.members = {}
+        self.members, self.lagging = {}, {}
 
     def add(self, entry: Entry) -> None:
         """Append an entry to the log without sending it, and drop committed entries beyond MAX_LOG."""
@@ -164,7 +193,7 @@ class Followers:
 
     def set_disk_error(self, node: str, error: str) -> bool:
         """Record a follower's disk error, empty if its disk works. Return True if the error has changed."""
-        member = self.members[node]
+        member = self.everyone[node]
         if member.disk_error == error:
             return False
         if not error:
@@ -178,14 +207,14 @@ class Followers:
     def is_report_outdated(self, node: str, have: Have) -> bool:
         """Return True if what a follower lacks according to its report may still be on its way to it."""
         seq = self._seq_of(have)
-        return self.members[node].may_still_receive(-1 if seq is None else seq, self._context.now)
+        return self.everyone[node].may_still_receive(-1 if seq is None else seq, self._context.now)
 
     def rewind(self, node: str, have: Have) -> bool:
         """Set a follower's progress to the version that it reports, so that the log is resent from there.
 
         Return False if it needs the whole CIB instead: its version is not in the log, or resending has not helped.
         """
-        member, seq = self.members[node], self._seq_of(have)
+        member, seq = self.everyone[node], self._seq_of(have)
         if seq is None or seq == member.stuck:
             member.stuck = -1
             return False
@@ -209,11 +238,13 @@ class Followers:
 
         Return False if nothing was sent: the follower is up to date, its progress is unknown, or its window is full.
         """
-        member = self.members[node]
+        member = self.everyone[node]
         if member.applied < 0 or member.sent >= self.seq or len(member.batches) >= MAX_BATCHES_IN_FLIGHT:
             return False
         first = self._log[0].seq
-        assert member.sent + 1 >= first, f"{node} lacks entry {member.sent + 1}; the log begins with {first}"
+        if member.sent + 1 < first:  # its next report shows that it needs the whole CIB
+            assert node in self.lagging, f"{node} lacks entry {member.sent + 1}; the log begins with {first}"
+            return False
         batch: list[Entry] = []
         size = 0
         for index in range(member.sent + 1 - first, len(self._log)):
@@ -230,7 +261,7 @@ class Followers:
 
     def send_whole(self, node: str) -> None:
         """Send a follower the whole CIB. Its progress counts as unknown until it answers."""
-        member = self.members[node]
+        member = self.everyone[node]
         member.applied, member.acked, member.sent, member.known_commit = -1, -1, self.seq, -1
         member.on_lost()
         member.on_sent(self.seq, self._context.now)
@@ -238,20 +269,20 @@ class Followers:
 
     def send_fetch(self, node: str) -> None:
         """Ask a follower for its whole CIB."""
-        member = self.members[node]
+        member = self.everyone[node]
         member.on_lost()
         member.on_sent(0, self._context.now)
         self._context.send_to_cib(node, Fetch(ballot=self.ballot))
 
     def send_collect(self, node: str) -> None:
         """Ask a follower to promise the ballot and report its version."""
-        member = self.members[node]
+        member = self.everyone[node]
         member.serial, member.asked_at = member.serial + 1, self._context.now
         self._context.send_to_cib(node, Collect(ballot=self.ballot, serial=member.serial))
 
     def repeat_collect(self, node: str) -> None:
         """Send a silent follower another Collect, unless the last one is too recent."""
-        member = self.members[node]
+        member = self.everyone[node]
         if self._context.now >= member.asked_at + member.resend_ms:
             member.resend_ms = min(2 * member.resend_ms, MAX_RESEND_MS)
             self.send_collect(node)
@@ -263,13 +294,13 @@ class Followers:
 
     def send_commit(self, node: str) -> None:
         """Send a follower the commit point and the list of failing disks."""
-        self.members[node].known_commit = self.committed
+        self.everyone[node].known_commit = self.committed
         commit = Commit(ballot=self.ballot, seq=self.committed, failing=self._context.failing_disks)
         self._context.send_to_cib(node, commit)
 
     def send_missing_commits(self) -> None:
         """Send the commit point to every follower that has not been sent it."""
-        for node, member in self.members.items():
+        for node, member in self.everyone.items():
             if member.known_commit < self.committed:
                 self.send_commit(node)
 
@@ -277,7 +308,7 @@ class Followers:
 
     def all_know_commit(self) -> bool:
         """Return True if the current commit point has been sent to every follower."""
-        return all(member.known_commit >= self.committed for member in self.members.values())
+        return all(member.known_commit >= self.committed for member in self.everyone.values())
 
     def applied_by_all(self) -> int:
         """Return the number of the last entry that every member has, at least in memory."""
@@ -291,6 +322,9 @@ class Followers:
         """Return the number of the uncommitted entry that a request produced, or None if there is none."""
         found = (entry.seq for entry in self._log if entry.request_id == request_id and entry.seq > self.committed)
         return next(found, None)
+
+    def has_uncommitted_status(self) -> bool:
+        return any(entry.seq > self.committed and not entry.configuration for entry in self._log)
 
     def first_uncommitted_configuration(self) -> int | None:
         """Return the number of the first uncommitted entry that changes the configuration, or None."""

@@ -15,6 +15,8 @@ Rule. Each term of a CIB primary has a ballot, as in Paxos. A member that has pr
 3. LEADING: it sends that CIB to the members that differ, and adds an opening entry, which also settles the `tickets`.
    When this entry is committed, it reports Leading to the crmd. Each write is then applied (`admission`), journalled
    and replicated (`followers`) at once, and acknowledged when it is committed (`commits`).
+
+No phase waits for ever for a minority of the members (`stragglers`).
 """
 
 from __future__ import annotations
@@ -37,6 +39,7 @@ from ha.cib.core.readers import Readers
 from ha.cib.core.replica import Mismatch, Replica
 from ha.cib.core.replies import Replies, Requester
 from ha.cib.core.storage import Disks
+from ha.cib.core.stragglers import Stragglers
 from ha.cib.core.tickets import opening_tickets, report_of
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.edit import Transaction
@@ -97,6 +100,7 @@ class Writer:
         self._on_ready = on_ready
         self._followers = Followers(context, replica)
         self._disks = Disks(context, self._followers)
+        self._stragglers = Stragglers(context, replica, self._followers)
         self._replies = Replies(context, replica, answer_locally)
         self._admission = Admission(context, replica, schema, self._followers, self._disks, self._replies)
         self._commits = Commits(context, replica, readers, self._followers, self._disks, self._replies)
@@ -124,6 +128,7 @@ class Writer:
         if self.phase is Phase.IDLE or self._ballot.view != view or members != self._members:
             self._become_collecting(view, members)
         elif self._followers.committed >= OPENING:
+            self._stragglers.repeat_report()
             self._commits.report_leading()
 
     def _become_collecting(self, view: ViewId, members: tuple[str, ...]) -> None:
@@ -142,12 +147,13 @@ class Writer:
         self._followers.begin(ballot, [node for node in members if node != self._context.node])
         self._report_failing_disks()
         self._commits.reset()
+        self._stragglers.reset()
         self._replies.reset()
         self._replica.promise(ballot)
         self._replica.renumber(0)
         self._promise_record = self._journal.add(Promise(ballot=ballot), durable=True)
         self._journal.flush()
-        for node in self._followers.members:
+        for node in self._followers.everyone:
             self._followers.send_collect(node)
         self._arm_resend()
         self._adopt_newest_cib()
@@ -205,8 +211,8 @@ class Writer:
         """Install the CIB that was fetched and start leading. Restart the ballot if it is not the one reported."""
         if self.phase is not Phase.FETCHING or node != self._source or message.ballot != self._ballot:
             return
-        self._followers.members[node].batches.clear()
-        reported = self._followers.members[node].have
+        self._followers.everyone[node].batches.clear()
+        reported = self._followers.everyone[node].have
         if reported is None or message.digest != reported.digest:
             self._context.log(
                 "warning", f"the CIB of {node} has changed since it reported its version; restarting the CIB sync"
@@ -300,7 +306,7 @@ class Writer:
 
     def _flush(self) -> None:
         """Send the new entries to the followers, and start writing them to this node's journal."""
-        for node in self._followers.members:
+        for node in self._followers.everyone:
             self._followers.send_entries(node)
         self._commits.cancel_needless_report()
         self._journal.flush()
@@ -314,8 +320,11 @@ class Writer:
 
     def on_have(self, node: str, message: Have) -> None:
         """Count a follower's version report as its promise, or, when already leading, resend what it lacks."""
-        peer = self._followers.members.get(node)
+        peer = self._followers.everyone.get(node)
         if peer is None or message.ballot != self._ballot:
+            return
+        if peer.have is None and self._misses_tickets_of(message):
+            self._become_collecting(self._ballot.view, self._members)
             return
         self._set_disk_error(node, "")
         peer.on_have(message, self._context.now)
@@ -326,9 +335,15 @@ class Writer:
         elif self.phase is Phase.LEADING:
             self._catch_up(node, message)
 
+    def _misses_tickets_of(self, late: Have) -> bool:
+        """Return True if a follower's first report comes after the tickets were settled, and has other ones."""
+        if self.phase is not Phase.LEADING or late.tickets is None or not late.tickets.are_held:
+            return False
+        return late.tickets.xml != report_of(self._replica).xml
+
     def on_cannot_store(self, node: str, message: CannotStore) -> None:
         """Record that a follower has entries only in memory, and continue without its disk if enough others work."""
-        peer = self._followers.members.get(node)
+        peer = self._followers.everyone.get(node)
         if peer is None or message.have.ballot != self._ballot:
             return
         peer.on_have(message.have, self._context.now)
@@ -344,7 +359,7 @@ class Writer:
 
     def on_accepted(self, node: str, message: Accepted) -> None:
         """Record that a follower has stored entries on disk, commit what is now durable, and send it more."""
-        peer = self._followers.members.get(node)
+        peer = self._followers.everyone.get(node)
         if peer is None or message.ballot != self._ballot or self.phase is not Phase.LEADING:
             return
         assert message.seq <= self._followers.seq, f"{node} accepted {message.seq} of {self._followers.seq}"
@@ -353,12 +368,13 @@ class Writer:
         self._on_applied(node, message.seq)
 
     def _on_applied(self, node: str, seq: int) -> None:
-        self._followers.members[node].on_applied(seq)
+        self._followers.everyone[node].on_applied(seq)
+        self._stragglers.on_progress(node)
         self._commits.advance()
         self._followers.send_entries(node)
 
     def _fetch_again_if_lost(self, node: str) -> None:
-        if node == self._source and not self._followers.members[node].may_still_receive(-1, self._context.now):
+        if node == self._source and not self._followers.everyone[node].may_still_receive(-1, self._context.now):
             self._followers.send_fetch(node)
 
     def _catch_up(self, node: str, have: Have) -> None:
@@ -370,8 +386,9 @@ class Writer:
         if not self._followers.rewind(node, have):
             self._send_whole(node)
             return
+        self._stragglers.on_progress(node)
         self._commits.advance()
-        if self._followers.members[node].applied < self._followers.seq:
+        if self._followers.everyone[node].applied < self._followers.seq:
             self._arm_resend()
             self._followers.send_entries(node)
         else:
@@ -403,7 +420,7 @@ class Writer:
         if errors != self._context.failing_disks:
             self._context.failing_disks = errors
             if self.phase is Phase.LEADING:
-                for node in self._followers.members:
+                for node in self._followers.everyone:
                     self._followers.send_commit(node)
 
     # Timers ----------------------------------------------------------------------------------------------------------
@@ -417,8 +434,10 @@ class Writer:
             return
         if self.phase is Phase.LEADING and self._disks.needs_new_ballot():
             self._become_collecting(self._ballot.view, self._members)
+        if self._stragglers.on_tick(self._owing()) and self.phase is Phase.FETCHING:
+            self.phase = Phase.COLLECTING  # the newest CIB is chosen again below
         newest = self._followers.seq
-        for node, peer in self._followers.members.items():
+        for node, peer in self._followers.everyone.items():
             silent_ms = self._context.now - peer.answered_at
             is_overdue = (peer.applied < newest and silent_ms >= RESEND_MS) or (
                 peer.acked < newest and silent_ms >= FAILING_DISK_POLL_MS
@@ -433,10 +452,19 @@ class Writer:
         self._is_resend_armed = False
         newest = self._followers.seq  # the call above may have added the opening entry
         is_replicated = self._commits.stored_locally == newest and all(
-            peer.applied == peer.acked == newest for peer in self._followers.members.values()
+            peer.applied == peer.acked == newest for peer in self._followers.everyone.values()
         )
         if self.phase is not Phase.LEADING or not is_replicated:
             self._arm_resend()
+
+    def _owing(self) -> list[str]:
+        """Return the followers whose answers the ballot is waiting for."""
+        members = self._followers.members
+        if self.phase is Phase.COLLECTING:
+            return [node for node, peer in members.items() if peer.have is None]
+        if self.phase is Phase.FETCHING:
+            return [self._source]
+        return [node for node, peer in members.items() if min(peer.applied, peer.stored) < self._followers.seq]
 
     def _arm_resend(self) -> None:
         if not self._is_resend_armed:

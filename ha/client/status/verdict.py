@@ -6,6 +6,7 @@ Problem. A list of known symptoms makes an unknown fault look like health.
 Rule. The verdict is "well" only if these conditions were checked and hold, and there is no other problem:
 
     scheduler   it has nothing left to do, and nothing that it cannot do            outlook
+                and the DC makes progress                                           stalls
     fencing     every node that may run resources can be fenced                     fenceability
     monitors    every wanted resource runs, and lrmd has run its monitors lately    resources, monitors
     workers     the workers of every node are up                                    members
@@ -29,6 +30,7 @@ from ha.client.status.model import Check, Finding, Problem, Restarting, Status, 
 from ha.client.status.monitors import monitor_findings
 from ha.client.status.observations import Observations
 from ha.client.status.outlook import outlook_of, scheduler_problems
+from ha.client.status.stalls import stall_problems
 from ha.crm.msg import RestartLoop
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster
@@ -47,7 +49,7 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
     """
     status = status_of(cluster, observed.fences, observed.corosync, has_tie_breaker=observed.has_tie_breaker)
     status = _with_observations(status, observed)
-    found: list[Finding] = [*observed.causes, *_dc_findings(status, observed)]
+    found: list[Finding] = [*observed.causes, *stall_problems(observed), *_dc_findings(status, observed)]
     found += () if observed.is_cib_partial else _of_check("workers", member_findings(cluster, observed))
     found += status.problems
     if observed.is_cib_partial:

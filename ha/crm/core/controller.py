@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ha.attrd.msg import Updated
 from ha.ccm.msg import ArbiterChoice, LayerSettings, MembershipEvent, NodesChanged, View, ViewProof
-from ha.cib.msg import Answer, Changed, Leading, Written
+from ha.cib.msg import Answer, Changed, Leading, Waiting, Written
 from ha.crm import msg
 from ha.crm.core.dc.dc import TIMERS as DC_TIMERS
 from ha.crm.core.dc.dc import Dc
@@ -447,6 +447,7 @@ class Controller:
             is_backing_off=dc is not None and dc.triggers.demand is Demand.BACKING_OFF,
             view=member.membership.view_id,
             running=dc.waits.running(now) if dc is not None else (),
+            stalls=dc.stalls.describe() if dc is not None and member.role.is_dc else member.stalls(),
         )
 
 
@@ -479,8 +480,9 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
 _WORKER_TO_DC: dict[tuple[str, type], Callable[[Dc, Any], None]] = {
     ("ccm", ArbiterChoice): lambda dc, m: dc.absent_peer.on_choice(m),
     ("cib", Leading): lambda dc, m: dc.follower.on_leading(m),
+    ("cib", Waiting): Dc.on_cib_waiting,
     ("pengine", Scheduled): Dc.on_scheduled,
-    ("tengine", RequestAction): lambda dc, m: dc.graph.on_request(m),
+    ("tengine", RequestAction): Dc.on_action_request,
     ("tengine", GuestFenced): Dc.on_pseudo_action,
     ("tengine", MaintenanceChanged): Dc.on_pseudo_action,
     ("tengine", TransitionDone): Dc.on_transition_done,

@@ -269,7 +269,7 @@ def _socket(reuse: bool = False, family: socket.AddressFamily = socket.AF_INET) 
     else:
         udp.setsockopt(socket.IPPROTO_IP, IP_MULTICAST_ALL, 0)  # only what is for groups that this socket joins
         # Let routers fragment. With "don't fragment", a tunnel whose ICMP is filtered drops every full packet while the
-        # small heartbeats pass. IPv6 routers never fragment: there, ICMPv6 or a smaller fragment_size is needed.
+        # small heartbeats pass. IPv6 routers never fragment: there, `core.path_size` has to notice the loss.
         udp.setsockopt(socket.IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_DONT)
     if reuse:
         udp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

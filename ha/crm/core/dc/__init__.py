@@ -21,6 +21,7 @@ Nodes
     remote_nodes        sessions, and when a remote node is down; `remote_history` records its operations
     alert_distribution  sends the alerts section to the members
     alert_reviews       decides when the shipped alert agents are called
+    stalls              what the DC waits for without progress; `progress` ends such a wait
 
 Resources
     triggers            whether a scheduler run is due; `scheduler` requests it and starts the transition

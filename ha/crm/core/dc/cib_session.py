@@ -10,16 +10,20 @@ from __future__ import annotations
 
 from lxml import etree
 
-from ha.cib.msg import Answer, Lead, Leading, Operation, Query, Version, Write, Written
+from ha.cib.model.patience import patience_ms
+from ha.cib.msg import Answer, Lead, Leading, Operation, Query, Version, Waiting, Write, Written
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.dc_memory import CibSubscription
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.role import Role
 from ha.crm.model.history_text import parse_except_histories
+from ha.machine import Instant
 
 CLAIM_RETRY_MS = 1_000
 QUERY_RETRY_MS = 1_000
 WRITE_RETRY_MS = 100
+WAITING_EXPIRES_MS = 3_000
+"""cib repeats its Waiting report every second. After this time without one, it may have stopped working."""
 MAX_WRITES = 10_000
 """With more unanswered writes, cib is not working. The crmd then fails an assertion and restarts."""
 ORIGIN = "crmd"
@@ -43,6 +47,30 @@ class CibSession:
         self.pending_writes: dict[str, Write] = {}
         self.pending_queries: dict[str, str] = {}
         """The scope of each unanswered query, by request id."""
+        self.completed_requests = 0
+        """Counts the committed writes and the answered queries, as a sign of progress."""
+        self.size_bytes = 0
+        """The size of the largest answer since the whole CIB was last loaded."""
+        self.waiting: Waiting | None = None
+        """The CIB primary's last report of whom it waits for."""
+        self._waiting_expires_at: Instant = 0
+
+    @property
+    def is_blocked(self) -> bool:
+        """True if cib has recently reported that it works, and cannot commit."""
+        return self.waiting is not None and self.waiting.blocked_ms > 0 and self._context.now < self._waiting_expires_at
+
+    @property
+    def lagging(self) -> tuple[str, ...]:
+        """The members that may lack committed changes."""
+        return self.waiting.lagging if self.waiting is not None else ()
+
+    def on_waiting(self, message: Waiting) -> bool:
+        """Store the report. Return True if a member has stopped lagging."""
+        before = self.lagging
+        if message.view == self._membership.view_id:
+            self.waiting, self._waiting_expires_at = message, self._context.now + WAITING_EXPIRES_MS
+        return not set(before) <= set(self.lagging)
 
     @property
     def is_loaded(self) -> bool:
@@ -68,12 +96,15 @@ class CibSession:
         """Drop the requests of the previous view, and claim the role of CIB primary in this one."""
         self._is_primary, self.loaded_version, self._awaited_version = False, None, None
         self.pending_writes, self.pending_queries = {}, {}
+        if self.waiting is not None and self.waiting.view != self._membership.view_id:
+            self.waiting = None
         self.claim()
 
     def claim(self) -> None:
         view = self._membership.view
         if view is not None and self._role.is_dc and not self._is_primary:
-            self._context.send_to_worker("cib", Lead(view=view.id, members=view.names()))
+            lead = Lead(view=view.id, members=view.names(), patience_ms=patience_ms(self._context.settings.deadtime_ms))
+            self._context.send_to_worker("cib", lead)
             self._context.arm_in("cib/claim", CLAIM_RETRY_MS)
 
     def on_leading(self, message: Leading) -> bool:
@@ -87,7 +118,7 @@ class CibSession:
         return True
 
     def on_unlinked(self) -> None:
-        self._is_primary = False
+        self._is_primary, self.waiting = False, None
 
     def on_linked(self) -> None:
         """Claim the role again from a cib worker that has restarted."""
@@ -119,6 +150,8 @@ class CibSession:
             self.pending_queries[answer.request_id] = scope
             self._context.arm_in("cib/query", QUERY_RETRY_MS)
             return None
+        self.completed_requests += 1
+        self.size_bytes = max(len(answer.xml), 0 if scope == WHOLE_CIB else self.size_bytes)
         return parse_except_histories(answer.xml)
 
     def mark_loaded(self, version: Version) -> None:
@@ -157,6 +190,7 @@ class CibSession:
             self._context.disarm("cib/writes")
         if message.outcome != "committed":
             return self._on_refusal(write, message)
+        self.completed_requests += 1
         if message.version is not None and (self._awaited_version is None or message.version > self._awaited_version):
             self._awaited_version = message.version
         return False

@@ -32,7 +32,8 @@ class Commitments:
         else:
             due = commitments_for(members, self._configuration.current, with_new_failures=is_status_committed)
             for node, commitment in due.items():
-                self._nodes.set_commitment(node, commitment)
+                if node not in self._cib.lagging:  # a lagging node would act on the commitment that it has
+                    self._nodes.set_commitment(node, commitment)
 
     def follow_status(self) -> None:
         """Review after the status has changed and is committed, because a failure can block a resource."""

@@ -40,6 +40,9 @@ class Courier:
             if not window:
                 del self._windows[node]
 
+    def has_actions_for(self, node: str) -> bool:
+        return node in self._windows
+
     def send_due(self) -> None:
         """Send the actions that may be sent now."""
         view = self._membership.view_id

@@ -6,7 +6,7 @@ from __future__ import annotations
 from lxml import etree
 
 from ha.ccm.msg import View
-from ha.cib.msg import Answer
+from ha.cib.msg import Answer, Waiting
 from ha.crm.core.dc.aborts import Aborts
 from ha.crm.core.dc.absent_peer import AbsentPeer
 from ha.crm.core.dc.alert_distribution import AlertDistribution
@@ -30,6 +30,7 @@ from ha.crm.core.dc.monitor_audit import MonitorAudit
 from ha.crm.core.dc.node_states import NodeStates
 from ha.crm.core.dc.operator_requests import NodeRequests, ResourceRequests
 from ha.crm.core.dc.pending_actions import PendingActions
+from ha.crm.core.dc.progress import Progress
 from ha.crm.core.dc.recovery import Recovery
 from ha.crm.core.dc.remote_history import RemoteRecorder
 from ha.crm.core.dc.remote_nodes import RemoteNodes
@@ -38,6 +39,7 @@ from ha.crm.core.dc.results import Results
 from ha.crm.core.dc.routes import Routes
 from ha.crm.core.dc.scheduler import Scheduler
 from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.dc.stalls import Stalls
 from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.transition import Transition, TransitionPhase
@@ -49,11 +51,11 @@ from ha.crm.core.takeover.quorum_loss import is_frozen_unfenced, must_stop_in_ti
 from ha.crm.msg import AddNode, Cleanup, Done, FailResource, JoinConfirm, JoinRequest, OrderDone, RemoveNode
 from ha.pe.msg import Scheduled
 from ha.stonith.msg import Fenced
-from ha.te.msg import GuestFenced, MaintenanceChanged, TransitionDone
+from ha.te.msg import GuestFenced, MaintenanceChanged, RequestAction, TransitionDone
 
 TIMERS = (
-    "actions", "alerts", "audit", "cib", "courier", "fail-counts", "fencing", "grace", "join", "peer", "reviews",
-    "schedule", "status", "transition",
+    "actions", "alerts", "audit", "cib", "courier", "fail-counts", "fencing", "grace", "join", "peer", "progress",
+    "reviews", "schedule", "status", "transition",
 )  # fmt: skip
 """The first words of the names of the DC's timers."""
 
@@ -114,7 +116,7 @@ class Dc:
         self.recovery = Recovery(m.local, shared, m.losses, m.lease, self.departures)
         self.absent_peer = AbsentPeer(m.local, shared, m.losses, m.confirmations, self.fencing)
         self.fenced_peer = FencedPeer(m.local, shared, m.confirmations, self.departures)
-        guard = StartGuard(m.local, shared, m.sbd, m.standby_writes, self.recovery)
+        self.guard = guard = StartGuard(m.local, shared, m.sbd, m.standby_writes, self.recovery)
         self.graph = GraphActions(m.local, shared, self.dispatcher, guard, self.fencing, self.routes, self.fenced_peer)
         self.scheduler = Scheduler(m.local, shared, m.fsm, m.scheduler_runs, self.graph, self.fencing, self.recovery)
         self.resource_requests = ResourceRequests(
@@ -123,6 +125,8 @@ class Dc:
         self.node_requests = NodeRequests(m.local, shared, m.node_list, self.remote_nodes)
         self.waits = Waits(m.local, shared, self.recovery, self.fencing, guard)
         self.audit = MonitorAudit(m.local, shared, m.router, m.node_reports, self.dispatcher, self.cleanups)
+        self.stalls = Stalls(m.local, shared, self.courier, guard, self.fencing, self.fenced_peer, self.cleanups)
+        self.progress = Progress(m.local, shared, self.stalls, self.dispatcher, self.cleanups)
 
     # The role --------------------------------------------------------------------------------------------------------
 
@@ -131,6 +135,7 @@ class Dc:
         self.joins.on_elected()
         self.courier.on_elected()
         self.cib.on_elected()
+        self.progress.on_elected()
         self.audit.postpone()
 
     def close(self, reason: str) -> None:
@@ -139,6 +144,7 @@ class Dc:
         for part in (
             self.scheduler, self.dispatcher, self.aborts, self.joins, self.fail_counts, self.fencing, self.recovery,
             self.courier, self.alerts, self.alert_reviews, self.status, self.cib, self.fenced_peer, self.audit,
+            self.progress,
         ):  # fmt: skip
             part.close()
 
@@ -155,6 +161,7 @@ class Dc:
         if self.scheduler.is_run_due and self._is_ready_to_schedule():
             self.scheduler.run(self._member.subscription.generation)
         self.alert_reviews.finish_step()
+        self.progress.finish_step(is_idle=self.is_idle)
 
     def _is_ready_to_schedule(self) -> bool:
         """Return True if the CIB shows everything that the DC knows, and nothing is about to change it."""
@@ -235,6 +242,10 @@ class Dc:
             assert answer.version is not None, "cib sends the version with every answer"
             self.cib.mark_loaded(answer.version)
             self._on_cib_loaded(root)
+
+    def on_cib_waiting(self, message: Waiting) -> None:
+        if self.cib.on_waiting(message) and self.cib.is_ready:
+            self.commitments.review()
 
     def on_configuration_change(self) -> None:
         """Review what depends on the options. Commitments come first, because without quorum they override options."""
@@ -343,9 +354,16 @@ class Dc:
 
     def on_scheduled(self, message: Scheduled) -> None:
         member = self._member
+        self.stalls.on_scheduled()
         may_act = member.role.is_dc and not member.membership.is_in_doubt and member.context.is_linked("tengine")
         if self.scheduler.on_scheduled(message, may_act=may_act):
             member.election.step_aside(message.error)
+        if member.fsm.state == "S_IDLE":
+            self.guard.on_idle()
+
+    def on_action_request(self, request: RequestAction) -> None:
+        self.stalls.on_action_request()
+        self.graph.on_request(request)
 
     def on_pseudo_action(self, message: GuestFenced | MaintenanceChanged) -> None:
         """Record the effect of a pseudo action. If that is not possible now, a later transition repeats it."""
@@ -358,6 +376,7 @@ class Dc:
             self.remote_nodes.on_maintenance(message.nodes)
 
     def on_action_acknowledged(self, node: str, key: str) -> None:
+        self.stalls.on_acknowledged(node)
         self.cleanups.on_acknowledged(key)
         if self.dispatcher.on_acknowledged(node, key) and not self.dispatcher.is_busy:
             self._member.shutdown.leave_if_allowed()
@@ -404,6 +423,7 @@ class Dc:
             self.absent_peer.on_ccm_linked()
 
     def on_unlinked(self, worker: str) -> None:
+        self.stalls.on_unlinked(worker)
         if worker == "pengine":
             self.scheduler.on_pengine_lost()
         elif worker == "tengine":
@@ -430,6 +450,10 @@ class Dc:
             self.alert_reviews.on_timer()
         elif owner == "alerts":
             self.alerts.send()
+        elif owner == "progress":
+            election = self._member.election
+            if reason := self.progress.on_timer(is_dc=self._member.role.is_dc, handovers=election.handovers):
+                election.give_way(reason)
         elif not self._member.role.is_dc:
             return  # winning the election restarts the work of the remaining timers
         elif owner == "schedule":

@@ -231,6 +231,12 @@ class Dispatcher:
         for action in self._actions.on_node(node):
             self._end(action, isinstance(action.content, Leave), f"{node} is lost")
 
+    def stop_waiting_for(self, node: str) -> None:
+        """Fail the actions of a member that does not answer. It may still carry them out."""
+        assert not self._configuration.current.stonith_enabled, "with fencing, an action is not recorded first"
+        for action in self._actions.on_node(node):
+            self._end(action, False, f"{node} does not answer")
+
     def on_remote_node_down(self, node: str) -> None:
         self._actions.drop_detached({node})
         self.on_node_lost(node)

@@ -35,6 +35,8 @@ class StartGuard:
         self._sbd, self._standby_writes, self._recovery = sbd, standby_writes, recovery
         self.refusals: list[str] = []
         """What was refused in the last transition, as sentences for the operator."""
+        self.awaited: list[str] = []
+        """The nodes for whose reports the last scheduler run's starts are held back."""
         self._unreported: list[str] = []
         """The nodes that may be running resources that the status does not show."""
         self._permitted: set[tuple[str, str]] = set()
@@ -49,10 +51,13 @@ class StartGuard:
         is_frozen = not view.quorate and configuration.freezes
         held = self._held_by_joined_members() if unreported or is_frozen else set()
         self._permitted = held | self._permitted if unreported and unreported == self._unreported else held
-        self._unreported, self.refusals = unreported, []
+        self._unreported, self.refusals, self.awaited = unreported, [], []
         records = self._records([*view.names(), *self._status.copy.remote_nodes] if is_frozen else [])
         active = (name for record in records for name in record.active_resources())
         self._maybe_elsewhere = {name for name in active if ("start", name) not in held}
+
+    def on_idle(self) -> None:
+        self.awaited = []
 
     def check(self, request: RequestAction) -> str:
         """Return why the operation must not be sent, or "" if it may be."""
@@ -69,6 +74,7 @@ class StartGuard:
         if self._awaits_standby(request.node):
             return f"{request.node} starts in standby, which the CIB does not show yet"
         if self._unreported and (request.task, name) not in self._permitted:
+            self.awaited = self._unreported
             return f"{self._unreported[0]} has not reported its resources yet"
         configuration, joiner = self._configuration.current, self._joins.joiners.get(request.node)
         if request.task == "start" and configuration.stonith_enabled and joiner is not None and joiner.reports_sbd:

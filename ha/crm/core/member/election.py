@@ -15,6 +15,8 @@ majorities always share a member, so there is no second DC while the first one l
 * During a rolling upgrade the node with the oldest feature set is the DC, because all nodes understand what it writes.
   A DC hands over to an older node that joins. A DC that cannot read the CIB steps aside for a newer node. In a cluster
   with remote nodes, release 0.1.0 ranks last (`FeatureSets.claim_precedence`).
+* A DC that makes no progress gives way to another member (`dc.progress`). One whose crmd keeps restarting is passed
+  over for the rest of the view.
 * A crmd that has been down for ABSENT_MS is not counted, because the votes for it died with it. This needs ccm's
   proof that the view is still current, because in a partition that crmd may be alive and the DC on the other side.
 * Each DC of a view has a higher term than its predecessors, so that the messages of a dead DC can be recognised.
@@ -67,6 +69,8 @@ class Election:
         self._answers: dict[str, LeaderIs] = {}
         self._early_offers: dict[str, JoinOffer] = {}
         self._offered_at: Instant = 0
+        self.handovers = 0
+        """How often this node has given way in this view."""
         self._entered_view_at: Instant = 0
 
     def on_new_view(self) -> None:
@@ -74,6 +78,7 @@ class Election:
         previous_dc = self._role.dc_node
         self._role.become(Standing.ASKING if self._is_asking else Standing.UNDECIDED, term=0)
         self._votes, self._entered_view_at = {}, self._context.now
+        self.handovers = 0
         self._ranking.on_new_view()
         if not self._membership.members:
             return
@@ -120,6 +125,7 @@ class Election:
             return
         role = self._role
         if role.voted_for == sender:
+            self._ranking.on_dc_restart(sender, self._context.now)
             self._withdraw_vote(f"the crmd of {sender} has restarted")
         self._votes.pop(sender, None)
         answer = LeaderIs(
@@ -223,6 +229,12 @@ class Election:
         Otherwise this node stays the DC, because some node must accept the write that repairs the CIB.
         """
         if self._ranking.step_aside():
+            self._hand_over(reason)
+
+    def give_way(self, reason: str) -> None:
+        """Hand the DC role to any other member, if there is one whose crmd runs."""
+        if self._ranking.give_way():
+            self.handovers += 1
             self._hand_over(reason)
 
     def _hand_over(self, reason: str) -> None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Literal, TypeAlias
 
 from ha.log_events import LogEvent
-from ha.machine import Outbox
+from ha.machine import Instant, Outbox
 
 State: TypeAlias = Literal[
     "S_STARTING", "S_PENDING", "S_ELECTION", "S_NOT_DC", "S_INTEGRATION", "S_FINALIZE_JOIN",
@@ -39,6 +39,8 @@ class Fsm:
     def __init__(self, outbox: Outbox) -> None:
         self._outbox = outbox
         self.state: State = "S_STARTING"
+        self.without_dc_since: Instant | None = None
+        """Since when this crmd has been waiting for an election."""
 
     def become(self, state: State, reason: str, event: LogEvent | None = None) -> None:
         """Change to `state`, unless it is the current one or the crmd has terminated. MAY_BECOME must allow it."""
@@ -47,6 +49,10 @@ class Fsm:
         assert state in MAY_BECOME[self.state], f"protocol error: {self.state} => {state} ({reason})"
         self._outbox.log("info", f"state {self.state} => {state}: {reason}", event)
         self.state = state
+        if state not in ("S_PENDING", "S_ELECTION"):
+            self.without_dc_since = None
+        elif self.without_dc_since is None:
+            self.without_dc_since = self._outbox.now
 
     @property
     def has_terminated(self) -> bool:

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.ccm.msg import ViewId, ViewProof
+from ha.cib.model.patience import patience_ms
 from ha.cib.msg import Follow
 from ha.crm.core.member.agent_metadata import MetadataCache
 from ha.crm.core.member.alerts import Alerts
@@ -40,7 +41,8 @@ from ha.crm.core.member.trials import Trials, without_validations
 from ha.crm.core.member.view_proofs import ViewProofs
 from ha.crm.core.member.voter import Voter
 from ha.crm.core.member.watchdog_lease import WatchdogLease
-from ha.crm.msg import JoinAck, Leave, Order, SetAlerts
+from ha.crm.model import stalls
+from ha.crm.msg import JoinAck, Leave, Order, SetAlerts, Stall
 from ha.heartbeat.msg import ModuleStatus
 from ha.lrm.msg import GetHistory, History, OperationResult
 from ha.rmd.msg import WatchdogArmed
@@ -129,6 +131,17 @@ class Member:
         self.standby_writes.advance()
         self.start_state.review()
         self.join.resume(is_leaving=self.shutdown.is_requested)
+
+    def stalls(self) -> tuple[Stall, ...]:
+        """Return what this node, which is not the DC, has waited for too long: an election, or the DC's answer."""
+        view, since = self.membership.view, self.fsm.without_dc_since
+        if view is None or not view.quorate:
+            return ()
+        if since is None:
+            stall = Stall(cause=stalls.DC, node=self.role.dc_node, for_ms=self.reports.unanswered_ms)
+        else:
+            stall = Stall(cause=stalls.ELECTION, node=self.context.node, for_ms=self.context.now - since)
+        return (stall,) if stall.for_ms >= patience_ms(self.context.settings.deadtime_ms) else ()
 
     def follow(self, dc: str) -> None:
         """Become a member under another node, which has won the election."""

@@ -3,9 +3,15 @@
 
 from __future__ import annotations
 
+from collections import deque
+
 from ha.crm.core.member.feature_sets import FeatureSets
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.shutdown import Shutdown
+from ha.machine import Instant
+
+DC_RESTARTS, DC_RESTARTS_WITHIN_MS = 5, 60_000
+"""A DC whose crmd restarts this often may never get as far as a recovery."""
 
 
 class Ranking:
@@ -16,9 +22,31 @@ class Ranking:
         self._skipped: set[str] = set()
         """Members that failed to stand, or withdrew, in this view."""
         self._steps_aside = False
+        self._gives_way = False
+        self._restarts: dict[str, deque[Instant]] = {}
+        self._unstable: set[str] = set()
+        """Members whose crmd has restarted too often as the DC of this view."""
 
     def on_new_view(self) -> None:
-        self._skipped, self._steps_aside = set(), False
+        self._skipped, self._steps_aside, self._gives_way = set(), False, False
+        self._restarts, self._unstable = {}, set()
+
+    def on_dc_restart(self, node: str, now: Instant) -> None:
+        times = self._restarts.setdefault(node, deque(maxlen=DC_RESTARTS))
+        times.append(now)
+        if len(times) == DC_RESTARTS and now - times[0] < DC_RESTARTS_WITHIN_MS:
+            self._unstable.add(node)
+
+    def give_way(self) -> bool:
+        """Prefer all other members for the rest of this view. Return False if none can stand.
+
+        Members that have given way get another turn, because they may have recovered.
+        """
+        others = [node for node in self._membership.other_members if node not in self._unstable]
+        if all(map(self._membership.is_reported_down, others)):
+            return False
+        self._skipped, self._gives_way = set(), True
+        return True
 
     def favourite(self, preferred: str = "") -> str:
         """Return the member that should stand, or "". `preferred` goes first among those with one feature set."""
@@ -35,7 +63,7 @@ class Ranking:
         return self._membership.members.index(node) < self._membership.members.index(other)
 
     def is_skipped(self, node: str) -> bool:
-        return node in self._skipped
+        return node in self._skipped or node in self._unstable
 
     def skip(self, node: str) -> None:
         self._skipped.add(node)
@@ -47,6 +75,7 @@ class Ranking:
         """Skip the favourite and return it. Once all other members are skipped, they all get another chance."""
         favourite = self.favourite()
         self._skipped.add(favourite)
+        self._gives_way = False
         if self._skipped.issuperset(self._membership.other_members):
             self._skipped = {favourite}
         return favourite
@@ -59,9 +88,11 @@ class Ranking:
 
     def _is_eligible(self, node: str) -> bool:
         if node == self._node:
+            if self._gives_way and any(map(self._is_eligible, self._membership.other_members)):
+                return False
             return not self._shutdown.has_left and not (self._steps_aside and self._has_newer_member())
-        return node not in self._skipped and not self._membership.is_reported_down(node)
+        return not self.is_skipped(node) and not self._membership.is_reported_down(node)
 
     def _has_newer_member(self) -> bool:
-        members = self._membership.members
+        members = self._membership.other_members
         return any(self._feature_sets.is_older(self._node, node) and self._is_eligible(node) for node in members)

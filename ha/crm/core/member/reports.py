@@ -61,6 +61,10 @@ class Reports:
     def unacknowledged_count(self) -> int:
         return len(self._window)
 
+    @property
+    def unanswered_ms(self) -> int:
+        return self._window.unanswered_ms
+
     def add(self, result: OperationResult | SessionBegun, metadata: AgentTraits | None) -> None:
         """Queue a report of the result, and send it if there is a DC."""
         assert len(self._window) < MAX_REPORTS, f"{MAX_REPORTS} results are not acknowledged by any DC"

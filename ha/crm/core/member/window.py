@@ -34,6 +34,7 @@ class Window(Generic[Key, Item]):
         self._sent: dict[Key, Item] = {}
         self._watched: Key | None = None
         """The oldest sent item when the timer was armed."""
+        self._watched_since = context.now
         self._wait_ms = FIRST_WAIT_MS
         self._ping: Ping | None = None
         """The Ping that was sent after the watched item."""
@@ -44,6 +45,11 @@ class Window(Generic[Key, Item]):
     @property
     def oldest(self) -> Key | None:
         return next(iter(self._sent or self._waiting), None)
+
+    @property
+    def unanswered_ms(self) -> int:
+        """For how long the oldest item has been sent without an acknowledgement."""
+        return self._context.now - self._watched_since if self._watched in self._sent else 0
 
     def add(self, key: Key, item: Item) -> None:
         """Queue an item, unless it is already queued or in flight."""
@@ -97,7 +103,7 @@ class Window(Generic[Key, Item]):
 
     def _watch(self, key: Key) -> None:
         if key != self._watched:
-            self._watched, self._wait_ms = key, FIRST_WAIT_MS
+            self._watched, self._watched_since, self._wait_ms = key, self._context.now, FIRST_WAIT_MS
         self._ping = None
         self._context.arm_in(self._timer, self._wait_ms)
 
