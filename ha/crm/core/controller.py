@@ -30,6 +30,7 @@ from ha.machine import (
     Connected,
     Effect,
     Event,
+    Finished,
     Fired,
     Instant,
     Local,
@@ -120,6 +121,8 @@ class Controller:
             self._context.on_started(event.incarnation)
             self.member.cold_start.on_started(event.persisted)
             self.member.start_state.on_started(event.persisted)
+        elif isinstance(event, Finished):
+            self.member.node_reports.on_disks_read(event.outcome)
         elif isinstance(event, Wall):
             self._context.on_wall_clock(event.offset_ms)
         else:
@@ -419,6 +422,7 @@ class Controller:
             self.member.node_reports.collect(
                 lambda report: router.answer(call, replace(self.state(request.request_id), report=report)),
                 with_links=request.with_links,
+                with_disks=request.with_disks,
             )
         elif isinstance(request, msg.GetState):
             router.answer(call, self.state(request.request_id))
