@@ -78,8 +78,12 @@ class Stragglers:
         return (version.admin_epoch, version.epoch) > (best.admin_epoch, best.epoch)
 
     def _may_go_on_without(self, stalled: Collection[str]) -> bool:
-        view = self._context.view_of(self._followers.ballot.view)
-        others = {self._context.node, *self._followers.members}.difference(stalled)
+        """Return True if the other members may commit alone. A new or wiped one is no witness of earlier changes."""
+        view, members = self._context.view_of(self._followers.ballot.view), self._followers.members
+        others = {self._context.node, *members}.difference(stalled)
+        if self._followers.seq == 0:
+            states = {name: each.have and each.have.state for name, each in members.items()}
+            others = {name for name in others if states.get(name, self._replica.state) is not None}
         return view is not None and view.quorate and len(others) > 1 and view.has_majority(others)
 
     def on_progress(self, node: str) -> None:
