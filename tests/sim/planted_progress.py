@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Deliberate bugs that let one member hold up the others. `ha.sim.progress` must find each of them."""
+"""Deliberate bugs that let one member hold up the others. The swarm must find each of them."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class DcWaitsForEver(Planted):
 
 
 PLANTS = (
-    Plant("heartbeat never sends shorter packets", NeverShortensPackets, GUARANTEE, likely=1),
-    Plant("the CIB primary waits for every member", WaitsForEveryCib, GUARANTEE, likely=1),
-    Plant("the DC waits for ever", DcWaitsForEver, GUARANTEE, likely=1),
+    Plant("heartbeat never sends shorter packets", NeverShortensPackets, GUARANTEE, likely=17_000_031),
+    Plant("the CIB primary waits for every member", WaitsForEveryCib, GUARANTEE, likely=17_000_007),
+    Plant("the DC waits for ever", DcWaitsForEver, "verdict", likely=17_000_007),
 )
