@@ -5,17 +5,24 @@ Problem. Such a fault does its harm by lasting, and the other runs heal everythi
 
 Rule. Every fault runs its whole course. The plan's profile says what else is checked:
 
-    all      faults overlap, and the guarantees must hold
-    spared   with watchdogs, faults come one at a time, and no node is reset unless the fault was its own
+    all       faults overlap, and the guarantees must hold
+    spared    with watchdogs, faults come one at a time, and no node is reset unless the fault was its own
+    disks     only disks and single workers fail, and no resource stops (`disk_checks`)
+    held-up   a recovery ends in time while the fault of one member lasts (`progress`)
+
+In all of them, the status must name a failing disk in time.
 """
 
 from __future__ import annotations
 
-from ha.sim import worker_faults
+from ha.sim import disk_checks, progress, worker_faults
 from ha.sim.computer import Computer
 from ha.sim.faults import WORKERS, FaultContext
 from ha.sim.swarm import Swarm
 from ha.sim.world import Violation, Watcher
+
+FENCING_MS = 45_000
+"""More than a fencing takes with the delays and the watchdog timeout of any plan."""
 
 
 class NoNeedlessReset(Watcher):
@@ -33,16 +40,35 @@ class NoNeedlessReset(Watcher):
 class PartialFailures(Swarm):
     """Runs one seed whose plan has partial failures."""
 
+    def prepare(self) -> None:
+        self.world.watch(disk_checks.ClockSetter(self.world))
+        super().prepare()
+        if self.configuration:
+            disk_checks.NamedDisks(self.world).watch()
+
     def _inject_faults(self) -> None:
-        if self.plan.profile == "spared":
-            self._strike_one_at_a_time()
-            return
-        super()._inject_faults()
-        self._let_faults_end()
+        match self.plan.profile:
+            case "spared":
+                self._strike_one_at_a_time()
+            case "disks":
+                disk_checks.fail_disks_only(self.context, self.plan.faults)
+            case "held-up":
+                self._hold_up_recoveries()
+            case _:
+                super()._inject_faults()
+                self._let_faults_end()
 
     def _let_faults_end(self) -> None:
         while self.world.agenda.now_us < self.context.undone_us:
             self.world.run_until_us(self.context.undone_us)
+
+    def _hold_up_recoveries(self) -> None:
+        plan = self.plan
+        fencing_ms = FENCING_MS if plan.fencing or (plan.watchdog_ms and plan.watchdogs_fence) else None
+        for _ in range(2):
+            progress.hold_up_a_recovery(self.context, deadtime_ms=(plan.deadtime_s or 1) * 1_000, fencing_ms=fencing_ms)
+            self._repair()
+            self._settle()
 
     def _strike_one_at_a_time(self) -> None:
         context, check = self.context, NoNeedlessReset()

@@ -116,6 +116,8 @@ POWER_OFF_SEEDS = 16_000_000
 
 PARTIAL_SEEDS = 17_000_000
 """From this seed on, disks, paths, workers and fence devices fail only halfway (`ha.sim.partial_failures`)."""
+PARTIAL_PROFILES = {1: "disks", 7: "held-up", 15: "held-up"}
+"""By the seed modulo 16, the profiles that replace the drawn one."""
 PARTIAL_WATCHDOG_MS = 15_000
 """Twice this time is a sufficient stonith-watchdog-timeout for every deadtime and tie-breaker of these runs."""
 
@@ -312,7 +314,8 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
     if seed >= PARTIAL_SEEDS:
-        return _with_partial_failures(chance)
+        drawn = _with_partial_failures(chance)
+        return replace(drawn, profile=PARTIAL_PROFILES.get(seed % 16, drawn.profile))
     if seed >= POWER_OFF_SEEDS:
         return _with_power_off_detection(chance)
     if seed >= ROUND_SEEDS:

@@ -11,10 +11,10 @@ from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Result
 from ha.sim.workers import Wrap
 from ha.sim.world import World
-from tests.sim import planted, planted_proofs
+from tests.sim import planted, planted_disks, planted_progress, planted_proofs
 from tests.sim.planted import Plant
 
-PLANTS = (*planted.PLANTS, *planted_proofs.PLANTS)
+PLANTS = (*planted.PLANTS, *planted_disks.DISK_PLANTS, *planted_progress.PLANTS, *planted_proofs.PLANTS)
 
 
 def run(seed: int, *, cluster_layer_only: bool, wrap: Wrap | None) -> Result:
