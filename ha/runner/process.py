@@ -330,15 +330,21 @@ def _start(job: Job, opened: list[int], register: Register | None) -> Child:
     if register is not None:
         opened += os.pipe()
         stdin, gate = opened[-2:]
-        pid = _spawn((*GATE, *job.argv), job, (stdin, stdout_end, stderr_end), setsid=True)
+        gated, streams = (*GATE, *job.argv), (stdin, stdout_end, stderr_end)
+        try:
+            pid = _spawn(gated, job, streams, setsid=True)
+        except NotImplementedError:  # a Python built against a glibc before 2.26, as conda's and uv's are
+            pid = _fork(gated, job, streams, start_new_session=True)
         register(pid)
         os.write(gate, b"\n")
     else:
         opened.append(stdin := _input(job.stdin))
+        streams = stdin, stdout_end, stderr_end
         if job.owner is not None:
-            pid = _start_as(job, job.owner, stdin, stdout_end, stderr_end)
+            uid, gid = job.owner
+            pid = _fork(job.argv, job, streams, user=uid, group=gid, extra_groups=(), process_group=0)
         else:
-            pid = _spawn(job.argv, job, (stdin, stdout_end, stderr_end), setpgroup=0)
+            pid = _spawn(job.argv, job, streams, setpgroup=0)
     opened.append(pidfd := system_calls.pidfd_open(pid))
     return Child(pid, pidfd, stdout, stderr)
 
@@ -351,8 +357,8 @@ def _spawn(argv: tuple[str, ...], job: Job, streams: tuple[int, int, int], **gro
     )
 
 
-def _start_as(job: Job, owner: tuple[int, int], stdin: int, stdout: int, stderr: int) -> int:
-    """Start the agent as another user, which posix_spawn cannot do.
+def _fork(argv: tuple[str, ...], job: Job, streams: tuple[int, int, int], **options: Any) -> int:
+    """Like `_spawn`, but slower, for the `options` of Popen that posix_spawn lacks, such as another user.
 
     preexec_fn is safe, as the runner has one thread.
     """
@@ -362,10 +368,10 @@ def _start_as(job: Job, owner: tuple[int, int], stdin: int, stdout: int, stderr:
             signal.signal(name, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
 
-    uid, gid = owner
+    stdin, stdout, stderr = streams
     child = subprocess.Popen(
-        job.argv, env=job.environment, stdin=stdin, stdout=stdout, stderr=stderr, user=uid, group=gid, extra_groups=(),
-        process_group=0, preexec_fn=defaults,  # noqa: PLW1509
+        argv, env=job.environment, stdin=stdin, stdout=stdout, stderr=stderr, **options,
+        preexec_fn=defaults,  # noqa: PLW1509
     )  # fmt: skip
     child.returncode = 0  # the runner reaps it itself
     return child.pid

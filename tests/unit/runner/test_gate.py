@@ -18,8 +18,17 @@ from tests.real.support.waiting import wait_for
 from tests.unit.runner.test_runners import Bench, is_dead, runner_of, successor
 
 
-@pytest.fixture
-def bench(tmp_path: Path) -> Iterator[Bench]:
+@pytest.fixture(params=["as built", "without setsid"])
+def bench(tmp_path: Path, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Bench]:
+    spawn = os.posix_spawn
+
+    def spawn_as_conda(*arguments: object, setsid: bool = False, **options: object) -> int:
+        if setsid:
+            raise NotImplementedError("posix_spawn: setsid unavailable on this platform")
+        return spawn(*arguments, **options)
+
+    if request.param == "without setsid":
+        monkeypatch.setattr(os, "posix_spawn", spawn_as_conda)
     bench = Bench(tmp_path / "spool")
     yield bench
     bench.runners.close()
@@ -88,7 +97,8 @@ def test_the_agent_joins_the_control_group_before_it_begins(bench: Bench, tmp_pa
     ("script", "more"),
     [
         ("printf '<%s>' \"$@\"; ls /proc/self/fd; readlink /proc/$$/fd/0; echo error >&2; exit 127", {}),
-        ("grep -E 'SigIgn|SigBlk' /proc/self/status; kill -TERM -- -$$", {}),
+        # Signals 1 to 28: glibc's posix_spawn leaves its own two, 32 and 33, ignored.
+        ("grep -E 'SigIgn|SigBlk' /proc/self/status | grep -Eo '.{7}$'; kill -TERM -- -$$", {}),
         ("env | sort", {"environment": {"A": "two\nlines $B 'ü' \\", "EMPTY": ""}}),
         ("env | sort", {"environment": {"A": "b"}, "first_line": "#! /bin/sh -e"}),
         ("env | sort", {"environment": {"OCF_RESKEY_with-dash": "1"}}),
