@@ -5,6 +5,8 @@
 * An empty argument, as an unset shell variable leaves it, is refused. `ha resource ban web "$NODE"` would otherwise
   ban the resource from the node on which it runs.
 * An option that is given twice with different values gets a warning, because only the last one counts.
+* The verb's own option is refused where it would not count as one: as another option's value, or in a command that is
+  passed on without `--`. A --dry-run there would not prevent the change.
 * A negative score, such as -100 or -INFINITY, is an operand and not an option.
 * A command in the words of pcs or crmsh is answered with the right one.
 * A verb that would work on this cluster is refused while CIB_server or CIB_port addresses another.
@@ -14,6 +16,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import takewhile
 
 import click
 
@@ -27,6 +30,8 @@ from ha.ipc.other_cluster import forget_other_cluster
 _NEGATIVE = re.compile(r"-(\d.*|inf|infinity)", re.IGNORECASE)
 _OTHER_COMMAND = "command"
 """The name of an operand that is another program's command line. It is passed on as it is."""
+_PASSED_ON = ("--yes",)
+"""The options of a verb that such a command may contain without `--`. apt-get has it, and ignoring it is safe."""
 _REPLACED = (("playground", "exec"), ("web", "serve"))
 """The verbs that another program replaces, so that they cannot write a document."""
 _ON_THE_NODE = (
@@ -67,6 +72,7 @@ def normalized(root: click.Context, arguments: Sequence[str]) -> list[str]:
     options, operands = _split(context.command, rest)
     if ("--help", None) not in options:
         _check_cluster(path)
+        _check_misplaced(context, rest)
     if path in _REPLACED:
         if tuple(arguments[: len(path)]) != path:
             raise click.UsageError(f"{OPTION} does not apply: the output is that of another program", context)
@@ -118,8 +124,37 @@ def _split(command: click.Command, words: Sequence[str]) -> tuple[list[tuple[str
         elif word.startswith("-") and word != "-" and not _NEGATIVE.fullmatch(word):
             options.append((word, None))
         else:
-            operands.append(word)
+            operands += [word] if _takes_later_options(command) else [word, *remaining]
     return options, operands
+
+
+def _takes_later_options(command: click.Command) -> bool:
+    """Return False for a verb that passes on everything from its first operand."""
+    return bool(command.context_settings.get("allow_interspersed_args", True))
+
+
+def _check_misplaced(context: click.Context, words: Sequence[str]) -> None:
+    """Raise click.UsageError for an option that would not count. Warn of one that is taken from another command."""
+    verb, known = context.command, _options(context.command)
+    own = {"--dry-run", "--help", *(name for name in known if name.startswith("--"))}
+    arguments = [each.name for each in verb.params if isinstance(each, click.Argument)]
+    operands: list[str] = []
+    remaining = takewhile(lambda word: word != "--", words)
+    for word in remaining:
+        name = word.partition("=")[0]
+        if operands and not _takes_later_options(verb):
+            if name in own and name not in _PASSED_ON:
+                raise click.UsageError(
+                    f"{name} stands after {operands[0]}, so it would not count as an option of ha. Write the options "
+                    f"of ha first, and then -- before {operands[0]}", context,
+                )  # fmt: skip
+        elif name in known:
+            if word == name and not known[name].is_flag and (value := next(remaining, None)) in own:
+                raise click.UsageError(f"{name} has no value: {value} follows it, and is an option itself", context)
+            for program in operands[arguments.index(_OTHER_COMMAND) :][:1] if _OTHER_COMMAND in arguments else ():
+                terminal.warn(f"{name} is taken as an option of ha; to pass it to {program}, write -- before that")
+        else:
+            operands.append(word)
 
 
 def _lacks_value(command: click.Command, options: Sequence[tuple[str, str | None]]) -> bool:

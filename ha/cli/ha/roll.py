@@ -3,11 +3,13 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Callable
 
 import click
 
+from ha.cli.ha.applying import ask_to_go_ahead
 from ha.cli.ha.conventions import Duration, examples, root_option
 from ha.cli.ha.lifecycle import playground_of
 from ha.cli.render import json_answer, terminal
@@ -38,12 +40,13 @@ from ha.root import Root
 @click.option("--accept-problems", is_flag=True, help="Continue a roll that has stopped for a new problem.")
 @click.option("--abandon", is_flag=True, help="Forget an unfinished roll, and do nothing else.")
 @click.option("--dry-run", is_flag=True, help="Check all nodes, print the steps, and change nothing.")
+@click.option("--yes", "-y", is_flag=True, help="Do not ask on a terminal before the roll begins.")
 @click.option("--timeout", type=Duration(), default="30min", show_default=True, help="How long to wait for each step.")
 @click.argument("command", nargs=-1, metavar="[-- COMMAND...]")
 @root_option
 def roll(
     reboot: bool, in_place: bool, ready: str | None, accept_problems: bool, abandon: bool, dry_run: bool,
-    timeout: float, command: tuple[str, ...], root: Root,
+    yes: bool, timeout: float, command: tuple[str, ...], root: Root,
 ) -> None:  # fmt: skip
     """Patch, reboot or upgrade one node after another, under running services.
 
@@ -51,8 +54,8 @@ def roll(
     and reboots it or reloads Heartbeat. The next node follows when this one is back, `ha status` shows no new problem,
     and the --ready command succeeds. A COMMAND of one argument is a line for the shell.
 
-    This node comes last, and another node rolls it. After a failure or an interruption, run the same command again: it
-    skips the nodes that are done.
+    On a terminal, the command asks before it begins. This node comes last, and another node rolls it. After a failure
+    or an interruption, run the same command again: it skips the nodes that are done.
     """
     if reboot and in_place:
         raise click.UsageError("--in-place excludes --reboot, which would stop the resources on the node")
@@ -74,7 +77,10 @@ def roll(
             return
         with terminal.progress("checking all nodes"):
             plan = whole.plan(job)
-        _show_plan(plan, hosts.own, dry_run)
+        asks = bool(plan.order) and not (dry_run or yes) and _can_ask()
+        _show_plan(plan, hosts.own, with_steps=dry_run or asks)
+        if asks:
+            ask_to_go_ahead(f"{'reboots' if reboot else 'rolls'} {', '.join(plan.order)}")
         if not dry_run:
             _run(whole, plan, lambda report: Turns(job, cluster, hosts, report), accept_problems)
 
@@ -92,6 +98,16 @@ def finish_roll(root: Root) -> None:
     finishing.serve(sys.stdin.buffer.read(), take)
 
 
+def _can_ask() -> bool:
+    """Return True if a person can see a question and answer it. A program that calls the roll must not be held up."""
+    if json_answer.is_wanted() or not (sys.stdin.isatty() and sys.stderr.isatty()):
+        return False
+    try:
+        return os.tcgetpgrp(sys.stdin.fileno()) == os.getpgrp()  # a read would stop a job in the background
+    except OSError:  # not the controlling terminal, so job control does not apply
+        return True
+
+
 def _hosts(root: Root, shell: Shell, job: Job) -> Hosts:
     playground = playground_of(root)
     return Hosts(root, shell, job.timeout_s, playground.power_cycle if playground else None)
@@ -106,14 +122,14 @@ def _abandon(whole: Roll, dry_run: bool) -> None:
     terminal.line("No roll is unfinished now. The next one takes all nodes.")
 
 
-def _show_plan(plan: RollPlan, own: str, dry_run: bool) -> None:
+def _show_plan(plan: RollPlan, own: str, *, with_steps: bool) -> None:
     job = plan.job
     json_answer.add_fields(order=plan.order, done=plan.record.done, finisher=plan.finisher, finished=False)
     for warning in plan.warnings:
         terminal.warn(warning)
     if plan.record.done:
         terminal.line(f"Already done: {', '.join(plan.record.done)}.")
-    if not dry_run:
+    if not with_steps:
         return
     steps = {
         "move its resources away": not job.in_place,

@@ -3,6 +3,7 @@
 
 import json
 import os
+import pty
 import signal
 import subprocess
 from pathlib import Path
@@ -39,6 +40,27 @@ def test_the_last_nodes_failure_is_reported_and_its_turn_can_be_repeated():
         answer = json.loads(roll(cluster, "n1", *arguments).stdout)
         assert (answer["order"], answer["finished"]) == (["n1"], True)
         assert json.loads(cluster.run("n2", "ha", "status", "--output-as", "json").stdout)["problems"] == []
+
+
+def test_a_roll_asks_on_a_terminal_unless_a_program_calls_it():
+    with running(2, "vm") as cluster:
+        ran = cluster.folder / "ran"
+
+        def on_terminal(*options, answer=b"n\n"):
+            ran.unlink(missing_ok=True)
+            ours, theirs = pty.openpty()
+            os.write(ours, answer)
+            command = ["ha", "cluster", "roll", "--in-place", *options, "--", f"touch {ran}; false"]
+            environment = control.environment(cluster.layout, "n1")
+            subprocess.run(command, env=environment, stdin=theirs, stderr=theirs, timeout=120, check=False)
+            shown = os.read(ours, 4096)
+            os.close(ours)
+            os.close(theirs)
+            return b"This rolls n2, n1" in shown, ran.exists()
+
+        assert on_terminal() == (True, False)
+        assert on_terminal(answer=b"y\n") == (True, True)
+        assert on_terminal("--yes") == on_terminal("--output-as", "json") == (False, True)
 
 
 def test_no_roll_begins_beside_another_or_beside_its_command():
