@@ -17,6 +17,10 @@ exit 7
 STOPPED_SERVICE = """<primitive id="slow" class="ocf" provider="lab" type="slow">
 <meta_attributes id="slow-meta"><nvpair id="slow-role" name="target-role" value="Stopped"/></meta_attributes>
 </primitive>"""
+SLOW_STEPS = "[Service]\nExecStartPre=sleep 2\nExecStop=sleep 2\n"
+REEXECUTING = "touch /run/reexec; while [ -e /run/reexec ]; do systemctl daemon-reexec; sleep 0.3; done >/dev/null &"
+"""What an upgrade of systemd or libc6 does once."""
+SLOW_GENERATOR = "#!/bin/sh\n[ ! -e /run/reexec ] || sleep 0.5\n"
 
 
 def crmd_pids(cluster, names):
@@ -54,6 +58,21 @@ def test_one_node_stops_restarts_reloads_reboots_and_crashes(layer):
             cluster.cut_power(node)
         cluster.check_services()
         assert cluster.group_node() != node
+
+
+def test_a_unit_stops_and_starts_while_systemd_executes_itself_again():
+    with running("heartbeat", count=2) as cluster:
+        node = cluster.group_node()
+        cluster.run(node, "mkdir -p /etc/systemd/system-generators /etc/systemd/system/shop.service.d")
+        cluster[node].write("/etc/systemd/system/shop.service.d/slow.conf", SLOW_STEPS)
+        cluster[node].write("/etc/systemd/system-generators/slow", SLOW_GENERATOR, 0o755)
+        events = len(cluster.machines.events())
+        with cluster.disturbing(node):
+            restart = "ha resource stop shop && ha resource start shop; code=$?"
+            cluster.run(node, f"systemctl daemon-reload; {REEXECUTING} {restart}; rm /run/reexec; wait; exit $code")
+        seen = [(each.host, each.action, each.resource) for each in cluster.machines.events()[events:]]
+        assert seen == [(node, "stop", "shop"), (node, "start", "shop")]
+        assert "fail-count" not in cluster.run(node, "cibadmin --query --scope status")
 
 
 def test_a_node_stops_while_it_probes_a_stopped_service():

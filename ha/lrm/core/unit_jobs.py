@@ -39,7 +39,7 @@ from ha.lrm.model.units import NODE_UNITS
 JOB_POLL_MS = 250
 """How often a job that has not ended is checked for being held. The node's unit can get its stop job at any time."""
 POLLS_PER_STATE_CHECK = 8
-"""After this many polls the unit's state is read: a manager that was restarted does not signal the end of a job."""
+"""After this many polls the unit is read: the end of a job is not signalled while systemd or we are off the bus."""
 STOPPING_JOB_TYPES = ("stop", "restart")
 STOP_PROPAGATION = ("RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "PropagatesStopTo")
 """The properties of a unit that list the units that systemd stops together with it."""
@@ -53,7 +53,7 @@ class Job(Struct, frozen=True):
 
 
 def run_job(method: str, unit: str, path: str, *, wanted: frozenset[str]) -> Generator[Step, Any, str]:
-    """Run a job and return its result. If the signal JobRemoved is lost, a `wanted` state counts as "done"."""
+    """Run a job and return its result. That is "done" if the signal JobRemoved is lost, so check the unit's state."""
     job_path = object_path((yield Ask(method, "ss", (unit, "replace"))))
     number = job_path.rpartition("/")[2]
     if not number.isdigit() or int(number) >= 2**32:
@@ -65,11 +65,19 @@ def run_job(method: str, unit: str, path: str, *, wanted: frozenset[str]) -> Gen
             yield from (_release_stop(job) if method == "StopUnit" else _release_start(job))
         if result := (yield AwaitJob(job_path, JOB_POLL_MS)):
             return str(result)
-        if (
-            next(polls) % POLLS_PER_STATE_CHECK == 0
-            and (yield from get_property(path, UNIT, "ActiveState", str)) in wanted
-        ):
-            return "done"  # other states prove nothing: "failed" may be from the last run, while the job still waits
+        if next(polls) % POLLS_PER_STATE_CHECK == 0 and (yield from _has_ended(job, wanted)):
+            return str((yield AwaitJob(job_path, 0)) or "done")  # the signal may have come during this check
+
+
+def _has_ended(job: Job, wanted: frozenset[str]) -> Generator[Step, Any, bool]:
+    """Return True if the unit has a wanted state or no job. "failed" may be from its last run, while the job waits."""
+    if (yield from get_property(job.unit_path, UNIT, "ActiveState", str)) in wanted:
+        return True
+    return not (yield from _has_job(job.unit_path))
+
+
+def _has_job(path: str) -> Generator[Step, Any, bool]:
+    return bool((yield from get_property(path, UNIT, "Job", tuple))[:1] != (0,))
 
 
 def _is_node_stopping() -> Generator[Step, Any, bool]:
@@ -124,7 +132,7 @@ def _stop_order(job: Job) -> Generator[Step, Any, dict[str, list[str]]]:
     unread = [(job.unit, job.unit_path)]
     while unread:
         unit, path = unread.pop()
-        if (yield from get_property(path, UNIT, "Job", tuple))[:1] != (0,):
+        if (yield from _has_job(path)):
             order[unit] = yield from _unit_names(path, "Before")
         for name in STOP_PROPAGATION:
             for dependant in (yield from _unit_names(path, name)):

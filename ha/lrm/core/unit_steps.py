@@ -25,6 +25,14 @@ NO_SUCH_JOB = "org.freedesktop.systemd1.NoSuchJob"
 INVALID_ARGUMENTS = "org.freedesktop.DBus.Error.InvalidArgs"
 UNKNOWN_METHOD = "org.freedesktop.DBus.Error.UnknownMethod"
 UNKNOWN_PROPERTY = "org.freedesktop.DBus.Error.UnknownProperty"
+NO_REPLY = "org.freedesktop.DBus.Error.NoReply"
+"""The bus's error for a call that was pending when systemd left the bus."""
+NOT_ON_THE_BUS = tuple(
+    f"org.freedesktop.DBus.Error.{name}"
+    for name in ("ServiceUnknown", "NameHasNoOwner", "TimedOut", "Timeout", "Disconnected", "Spawn.ChildExited")
+)
+"""The bus's errors for a call that it could not deliver to systemd."""
+ALREADY_SUBSCRIBED = "org.freedesktop.systemd1.AlreadySubscribed"
 
 OBJECT_PATH = re.compile(r"/|(/[A-Za-z0-9_]{1,255}){1,20}")
 
@@ -52,7 +60,10 @@ class BusFailure(Struct, frozen=True):
 
 
 class Ask(Struct, frozen=True):
-    """Call a D-Bus method. The result of this step is the reply's body, a tuple."""
+    """Call a D-Bus method. The result of this step is the reply's body, a tuple.
+
+    A call whose reply is lost is sent again, so it must be safe to repeat.
+    """
 
     method: str
     signature: str = ""

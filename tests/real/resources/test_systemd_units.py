@@ -8,7 +8,9 @@ import select
 import socket
 import subprocess
 import threading
+import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -16,6 +18,7 @@ from jeepney import new_error, new_method_return
 
 from ha.lrm.core.units import UnitOutcome, action
 from ha.lrm.io.systemd import SystemBus
+from ha.lrm.io.systemd.bus import REPEAT_MS
 from ha.lrm.msg import Agents, GetMetadata, ListAgents, Metadata
 from tests.real.support.fake_systemd import Manager, Unit, bus
 from tests.real.support.lrm_node import LrmNode, lrm_node
@@ -90,6 +93,8 @@ def test_states_and_jobs(node: LrmNode, manager: Manager) -> None:
     assert (result.rc, "dependency" in result.exit_reason) == (1, True)
     unit.job_result, manager.tells_jobs = "done", False
     assert node.run("start", "web", "systemd").rc == 0  # detected from the unit's state, since no signal was sent
+    unit.state = "failed"
+    assert "state failed" in node.run("start", "web", "systemd", user_data="again").exit_reason  # and no timeout
 
 
 def test_class_service_prefers_a_unit_to_a_script(node: LrmNode, manager: Manager) -> None:
@@ -179,12 +184,37 @@ def test_the_bus_dies_during_an_operation(
     node: LrmNode, manager: Manager, daemon: tuple[str, subprocess.Popen[bytes]]
 ) -> None:
     manager.instead["StartUnit"] = lambda message: (daemon[1].kill(), new_method_return(message))[1]
-    result = node.run("start", "web", "systemd")
-    assert (result.rc, result.status) == (1, "error")
-    assert "closed the connection" in result.exit_reason
-    daemon[1].wait()  # A dying process may close its connections before its listening socket.
+    result = node.run("start", "web", "systemd", timeout_ms=1_500)
+    assert (result.rc, result.status, "cannot connect" in result.exit_reason) == (1, "timeout", True)
+
+
+def test_a_bus_on_which_systemd_was_never_seen_fails_at_once(node: LrmNode) -> None:
     result = node.run("monitor", "web", "systemd")
-    assert (result.rc, "cannot connect" in result.exit_reason) == (1, True)
+    assert (result.rc, result.status, "ServiceUnknown" in result.exit_reason) == (1, "error", True)
+
+
+@pytest.mark.parametrize("restarts_bus", [False, True], ids=["reexec", "bus"])
+def test_a_lost_call_is_repeated(
+    node: LrmNode, manager: Manager, daemon: tuple[str, subprocess.Popen[bytes]], short_path: Path, restarts_bus: bool
+) -> None:
+    steps = (("start", "Reload"), ("monitor", "GetUnit"), ("stop", "StopUnit"), ("start", "ListUnitsByPatterns"))
+    process = daemon[1]
+    with ThreadPoolExecutor() as pool, contextlib.ExitStack() as buses:
+        for operation, method in steps:
+            manager.silent, before = {method}, manager.count(method)
+            result = pool.submit(node.run, operation, "web", "systemd", user_data=method)
+            wait_for(lambda method=method, before=before: manager.count(method) > before, "the call is pending")
+            if restarts_bus:
+                process.kill()
+                process.wait()
+            manager.stop()
+            time.sleep(1.2 * REPEAT_MS / 1000)  # so that a repeated call finds nobody
+            if restarts_bus:
+                _, process = buses.enter_context(bus(short_path))
+            manager.silent = set()
+            manager.join_bus()
+            assert (result.result().rc, result.result().exit_reason) == (0, "")
+            assert manager.units["web.service"].state == ("inactive" if operation == "stop" else "active")
 
 
 GARBAGE = {

@@ -53,10 +53,14 @@ class Manager:
     on_reload: Callable[[], None] = lambda: None
 
     def __post_init__(self) -> None:
+        self._jobs = 0
+        self.join_bus()
+
+    def join_bus(self) -> None:
+        """Connect under a new unique name, as systemd also does after `stop`, when it has re-executed itself."""
         self.connection: DBusConnection = open_dbus_connection(self.address)
         self.connection.send_and_get_reply(message_bus.RequestName(SYSTEMD))
         self._stopped = False
-        self._jobs = 0
         self._thread = threading.Thread(target=self._serve, daemon=True)
         self._thread.start()
 
@@ -120,6 +124,8 @@ class Manager:
             answer: tuple[str, object] = ("s", "loaded" if unit else "not-found")
         elif wanted == "Type":
             answer = ("s", "notify")
+        elif wanted == "Job":
+            answer = ("(uo)", (0, "/"))
         elif wanted == "MainPID":
             answer = ("u", unit.main_pid if unit else 0)
         else:

@@ -5,6 +5,10 @@
 
 Only `close` blocks. A malformed or oversized message closes the connection and fails all running dialogues; the next
 dialogue reconnects. Each dialogue has its own timeout, so an unanswered call delays no other operation.
+
+`systemctl daemon-reexec`, which an upgrade of systemd or libc runs, takes systemd off the bus for a moment, and the bus
+itself can be restarted. Units and jobs outlast both. So a lost call is no answer, and is repeated until the dialogue's
+timeout. Only if systemd has never been seen on the bus does its absence fail a dialogue at once.
 """
 
 from __future__ import annotations
@@ -25,8 +29,11 @@ from jeepney.low_level import Parser
 from msgspec import Struct, field
 
 from ha.lrm.core.unit_steps import (
+    ALREADY_SUBSCRIBED,
     MANAGER,
     MANAGER_PATH,
+    NO_REPLY,
+    NOT_ON_THE_BUS,
     Ask,
     AwaitJob,
     AwaitReload,
@@ -55,6 +62,8 @@ MAX_ERROR_TEXT_LENGTH = 300
 RELOAD_TIMEOUT_MS = 600_000
 """Only a backstop: each operation that waits for a reload has its own timeout."""
 LAST_RELOAD_WAIT_S = 0.5
+REPEAT_MS = 250
+"""The delay before a lost call is sent again."""
 
 
 Answer = Any
@@ -85,6 +94,8 @@ class RunningDialogue(Struct, eq=False):
     doing: str = "connecting to the bus"
     """Describes the current step, for the exit reason after a failure."""
     awaited_job: str = ""
+    call: Ask | None = None
+    """The current step, while it is a call that is queued or awaits its reply."""
     ended: bool = False
 
 
@@ -124,6 +135,7 @@ class SystemBus:
         self._removed: OrderedDict[str, str] = OrderedDict()
         """The results of systemd jobs that ended before a dialogue waited for them, by job path."""
         self._without_drop_in: set[str] = set()
+        self._has_seen_systemd = False
 
     def run(
         self, dialogue: Generator[Step, Any, Answer], timeout_ms: int, on_end: OnEnd, *, is_stop: bool = False
@@ -146,12 +158,10 @@ class SystemBus:
 
     def close(self) -> None:
         """Close the connection, after the reload that changed drop-ins still need. systemd finishes its jobs."""
-        for running in self._dialogues:
-            running.ended = True
-        self._dialogues.clear()
-        self._waiting.clear()
+        self._abandon_dialogues()
         if self._reloads.has_changed_drop_ins:
             self._reload_before_closing()
+            self._abandon_dialogues()
         self._reloads = Reloads()
         if self._link is not None:
             self._watcher.unwatch(self._link.socket.fileno())
@@ -160,10 +170,16 @@ class SystemBus:
 
     # Dialogues -------------------------------------------------------------------------------------------------------
 
+    def _abandon_dialogues(self) -> None:
+        for running in self._dialogues:
+            running.ended = True
+        self._dialogues.clear()
+        self._waiting.clear()
+
     def _advance(self, running: RunningDialogue, answer: object) -> None:
         """Give the dialogue the result of its current step, and execute its next step."""
         running.turn += 1
-        running.awaited_job = ""
+        running.awaited_job, running.call = "", None
         try:
             if isinstance(answer, Refused):
                 step = running.dialogue.throw(answer)
@@ -287,13 +303,25 @@ class SystemBus:
     # Calls -----------------------------------------------------------------------------------------------------------
 
     def _ask(self, running: RunningDialogue, ask: Ask) -> None:
-        if self._link is None and not self._connect(running):
+        running.call = ask
+        if self._link is None:
+            self._connect(running)
+        if self._link is not None:
+            self._waiting[running] = ask
+            self._send_waiting(self._link)
+
+    def _repeat_call(self, running: RunningDialogue, cause: str) -> None:
+        """Send the dialogue's lost call again after a delay, if it is at a call."""
+        if (ask := running.call) is None:
             return
-        link = self._link
-        if link is None:  # the connection failed at once, which has ended all dialogues
-            return
-        self._waiting[running] = ask
-        self._send_waiting(link)
+        running.call = None
+        running.doing = f"repeating the call of systemd's {ask.method}: {cause}"
+
+        def due() -> None:
+            if not running.ended:
+                self._ask(running, ask)
+
+        self._watcher.call_at(self._watcher.now() + REPEAT_MS, due)
 
     def _send_waiting(self, link: Link) -> None:
         while self._link is link and link.ready and self._waiting and may_call(len(link.asked)):
@@ -308,7 +336,13 @@ class SystemBus:
             if running.ended or running.turn != turn:
                 return None
             if message.header.message_type is MessageType.error:
-                return self._advance(running, _refusal(message))
+                refusal = _refusal(message)
+                if refusal.name == NO_REPLY:
+                    self._has_seen_systemd = True
+                if self._has_seen_systemd and refusal.name in (NO_REPLY, *NOT_ON_THE_BUS):
+                    return self._repeat_call(running, str(refusal))
+                return self._advance(running, refusal)
+            self._has_seen_systemd = True
             sender = str(message.header.fields.get(HeaderFields.sender, ""))
             if sender != link.manager:  # systemd has re-executed itself and has a new bus name
                 link.manager = sender
@@ -324,21 +358,21 @@ class SystemBus:
 
     # The connection --------------------------------------------------------------------------------------------------
 
-    def _connect(self, running: RunningDialogue) -> bool:
+    def _connect(self, running: RunningDialogue) -> None:
         if self._address is None:
-            self._end(running, BusFailure("this node has no system bus", absent=True))
-            return False
+            return self._end(running, BusFailure("this node has no system bus", absent=True))
         stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         try:
             stream.connect(self._address)
         except OSError as error:
             stream.close()
-            self._end(running, BusFailure(f"cannot connect to the system bus at {self._address}: {error}"))
-            return False
+            reason = f"cannot connect to the system bus at {self._address}: {error}"
+            if self._has_seen_systemd:
+                return self._repeat_call(running, reason)
+            return self._end(running, BusFailure(reason))
         self._link = link = Link(stream, Authenticator())
         self._watcher.watch(stream.fileno(), lambda: self._readable(link))
-        self._send(link, link.authenticator.data_to_send() or b"")  # type: ignore[union-attr]
-        return self._link is link
+        return self._send(link, link.authenticator.data_to_send() or b"")  # type: ignore[union-attr]
 
     def _send(self, link: Link, data: bytes) -> None:
         link.unsent += data
@@ -354,7 +388,7 @@ class SystemBus:
             if len(link.unsent) > MAX_BUFFERED_BYTES:
                 return self._disconnect(link, f"the system bus is not reading; {len(link.unsent)} bytes are queued")
         except OSError as error:
-            return self._disconnect(link, f"the system bus closed the connection: {error}")
+            return self._on_closed(link, f"the system bus closed the connection: {error}")
         return self._watcher.watch_writable(link.socket.fileno(), (lambda: self._flush(link)) if link.unsent else None)
 
     def _readable(self, link: Link) -> None:
@@ -363,9 +397,9 @@ class SystemBus:
         except BlockingIOError:
             return None
         except OSError as error:
-            return self._disconnect(link, f"the system bus closed the connection: {error}")
+            return self._on_closed(link, f"the system bus closed the connection: {error}")
         if not data:
-            return self._disconnect(link, "the system bus closed the connection")
+            return self._on_closed(link, "the system bus closed the connection")
         try:
             messages = self._parse(link, data)
         except Exception as error:  # the parser may raise anything for malformed bytes
@@ -413,7 +447,7 @@ class SystemBus:
         self._call(link, new_method_call(BUS, "Hello"), named)
 
     def _log_subscription_error(self, message: Message) -> None:
-        if message.header.message_type is MessageType.error:
+        if message.header.message_type is MessageType.error and _refusal(message).name != ALREADY_SUBSCRIBED:
             self._note("warning", f"cannot subscribe to systemd's job signals; polling instead: {_refusal(message)}")
 
     def _on_message(self, link: Link, message: Message) -> None:
@@ -442,10 +476,23 @@ class SystemBus:
                 self._note("warning", f"ignoring an invalid JobRemoved signal: {str(body)[:MAX_ERROR_TEXT_LENGTH]}")
         return None
 
+    def _on_closed(self, link: Link, reason: str) -> None:
+        """Repeat the pending calls on a new connection, because the bus may be restarting."""
+        if not self._has_seen_systemd:
+            self._disconnect(link, reason)
+        elif self._link is link:
+            self._drop(link)
+            for running in self._dialogues:
+                self._repeat_call(running, reason)
+
     def _disconnect(self, link: Link, reason: str) -> None:
         """Close a broken connection, and fail all running dialogues with `reason`."""
-        if self._link is not link:
-            return
+        if self._link is link:
+            self._drop(link)
+            for running in list(self._dialogues):
+                self._end(running, BusFailure(f"{reason}, while {running.doing}"))
+
+    def _drop(self, link: Link) -> None:
         self._link = None
         self._removed.clear()
         self._waiting.clear()
@@ -453,8 +500,6 @@ class SystemBus:
         with contextlib.suppress(OSError):
             link.socket.shutdown(socket.SHUT_RDWR)
         link.socket.close()
-        for running in list(self._dialogues):
-            self._end(running, BusFailure(f"{reason}, while {running.doing}"))
 
 
 def _refusal(message: Message) -> Refused:
