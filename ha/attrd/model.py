@@ -137,6 +137,25 @@ def set_path(state: str) -> str:
     return f"{state}/transient_attributes"
 
 
+def identity_path(state: str) -> str:
+    """Return the XPath of the node_state at `state` and of its stray attributes, for `read_identity`."""
+    return f"{state}|{strays_path(state)}"
+
+
+def strays_path(state: str) -> str:
+    """Return the XPath of a node_state's transient attributes that have another id than the node.
+
+    Releases up to 0.3.0 wrote them after the node's id had changed. The scheduler reads only a node's first element.
+    """
+    return f"{set_path(state)}[@id!=../@id]"
+
+
+def with_id(state: str, node_id: str) -> str:
+    """Return an XPath that matches the node_state at `state` only while it has this id."""
+    quote = '"' if "'" in node_id else "'"
+    return f"{state}[@id={quote}{node_id}{quote}]"
+
+
 def pairs_path(state: str, tag: str, names: Iterable[str]) -> str:
     """Return the XPath of a node_state's transient attributes with these names, in any set with this tag."""
     wanted = " or ".join(f"@name='{plain_name(name)}'" for name in names)
@@ -166,12 +185,32 @@ def to_xml(node_id: str, pairs: Iterable[tuple[str, str, str]]) -> str:
     return f"<node_state><transient_attributes id={quoteattr(node_id)}>{inner}</transient_attributes></node_state>"
 
 
-def read_state(xml: str) -> tuple[str, dict[str, tuple[str, str]]]:
-    """Return a node_state's id, and the set id and value of each attribute by name. Raises ValueError for other XML."""
+def read_identity(xml: str) -> tuple[str, bool]:
+    """Return the node's id in the matches of `identity_path`, and whether there are strays. Raises ValueError."""
+    found = _parse(xml)
+    states = found.findall("node_state") if found.tag == "xpath-query" else []
+    return _id_of(states[0] if len(states) == 1 else found), bool(states)
+
+
+def read_state(xml: str) -> dict[str, tuple[str, str]]:
+    """Return the set id and value of each attribute in a node_state, by name. Raises ValueError for other XML.
+
+    A stray attribute gets the default set, because the id of its own set is made from the node's former id.
+    """
     state = _parse(xml)
+    node_id = _id_of(state)
+    found: dict[str, tuple[str, str]] = {}
+    for holder in state.iterfind("transient_attributes"):
+        is_stray = holder.get("id") != node_id
+        for name, (set_id, value) in _pairs(holder.iterfind("*")).items():
+            found[name] = "" if is_stray else set_id, value
+    return found
+
+
+def _id_of(state: etree._Element) -> str:
     if state.tag != "node_state" or not state.get("id"):
         raise ValueError(f"invalid element <{state.tag}>: expected a node_state with an id")
-    return state.get("id", ""), _pairs(state.iterfind("transient_attributes/*"))
+    return state.get("id", "")
 
 
 def read_remote_sets(xml: str) -> dict[str, dict[str, tuple[str, str]]]:

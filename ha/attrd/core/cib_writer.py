@@ -2,6 +2,9 @@
 """Writes the attributes that this attrd owns to the CIB: one request at a time, resent until it is answered.
 
 A value is read from the table only when its request is built, so several quick changes lead to a single write.
+
+A node's id can change, as when a node that ran alone joins a cluster. So a write applies only while the node has the id
+that the request was built with. Attributes under a former id are removed once the values are under the present one.
 """
 
 from __future__ import annotations
@@ -40,13 +43,14 @@ BATCH_LIMIT = 500
 
 class Request(Struct):
     """The request in flight to the cib: a query for a node's id, a write of `entries`, or the removal of all its
-    attributes.
+    attributes or of the stray ones.
     """
 
     node: str
     message: Query | Write
     entries: list[Entry] = []
     clears: bool = False
+    removes_strays: bool = False
 
 
 class CibWriter:
@@ -57,6 +61,7 @@ class CibWriter:
         self._table = table
         self._ready_at: dict[Key, Instant] = {}
         self._to_clear: set[str] = set()
+        self._with_strays: set[str] = set()
         self._ids: dict[str, str] = {}
         self._request: Request | None = None
         self._not_before: dict[str, Instant] = {}
@@ -91,6 +96,8 @@ class CibWriter:
     def cancel(self, node: str) -> None:
         """Cancel the scheduled writes for a node, because another attrd owns its attributes now."""
         self._to_clear.discard(node)
+        self._with_strays.discard(node)
+        self._ids.pop(node, None)
         for key in [key for key in self._ready_at if key[0] == node]:
             del self._ready_at[key]
 
@@ -117,7 +124,7 @@ class CibWriter:
         self._request = None
         if message.rc == 0:
             try:
-                self._ids[request.node], _ = model.read_state(message.xml)
+                self._on_identity(request.node, *model.read_identity(message.xml))
             except ValueError as error:
                 self._not_before[request.node] = now + RETRY_MS
                 self._context.log("error", f"cannot read the node_state of {request.node} from the CIB: {error}")
@@ -129,6 +136,13 @@ class CibWriter:
         else:
             # The changes that depend on this write keep waiting.
             self._not_before[request.node] = now + (ARRIVAL_MS if message.rc == NO_SUCH else RETRY_MS)
+
+    def _on_identity(self, node: str, node_id: str, has_strays: bool) -> None:
+        self._ids[node] = node_id
+        if has_strays and self._context.owns(node):
+            self._context.log("notice", f"moving the attributes of {node} in the CIB to its present id {node_id}")
+            self._with_strays.add(node)
+            self.schedule(self._table.public(self._table.keys_of(node)), self._context.now)
 
     def on_written(self, message: Written, report: Callable[[Entry, int, str], None]) -> None:
         """Call `report(entry, rc, reason)` for each attribute of a finished write, and schedule a retry if it was
@@ -146,13 +160,16 @@ class CibWriter:
                 report(entry, 0, "")
             return
         self._not_before[request.node] = now + RETRY_MS
-        if message.rc == NO_SUCH:
-            self._ids.pop(request.node, None)
         for entry in request.entries:
             self._ready_at.setdefault((entry.node, entry.name), now)
-            report(entry, message.rc, message.reason)
         if request.clears:
             self._to_clear.add(request.node)
+        if request.removes_strays:
+            self._with_strays.add(request.node)
+        if message.rc == NO_SUCH and self._ids.pop(request.node, None) is not None:
+            return  # the node has another id or has left the CIB, which the next query shows
+        for entry in request.entries:
+            report(entry, message.rc, message.reason)
         self._context.log(
             "warning", f"cannot write the attributes of {request.node} to the CIB; retrying: {message.reason}"
         )
@@ -181,7 +198,7 @@ class CibWriter:
             return None
         if self._request is not None:
             return self._resend_at
-        clears = [self._not_before.get(node, 0) for node in self._to_clear]
+        clears = [self._not_before.get(node, 0) for node in self._to_clear | self._with_strays]
         return min([*clears, *map(self._when, self._ready_at)], default=None)
 
     def _when(self, key: Key) -> Instant:
@@ -197,7 +214,7 @@ class CibWriter:
             return Request(node, Write(request_id=self._id(), operation="delete-all", xpath=xpath), clears=True)
         ready = sorted(key for key in self._ready_at if self._when(key) <= now)
         if not ready:
-            return None
+            return self._remove_strays(now)
         node = ready[0][0]
         entries = []
         for key in [key for key in ready if key[0] == node]:
@@ -207,6 +224,14 @@ class CibWriter:
             else:
                 entries.append(entry)
         return self._of_node(node, entries) if entries else self._next(now)
+
+    def _remove_strays(self, now: Instant) -> Request | None:
+        node = min((node for node in self._with_strays if self._not_before.get(node, 0) <= now), default=None)
+        if node is None:
+            return None
+        self._with_strays.remove(node)
+        xpath = model.strays_path(self._state_path(node))
+        return Request(node, Write(request_id=self._id(), operation="delete-all", xpath=xpath), removes_strays=True)
 
     def _of_node(self, node: str, entries: list[Entry]) -> Request:
         """Return the next request for one node's attributes: removals first, then a query for its id if unknown, then
@@ -224,10 +249,11 @@ class CibWriter:
             return self._write(node, removed, Write(request_id=self._id(), operation="delete-all", xpath=xpath))
         node_id = self._ids.get(node)
         if node_id is None:
-            return Request(node, Query(request_id=self._id(), xpath=path, no_children=True))
+            return Request(node, Query(request_id=self._id(), xpath=model.identity_path(path), no_children=True))
         batch = entries[:BATCH_LIMIT]
         xml = model.to_xml(node_id, [(entry.set_id, entry.name, entry.value or "") for entry in batch])
-        return self._write(node, batch, Write(request_id=self._id(), operation="modify", xpath=path, xml=xml))
+        xpath = model.with_id(path, node_id)
+        return self._write(node, batch, Write(request_id=self._id(), operation="modify", xpath=xpath, xml=xml))
 
     def _state_path(self, node: str) -> str:
         return model.state_path(node, any_case=self._context.may_be_remote(node))

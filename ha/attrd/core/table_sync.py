@@ -98,7 +98,7 @@ class TableSync:
         self._awaits_cib = False
         if message.rc == 0:
             try:
-                _, pairs = model.read_state(message.xml)
+                pairs = model.read_state(message.xml)
             except ValueError as error:
                 self._context.log("error", f"cannot read this node's attributes from the CIB: {error}")
                 pairs = {}
