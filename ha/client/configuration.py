@@ -35,9 +35,11 @@ from ha.client.plan.model import Difference, Plan, SecretSource
 from ha.client.source.xml_input import read_stream
 from ha.config.agents import installed_catalog
 from ha.config.form.absent_nodes import skip_absent_nodes
+from ha.config.form.export import EXPORTED_SECTIONS
 from ha.config.form.merging import Merged, merge
 from ha.config.form.reading import Form, read_form
 from ha.config.validation import Finding, validate
+from ha.config.validation.earlier_releases import as_in_a_file
 from ha.ipc.client import listens
 from ha.masking import MASK
 from ha.pe.io.collector import paused_collector
@@ -107,12 +109,14 @@ def parse_form(data: bytes, name: str) -> Form:
 
 
 def merge_form(
-    root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False, for_writing: bool = False
-) -> tuple[Merged, tuple[str, ...]]:
+    root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False,
+    for_writing: bool = False, is_initial: bool = False,
+) -> tuple[Merged, tuple[str, ...]]:  # fmt: skip
     """Return the form merged into `cib`, and the warnings. Fails if it has errors. No secret's source is read.
 
     `nodes` names cluster nodes that `cib` does not list yet. With `offline`, what depends on this machine's agents or
     on the cluster's nodes is only a warning. The secrets that a remote form gives in full are kept only `for_writing`.
+    With `is_initial`, the form begins a cluster, and a whole export is taken with the mistakes of its former cluster.
     """
     catalog = installed_catalog(root)
     with _mistakes_reported(), paused_collector():
@@ -123,6 +127,8 @@ def merge_form(
         merged, skipped = (merged, []) if offline else skip_absent_nodes(merged, nodes)
         nodes = (*nodes, *skipped)
         findings = validate(merged.configuration, catalog, cib.find("configuration"), nodes=nodes, offline=offline)
+    is_whole_export = is_initial and all(name in form.sections for name in EXPORTED_SECTIONS)
+    findings = [as_in_a_file(each, is_whole_export=is_whole_export) for each in findings]
     if form.is_remote and not for_writing:
         findings = [each for each in findings if MASK not in each.value]
     errors = [_located(each, merged) for each in findings if each.severity == "error"]
@@ -138,7 +144,10 @@ def compile_form(
     root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False, for_writing: bool = False
 ) -> Compiled:
     """Return the configuration of `merge_form`, with the sources of its secrets, which must be readable."""
-    merged, warnings = merge_form(root, form, cib, nodes=nodes, offline=offline, for_writing=for_writing)
+    return _with_secrets(*merge_form(root, form, cib, nodes=nodes, offline=offline, for_writing=for_writing))
+
+
+def _with_secrets(merged: Merged, warnings: tuple[str, ...]) -> Compiled:
     sources = []
     for secret in merged.secrets:
         file = os.path.abspath(os.path.expanduser(secret.file)) if secret.file else ""
@@ -157,7 +166,7 @@ def read_initial(root: Root, path: Path, nodes: Sequence[str]) -> Initial:
         raise ClientError(Exit.DATA_ERROR, f"{path} is a saved plan: expected a configuration in YAML or XML")
     if isinstance(content, bytes):
         return Initial(read_stream(io.BytesIO(content), str(path)))
-    compiled = compile_form(root, content, Document.empty().root, nodes=nodes)
+    compiled = _with_secrets(*merge_form(root, content, Document.empty().root, nodes=nodes, is_initial=True))
     return Initial(etree.tostring(compiled.configuration, encoding="utf-8"), compiled.secrets, compiled.warnings)
 
 

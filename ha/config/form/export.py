@@ -17,6 +17,9 @@ from ha.config.form.resources import export_fence_device, export_resource, expor
 from ha.config.form.vocabulary import PARTS, SECTIONS
 from ha.config.form.writing import to_yaml
 
+EXPORTED_SECTIONS = tuple(section for section in SECTIONS if section != "expect")
+"""Every export has all of these, also the empty ones."""
+
 
 def export_text(cib: Element) -> str:
     """Return the configuration of a <cib> as YAML. Raises FormError if it is outside the CIB language."""
@@ -47,7 +50,7 @@ def export_data(cib: Element) -> Data:
         if section.tag not in CIB_SECTIONS or configuration.find(section.tag) is not section:
             raise cannot_export(section, "it is not a section of the CIB, or occurs twice")
     usage = Usage.of(configuration)
-    data: Data = {section: [] if section == "constraints" else {} for section in SECTIONS if section != "expect"}
+    data: Data = {section: [] if section == "constraints" else {} for section in EXPORTED_SECTIONS}
     resources = configuration.findall("resources/*")
     # New devices go before all other resources, and then come new connections. Any that stands later must stay there.
     if devices := by_name(takewhile(is_fence_device, resources)):
