@@ -8,7 +8,6 @@ import select
 import socket
 import subprocess
 import threading
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -18,7 +17,6 @@ from jeepney import new_error, new_method_return
 
 from ha.lrm.core.units import UnitOutcome, action
 from ha.lrm.io.systemd import SystemBus
-from ha.lrm.io.systemd.bus import REPEAT_MS
 from ha.lrm.msg import Agents, GetMetadata, ListAgents, Metadata
 from tests.real.support.fake_systemd import Manager, Unit, bus
 from tests.real.support.lrm_node import LrmNode, lrm_node
@@ -193,6 +191,13 @@ def test_a_bus_on_which_systemd_was_never_seen_fails_at_once(node: LrmNode) -> N
     assert (result.rc, result.status, "ServiceUnknown" in result.exit_reason) == (1, "error", True)
 
 
+def test_a_systemd_that_has_left_the_bus_is_awaited_until_the_timeout(node: LrmNode, manager: Manager) -> None:
+    assert node.run("monitor", "web", "systemd").rc == 7
+    manager.stop()
+    result = node.run("stop", "web", "systemd", timeout_ms=600)
+    assert (result.status, "ServiceUnknown" in result.exit_reason) == ("timeout", True)
+
+
 @pytest.mark.parametrize("restarts_bus", [False, True], ids=["reexec", "bus"])
 def test_a_lost_call_is_repeated(
     node: LrmNode, manager: Manager, daemon: tuple[str, subprocess.Popen[bytes]], short_path: Path, restarts_bus: bool
@@ -208,7 +213,6 @@ def test_a_lost_call_is_repeated(
                 process.kill()
                 process.wait()
             manager.stop()
-            time.sleep(1.2 * REPEAT_MS / 1000)  # so that a repeated call finds nobody
             if restarts_bus:
                 _, process = buses.enter_context(bus(short_path))
             manager.silent = set()

@@ -17,6 +17,8 @@ from ha.runner.spool import Spool
 from tests.real.support.waiting import wait_for
 from tests.unit.runner.test_runners import Bench, is_dead, runner_of, successor
 
+NO_SETSID = NotImplementedError("posix_spawn: setsid unavailable on this platform")
+
 
 @pytest.fixture(params=["as built", "without setsid"])
 def bench(tmp_path: Path, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Bench]:
@@ -24,7 +26,7 @@ def bench(tmp_path: Path, request: pytest.FixtureRequest, monkeypatch: pytest.Mo
 
     def spawn_as_conda(*arguments: object, setsid: bool = False, **options: object) -> int:
         if setsid:
-            raise NotImplementedError("posix_spawn: setsid unavailable on this platform")
+            raise NO_SETSID
         return spawn(*arguments, **options)
 
     if request.param == "without setsid":
