@@ -25,6 +25,8 @@ What drives it:
   scenario               scripted tests with recorded traces; `configuration` reads their crm shell syntax
   swarm, plan            random clusters under random faults, by seed
   faults, administrators, closed_ports, corosync_faults, disaster, targeted_faults    the swarm's fault injectors
+  disk_faults, fencing_faults, path_faults, worker_faults    those for parts that fail only halfway
+  partial_failures       the runs with these, which `disk_checks` and `progress` judge
   search                 one more fault after every step of a failover
   replay                 replays recordings of real workers
 
