@@ -8,7 +8,8 @@ Rule. This module decides what each word is. argparse only converts the values a
 
 * An option that needs a value takes the next word, even an empty one or one that starts with a dash.
 * An optional value is the next word, unless that starts with a dash.
-* Short options may be joined, and the first one with a value takes the rest of the word.
+* Short options may be joined, and the first one with a value takes the rest of the word. Unlike in Pacemaker, the
+  value in `-v=1` is 1, as it was in earlier releases.
 * A switch ignores the value in `--switch=value`.
 * Of repeated options, the last one counts, and the values of the others are not checked.
 * A word that belongs to no option is ignored, unless the tool takes or refuses such words.
@@ -107,7 +108,7 @@ class Parser(argparse.ArgumentParser):
         for end, letter in enumerate(word[1:], start=2):
             action = self._option_string_actions.get(f"-{letter}")
             if action is not None and action.nargs != 0:
-                yield f"-{letter}", word[end:] or None
+                yield f"-{letter}", word[3:] if word.startswith(f"-{letter}=") else word[end:] or None
                 return
             yield f"-{letter}", None
 

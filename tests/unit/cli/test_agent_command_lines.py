@@ -47,7 +47,7 @@ def run(line):
         ("crm_attribute -p -v 1 -v 2", "2"),
         ("crm_attribute -p -v ''", ""),
         ("crm_attribute -p -v --", "--"),
-        ("crm_attribute -p -v=1", "=1"),
+        ("crm_attribute -p -v=1", "1"),
         ("crm_attribute -p -qv -INFINITY", "-INFINITY"),
         ("crm_attribute -pdb --upd -q --quiet=yes", "-q"),
         ("crm_attribute -t '' -l reboot -n other -p -v 1", "1"),
