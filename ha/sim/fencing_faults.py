@@ -15,6 +15,7 @@ from ha.sim.world import World
 
 DEVICE, SPARE = "fence", "spare-fence"
 """The device of `ha.sim.stack.swarm_configuration`, and the one that `levels_and_delays` may add."""
+POLL_MS = 200
 ANSWER_CHECKS_MS = (50, 500)
 """The target of a false result must be able to answer when that is reported, and at these times after it."""
 
@@ -91,24 +92,31 @@ def hang_lists(context: FaultContext) -> None:
 
 
 def swap_minority(context: FaultContext) -> None:
-    """Partition one node, and then another in its place, which may still be waiting to fence the first."""
+    """Partition one node, and then another in its place, preferably one that is waiting to fence the first."""
     names = list(context.cluster.world.nodes)
     if len(names) < 3:
         return
-    first, second = context.chance.sample(names, 2)
+    first, other = context.chance.sample(names, 2)
     pauses = context.chance.random() < 0.3
 
     def isolate(name: str) -> None:
-        for other in names:
-            if other != name:
-                context.cluster.cut(name, other)
+        for each in names:
+            if each != name:
+                context.cluster.cut(name, each)
 
     def rejoin(name: str, but: str = "") -> None:
-        for other in names:
-            if other not in (name, but):
-                heal_link(context, name, other)
+        for each in names:
+            if each not in (name, but):
+                heal_link(context, name, each)
 
-    def swap() -> None:
+    def watch(polls: int) -> None:
+        second = next((name for name in names if name != first and _delays_fencing(context.cluster.node(name))), "")
+        if second or not polls:
+            swap(second or other)
+        else:
+            context.at(POLL_MS, lambda: watch(polls - 1))
+
+    def swap(second: str) -> None:
         isolate(second)
         rejoin(first, but=second)
         node = context.cluster.node(second)
@@ -118,7 +126,12 @@ def swap_minority(context: FaultContext) -> None:
         context.later(12_000, 25_000, lambda: rejoin(second))
 
     isolate(first)
-    context.later(1_200, 6_000, swap)
+    watch(context.chance.randrange(3_000, 10_000) // POLL_MS)
+
+
+def _delays_fencing(node: Node) -> bool:
+    stonithd = node.processes.get("stonithd")
+    return stonithd is not None and any(timer.startswith(("delay ", "begin ")) for timer in stonithd.armed())
 
 
 WITH_DEVICES: tuple[FaultInjector, ...] = (answer_late, boot_quickly, suspend_until_fenced, hang_lists, swap_minority)
@@ -128,7 +141,7 @@ WITH_DEVICES: tuple[FaultInjector, ...] = (answer_late, boot_quickly, suspend_un
 def levels_and_delays(chance: Random, nodes: Sequence[str]) -> tuple[str, ...]:
     """Draw lines that give DEVICE delays, a second device and levels. They are merged in order, after DEVICE exists."""
     delays = (
-        f"pcmk_delay_base={chance.randrange(1, 10)}s",
+        f"pcmk_delay_base={chance.randrange(3, 12)}s",
         f"pcmk_delay_base={chance.choice(nodes)}:{chance.randrange(3, 10)}s",
         f"pcmk_delay_max={chance.randrange(2, 12)}s",
     )
