@@ -14,6 +14,10 @@ stop) exit 1 ;;
 esac
 """
 PAGER = '#!/bin/sh\n[ "$CRM_alert_kind" != fencing ] || echo "$CRM_alert_node $CRM_alert_rc" >>/lab/pages\n'
+LIAR = """#!/bin/sh
+grep -q action=metadata || exit 0
+echo '<resource-agent><parameters/><actions><action name="reboot"/><action name="status"/></actions></resource-agent>'
+"""
 SLOW_METADATA = """#!/bin/sh
 options=$(cat)
 case $options in
@@ -36,18 +40,21 @@ def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the
         pairs = "".join(f'<nvpair id="e-{name}" name="{name}" value="{value}"/>' for name, value in elsewhere.items())
         for machine in cluster.machines:
             machine.write("/usr/bin/pager-agent", PAGER, 0o755)
+            machine.write("/usr/sbin/fence_liar", LIAR, 0o755)
         cluster.run(other, "touch /lab/pages && chmod 666 /lab/pages")
         cluster.run(
             other,
             "cibadmin --modify --allow-create --xml-text '<configuration><resources>"
             f'<primitive id="elsewhere" class="stonith" type="fence_apc"><instance_attributes id="e">{pairs}'
-            "</instance_attributes></primitive></resources><fencing-topology>"
+            '</instance_attributes></primitive><primitive id="liar" class="stonith" type="fence_liar"/>'
+            "</resources><fencing-topology>"
             f'<fencing-level id="a" index="1" target="{dc}" devices="elsewhere"/>'
-            f'<fencing-level id="b" index="2" target="{dc}" devices="power"/></fencing-topology>'
+            f'<fencing-level id="b" index="2" target="{dc}" devices="liar"/>'
+            f'<fencing-level id="c" index="3" target="{dc}" devices="power"/></fencing-topology>'
             '<alerts><alert id="pager" path="/usr/bin/pager-agent"/></alerts></configuration>\'',
         )
         cluster.settle()
-        assert cluster.run(other, f"stonith_admin --quiet --list {dc}").split() == ["power"]
+        assert cluster.run(other, f"stonith_admin --quiet --list {dc}").split() == ["liar", "power"]
 
         # As in Pacemaker, ACLs do not apply to fencing (tests/twins/scenarios/acls/fencing.yaml).
         cluster.run(other, "useradd -G haclient bob && useradd eve && crm_attribute --name enable-acl --update true")
@@ -63,6 +70,7 @@ def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the
             cluster[dc].await_boot(after=boots)
         cluster.check_services()
         cluster.run(other, f"grep -q 'the device does not list {dc}' /var/log/heartbeat/ha-log")
+        cluster.run(other, f"grep -q 'liar on .* but {dc} is still running' /var/log/heartbeat/ha-log")
         assert f"{dc} 0" in cluster.run(other, "cat /lab/pages").splitlines()
 
 

@@ -10,13 +10,14 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 from concurrent.futures import ThreadPoolExecutor
 from itertools import repeat
 
-from ha.heartbeat.model.power_off import ON_COROSYNC as NO_DETECTION
 from tests.documents import REPOSITORY, blocks, is_shown_by, rewrite
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images, power_switch
+from tests.machines import services
 from tests.machines.cluster import TIMEOUT_S, booted, deliver_package
 
 PAGE = REPOSITORY / "docs" / "tutorial.md"
@@ -52,7 +53,6 @@ def true_output(machine, command, shown):
     def final_attempt():
         done = machine.run(f"cd /root; exec 2>&1; {command}", input="", check=False, timeout=TIMEOUT_S)
         done.stdout = done.stdout.replace("Cluster demo on corosync:", "Cluster demo:")
-        done.stdout = done.stdout.replace(f"not active for n1, n2, n3: {NO_DETECTION}", "active for n1, n2, n3")
         may_repeat = command.startswith(REPEATED) and now() - began < TIMEOUT_S
         is_final = done.returncode == 0 and (not shown or is_shown_by(shown, done.stdout))
         return None if may_repeat and not is_final else done
@@ -83,13 +83,12 @@ def follow(cluster, block, changes):
 
 
 def check_power_off_detection(cluster):
-    """Assert that the answer "off" has ended the deadtime of n1, and that the answer "on" gets no node fenced."""
-    cluster.run("n2", "ha timeline")
-    (incident,) = json.loads(cluster["n2"].run("ha timeline --output-as json").stdout)["incidents"]
-    answer, dead, *later = incident["events"]
-    assert answer["what"] == "power-status" and "n1 is off" in answer["detail"]
-    assert "off according to fence device power" in dead["detail"]
-    assert [each["what"] for each in later if each["what"] in ("fenced", "started")][:2] == ["fenced", "started"]
+    """Assert that fence_virsh is not asked. With a power switch, "on" gets no node fenced, and "off" ends the wait."""
+    detect = "crm_resource --meta --set-parameter detect-power-off --parameter-value true --resource"
+    assert "reports a suspended machine as off" in cluster.run("n1", f"{detect} power && ha config check")
+    parameters = shlex.join(f"{name}={value}" for name, value in services.DEVICE.items())
+    cluster.run("n1", f"ha fencing add switch fence_apc {parameters} && {detect} switch")
+    assert "Power-off detection is active for n1, n2, n3" in cluster.run("n1", "ha fencing drill")
 
     def has_answered():
         search = "grep -q 'reports that n3 is on' /var/log/heartbeat/ha-log"
@@ -99,6 +98,12 @@ def check_power_off_detection(cluster):
         cluster.machines.link("n3", False)
         wait_until(has_answered, TIMEOUT_S, every=0.3, what="the answer about n3")
         cluster.machines.link("n3", True)
+    with cluster.disturbing(*cluster.nodes, without=["n1"]):
+        cluster.cut_power("n1")
+    incidents = json.loads(cluster["n2"].run("ha timeline --output-as json").stdout)["incidents"]
+    ((answer, dead, *later),) = (each["events"] for each in incidents if each["events"][0]["what"] == "power-status")
+    assert "n1 is off" in answer["detail"] and "off according to fence device switch" in dead["detail"]
+    assert [each["what"] for each in later if each["what"] in ("fenced", "started")][:2] == ["fenced", "started"]
 
 
 def test_from_the_package_to_a_failover(layer):
@@ -118,7 +123,6 @@ def test_from_the_package_to_a_failover(layer):
             if session != block.session:
                 outdated.append((block, session))
         assert [name for name in cluster.nodes if cluster[name].processes("nginx")] == ["n1"]
-        assert (NO_DETECTION in cluster.run("n1", "ha config check")) == (layer == "corosync")
         if layer == "heartbeat":
             check_power_off_detection(cluster)
     assert [name == "n1" for name in served] == [True, False, True, False, True] and {*served} <= {"n1", "n2", "n3"}

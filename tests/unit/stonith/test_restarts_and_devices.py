@@ -7,7 +7,7 @@ import pytest
 
 from ha.ccm.msg import MembershipEvent
 from ha.stonith.model.execution import FenceAgentResult, RunFenceAgent
-from tests.unit.stonith.world import FAILS, HANGS, OK, POWER, Behaviour, Killed, World
+from tests.unit.stonith.world import FAILS, HANGS, OK, POWER, Behaviour, Killed, World, primitive
 
 BAN = '<rsc_location id="l" rsc="power" node="n1" score="-INFINITY"/>'
 
@@ -185,3 +185,14 @@ def test_a_job_that_the_previous_stonithd_had_not_begun_runs_immediately() -> No
     world.nodes["n1"].fences("n3")
     world.advance(1_000)
     assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
+
+
+def test_a_list_that_always_hangs_fails_no_operation_and_is_not_repeated_for_ever() -> None:
+    world = World(primitive("power"), behave=lambda _, request: HANGS if request.action == "list" else OK)
+    node = world.nodes["n1"]
+    for number, operation in enumerate(("start", "monitor", "monitor"), start=1):
+        node.device(operation, str(number))
+        world.advance(6_000)
+        assert [done.rc for done in node.lrmd] == [0] * number
+    actions = [call.request.action for call in world.calls if call.node == "n1"]
+    assert actions == ["list", "monitor", "list", "monitor", "monitor"]
