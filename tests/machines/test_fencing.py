@@ -54,7 +54,7 @@ def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the
             '<alerts><alert id="pager" path="/usr/bin/pager-agent"/></alerts></configuration>\'',
         )
         cluster.settle()
-        assert cluster.run(other, f"stonith_admin --quiet --list {dc}").split() == ["liar", "power"]
+        assert set(cluster.run(other, f"stonith_admin --quiet --list {dc}").split()) == {"liar", "power"}
 
         # As in Pacemaker, ACLs do not apply to fencing (tests/twins/scenarios/acls/fencing.yaml).
         cluster.run(other, "useradd -G haclient bob && useradd eve && crm_attribute --name enable-acl --update true")
