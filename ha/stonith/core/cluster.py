@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.ccm.msg import View, ViewId, lives
+from ha.ccm.msg import View, ViewId, ViewUsed, lives
 from ha.machine import Everyone, Instant, Local, Outbox, Persist
 from ha.stonith.model.records import VIEW, RecordError, decode, encode
 
@@ -31,6 +31,7 @@ class Cluster:
         self.quorate = False
         self.newest_view: ViewId | None = None
         """The newest view that ccm or any request has named. Requests from older views are rejected."""
+        self._view_on_disk: ViewId | None = None
         self._wall_offset_ms = 0
 
     @property
@@ -47,7 +48,7 @@ class Cluster:
         if data is None:
             return
         try:
-            self.newest_view = decode(data, ViewId)
+            self.newest_view = self._view_on_disk = decode(data, ViewId)
         except RecordError as error:
             self._outbox.log("error", f"cannot read the saved view; accepting requests of any view: {error}")
 
@@ -58,6 +59,8 @@ class Cluster:
         """Apply a view from ccm. Without a view, quorum is lost and the last members are kept."""
         self.quorate = view is not None and view.quorate
         if view is not None:
+            if self._view_on_disk is not None and view.id < self._view_on_disk:
+                self._outbox.send(Local("ccm"), ViewUsed(view=self._view_on_disk))
             self.learn_view(view.id)
             self.joined_at.update({node: self._outbox.now for node in view.names() if node not in self.members})
             self.members, self.early_ms = view.names(), view.early_ms
