@@ -99,7 +99,8 @@ def check_power_off_detection(cluster):
         wait_until(has_answered, TIMEOUT_S, every=0.3, what="the answer about n3")
         cluster.machines.link("n3", True)
     with cluster.disturbing(*cluster.nodes, without=["n1"]):
-        cluster.cut_power("n1")
+        cluster.to_be_fenced.append("n1")
+        cluster.run("n4", "virsh destroy n1")
     incidents = json.loads(cluster["n2"].run("ha timeline --output-as json").stdout)["incidents"]
     ((answer, dead, *later),) = (each["events"] for each in incidents if each["events"][0]["what"] == "power-status")
     assert "n1 is off" in answer["detail"] and "off according to fence device switch" in dead["detail"]
