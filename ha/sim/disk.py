@@ -70,6 +70,7 @@ class Disk(Struct):
     """Added to every sync."""
     troubled_at_us: int = -1
     """When a write last met one of `fault` and `hangs`, or -1 if none has since the last repair."""
+    repairs: int = 0
     files: dict[str, dict[str, bytes]] = {}
     stores: dict[str, Store] = {}
     """By the name of the worker that owns them."""
@@ -143,6 +144,7 @@ class Disk(Struct):
     def repair(self) -> None:
         """End every fault. The writes that hang complete at once."""
         self.slow_share, self.full, self.fault, self.hangs, self.delay_us = 0.0, False, "", False, 0
+        self.repairs += 1
         hanging, self._hanging, self.troubled_at_us = self._hanging, [], -1
         for ticket in hanging:
             self.agenda.after(0, partial(self._end, ticket))

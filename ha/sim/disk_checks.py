@@ -24,13 +24,13 @@ class NamedDisks:
     """Checks that the status names a disk within NAMED_WITHIN_MS after a write has failed or begun to hang.
 
     That holds on the node itself, and on every node that gets its report. The time begins again when one of the node's
-    workers is replaced or frozen.
+    workers is replaced or frozen, or its disk was repaired meanwhile.
     """
 
     def __init__(self, world: World) -> None:
         self._world = world
-        self._workers: dict[str, tuple[list[Process], int]] = {}
-        """The workers of each node, and the time since which they have run."""
+        self._workers: dict[str, tuple[object, int]] = {}
+        """For each node: its workers and the number of repairs, and the time since which both are unchanged."""
         self._due_us: dict[str, int] = {}
         self.checks = 0
 
@@ -39,8 +39,9 @@ class NamedDisks:
         now_us = self._world.agenda.now_us
         for name, node in self._world.nodes.items():
             workers = [each for each in node.processes.values() if not each.frozen and not node.paused]
-            if name not in self._workers or self._workers[name][0] != workers or len(workers) < len(node.processes):
-                self._workers[name] = workers, now_us
+            known = workers, node.disk.repairs
+            if name not in self._workers or self._workers[name][0] != known or len(workers) < len(node.processes):
+                self._workers[name] = known, now_us
             if not workers or node.disk.troubled_at_us < self._workers[name][1]:
                 self._due_us.pop(name, None)
             elif now_us >= self._due_us.setdefault(name, now_us + NAMED_WITHIN_MS * MS):

@@ -94,10 +94,13 @@ def read_pulse(root: Root) -> Pulse:
     elif state := _ask(root, "crmd", GetState(request_id="pulse", node="dc"), State, DC_TIMEOUT_MS):
         restarts = [(loop.resource_id, loop.restarts) for loop in state.restart_loops]
         slow = [(each.resource_id, 2 * each.age_ms > each.timeout_ms) for each in state.running if is_slow(each.age_ms)]
-        manager = (state.dc, state.idle, state.waits, restarts, slow)
+        stalls = [(each.cause, each.node) for each in state.stalls]
+        manager = (state.dc, state.idle, state.waits, restarts, slow, stalls)
     peers = tuple(Peer(line.node, line.kind, line.state, line.links) for line in lines)
     silences = [line.long_silence is None for line in lines]
-    return Pulse(Links(root.node_name(), peers), (down, manager, silences, _corosync(root, down, PULSE_TIMEOUT_MS)))
+    disks = _disk_faults(root, {}, asks_cib="cib" not in down and not haresources_mode(root))
+    inputs = down, manager, silences, disks, _corosync(root, down, PULSE_TIMEOUT_MS)
+    return Pulse(Links(root.node_name(), peers), inputs)
 
 
 def live_status(root: Root, cib: bytes) -> Status:

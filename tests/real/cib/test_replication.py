@@ -157,7 +157,9 @@ def failing_disk(cluster: TestCluster, node: str) -> Iterator[None]:
 
 
 def complains(cluster: TestCluster, asked: str, victim: str) -> bool:
-    return f"{victim} cannot write the CIB to its disk" in cluster.run(asked, "ha", "status").stdout
+    return (
+        f"{victim} cannot write {cluster.layout.root(victim).state_dir}: " in cluster.run(asked, "ha", "status").stdout
+    )
 
 
 def test_other_nodes_store_changes_while_one_disk_fails(cluster: TestCluster) -> None:
@@ -184,4 +186,4 @@ def test_other_nodes_store_changes_while_one_disk_fails(cluster: TestCluster) ->
         for asked in cluster.layout.nodes:
             wait_for(lambda asked=asked, victim=victim: not complains(cluster, asked, victim), f"{asked} knows")
         log = "".join(path.read_text() for path in cluster.layout.root(victim).log_dir.iterdir())
-        assert log.count(": cannot write the CIB: ") <= 1
+        assert log.count(f"critical: {victim} cannot write {document.parent}: ") == 1
