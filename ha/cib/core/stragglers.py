@@ -102,7 +102,9 @@ class Stragglers:
 
     @property
     def _has_news(self) -> bool:
-        return self._blocked_ms >= FIRST_REPORT_MS or bool(self._followers.lagging)
+        """False for a crmd that has set no patience, because its release does not know the report."""
+        is_waiting = self._blocked_ms >= FIRST_REPORT_MS or bool(self._followers.lagging)
+        return is_waiting and self._context.patience_ms > 0
 
     def _report(self) -> None:
         followers, view = self._followers, self._followers.ballot.view

@@ -152,12 +152,16 @@ class Stalls:
         if not self._cib.is_loaded:
             return  # no member can join before that
         operations: dict[str, list[tuple[Instant, int]]] = {}
+        relays: set[str] = set()
         for since, node, operation in self._actions.operations():
-            operations.setdefault(self._status.copy.router_of(node), []).append((since, operation.timeout_ms))
+            if operation.node:  # on a remote node, it may also wait for the connection's monitor to fail
+                relays.add(self._status.copy.router_of(node))
+            else:
+                operations.setdefault(node, []).append((since, operation.timeout_ms))
         for node in self._membership.members:
             is_joined, pending = self._joins.is_confirmed(node), operations.get(node)
             is_gone = not is_joined or self._membership.is_reported_down(node)
-            if self._courier.has_actions_for(node) or (pending and is_gone):
+            if self._courier.has_actions_for(node) or (is_gone and (pending or node in relays)):
                 yield Hold(causes.ACTION, node, self._acknowledged[node], self.patience_ms)
             elif pending and not self._actions.recording:
                 longest_ms = max(timeout_ms for _, timeout_ms in pending)
