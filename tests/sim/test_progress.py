@@ -8,7 +8,7 @@ import pytest
 from ha.cib.core import followers
 from ha.cib.model.patience import patience_ms
 from ha.cib.msg import Fetch
-from ha.machine import Event, Machine, Received
+from ha.machine import Event, Machine, Received, Remote
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
@@ -27,6 +27,11 @@ EXTRA = "primitive extra ocf:heartbeat:Dummy"
 class IgnoresFetch(Planted):
     def filter_event(self, event: Event) -> Event | None:
         return None if isinstance(event, Received) and isinstance(event.message, Fetch) else event
+
+
+class IgnoresPeers(Planted):
+    def filter_event(self, event: Event) -> Event | None:
+        return None if isinstance(event, Received) and isinstance(event.sender, Remote) else event
 
 
 def node_as(cluster: Cluster, role: str, home: str) -> str:
@@ -205,6 +210,30 @@ def test_a_dc_that_gets_no_answer_from_most_members_fences_none(worker: str) -> 
     assert problems(cluster, dc, "error")
 
 
+def test_a_dc_whose_own_workers_keep_restarting_gives_way_instead_of_fencing_its_peer() -> None:
+    cluster, home = running_cluster(2)
+    stall(cluster, home, "cib")
+    keep_killing(cluster, dc_of(cluster), "tengine")
+    recovery_ms(cluster, home, 2 * PATIENCE_MS + SLACK_MS)
+    assert logged(cluster, f"no longer the DC: it gets no answer from {home}")
+    assert not fenced(cluster)
+
+
+def test_one_of_two_that_may_lack_changes_does_not_fence_its_stalled_peer() -> None:
+    def wrap(node: str, worker: str, machine: Machine) -> Machine:
+        return IgnoresPeers(machine, node) if is_deaf and (node, worker) == ("n2", "cib") else machine
+
+    is_deaf = False
+    cluster, _ = running_cluster(2, wrap=wrap)
+    is_deaf = True
+    for name in ("n1", "n2"):
+        cluster.power_off(name)
+    cluster.start(["n1", "n2"])
+    cluster.world.run_for(4 * PATIENCE_MS)
+    assert logged(cluster, "waiting for n2 (replication)")
+    assert not logged(cluster, "fencing n2")
+
+
 def test_a_node_in_maintenance_is_not_fenced() -> None:
     cluster, home = running_cluster(2, on_dc=True)
     peer = node_as(cluster, "idle", home)
@@ -232,6 +261,12 @@ def test_a_member_that_does_not_join_a_new_dc_is_fenced_when_it_holds_back_a_sta
     assert f"it waits for {victim} to " in problems(cluster, dc, "error")
     assert cluster.world.run_while(lambda: not is_running(cluster), PATIENCE_MS + SLACK_MS)
     assert fenced(cluster) == sorted([victim, home])
+
+
+def test_an_lrmd_that_does_not_answer_is_an_error() -> None:
+    cluster, home = running_cluster(3)
+    stall(cluster, home, "lrmd")
+    assert f"lrmd on {home} is not answering" in problems(cluster, dc_of(cluster), "error")
 
 
 def test_a_dc_that_does_not_answer_is_an_error_once_a_result_waits_for_it() -> None:

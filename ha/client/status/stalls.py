@@ -14,7 +14,6 @@ AWAITED = {
     causes.REPLICATION: "the cib of {node} to acknowledge a change",
     causes.JOIN: "{node} to report which resources run there",
     causes.ACTION: "{node} to answer an action",
-    causes.RESULT: "the result of an operation on {node}, which has outlasted its timeout",
     causes.CIB: "its own cib",
     causes.PENGINE: "its own scheduler (pengine)",
     causes.TENGINE: "its own transition engine (tengine)",

@@ -10,8 +10,6 @@ JOIN = "join"
 """Its crmd has not reported which resources run there, which holds back a start."""
 ACTION = "action"
 """Its crmd does not acknowledge an action, or has gone down before reporting the result."""
-RESULT = "result"
-"""Its operations have outlasted their timeouts without a result."""
 LAGGING = "lagging"
 """Its cib is behind. The DC does not wait for it, so this is the only cause that holds up nothing."""
 

@@ -29,8 +29,8 @@ from ha.machine import Instant
 from ha.stonith.msg import FenceNode
 
 TIMER = "progress"
-WITHOUT_REMEDY = (causes.MEMBERSHIP, causes.STORAGE, causes.RESULT)
-"""Another DC would wait for the same, and fencing would not help or is not justified."""
+WITHOUT_REMEDY = (causes.MEMBERSHIP, causes.STORAGE)
+"""Another DC would wait for the same, and fencing would not help."""
 OWED = {
     causes.REPLICATION: "acknowledged a change of the CIB",
     causes.JOIN: "reported its resources",

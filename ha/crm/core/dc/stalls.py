@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Finds out what the DC is waiting for without any progress.
 
-A *hold* is something that the DC waits for and that has no deadline of its own. A slow operation within its timeout, a
-fencing, a takeover grace, transition-delay and the wait for booting nodes are not holds. Each hold has a mark that
-changes with any progress, such as the number of actions that a member has acknowledged. A hold whose mark stays the
-same for the time in `ha.cib.model.patience` is a *stall*.
+A *hold* is something that the DC waits for and that has no deadline of its own. An operation that a member has
+accepted, a fencing, a takeover grace, transition-delay and the wait for booting nodes are not holds. Each hold has a
+mark that changes with any progress, such as the number of actions that a member has acknowledged. A hold whose mark
+stays the same for the time in `ha.cib.model.patience` is a *stall*.
 
 Time is counted in ticks, so a pause of this node does not count against another.
 """
@@ -151,20 +151,11 @@ class Stalls:
     def _of_members(self) -> Iterator[Hold]:
         if not self._cib.is_loaded:
             return  # no member can join before that
-        operations: dict[str, list[tuple[Instant, int]]] = {}
-        relays: set[str] = set()
-        for since, node, operation in self._actions.operations():
-            if operation.node:  # on a remote node, it may also wait for the connection's monitor to fail
-                relays.add(self._status.copy.router_of(node))
-            else:
-                operations.setdefault(node, []).append((since, operation.timeout_ms))
+        busy = {self._status.copy.router_of(node) for _, node, _ in self._actions.operations()}
         for node in self._membership.members:
-            is_joined, pending = self._joins.is_confirmed(node), operations.get(node)
+            is_joined = self._joins.is_confirmed(node)
             is_gone = not is_joined or self._membership.is_reported_down(node)
-            if self._courier.has_actions_for(node) or (is_gone and (pending or node in relays)):
+            if self._courier.has_actions_for(node) or (is_gone and node in busy):
                 yield Hold(causes.ACTION, node, self._acknowledged[node], self.patience_ms)
-            elif pending and not self._actions.recording:
-                longest_ms = max(timeout_ms for _, timeout_ms in pending)
-                yield Hold(causes.RESULT, node, (len(pending), min(pending)), 2 * longest_ms + self.patience_ms)
             if node in self._guard.awaited and not is_joined:
                 yield Hold(causes.JOIN, node, None, self.patience_ms)
