@@ -15,6 +15,7 @@ In all of them, the status must name a failing disk in time.
 
 from __future__ import annotations
 
+from ha.cib.core import journal
 from ha.sim import disk_checks, progress, worker_faults
 from ha.sim.computer import Computer
 from ha.sim.faults import WORKERS, FaultContext
@@ -57,6 +58,12 @@ class PartialFailures(Swarm):
             case _:
                 super()._inject_faults()
                 self._let_faults_end()
+
+    def _heal(self) -> None:
+        """Also wait until cib has tried the repaired disks again, because it refuses changes until then."""
+        self._repair()
+        self.world.run_for(journal.MAX_RETRY_MS + 1_000)
+        super()._heal()
 
     def _let_faults_end(self) -> None:
         while self.world.agenda.now_us < self.context.undone_us:
