@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 import os
 import shlex
+import time
 from concurrent.futures import ThreadPoolExecutor
 from itertools import repeat
 
@@ -98,6 +99,7 @@ def check_power_off_detection(cluster):
         cluster.machines.link("n3", False)
         wait_until(has_answered, TIMEOUT_S, every=0.3, what="the answer about n3")
         cluster.machines.link("n3", True)
+    time.sleep(2)  # n3 does not take n1 for silent until it has received a status from n1 again
     with cluster.disturbing(*cluster.nodes, without=["n1"]):
         cluster.to_be_fenced.append("n1")
         cluster.run("n4", "virsh destroy n1")
