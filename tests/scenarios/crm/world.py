@@ -15,7 +15,17 @@ from msgspec.structs import asdict
 
 from ha.attrd import msg as attrd
 from ha.attrd.model import failure
-from ha.ccm.msg import ChangeNodes, ConfirmedDown, Member, MembershipEvent, NodesChanged, View, ViewId
+from ha.ccm.msg import (
+    ChangeNodes,
+    ConfirmedDown,
+    GetViewProof,
+    Member,
+    MembershipEvent,
+    NodesChanged,
+    View,
+    ViewId,
+    ViewProof,
+)
 from ha.cib import msg as cib
 from ha.crm.core import Controller, build
 from ha.crm.core.dc.triggers import Demand
@@ -344,6 +354,10 @@ class World(Simulation):
             node.left = True
 
     def _ccm(self, node: Node, message: Message) -> None:
+        if isinstance(message, GetViewProof):
+            view = self.views[node.name]
+            self.give(node.name, "ccm", ViewProof(view=view.id, quorate=view.quorate, since=message.since))
+            return
         if isinstance(message, ChangeNodes):
             self.changes.append(message)
             refused = self.refuse_nodes
