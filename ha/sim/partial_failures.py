@@ -73,7 +73,7 @@ class PartialFailures(Swarm):
         plan = self.plan
         fencing_ms = FENCING_MS if plan.fencing or (plan.watchdog_ms and plan.watchdogs_fence) else None
         for _ in range(2):
-            progress.hold_up_a_recovery(self.context, deadtime_ms=(plan.deadtime_s or 1) * 1_000, fencing_ms=fencing_ms)
+            progress.hold_up_a_recovery(self.context, deadtime_ms=plan.deadtime_ms, fencing_ms=fencing_ms)
             self._repair()
             self._settle()
 

@@ -11,6 +11,8 @@ from random import Random
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.model.patience import patience_ms
+from ha.heartbeat.model.ha_cf import PROFILES
 from ha.sim import (
     closed_ports,
     corosync_faults,
@@ -221,6 +223,17 @@ class Plan(Struct, frozen=True):
     def monitor(self, interval_s: int) -> str:
         """Return the words that configure a monitor. Intervals are short in rounds, which wait for all monitors."""
         return f"op monitor interval={1 + interval_s % 2 if self.rounds else interval_s}s"
+
+    @property
+    def deadtime_ms(self) -> int:
+        return self.deadtime_s * 1_000 or PROFILES[self.times].deadtime_ms
+
+    @property
+    def detection_ms(self) -> int:
+        """How much longer than usual the cluster may need to notice a fault."""
+        if self.fails_partly:
+            return patience_ms(self.deadtime_ms)
+        return self.deadtime_ms if self.times == "vm" else 0
 
     @property
     def injectors(self) -> tuple[FaultInjector, ...]:

@@ -21,7 +21,6 @@ from msgspec import Struct
 from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute
 from ha.cib.msg import Operation, Write, Written
 from ha.crm.model.status import GRACE, SHUTDOWN
-from ha.heartbeat.model.ha_cf import PROFILES
 from ha.machine import Message
 from ha.pe.core.engine import schedule
 from ha.sim import targeted_faults
@@ -99,8 +98,7 @@ class Swarm:
         primitives = [line.split() for line in self.configuration if line.startswith("primitive ")]
         self.resources = tuple(words[1] for words in primitives if not words[2].startswith(WITHOUT_AGENT))
         self.context = FaultContext(self.cluster, self.world.chance("faults"), self.resources)
-        detection_ms = PROFILES["vm"].deadtime_ms if self.plan.times == "vm" else self.plan.deadtime_s * 1_000
-        self.verdicts = Verdicts(self.world, detection_ms)
+        self.verdicts = Verdicts(self.world, self.plan.detection_ms)
         self.acknowledged: dict[str, str] = {}
         self._marks = 0
         self._lost: list[str] = []

@@ -41,7 +41,7 @@ class Verdicts:
     """Raises Violation if a verdict is wrong. The nodes take turns as the one on which the status is read."""
 
     def __init__(self, world: World, detection_ms: int = 0) -> None:
-        """`detection_ms` is a deadtime that the usual quiet does not cover."""
+        """`detection_ms` is a time to notice a fault that the usual quiet does not cover."""
         self._quiet_ms = QUIET_MS + detection_ms
         self._world = world
         self.judge: Callable[[Cluster, Observations], Status] = judge
