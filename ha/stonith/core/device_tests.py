@@ -242,15 +242,15 @@ class DeviceTests:
                     test.checks += judge_list(device, metadata, result.output, test.targets, nodes)
                 self._ask_targets(test)
             case _:
-                is_member = target in self._cluster.members
+                is_member = target in self._cluster.members and not self._executor.has_just_fenced(target)
                 test.checks.append(judge_status(device, metadata, target, result, is_member=is_member))
-                self._record_power(test, target, result)
+                self._record_power(test, target, result, is_member=is_member)
                 self._ask_next(test)
 
-    def _record_power(self, test: RunningTest, target: str, result: FenceAgentResult) -> None:
+    def _record_power(self, test: RunningTest, target: str, result: FenceAgentResult, *, is_member: bool) -> None:
         if result.ok:
             test.seen_on.add(target)
-        elif reports_off(result) and target in self._cluster.members:
+        elif reports_off(result) and is_member:
             test.seen_on.discard(target)
 
     def on_msgwait(self, name: str, msgwait_s: int | OSError) -> None:

@@ -43,6 +43,7 @@ OPERATION_WAIT_SHARE = 0.25
 MAX_INTERRUPTIONS = 2
 """A call fails when this many resource operations have killed it. A recurring monitor would repeat it for ever."""
 INTERRUPTED = FenceAgentResult(ok=False, fate="timeout", reason="the agent repeatedly held up the device's monitor")
+RECENT_MS = 60_000
 MAX_WAITING_TASKS = 100
 """The number of tasks that may wait for one device. A further task fails at once."""
 
@@ -119,12 +120,18 @@ class Executor:
         """The running tasks, by job id."""
         self._delays: dict[str, Task] = {}
         """The delayed tasks, by timer name."""
+        self._fenced_at: dict[str, Instant] = {}
+        """When an agent was last called to fence each target, for RECENT_MS."""
         self._jobs = 0
         self._delay_serial = 0
 
     def on_started(self, incarnation: str, seed: int) -> None:
         self._incarnation = incarnation
         self._chance.seed(seed)
+
+    def has_just_fenced(self, target: str) -> bool:
+        """Return True if this node has called an agent to fence the target, which may not be declared dead yet."""
+        return target in self._fenced_at and self._outbox.now - self._fenced_at[target] < RECENT_MS
 
     def find(self, key: str) -> Task | None:
         """Return the running, waiting or delayed task with this key, or None."""
@@ -238,6 +245,9 @@ class Executor:
         task.job = f"{self._incarnation}.{self._jobs}"
         task.preempted = False
         self._running[task.job] = task
+        if task.kind == "fence" and task.action != "on":
+            recent = {target: at for target, at in self._fenced_at.items() if self.has_just_fenced(target)}
+            self._fenced_at = recent | {task.target: self._outbox.now}
         device = task.device
         left_ms = max(1, task.deadline_ms - self._outbox.now)
         ticket = Ticket(

@@ -8,7 +8,7 @@ import pytest
 from ha.stonith.model.device import AgentCapabilities, Device
 from ha.stonith.model.device_test import judge_list, judge_status
 from ha.stonith.model.execution import FenceAgentResult, RunFenceAgent
-from ha.stonith.msg import DrillDevices, DrillsBegun, FencingStatus, Finding, GetFencingStatus
+from ha.stonith.msg import DrillDevices, DrillsBegun, FenceNode, FencingStatus, Finding, GetFencingStatus
 from tests.unit.stonith.test_devices import APC
 from tests.unit.stonith.world import HANGS, OK, POWER, Behaviour, World, primitive
 
@@ -127,6 +127,15 @@ def test_an_outlet_that_is_off_while_its_node_runs_is_reported() -> None:
     world.nodes["n1"].program(DrillDevices(request_id="d"))
     world.advance(5_000)
     assert not any(what.startswith("pdu from n1") for what in whats(world)), "a lost node's outlet may be off"
+
+
+def test_the_outlet_of_a_member_that_was_just_fenced_may_be_off() -> None:
+    world = World(MAPPED, behave=pdu(off=("2",)))  # type: ignore[arg-type]
+    world.advance(1_000)
+    world.nodes["n1"].program(FenceNode(request_id="f", target="n2", action="off", timeout_ms=10_000))
+    world.nodes["n1"].program(DrillDevices(request_id="d"))
+    world.advance(5_000)
+    assert {what.split(":")[0] for what in whats(world) if "outlet 2 is off" in what} == {"pdu from n2", "pdu from n3"}
 
 
 def test_a_missing_outlet_is_reported() -> None:
