@@ -15,7 +15,7 @@ What runs in it:
   stack, adapters        the production cores, and fakes of their I/O adapters
   rings                  a simulated corosync, below the production cores of `ha.corosync`
   remote                 remote hosts and guests with a simulated pacemaker-remoted, and their swarm runs
-  guarantees             checkers of the guarantees; `corosync_guarantees` adds those for corosync
+  guarantees             checkers of the guarantees; `corosync_guarantees` and `fencing_guarantees` add more
   constraints            checkers of ordering and colocation constraints
   observing, truth, verdicts    what `ha status` would learn, what is really wrong, and the checker that compares them
 

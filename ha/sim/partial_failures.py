@@ -19,6 +19,7 @@ from ha.cib.core import journal
 from ha.sim import disk_checks, progress, worker_faults
 from ha.sim.computer import Computer
 from ha.sim.faults import WORKERS, FaultContext
+from ha.sim.fencing_guarantees import MajorityIsSpared
 from ha.sim.swarm import Swarm
 from ha.sim.world import Violation, Watcher
 
@@ -42,7 +43,7 @@ class PartialFailures(Swarm):
     """Runs one seed whose plan has partial failures."""
 
     def prepare(self) -> None:
-        self.world.watch(disk_checks.ClockSetter(self.world))
+        self.world.watch(disk_checks.ClockSetter(self.world), MajorityIsSpared(self.world))
         super().prepare()
         if self.configuration:
             disk_checks.NamedDisks(self.world).watch()

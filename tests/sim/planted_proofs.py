@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.ccm.msg import GetViewProof, ViewProof
+from ha.ccm.msg import GetViewProof, MembershipEvent, ViewId, ViewProof
 from ha.machine import Local, Received, Send
 from tests.sim.planted import Plant, Planted
 
@@ -23,7 +23,23 @@ class CarelessCrmd(Planted):
         return [each for each in found if not (isinstance(each, Send) and isinstance(each.message, GetViewProof))]
 
 
+class UnprovenStonith(Planted):
+    """Takes its quorum for granted, instead of asking ccm for a proof before it calls a fence agent."""
+
+    worker = "stonithd"
+    view = ViewId(0, "")
+
+    def filter_effects(self, event, effects, now):
+        if isinstance(event, Received) and isinstance(event.message, MembershipEvent) and event.message.view:
+            self.view = event.message.view.id
+        kept = [each for each in effects if not (isinstance(each, Send) and isinstance(each.message, GetViewProof))]
+        if len(kept) == len(effects):
+            return effects
+        return kept + self.step(Received(Local("ccm"), ViewProof(view=self.view, quorate=True, since=now)), now)
+
+
 PLANTS = (
     Plant("a lease without proof", CarelessCrmd, "single instance", likely=17000055),
     Plant("a DC elected without proof", CarelessCrmd, "single DC", likely=17000005),
+    Plant("a delayed fencing without quorum", UnprovenStonith, "single DC", likely=17000064),
 )
