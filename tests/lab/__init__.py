@@ -4,6 +4,7 @@
 The lab needs root, iproute2, nftables, util-linux and overlayfs. Its hosts exit with the process that created them.
 
 hosts         hosts, power, network faults, processes, memory and traffic
+disks         a file system for a host that can turn read-only under open files
 machines      hosts that boot systemd from a minimal Debian, and get the product as a package
 stacks        Pacemaker, Heartbeat 3, keepalived and serf behind one interface (tests.bench.lab_stack adds ours)
 remoted       Debian's pacemaker-remoted on the lab's remote hosts

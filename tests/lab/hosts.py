@@ -410,6 +410,7 @@ class Lab:
         self.shared.chmod(0o777)
         self._cuts: set[tuple[str, str]] = set()
         self._loss: dict[tuple[str, str], float] = {}
+        self._longest: dict[str, int] = {}
         self.wall_offset = time.time() - now()
         self.events_file = self.shared / "events"
         self.events_file.touch()
@@ -577,6 +578,9 @@ class Lab:
                 f'oifname "{self[b].port}" '
                 f"numgen random mod 10000 < {round(percent * 100)} drop"
             )
+        for name, size in sorted(self._longest.items()):
+            for side in ("iifname", "oifname"):
+                lines.append(f'add rule bridge lab forward {side} "{self[name].port}" ip length > {size} drop')
         self._nft("\n".join(lines) + "\n")
 
     def cut(self, sources, targets):
@@ -605,7 +609,14 @@ class Lab:
         self._rules()
         return now()
 
+    def drop_long_packets(self, host: str, longest_bytes: int):
+        """Drop longer IP packets to and from the host. As in a faulty tunnel, the sender gets no ICMP error."""
+        self._longest[host] = longest_bytes
+        self._rules()
+        return now()
+
     def heal(self):
+        self._longest.clear()
         self._cuts.clear()
         self._loss.clear()
         self._rules()

@@ -9,6 +9,8 @@ fenced hosts on. Then every host must be a member, and every resource must run o
 have restarted without a cause. The resources' processes and the agents' log are checked for overlapping instances.
 Options that were written and acknowledged during the faults must be on every host afterwards. The seed and each round
 are printed. With `--layer both`, each cluster layer gets half of the minutes.
+
+Each host keeps its durable state on an ext4 disk. Only a reboot repairs a disk that has turned read-only.
 """
 
 from __future__ import annotations
@@ -32,6 +34,7 @@ from typing import Any
 from ha.ipc.links import WORKERS
 from tests.bench import lab_stack
 from tests.bench.corosync_stack import OursOnCorosync
+from tests.lab import disks
 from tests.lab.hosts import Lab
 from tests.real.programs.chaos_operators import AGENT, AGENT_PATH, Operators
 from tests.real.support.waiting import wait_for
@@ -40,6 +43,8 @@ CONVERGE_TIMEOUT_S = 120
 LOOK_EVERY_S = 0.05
 DATA = "/var/lib/heartbeat"
 TINY_FILE_BYTES = 1024
+LONGEST_PACKETS = (576, 1000, 1280, 1400)
+"""The limits, in bytes, of a path that drops long packets."""
 ACKNOWLEDGED = "acknowledged"
 TOTEM = {"token": 1000, "token_coefficient": 0}
 """corosync's timeouts. With its defaults, most faults would be repaired before it noticed them."""
@@ -64,16 +69,22 @@ class Rack(lab_stack.Power):
     def __init__(self, lab: Any, stack: Any) -> None:
         super().__init__(lab)
         self.stack = stack
+        self.disks = {host.name: disks.Disk(host, DATA) for host in lab}
+        self.read_only: set[str] = set()
+        """The hosts whose disk has turned read-only in this round."""
+        for disk in self.disks.values():
+            disk.mount()
 
     def mend(self) -> None:
         self.lab.heal()
+        while self.read_only:
+            self.lab[self.read_only.pop()].power_off()
         with self.lock:
             for name in sorted(self.frozen):
                 self.lab[name].thaw()
             self.frozen.clear()
             for host in self.lab.on():
                 self.lab.link(host.name, True)
-                host.run(f"while mountpoint -q {DATA}; do umount -l {DATA}; done")  # a repeated fault mounts twice
                 for process in host.processes("ha-cib " + host.name):
                     limit_files(process.pid, "unlimited")
                 if self.is_on_corosync:
@@ -97,6 +108,7 @@ class Rack(lab_stack.Power):
                 if host.is_on:
                     continue
                 host.power_on()
+                self.disks[host.name].mount()
             try:
                 self.stack.start(host)
             except (OSError, RuntimeError, subprocess.CalledProcessError):  # the lab raises RuntimeError
@@ -218,6 +230,7 @@ class Chaos:
             (2, self.split),
             (2, self.cut_one_way),
             (3, self.lose),
+            (3, self.drop_long_packets),
             (2, self.pull_cable),
             (2, self.full_disk),
             (2, self.read_only_disk),
@@ -308,6 +321,13 @@ class Chaos:
         self.rack.lab.lose(percent)
         return f"lose {percent} %"
 
+    def drop_long_packets(self) -> str:
+        host, longest = self.host(), self.chance.choice(LONGEST_PACKETS)
+        if self.rack.is_on_corosync:  # it may break the token ring; the built-in layer sends shorter packets
+            self.lost.update(self.rack.lab.hosts)
+        self.rack.lab.drop_long_packets(host.name, longest)
+        return f"drop packets of {host} above {longest} bytes"
+
     def pull_cable(self) -> str:
         host = self.victim()
         with self.rack.lock:
@@ -324,11 +344,11 @@ class Chaos:
         return f"full disk on {host}"
 
     def read_only_disk(self) -> str:
-        host = self.host()
+        host = self.victim()
         with self.rack.lock:
             if host.is_on and host.name not in self.rack.frozen:
-                # A worker that starts between the two steps and writes keeps the disk writable: no fault occurs.
-                host.run(f"mount --bind {DATA} {DATA} && mount -o remount,bind,ro {DATA} || umount -l {DATA}")
+                self.rack.disks[host.name].turn_read_only()
+                self.rack.read_only.add(host.name)
         return f"read-only disk on {host}"
 
     def write(self) -> None:
@@ -477,6 +497,8 @@ def main() -> int:
     options = parser.parse_args()
     if not lab_stack.prepare():
         return 0
+    if reason := disks.why_not():
+        sys.exit(f"cannot give the hosts their disks: {reason}")
     for layer in LAYERS[options.layer]:
         run(options, layer, options.minutes / len(LAYERS[options.layer]))
     return 0
