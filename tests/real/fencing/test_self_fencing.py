@@ -2,10 +2,12 @@
 """A partitioned node is reset by its watchdog before its peers start what it ran (docs/internals/timing.md).
 
 n1 and n2 are a playground's nodes on this host; n3 is a machine of its own in QEMU, behind the same switch.
+It keeps its durable state on an ext4 disk.
 """
 
 from __future__ import annotations
 
+import subprocess
 import sys
 import time
 from collections.abc import Iterator
@@ -43,6 +45,7 @@ export HA_ROOT={root}
 rmd() {{ {python} -m tests.real.support.guest.patient_rmd --root $HA_ROOT "$@"; }}
 start() {{ rmd || give_up "rmd failed"; await '[ -n "$(titled "ha-crmd n3")" ]'; }}
 exec </dev/ttyS0 >/dev/ttyS0 2>&1
+mount -o errors=remount-ro /dev/vda {state} || give_up "no disk"
 tail -n +1 -F $HA_ROOT/var/log/heartbeat/ha-log 2>/dev/null &
 start
 say started
@@ -69,14 +72,20 @@ def cluster_with_a_guest(driver: str, stop_delay_s: int) -> Iterator[tuple[TestC
                 ha_cf.write(f"keepalive 500ms\nwarntime 2500ms\ndeadtime {DEADTIME_MS}ms\n")
         move_into_the_guest(place)
         c = TestCluster(place, folder)
-        script = SCRIPT.format(repository=REPOSITORY, python=sys.executable, root=place.root(GUEST).prefix)
-        plan = machine.Plan((driver,), writable=True, ports=(place.ports[GUEST],), memory_mb=1024, timeout_s=900)
+        root, disk = place.root(GUEST), folder / "state.ext4"
+        root.state_dir.mkdir(parents=True, exist_ok=True)
+        subprocess.run(["/sbin/mke2fs", "-q", "-t", "ext4", "-d", root.state_dir, disk, "32M"], check=True)
+        script = SCRIPT.format(repository=REPOSITORY, python=sys.executable, root=root.prefix, state=root.state_dir)
+        plan = machine.Plan(
+            (driver, *machine.DISK_MODULES), writable=True, ports=(place.ports[GUEST],), memory_mb=1024, timeout_s=900,
+            qemu_arguments=machine.shared_disk(disk),
+        )  # fmt: skip
         with machine.running(folder, script, plan) as guest:
             guest.await_mark("started")
             control.start_hub(place)
             for node in ("n1", "n2"):
                 c.order(f"on {node}")
-            await_the_guest(c, guest)
+            await_member(c, guest, GUEST)
             service = c.recorder(SERVICE, monitor="10s", stop_delay=stop_delay_s)
             c.load(CONFIGURATION.format(wait_ms=WAIT_MS, service=service, name=SERVICE, guest=GUEST))
             await_the_service(c, guest)
@@ -94,9 +103,9 @@ def move_into_the_guest(place: Layout) -> None:
     (place.root(GUEST).config_dir / "rmd.cf").write_text(f"pair_deadline_ms {PAIR_DEADLINE_MS}\n")
 
 
-def await_the_guest(c: TestCluster, guest: Guest) -> None:
-    member = f"//node_state[@uname='{GUEST}'][@join='member'][@crmd='online']"
-    guest.await_condition(lambda: has(c, member), "the guest is a member")
+def await_member(c: TestCluster, guest: Guest, node: str) -> None:
+    member = f"//node_state[@uname='{node}'][@join='member'][@crmd='online']"
+    guest.await_condition(lambda: has(c, member), f"{node} is a member")
 
 
 def await_the_service(c: TestCluster, guest: Guest) -> None:
@@ -121,6 +130,22 @@ def test_a_partitioned_node_that_cannot_stop_its_service_is_reset() -> None:
         for peer in ("n1", "n2"):
             c.order(f"cut {GUEST} {peer}")
         assert_reset_before_the_peers_start(c, guest, began_s, "softdog, cut off")
+
+
+def test_a_partitioned_node_with_a_read_only_disk_is_reset() -> None:
+    with cluster_with_a_guest("i6300esb", STUCK_S) as (c, guest):
+        state = c.layout.root(GUEST).state_dir
+        guest.order(f"mount -o remount,abort {state}; touch {state}/file || say read-only")  # as after an I/O error
+        guest.await_mark("read-only")
+        c.run("n2", "rmd", "--stop")  # each new view makes the guest's ccm write
+        c.order("reboot n2")
+        await_member(c, guest, "n2")
+        await_the_service(c, guest)
+        assert not started_here(c), "the disk alone has moved the service"
+        began_s = time.monotonic()
+        for peer in ("n1", "n2"):
+            c.order(f"cut {GUEST} {peer}")
+        assert_reset_before_the_peers_start(c, guest, began_s, "i6300esb, read-only disk, partitioned")
 
 
 def test_a_frozen_node_is_reset_and_a_cleanly_stopped_one_is_not() -> None:
