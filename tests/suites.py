@@ -142,7 +142,9 @@ EXTRA = (
     "machines/test_backup.py::test_a_cluster_on_corosync_is_restored_from_the_backup_that_destroy_saves",
     "machines/test_from_pacemaker.py::test_a_running_cluster_moves_to_the_built_in_layer_and_back",
     "machines/test_nodes.py::test_a_node_is_added_and_deleted_a_disk_fills_and_the_package_is_removed[corosync]",
+    "machines/test_partial_failures.py::test_a_read_only_disk_is_reported_and_stops_no_service[corosync]",
     "machines/test_roll.py::test_three_nodes_reboot_and_a_failed_command_stops_the_roll[corosync]",
+    "machines/test_self_fencing.py::test_a_mute_node_is_reset_and_no_healthy_one[corosync]",
     "machines/test_tutorial.py::test_from_the_package_to_a_failover[corosync]",
     "machines/test_upgrades.py::test_from_the_package[0.3.0-corosync]",
     # Each takes several minutes. The gate always installs and upgrades the package, and runs pcs in test_clients.py.
@@ -163,6 +165,7 @@ MACHINE_LIMITS = (
     "keeps no account",
     "keeps no scheduler statistics",
     "no right to real-time priority",
+    "no loop device",
     "nothing keeps root out",
     "reboot(2) is forbidden",
     "root may run a script as anybody",

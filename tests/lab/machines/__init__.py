@@ -8,6 +8,7 @@ layers        cached overlay layers, and the scripts that build them
 images        the images: Debian, corosync, Pacemaker, a compiler, and each release of the product
 machine       a machine, and a lab of machines
 power_switch  an APC power switch for the stock fence_apc, which really cuts the machines' power
+watchdogs     stand-ins for watchdogs, which really cut the power of a machine that stops feeding its own
 slow_loading  a fault: rmd is slow to load its code in a reload
 enter-root    mounts a root directory, then boots systemd or runs a build script in it
 """
