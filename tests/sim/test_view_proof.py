@@ -120,6 +120,15 @@ def test_a_partitioned_node_loses_quorum_although_no_heartbeat_lives_for_a_deadt
     assert not layer.views["n1"].quorate
 
 
+def test_one_of_two_nodes_does_not_blame_its_peer_for_its_own_heartbeat():
+    layer = Layer(2)
+    layer.isolate("n1")
+    restart_heartbeat(layer, 1)
+    assert not layer.ask("n1")
+    restart_heartbeat(layer, 10)
+    assert "n1" not in layer.views and not layer.views["n2"].quorate
+
+
 def test_restarts_of_heartbeat_alone_change_no_view():
     layer = Layer(3)
     restart_heartbeat(layer, 10)

@@ -37,6 +37,8 @@ class Peer(msgspec.Struct):
     generation: int = 0
     evidence: str = ""
     early_ms: int = 0
+    is_unconfirmed: bool = False
+    """`active` stems from a heartbeat that has exited since, and no later one has reached this node."""
     silent: str = ""
     """The reason, if the node is excluded because its ccm does not respond."""
     held: str = ""

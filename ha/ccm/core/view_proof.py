@@ -93,7 +93,8 @@ class ViewProver:
             self._asked_at = None
         elif self._view_status.is_settled():  # a change of the view has its own timeout
             for node in sorted(self._unanswered):
-                self._responsiveness.on_timeout(node)
+                if not self._context.links.peers[node].is_unconfirmed:  # otherwise this node's heartbeat is the cause
+                    self._responsiveness.on_timeout(node)
 
     def advance(self) -> None:
         """Send each waiting worker its proof, or ask the members. This runs after every step."""
