@@ -11,7 +11,6 @@ from __future__ import annotations
 import json
 import os
 import shlex
-import time
 from concurrent.futures import ThreadPoolExecutor
 from itertools import repeat
 
@@ -84,12 +83,22 @@ def follow(cluster, block, changes):
 
 
 def check_power_off_detection(cluster):
-    """Assert that fence_virsh is not asked. With a power switch, "on" gets no node fenced, and "off" ends the wait."""
+    """Assert that fence_virsh is not asked. With a power switch, "off" ends the wait, and "on" gets no node fenced."""
     detect = "crm_resource --meta --set-parameter detect-power-off --parameter-value true --resource"
     assert "reports a suspended machine as off" in cluster.run("n1", f"{detect} power && ha config check")
     parameters = shlex.join(f"{name}={value}" for name, value in services.DEVICE.items())
     cluster.run("n1", f"ha fencing add switch fence_apc {parameters} && {detect} switch")
     assert "Power-off detection is active for n1, n2, n3" in cluster.run("n1", "ha fencing drill")
+
+    with cluster.disturbing(*cluster.nodes):
+        boots = cluster["n1"].boots
+        cluster.to_be_fenced.append("n1")
+        cluster.run("n4", "virsh destroy n1")
+        cluster["n1"].await_boot(after=boots)
+    incidents = json.loads(cluster["n2"].run("ha timeline --output-as json").stdout)["incidents"]
+    ((answer, dead, *later),) = (each["events"] for each in incidents if each["events"][0]["what"] == "power-status")
+    assert "n1 is off" in answer["detail"] and "off according to fence device switch" in dead["detail"]
+    assert [each["what"] for each in later if each["what"] in ("fenced", "started")][:2] == ["fenced", "started"]
 
     def has_answered():
         search = "grep -q 'reports that n3 is on' /var/log/heartbeat/ha-log"
@@ -99,14 +108,6 @@ def check_power_off_detection(cluster):
         cluster.machines.link("n3", False)
         wait_until(has_answered, TIMEOUT_S, every=0.3, what="the answer about n3")
         cluster.machines.link("n3", True)
-    time.sleep(2)  # n3 does not take n1 for silent until it has received a status from n1 again
-    with cluster.disturbing(*cluster.nodes, without=["n1"]):
-        cluster.to_be_fenced.append("n1")
-        cluster.run("n4", "virsh destroy n1")
-    incidents = json.loads(cluster["n2"].run("ha timeline --output-as json").stdout)["incidents"]
-    ((answer, dead, *later),) = (each["events"] for each in incidents if each["events"][0]["what"] == "power-status")
-    assert "n1 is off" in answer["detail"] and "off according to fence device switch" in dead["detail"]
-    assert [each["what"] for each in later if each["what"] in ("fenced", "started")][:2] == ["fenced", "started"]
 
 
 def test_from_the_package_to_a_failover(layer):
