@@ -148,8 +148,8 @@ def test_the_peer_rejoins_a_node_whose_disk_had_failed_before_it_was_alone(layer
     assert len(site.view("n1").members) == 2 and site.events == []
 
 
-def meet_last_man_with_failed_disk(layer, bug=None):
-    site = Site(layer, 2, bug)
+def meet_last_man_with_failed_disk(layer, bug=None, **options):
+    site = Site(layer, 2, bug, **options)
     site.stop("n1")
     site.fail("read-only", "n2")
     site.start(["n1"])
@@ -169,15 +169,27 @@ def test_the_peer_waits_until_the_last_man_standing_can_write(layer):
     assert len(site.view("n1").members) == 2 and site.events == []
 
 
-@on_both_layers
-def test_a_last_man_that_admitted_its_peer_anyway_would_run_the_service_twice(layer):
-    site = meet_last_man_with_failed_disk(layer, CcmTrustsMemory)
+def test_a_last_man_that_admitted_its_peer_anyway_would_run_the_service_twice():
+    site = meet_last_man_with_failed_disk("heartbeat", CcmTrustsMemory)
     site.cut("n1", "n2")
     site.power_off("n2")
     site.run(15)
     site.repair()
     site.start(["n2"])
     with pytest.raises(Violation, match="single"):
+        site.run(30)
+
+
+def test_on_corosync_such_a_last_man_would_start_without_a_change():
+    """Without a quorum device, corosync's wait_for_all keeps it from starting."""
+    site = meet_last_man_with_failed_disk("corosync", CcmTrustsMemory, qdevice="yes")
+    site.power_off("n2")
+    site.run(15)
+    assert site.change("n1") == "committed"
+    site.power_off("n1")
+    site.repair()
+    site.start(["n2"])
+    with pytest.raises(Violation, match="durable configuration"):
         site.run(30)
 
 
