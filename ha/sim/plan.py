@@ -7,6 +7,7 @@ A new kind of run gets a new range of seeds, so that a seed that once found a bu
 from __future__ import annotations
 
 from random import Random
+from typing import Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -135,7 +136,7 @@ class Plan(Struct, frozen=True):
     faults: int
     drift_ppm: tuple[int, ...]
     media: int = 1
-    times: str = "default"
+    times: Literal["default", "fast", "vm"] = "default"
     older: int = 0
     """The number of a node that still runs an older release, or 0."""
     tie_breaker: str = ""
