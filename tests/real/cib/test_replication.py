@@ -162,6 +162,12 @@ def complains(cluster: TestCluster, asked: str, victim: str) -> bool:
     )
 
 
+def logged_failures(cluster: TestCluster, node: str) -> int:
+    root = cluster.layout.root(node)
+    log = "".join(path.read_text() for path in root.log_dir.iterdir())
+    return log.count(f"critical: {node} cannot write {root.cib_dir}: ")
+
+
 def test_other_nodes_store_changes_while_one_disk_fails(cluster: TestCluster) -> None:
     cluster.settle()
     dc = cluster.run("n1", "crmadmin", "-D").stdout.split()[-1]
@@ -169,7 +175,7 @@ def test_other_nodes_store_changes_while_one_disk_fails(cluster: TestCluster) ->
         names = [f"full-{victim}-{asked}" for asked in cluster.layout.nodes]
         with failing_disk(cluster, victim):
             insist(cluster, "n1", f"last-{victim}")
-            wait_for(lambda victim=victim: complains(cluster, victim, victim), "the next checkpoint fails")
+            wait_for(lambda victim=victim: logged_failures(cluster, victim), "the next checkpoint fails")
             for asked, name in zip(cluster.layout.nodes, names, strict=True):
                 assert insist(cluster, asked, name).outcome == "committed"
             assert all(name.encode() in copy.xml for copy in equal(cluster) for name in names)
@@ -185,5 +191,4 @@ def test_other_nodes_store_changes_while_one_disk_fails(cluster: TestCluster) ->
         )
         for asked in cluster.layout.nodes:
             wait_for(lambda asked=asked, victim=victim: not complains(cluster, asked, victim), f"{asked} knows")
-        log = "".join(path.read_text() for path in cluster.layout.root(victim).log_dir.iterdir())
-        assert log.count(f"critical: {victim} cannot write {document.parent}: ") == 1
+        assert logged_failures(cluster, victim) == 1
