@@ -74,8 +74,8 @@ class CcmTrustsMemory(Planted):
 
 
 DISK_PLANTS = (
-    Plant("ccm waits for its disk", CcmWaitsForDisk, "worker recovery"),
-    Plant("heartbeat waits for its disk", HeartbeatWaitsForDisk, "worker recovery"),
-    Plant("cib overlooks a hanging write", CibOverlooksHang, "verdict"),
+    Plant("ccm waits for its disk", CcmWaitsForDisk, "worker recovery", likely=17000033),
+    Plant("heartbeat waits for its disk", HeartbeatWaitsForDisk, "worker recovery", likely=17000001),
+    Plant("cib overlooks a hanging write", CibOverlooksHang, "verdict", likely=17000017),
 )
 """Those that `ha.sim.disk_checks` finds. tests/sim/test_failing_disks.py shows the others, which need a long story."""

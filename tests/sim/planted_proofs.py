@@ -39,7 +39,7 @@ class UnprovenStonith(Planted):
 
 
 PLANTS = (
-    Plant("a lease without proof", CarelessCrmd, "single instance", likely=17000055),
+    Plant("a lease without proof", CarelessCrmd, "single instance", likely=17000098),
     Plant("a DC elected without proof", CarelessCrmd, "single DC", likely=17000005),
     Plant("a delayed fencing without quorum", UnprovenStonith, "single DC", likely=17000064),
 )
