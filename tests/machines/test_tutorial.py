@@ -95,6 +95,7 @@ def check_power_off_detection(cluster):
         cluster.to_be_fenced.append("n1")
         cluster.run("n4", "virsh destroy n1")
         cluster["n1"].await_boot(after=boots)
+        cluster.run("n1", "service heartbeat start")
     incidents = json.loads(cluster["n2"].run("ha timeline --output-as json").stdout)["incidents"]
     ((answer, dead, *later),) = (each["events"] for each in incidents if each["events"][0]["what"] == "power-status")
     assert "n1 is off" in answer["detail"] and "off according to fence device switch" in dead["detail"]
