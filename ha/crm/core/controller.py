@@ -473,7 +473,7 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ("lrmd", Account): lambda member, m: member.node_reports.on_account("lrmd", m),
     ("connectd", Account): lambda member, m: member.node_reports.on_account("connectd", m),
     ("rmd", Workers): lambda member, m: member.node_reports.on_listing("rmd", m),
-    ("heartbeat", Nodes): lambda member, m: member.node_reports.on_listing("heartbeat", m),
+    ("heartbeat", Nodes): Member.on_nodes,
     ("connectd", RemoteHistories): lambda member, m: member.join.on_remote_histories(m),
     ("stonithd", ResetYourself): lambda member, m: member.lease.reset_node(m.reason),
     ("rmd", WatchdogArmed): Member.on_watchdog,

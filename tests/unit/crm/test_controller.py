@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.attrd.msg import UpdateAttribute
-from ha.ccm.msg import GetViewProof, Member, MembershipEvent, View, ViewId, ViewProof
+from ha.ccm.msg import GetViewProof, LayerSettings, Member, MembershipEvent, View, ViewId, ViewProof
 from ha.crm import msg
 from ha.crm.core import Controller, build
 from ha.crm.core.dc.joins import Joiner, JoinPhase
@@ -15,7 +15,7 @@ from ha.crm.core.member.context import MAX_RETRY_MS, Context, Settings
 from ha.crm.core.member.fsm import MAY_BECOME, Fsm
 from ha.crm.core.member.role import Standing
 from ha.crm.model import FEATURE_SET
-from ha.heartbeat.msg import Deliver, ModuleStatus
+from ha.heartbeat.msg import Deliver, GetNodes, ModuleStatus, Nodes
 from ha.lrm.msg import AgentChanged, GetMetadata, History, Metadata, OperationResult, Resource, RunOperation
 from ha.machine import (
     Arm,
@@ -151,6 +151,23 @@ def test_a_long_absent_dc_is_replaced_once_ccm_has_proved_the_view() -> None:
     assert machine.member.role.dc_node == "n2", "a silent ccm may be hiding a partition"
     machine.step(Received(Local("ccm"), ViewProof(view=VIEW, quorate=True, since=2_010)), 60_001)
     assert machine.member.role.is_dc and machine.member.role.term == 3
+
+
+@pytest.mark.parametrize(("answer_ms", "is_elected"), [(10, True), (5_000, False)])
+def test_on_corosync_a_paused_heartbeat_does_not_make_the_dc_absent(answer_ms, is_elected):
+    machine = crmd()
+    settings = LayerSettings(
+        layer="corosync", cluster="c", node_ids={}, deadtime_ms=1_000, has_tie_breaker=False, tie_breaker_wait_ms=0
+    )
+    machine.step(Received(Local("ccm"), settings), 1)
+    view(machine, "n1", "n2")
+    machine.step(Received(Remote("n2", "crmd"), msg.JoinOffer(view=VIEW, term=1, incarnation="i", established=True)), 4)
+    machine.step(Received(Local("heartbeat"), ModuleStatus(node="n2", module="crmd", up=False)), 10)
+    assert sent(machine.step(Fired("election/absent"), 2_010), GetNodes)
+    machine.step(Received(Local("ccm"), ViewProof(view=VIEW, quorate=True, since=2_010)), 2_011)
+    assert machine.member.role.dc_node == "n2"
+    machine.step(Received(Local("heartbeat"), Nodes(nodes=[])), 2_010 + answer_ms)
+    assert machine.member.role.is_dc is is_elected
 
 
 def test_an_offer_for_a_future_view_is_kept_until_that_view() -> None:

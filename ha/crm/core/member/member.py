@@ -43,7 +43,7 @@ from ha.crm.core.member.voter import Voter
 from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.model import stalls
 from ha.crm.msg import JoinAck, Leave, Order, SetAlerts, Stall
-from ha.heartbeat.msg import ModuleStatus
+from ha.heartbeat.msg import ModuleStatus, Nodes
 from ha.lrm.msg import GetHistory, History, OperationResult
 from ha.rmd.msg import WatchdogArmed
 
@@ -116,6 +116,8 @@ class Member:
             self.shutdown.resend_attribute()
             self.start_state.resend()
             self._publish_attributes()
+        elif worker == "heartbeat":
+            self.membership.on_heartbeat_linked()
         elif worker == "ccm":
             self.confirmations.on_ccm_linked()
             self.proofs.on_ccm_linked()
@@ -171,6 +173,12 @@ class Member:
         elif not self.membership.is_reported_down(message.node):
             self.context.batches.set_reader(message.node, False)  # it may return with another release
             self.membership.on_peer_down(message.node)
+            self.election.on_peer_down()
+
+    def on_nodes(self, message: Nodes) -> None:
+        self.node_reports.on_listing("heartbeat", message)
+        if self.membership.on_heartbeat_answer():
+            self.election.review_absences()
             self.election.on_peer_down()
 
     def on_view_proof(self, proof: ViewProof) -> None:

@@ -8,10 +8,13 @@ from collections.abc import Collection
 from ha.ccm.msg import View, ViewId
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.view_proofs import ViewProofs
+from ha.heartbeat.msg import GetNodes
 from ha.machine import Instant, Message
 
 ABSENT_MS = 2_000
 """An election does not wait for a crmd that has been down for this long. rmd replaces a frozen one within 1 s."""
+HEARTBEAT_STALL_MS = 500
+"""A heartbeat that takes longer to answer has been paused, and has yet to learn which crmds are up."""
 
 
 class Membership:
@@ -30,6 +33,8 @@ class Membership:
         """ccm has lost contact with a member, so a new view is likely to follow."""
         self._is_peer_up: dict[str, bool] = {}
         self._peer_down_since: dict[str, Instant] = {}
+        self._heartbeat_asked_at: Instant | None = None
+        self._heartbeat_works_at: Instant = 0
 
     @property
     def members(self) -> tuple[str, ...]:
@@ -81,14 +86,33 @@ class Membership:
     def confirm_absence(self, nodes: Collection[str]) -> bool:
         """Return True if these absent crmds are down rather than partitioned. If that is not known yet, ask ccm.
 
-        That ccm reports no partition is not enough, because ccm itself may be paused or mute.
+        That ccm reports no partition is not enough, because ccm itself may be paused or mute. On corosync, ccm's proof
+        does not pass through heartbeat, which reports the crmds. So heartbeat must answer too.
         """
         if self.may_be_partitioned:
             return False
         since = max(self._peer_down_since[node] for node in nodes) + ABSENT_MS
         if not (is_proven := self._proofs.covers(self.view_id, since)):
             self._proofs.request(since)
+        if self._context.settings.layer == "corosync" and self._heartbeat_works_at < since:
+            if self._heartbeat_asked_at is None:
+                self._heartbeat_asked_at = self._context.now
+                self.on_heartbeat_linked()
+            return False
         return is_proven
+
+    def on_heartbeat_linked(self) -> None:
+        if self._heartbeat_asked_at is not None:
+            self._context.send_to_worker("heartbeat", GetNodes())
+
+    def on_heartbeat_answer(self) -> bool:
+        """Return True if `confirm_absence` was waiting for the answer. After a late one, each absence begins again."""
+        asked_at, self._heartbeat_asked_at = self._heartbeat_asked_at, None
+        if asked_at is not None and self._context.now - asked_at > HEARTBEAT_STALL_MS:
+            self._peer_down_since = dict.fromkeys(self._peer_down_since, self._context.now)
+        elif asked_at is not None:
+            self._heartbeat_works_at = asked_at
+        return asked_at is not None
 
     def is_reported_down(self, node: str) -> bool:
         """Return True if heartbeat's latest report is that the crmd of the node is down."""
