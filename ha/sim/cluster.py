@@ -143,6 +143,12 @@ class Cluster:
         if both_ways:
             self.world.network.cut(other, one, medium)
 
+    def isolate(self, name: str) -> None:
+        """Partition a node from all other nodes."""
+        for other in self.world.nodes:
+            if other != name:
+                self.cut(name, other)
+
     def heal(self) -> None:
         self.world.log("network", "operator", "heal")
         self.world.network.heal_all()

@@ -99,11 +99,6 @@ def swap_minority(context: FaultContext) -> None:
     first, other = context.chance.sample(names, 2)
     pauses = context.chance.random() < 0.3
 
-    def isolate(name: str) -> None:
-        for each in names:
-            if each != name:
-                context.cluster.cut(name, each)
-
     def rejoin(name: str, but: str = "") -> None:
         for each in names:
             if each not in (name, but):
@@ -117,7 +112,7 @@ def swap_minority(context: FaultContext) -> None:
             context.at(POLL_MS, lambda: watch(polls - 1))
 
     def swap(second: str) -> None:
-        isolate(second)
+        context.cluster.isolate(second)
         rejoin(first, but=second)
         node = context.cluster.node(second)
         if pauses and node.powered and not node.paused:
@@ -125,7 +120,7 @@ def swap_minority(context: FaultContext) -> None:
             context.later(2_000, 12_000, node.resume)
         context.later(12_000, 25_000, lambda: rejoin(second))
 
-    isolate(first)
+    context.cluster.isolate(first)
     watch(context.chance.randrange(3_000, 10_000) // POLL_MS)
 
 

@@ -63,15 +63,11 @@ def _maybe_isolate(context: FaultContext, node: Node, lasts_ms: int) -> None:
         return
     others = [name for name in context.cluster.world.nodes if name != node.name]
 
-    def cut() -> None:
-        for other in others:
-            context.cluster.cut(node.name, other)
-
     def heal() -> None:
         for other in others:
             heal_link(context, node.name, other)
 
-    context.later(0, LASTS_MS[0] // 2, cut)
+    context.later(0, LASTS_MS[0] // 2, lambda: context.cluster.isolate(node.name))
     context.at(lasts_ms, heal)
 
 

@@ -43,10 +43,6 @@ class Layer(Watcher):
         assert all(proof.since >= since for proof in self.proofs)
         return self.proofs
 
-    def isolate(self, node):
-        for other in set(self.world.nodes) - {node}:
-            self.cluster.cut(node, other)
-
 
 class EarlierRelease(Planted):
     """Presents every peer as one that does not know AskToVouch."""
@@ -81,7 +77,7 @@ def test_a_member_gets_one_proof_although_another_ccm_is_paused(options):
 def test_a_partitioned_node_gets_no_proof_of_quorum_even_before_it_notices(options):
     layer = Layer(3, **options)
     assert layer.ask("n1")
-    layer.isolate("n1")
+    layer.cluster.isolate("n1")
     assert [proof.quorate for proof in layer.ask("n1", 6_000)] == [False]
 
 
@@ -94,7 +90,7 @@ def test_a_node_whose_heartbeat_is_paused_gives_up_its_quorum_for_lack_of_proof(
 
 def test_a_node_with_quorum_of_its_own_needs_no_peer():
     layer = Layer(3, weights="n1:3")
-    layer.isolate("n1")
+    layer.cluster.isolate("n1")
     assert [proof.quorate for proof in layer.ask("n1", 5)] == [True]
 
 
@@ -115,14 +111,14 @@ def restart_heartbeat(layer, times):
 
 def test_a_partitioned_node_loses_quorum_although_no_heartbeat_lives_for_a_deadtime():
     layer = Layer(3)
-    layer.isolate("n1")
+    layer.cluster.isolate("n1")
     restart_heartbeat(layer, 3)
     assert not layer.views["n1"].quorate
 
 
 def test_one_of_two_nodes_does_not_blame_its_peer_for_its_own_heartbeat():
     layer = Layer(2)
-    layer.isolate("n1")
+    layer.cluster.isolate("n1")
     restart_heartbeat(layer, 1)
     assert not layer.ask("n1")
     restart_heartbeat(layer, 10)

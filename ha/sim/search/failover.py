@@ -185,9 +185,7 @@ class Failover(Swarm):
     def _isolate(self, name: str) -> None:
         """Partition a node from all others, and from the tie-breaker."""
         self.world.register.unreachable.add(name)
-        for other in self.world.nodes:
-            if other != name:
-                self.cluster.cut(name, other)
+        self.cluster.isolate(name)
 
     def _reconnect_all(self) -> None:
         self.cluster.heal()
