@@ -90,6 +90,11 @@ class View(msgspec.Struct, frozen=True):
 
     The report may be wrong, so a wait for that node to stop or reset itself must be longer by this time.
     """
+    is_survivor: bool = False
+    """This is one of two nodes without a tie-breaker, which lacks quorum only because its peer may be running.
+
+    The peer has no quorum either until it has fenced this node. A node that has started alone is not a survivor.
+    """
 
     def names(self) -> tuple[str, ...]:
         return tuple(member.node for member in self.members)

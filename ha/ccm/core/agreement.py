@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.ccm.core import next_view
 from ha.ccm.core.connectivity import SETTLED, dropped
@@ -347,6 +348,7 @@ class Agreement:
         view = next_view.build_view(
             before, agreed, self.context.node, self.context.links, votes=self.context.quorum.votes
         )
+        view = replace(view, is_survivor=not view.quorate and self.context.is_survivor(view.names()))
         self.proposal = None
         self.context.is_installed = True
         self.starting = False

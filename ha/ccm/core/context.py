@@ -138,6 +138,12 @@ class Context(Outbox):
             )
         )
 
+    def is_survivor(self, group: tuple[str, ...]) -> bool:
+        """Return True if this node is alone, and the fencing of its only peer would give it quorum."""
+        facts = Facts(self.state.complete, last_man=False, others_ended=True)
+        is_pair = isinstance(self.quorum, quorum.TwoNode) and not any(self.pending_changes(group))
+        return is_pair and group == (self.node,) and self.quorum.quorate(group, facts)
+
     def _is_being_forced(self, change: Change, group: tuple[str, ...]) -> bool:
         """Return True if the group is still agreeing on this forced change, which gives it no quorum until it is
         decided.

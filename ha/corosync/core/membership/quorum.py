@@ -42,6 +42,13 @@ def survives_peer(standings: Mapping[str, Standing], votes: Mapping[str, int]) -
     return TwoNode(votes).quorate([node], Facts(standing.complete, were_last_quorum(standings), is_peer_down))
 
 
+def is_survivor(standings: Mapping[str, Standing]) -> bool:
+    """Return True if one node of two is alone under `two_node`, and only the fencing of its peer is missing."""
+    own, *others = standings.values()
+    is_pair = own.two_node and len(own.votes) == 2 and len(set(own.votes.values())) == 1
+    return is_pair and not others and own.has_verdict and own.complete and bool(why_no_quorum(standings))
+
+
 def has_latest_cib(standings: Mapping[str, Standing]) -> bool:
     """Return True if half of the cluster, which corosync has chosen, has every acknowledged change.
 

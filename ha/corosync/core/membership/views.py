@@ -93,13 +93,15 @@ class Views:
             self._context.log("warning", message.explanation())
             self._context.save(promised=message.view.instance + 1)
 
-    def install(self, agreed: Proposal, why_lost: Callable[[str], str], withheld: str = "") -> None:
+    def install(
+        self, agreed: Proposal, why_lost: Callable[[str], str], withheld: str = "", *, is_survivor: bool = False
+    ) -> None:
         """Save the view and send it to the workers. `withheld` is why it has no quorum."""
         context, state, before = self._context, self._context.state, self._context.state.view
         assert state.promised == agreed.id.instance
         assert lives(agreed.members)[context.node] == state.life
         assert before is None or before.id.instance < agreed.id.instance
-        bare = View(agreed.id, agreed.members, agreed.quorate, votes=agreed.votes)
+        bare = View(agreed.id, agreed.members, agreed.quorate, votes=agreed.votes, is_survivor=is_survivor)
         view = as_seen(bare, before, context.node, state.ended, why_lost)
         last_quorum = tuple(sorted(view.names())) if view.quorate else state.last_quorum
         claim = state.claim if last_quorum == state.last_quorum else "this boot"
