@@ -13,6 +13,9 @@ from __future__ import annotations
 
 import re
 
+from ha.cib.language.parse import parse_own
+from ha.cib.language.survivor import read_survivor
+
 NEWEST_SCHEMA_MAJOR = 4
 _SCHEMA = re.compile(rb'<cib\b[^>]*? validate-with="(pacemaker-(\d{1,3})\.\d{1,3})"')
 
@@ -35,6 +38,7 @@ def too_new(xml: bytes) -> str:
 def why_not_schedulable(xml: bytes) -> str:
     """Return why the scheduler must not run on this CIB, or "".
 
-    A too new CIB is still scheduled if it has no quorum.
+    A too new CIB is still scheduled if it has no quorum, which is also true of the survivor of two nodes.
     """
-    return "" if _WITHOUT_QUORUM.match(xml) else too_new(xml)
+    why = too_new(xml)
+    return "" if why and (_WITHOUT_QUORUM.match(xml) or read_survivor(parse_own(xml)) is not None) else why

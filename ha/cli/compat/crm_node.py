@@ -3,7 +3,8 @@
 
 Options and output are those of Pacemaker. crmsh parses `-l` as `ID NAME STATE` with a numeric ID, so a node whose
 configured id is not a number is shown with the lowest unused number. On corosync the ids are corosync's, and nodes are
-listed by name.
+listed by name. Like Pacemaker with `two_node`, `-q` reports quorum on the survivor of two nodes
+(`ha.cib.language.survivor`).
 """
 
 from __future__ import annotations
@@ -76,8 +77,9 @@ def _run(options: argparse.Namespace) -> Result:
 def _query(root: Root, options: argparse.Namespace) -> Result:
     if options.command == "name" and (in_agent := os.environ.get("OCF_RESKEY_CRM_meta_on_node")):
         return _named(in_agent, {})
-    name, members, is_quorate = _planned_membership(root) if READ_ONLY_VARIABLE in os.environ else _membership(root)
+    name, members, quorum = _planned_membership(root) if READ_ONLY_VARIABLE in os.environ else _membership(root)
     if options.command == "quorum":
+        is_quorate = _cib_reports_quorum(root) if quorum is None else quorum
         item = ("cluster-info", {"quorum": yes_no(is_quorate)})
         return Result([str(int(is_quorate))], [item], Exit.OK if is_quorate else Exit.QUORUM)
     command = "name" if options.command == "name-for-id" and options.operand in ("", "0") else options.command
@@ -125,27 +127,34 @@ def _by_name(name: str) -> list[str | int]:
     return [int(part) if index % 2 else part for index, part in enumerate(re.split(r"([0-9]+)", name))]
 
 
-def _membership(root: Root) -> tuple[str, list[str], bool]:
-    """Return the name of this node, the members of its partition, and whether they have quorum."""
+def _membership(root: Root) -> tuple[str, list[str], bool | None]:
+    """Return the name of this node, the members of its partition, and whether they have quorum.
+
+    The last is None if the CIB has the answer: on the survivor of two nodes, the DC decides what is reported.
+    """
     with Connection.open(root, "ccm", program=PROGRAM) as ccm:
         answer = ccm.ask(GetMembership(), TIMEOUT_MS)
         if not isinstance(answer, MembershipEvent):
             raise NotConnected(f"unexpected reply {type(answer).__name__} from ccm: it may belong to another release")
-        if answer.view is None:
+        if (view := answer.view) is None:
             return ccm.node, [], False
-        return ccm.node, [member.node for member in answer.view.members], answer.view.quorate
+        return ccm.node, [member.node for member in view.members], None if view.is_survivor else view.quorate
 
 
-def _planned_membership(root: Root) -> tuple[str, list[str], bool]:
-    """Return this node's name, the members and the quorum state from the CIB. Under `ha plan`, ccm is not reachable."""
+def _planned_membership(root: Root) -> tuple[str, list[str], None]:
+    """Return the result of `_membership` from the CIB. Under `ha plan`, ccm is not reachable."""
     cib = open_cib(root, PROGRAM)
     members = [
         node_key(state.get("uname", ""))
         for _, state in query_elements(cib, xpath="/cib/status/node_state", no_children=True)
         if is_true(state.get("in_ccm")) and not is_true(state.get("remote_node"))
     ]
-    [(_, top)] = query_elements(cib, no_children=True)
-    return root.node_name(), members, is_true(top.get("have-quorum"))
+    return root.node_name(), members, None
+
+
+def _cib_reports_quorum(root: Root) -> bool:
+    [(_, top)] = query_elements(open_cib(root, PROGRAM), no_children=True)
+    return is_true(top.get("have-quorum"))
 
 
 def _numbers(root: Root, members: Sequence[str]) -> dict[str, str]:

@@ -12,6 +12,7 @@ from lxml import etree
 from ha.cib.language.history import split_key
 from ha.cib.language.node_names import find_node_name
 from ha.cib.language.options import ClusterOptions
+from ha.cib.language.survivor import read_survivor, set_quorum
 from ha.pe.model.cluster import Cluster
 from ha.pe.simulate.edited_cib import EditedCib, EditError, Result
 from ha.pe.simulate.failures import count_failure
@@ -28,6 +29,8 @@ def inject(
     warn: Callable[[str], None],
 ) -> None:
     """Write the events that the options request into the CIB, and pass a report item for each to `report`."""
+    if read_survivor(cib.root) is not None and (options.quorum or _settles_peer(cluster, options)):
+        set_quorum(cib.root, True)
     if options.quorum:
         report(Item(f"Setting quorum: {options.quorum}", attributes={"quorum": options.quorum}))
         cib.root.set("have-quorum", options.quorum)
@@ -60,6 +63,12 @@ def inject(
             _inject_operation(cib, cluster, spec, report)
         except EditError as error:
             warn(str(error))
+
+
+def _settles_peer(cluster: Cluster, options: argparse.Namespace) -> bool:
+    """Return True if the events bring back the lost peer of a survivor, or show it as down. Either gives quorum."""
+    named = (cluster.node(_spelling(name, cluster)) for name in (*options.node_up, *options.node_down))
+    return any(node is not None and node is not cluster.dc and not node.is_remote_kind for node in named)
 
 
 def with_known_node(spec: str, cluster: Cluster) -> str:

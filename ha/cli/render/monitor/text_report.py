@@ -10,7 +10,7 @@ from copy import copy
 from ha.cib.language.element import Element
 from ha.cib.language.history import split_key
 from ha.cib.language.options import ClusterOptions
-from ha.cib.language.values import integer
+from ha.cib.language.values import integer, is_true
 from ha.cli.render.monitor.bans import bans_of, read_shown_constraints
 from ha.cli.render.monitor.connectivity import connectivity_warning, expected_values
 from ha.cli.render.monitor.history import (
@@ -81,8 +81,13 @@ def _dc(cluster: Cluster, sections: Sections) -> Iterator[str]:
     yield (
         f"  * Current DC: {node_label(cluster.dc, detail=sections.style.detail)} (version "
         f"{cluster.options.given(ClusterOptions.dc_version) or 'unknown'}) - {mixed}partition "
-        f"{'with quorum' if cluster.quorate else 'WITHOUT quorum'}"
+        f"{'with quorum' if reports_quorum(cluster) else 'WITHOUT quorum'}"
     )
+
+
+def reports_quorum(cluster: Cluster) -> bool:
+    """Return `have-quorum`, which is also set on the survivor of two nodes (`ha.cib.language.survivor`)."""
+    return is_true(cluster.document.root.get("have-quorum"))
 
 
 def has_mixed_versions(cluster: Cluster) -> bool:

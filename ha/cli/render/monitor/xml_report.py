@@ -20,7 +20,7 @@ from ha.cli.render.monitor.connectivity import expected_values
 from ha.cli.render.monitor.fences import Fences
 from ha.cli.render.monitor.history import failed_histories, histories, shown_failures, task_of
 from ha.cli.render.monitor.sections import SUMMARY, Sections
-from ha.cli.render.monitor.text_report import has_mixed_versions
+from ha.cli.render.monitor.text_report import has_mixed_versions, reports_quorum
 from ha.cli.render.monitor.xml_resources import append_resource, append_resources, append_unless_filtered_out
 from ha.cli.render.operation_words import rc_in_xml, status_in_xml
 from ha.cli.render.status_style import EVERYTHING, Style
@@ -107,7 +107,7 @@ def _dc(cluster: Cluster) -> dict[str, str]:
         "version": cluster.options.given(ClusterOptions.dc_version) or "",
         "name": cluster.dc.name,
         "id": cluster.dc.id,
-        "with_quorum": yes_no(cluster.quorate),
+        "with_quorum": yes_no(reports_quorum(cluster)),
         "mixed_version": yes_no(has_mixed_versions(cluster)),
     }
 
