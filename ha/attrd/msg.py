@@ -62,6 +62,8 @@ class QueryAttributes(Message, frozen=True, kw_only=True):
     node: str = ""
     utilization: bool = False
     """Return utilization attributes. Without it, one is returned only by its name, if no ordinary one has that."""
+    with_deleted: bool = False
+    """Also return the attributes that were deleted, with an empty value."""
 
 
 class Attribute(msgspec.Struct, frozen=True, order=True):

@@ -131,9 +131,9 @@ class Requests:
     def on_query(self, sender: Caller, message: QueryAttributes) -> None:
         """Answer with the matching attributes from the local table."""
         found = [
-            Attribute(node=entry.node, name=model.plain_name(entry.name), value=entry.value)
+            Attribute(node=entry.node, name=model.plain_name(entry.name), value=entry.value or "")
             for entry in self._table.sorted_entries()
-            if entry.value is not None
+            if (entry.value is not None or message.with_deleted)
             and self._is_asked_for(entry, message)
             and node_key(message.node) in ("", entry.node)
         ]

@@ -7,6 +7,7 @@ Options and output are those of Pacemaker. Agents parse the lines `name="x" host
 from __future__ import annotations
 
 import argparse
+import os
 import sys
 from collections.abc import Sequence
 
@@ -28,6 +29,10 @@ TIMEOUT_MS = 25_000
 """Slightly longer than attrd's own timeout for a request."""
 SETS_DELAY = ("both", "delay-only")
 """The commands that replace the dampening delay, even by 0."""
+STOCK_PROVIDERS = ("heartbeat", "pacemaker")
+"""Their agents get Pacemaker's answer for an attribute that is deleted, or set only on other nodes: an empty value.
+The stop of openstack-floating-ip fails on any other, and its node is then fenced. Other callers get NO_SUCH_OBJECT, on
+which programs for our earlier releases may rely."""
 
 
 def parser() -> argparse.ArgumentParser:
@@ -135,6 +140,9 @@ def _refresh(attrd: Connection) -> None:
 def _query(attrd: Connection, options: argparse.Namespace) -> list[Attribute]:
     node = "" if options.all else (options.node or attrd.node)
     found = query(attrd, node, options.name or "", TIMEOUT_MS, utilization=options.utilization)
+    if not found and node and os.environ.get("OCF_RESOURCE_PROVIDER") in STOCK_PROVIDERS:
+        is_known = query(attrd, "", options.name, TIMEOUT_MS, utilization=options.utilization, with_deleted=True)
+        found = [Attribute(node, options.name, "")] if is_known else []
     if not found:
         who = "no node has the" if options.all else f"{node} has no"
         raise SourceError(Exit.NO_SUCH_OBJECT, f"{who} attribute {options.name or ''}".rstrip())

@@ -23,14 +23,16 @@ def name_pattern(text: str) -> re.Pattern[str]:
 
 
 def query(
-    attrd: Connection, node: str, name: str | re.Pattern[str], timeout_ms: int, *, utilization: bool = False
-) -> list[Attribute]:
+    attrd: Connection, node: str, name: str | re.Pattern[str], timeout_ms: int, *, utilization: bool = False,
+    with_deleted: bool = False,
+) -> list[Attribute]:  # fmt: skip
     """Return the attributes with a name or a pattern. "" means any node or name. Raises SourceError, NotConnected."""
     request = QueryAttributes(
         request_id=attrd.new_request_id(),
         name=name if isinstance(name, str) else "",
         node=node,
         utilization=utilization,
+        with_deleted=with_deleted,
     )
     answer = attrd.ask_with_retry(request, timeout_ms)
     if not isinstance(answer, Attributes):
