@@ -75,6 +75,8 @@ class RunOperation(Message, frozen=True, kw_only=True):
     """The DC's membership view. A request from an older view than the newest known is rejected."""
     urgent: bool = False
     """The stop must not wait. The resource's running agent is killed, and that operation counts as cancelled."""
+    is_paced: bool = False
+    """The DC applies the operator's node-action-limit to it, which replaces lrmd's own limit."""
     node: str = ""
     """The remote node on which connectd runs the operation, or "" for this node. Other messages use it likewise."""
 

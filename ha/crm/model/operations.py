@@ -32,7 +32,7 @@ def is_for_connection(action: RequestAction) -> bool:
 
 
 def operation_for(
-    action: RequestAction, extra_meta: Mapping[str, str], view: ViewId | None, *, urgent: bool
+    action: RequestAction, extra_meta: Mapping[str, str], view: ViewId | None, *, urgent: bool, is_paced: bool = False
 ) -> RunOperation:
     """Return the agent call for an action.
 
@@ -43,7 +43,7 @@ def operation_for(
         resource=resource_of(action), operation=action.task, interval_ms=_milliseconds(meta.get("interval")),
         timeout_ms=action.timeout_ms, start_delay_ms=_milliseconds(meta.get("start_delay")),
         parameters=action.attributes, meta=meta, user_data=action.transition_key, view=view, urgent=urgent,
-        node=remote_node_of(action),
+        is_paced=is_paced, node=remote_node_of(action),
     )  # fmt: skip
 
 

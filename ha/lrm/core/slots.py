@@ -114,5 +114,9 @@ def _kind(task: Task) -> Kind:
 
 
 def _slot(task: Task) -> Kind | None:
-    """Return the kind of slot that the task must wait for, or None if it is forwarded, adopted or urgent."""
-    return None if task.worker or task.job or task.request.urgent else _kind(task)
+    """Return the kind of slot that the task must wait for, or None if it is forwarded, adopted, urgent or paced.
+
+    The DC paces only the first run of a recurring operation, so that always needs a slot.
+    """
+    is_paced = task.request.is_paced and not task.request.interval_ms
+    return None if task.worker or task.job or task.request.urgent or is_paced else _kind(task)

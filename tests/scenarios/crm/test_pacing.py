@@ -23,6 +23,8 @@ def test_a_node_can_override_the_action_limit():
     world.run_until(lambda: all(node.running for node in world.nodes.values()))
     world.run(world.agent_ms // 2)
     assert [len(node.running) for node in world.nodes.values()] == [2, 3, 6]
+    paced = [{each.is_paced for each in node.running.values()} for node in world.nodes.values()]
+    assert paced == [{True}, {True}, {False}]
 
 
 @pytest.mark.parametrize(("changes", "wait_ms"), [(1, 4_000), (3, 10_000), (20, MAX_DELAYS * 4_000)])

@@ -102,6 +102,13 @@ def test_more_processors_give_more_slots() -> None:
     assert len(world.runs) == 8
 
 
+@pytest.mark.parametrize(("interval_ms", "at_once"), [(0, 10), (10_000, 4)])
+def test_node_action_limit_replaces_the_limit_except_for_recurring_operations(interval_ms: int, at_once: int) -> None:
+    world = World(behave=lasting({"monitor": None}))
+    world.crmd_says(*(order(f"r{n}", "monitor", interval_ms=interval_ms, is_paced=True) for n in range(10)))
+    assert len(world.runs) == at_once
+
+
 def test_hanging_monitors_block_only_other_monitors() -> None:
     world = World(behave=lasting({"monitor": None}))
     world.crmd_says(*(order(f"r{n}", "monitor", interval_ms=10_000) for n in range(10)))

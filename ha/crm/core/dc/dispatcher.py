@@ -69,7 +69,9 @@ class Dispatcher:
         """Dispatch the call of a resource agent. If it succeeds, `next_action` follows as part of the same action."""
         is_urgent = request.task in ("stop", "demote") and self._must_stop_in_time
         marks = self._migrations.meta_attributes_for(request)
-        self.dispatch(request, operation_for(request, marks, self._membership.view_id, urgent=is_urgent), next_action)
+        is_paced = request.node in self._transition.paced_nodes
+        operation = operation_for(request, marks, self._membership.view_id, urgent=is_urgent, is_paced=is_paced)
+        self.dispatch(request, operation, next_action)
 
     def dispatch(self, request: RequestAction, content: Content, next_action: RequestAction | None = None) -> None:
         """Accept an action and send it as soon as that is allowed, or end it at once if its node cannot run it."""

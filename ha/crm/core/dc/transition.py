@@ -34,6 +34,8 @@ class Transition:
     def __init__(self, context: Context, membership: Membership, numbers: Counter) -> None:
         self._context, self._membership, self._numbers = context, membership, numbers
         self.phase = TransitionPhase.NONE
+        self.paced_nodes: frozenset[str] = frozenset()
+        """The nodes to which tengine applies a node-action-limit in this transition."""
 
     @property
     def id(self) -> int | None:
@@ -51,6 +53,7 @@ class Transition:
         assert self._context.is_linked("tengine"), "tengine is not connected"
         self._become(TransitionPhase.RUNNING)
         self._context.disarm(ABORT_TIMER)
+        self.paced_nodes = frozenset(action_limits)
         message = StartTransition(
             transition_id=self._numbers.advance(), te_uuid=self._context.te_uuid, graph=graph,
             view=self._membership.required_view().id, batch_limit=batch_limit, node_limit=node_limit,
