@@ -95,6 +95,11 @@ class View(msgspec.Struct, frozen=True):
 
     The peer has no quorum either until it has fenced this node. A node that has started alone is not a survivor.
     """
+    needs_proof: bool = False
+    """This is one of two nodes without a tie-breaker, which ran last and has started alone.
+
+    It has no quorum until its peer is known to be down, or the crmd sends FencingDisabled (`ha.crm.core.dc.proof`).
+    """
 
     def names(self) -> tuple[str, ...]:
         return tuple(member.node for member in self.members)
@@ -234,6 +239,10 @@ class ArbiterChoice(Message, frozen=True, kw_only=True):
 
     view: ViewId
     is_chosen: bool
+
+
+class FencingDisabled(Message, frozen=True, kw_only=True):
+    """The crmd's reply to a view that `needs_proof`: no proof can be had, so having run last gives quorum."""
 
 
 class ConfirmedDown(Message, frozen=True, kw_only=True):

@@ -51,6 +51,18 @@ class FenceNode(Message, frozen=True, kw_only=True):
     """Set by the DC for a remote node. For an operator's request, stonithd reads it from the CIB."""
 
 
+class FenceIfOff(Message, frozen=True, kw_only=True):
+    """Asks stonithd to fence the absent `target` with "off", if its devices with detect-power-off report it as off.
+
+    Sent repeatedly by the DC of a view that `needs_proof`. Only a fencing is answered, by Fenced.
+    """
+
+    request_id: str
+    target: str
+    timeout_ms: int
+    view: ViewId
+
+
 BY_HAND = "a person's word"
 """The `device` of a fencing that an operator has confirmed manually."""
 
@@ -422,6 +434,11 @@ class FencingStatus(Message, frozen=True, kw_only=True):
     """For each node with an active watchdog: the milliseconds after its loss at which it counts as reset."""
     power_off_detection: dict[str, str] = {}
     """If a device has detect-power-off: for each member, why that has no effect for it, or "" if it has."""
+    missing_proof: dict[str, str] = {}
+    """On one of two nodes that ran last and has started alone: for its peer, why that is not known to be off.
+
+    The reason is "" until the devices have been asked.
+    """
 
 
 def shown_device(device: str) -> str:

@@ -29,6 +29,7 @@ The node that receives a request is its coordinator. The node that calls a fence
     history           the fencing history
     device_tests      scheduled read-only tests of every fence device
     power_questions   asks the devices of a silent node whether it is off
+    absent_peer       fences the peer of a node that has started alone, if its devices report it as off
     readiness         the findings of `ha fencing status`
     device_resources  start, stop and monitor of fence devices, for lrmd
     started_devices   the nodes on which each device is started

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
 from ha.machine import Client, Message, Outbox
+from ha.stonith.core.absent_peer import AbsentPeer
 from ha.stonith.core.cluster import EVERY_STONITHD, Cluster
 from ha.stonith.core.coordinator import Coordinator
 from ha.stonith.core.device_queries import DeviceQueries
@@ -41,6 +42,7 @@ class ClientRequests:
         device_tests: DeviceTests,
         queries: DeviceQueries,
         power: PowerQuestions,
+        absent_peer: AbsentPeer,
     ) -> None:
         self._outbox = outbox
         self._cluster = cluster
@@ -51,6 +53,7 @@ class ClientRequests:
         self._device_tests = device_tests
         self._queries = queries
         self._power = power
+        self._absent_peer = absent_peer
 
     def on_request(self, client: Client, message: Message) -> None:
         match message:
@@ -101,4 +104,5 @@ class ClientRequests:
             orders=list(self._device_tests.answered),
             watchdogs=self._registry.armed(),
             power_off_detection=self._power.obstacles(),
+            missing_proof=dict(self._absent_peer.missing_proof),
         )

@@ -31,6 +31,7 @@ from ha.machine import (
     Wire,
 )
 from ha.runner.model import Adopted, AdoptedJob
+from ha.stonith.core.absent_peer import AbsentPeer
 from ha.stonith.core.client_requests import ClientRequests
 from ha.stonith.core.cluster import CRMD, Cluster
 from ha.stonith.core.coordinator import Coordinator
@@ -81,6 +82,7 @@ from ha.stonith.msg import (
     DeviceRan,
     DrillOrder,
     DrillReport,
+    FenceIfOff,
     FenceNode,
     FenceReport,
     FencesItself,
@@ -123,10 +125,12 @@ class FenceManager:
         self._coordinator = Coordinator(outbox, cluster, registry, log, self._device_calls, started, survivors)
         self._devices = DeviceResources(outbox, node, executor, registry, started)
         self._power = PowerQuestions(outbox, cluster, registry, executor, self._device_tests, started)
+        self._absent_peer = AbsentPeer(outbox, node, executor, self._power, self._coordinator)
         queries = DeviceQueries(outbox, node, registry, executor, host_checks)
         self._client_requests = ClientRequests(
-            outbox, cluster, registry, self._coordinator, log, self._device_tests, queries, self._power
-        )
+            outbox, cluster, registry, self._coordinator, log, self._device_tests, queries, self._power,
+            self._absent_peer,
+        )  # fmt: skip
         self._disarmed = False
         self._asks_self_fencing = False
         """The local crmd has asked for stonith-watchdog-timeout, which it does if this node has a watchdog."""
@@ -262,6 +266,8 @@ class FenceManager:
             case ((Local("crmd") | Client()), FenceNode()):
                 self._cluster.learn_view(message.view)
                 self._coordinator.fence(message, sender)
+            case Local("crmd"), FenceIfOff():
+                self._absent_peer.on_request(message)
             case Local("crmd"), GetSelfFencingOption():
                 self._asks_self_fencing, self._sent_watchdog_option = True, None
                 self._send_watchdog_option()
@@ -352,6 +358,7 @@ class FenceManager:
     def _on_membership_event(self, message: MembershipEvent) -> None:
         is_first_view = not self._cluster.incarnations
         self._cluster.on_view(message.view)
+        self._absent_peer.on_view(message.view)
         if message.view is None:
             self._self_fencing.on_membership_event(message)
             return

@@ -47,6 +47,14 @@ class Question(Struct, frozen=True):
     obstacle: str = ""
 
 
+def read_answer(device: str, target: str, result: FenceAgentResult) -> tuple[Literal["on", "off", "unknown"], str]:
+    """Return the power status that a `status` call has reported, and a sentence about it."""
+    if not result.ok and not reports_off(result):
+        return "unknown", f"fence device {device} cannot report the power status of {target} ({result.reason})"
+    status: Literal["on", "off"] = "on" if result.ok else "off"
+    return status, f"fence device {device} reports that {target} is {status}"
+
+
 class PowerQuestions:
     def __init__(
         self, outbox: Outbox, cluster: Cluster, registry: Registry, executor: Executor, device_tests: DeviceTests,
@@ -78,12 +86,16 @@ class PowerQuestions:
     # Choosing the devices and the node that asks ---------------------------------------------------------------------
 
     def _choose(self, target: str) -> Question:
-        """Return the question for the target's first level that qualifies."""
+        """Return the question about a silent member, whose answer heartbeat must be able to use."""
+        return self.question_about(target, self._report.obstacle)
+
+    def question_about(self, target: str, own_obstacle: str = "") -> Question:
+        """Return the question for the target's first level that qualifies, unless the caller has an obstacle."""
         registry, options = self._registry, self._registry.configuration.options
         if not options.enabled or options.disarmed_at(self._cluster.unix_s):
             return Question(obstacle="fencing is disarmed" if options.enabled else "fencing is disabled")
-        if self._report.obstacle:
-            return Question(obstacle=self._report.obstacle)
+        if own_obstacle:
+            return Question(obstacle=own_obstacle)
         obstacle = ""
         for level in make_plan(registry, target, "off").levels:
             devices = tuple(device for name, _, _ in level if (device := registry.device(name)))
@@ -160,10 +172,7 @@ class PowerQuestions:
         target, device = silence.node, devices[index].id
         if silence not in self._asked:
             return  # the node has sent a packet, or has been declared dead
-        status: Literal["on", "off", "unknown"] = "on" if result.ok else "off" if reports_off(result) else "unknown"
-        text = f"fence device {device} reports that {target} is {status}"
-        if status == "unknown":
-            text = f"fence device {device} cannot report the power status of {target} ({result.reason})"
+        status, text = read_answer(device, target, result)
         text += "" if status == "off" else "; waiting for the deadtime"
         self._outbox.log("notice", text, PowerStatus(target, device, status, result.exec_ms))
         if status != "off" or self._choose(target).devices != devices:  # the configuration may have changed
