@@ -180,6 +180,8 @@ class LayerSettings(Message, frozen=True, kw_only=True):
     deadtime_ms: int
     has_tie_breaker: bool
     tie_breaker_wait_ms: int
+    has_two_node_rule: bool = False
+    """corosync.conf has `two_node`, and neither a quorum device nor auto_tie_breaker."""
 
 
 class GetRing(Message, frozen=True, kw_only=True):

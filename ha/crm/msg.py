@@ -131,6 +131,11 @@ class State(Message, frozen=True, kw_only=True):
     """The oldest of the DC's pending operations, oldest first. Releases 0.1.0 and 0.2.0 do not send them."""
     stalls: tuple[Stall, ...] = ()
     """Releases before 0.4.0 do not send them."""
+    is_survivor: bool = False
+    """See `ha.ccm.msg.View`. Releases before 0.4.0 send neither this nor the next two."""
+    is_fencing_peer: bool = False
+    peer_failure: str = ""
+    """Why the last attempt to fence the peer has failed, or why none is made."""
     report: NodeReport | None = None
     """Set if the request has `with_report`."""
     absence: Absence | None = None

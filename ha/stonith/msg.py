@@ -42,6 +42,8 @@ class FenceNode(Message, frozen=True, kw_only=True):
     delay_ms: int = 0
     race_delay_ms: int = 0
     """A delay that makes this side of a partition lose a fence race. Ignored if the devices' delays pick a winner."""
+    wins_race: bool = False
+    """The peer has the race delay. The random part of the devices' delays is then left out, unless that is ignored."""
     skips_delays: bool = False
     """The devices' pcmk_delay_base and pcmk_delay_max do not apply."""
     view: ViewId | None = None
@@ -202,6 +204,7 @@ class RunDevice(Message, frozen=True, kw_only=True):
     cause: str = ""
     remote: RemoteTarget | None = None
     skips_delays: bool = False
+    skips_random_delay: bool = False
 
 
 class DeviceRan(Message, frozen=True, kw_only=True):
@@ -258,6 +261,13 @@ class SelfFencingOption(Message, frozen=True, kw_only=True):
     """At least one node is known to have an active watchdog."""
     panics: bool = False
     """fence-reaction is panic. The message is then sent also without stonith-watchdog-timeout."""
+
+
+class OwnFencingMethod(Message, frozen=True, kw_only=True):
+    """Tells the local crmd how the peer would fence this node. Sent only in a view in which the node is a survivor."""
+
+    view: ViewId
+    ends_machine: bool
 
 
 class FencesItself(Message, frozen=True, kw_only=True):

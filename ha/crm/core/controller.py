@@ -45,7 +45,7 @@ from ha.machine import (
 from ha.pe.msg import Scheduled
 from ha.remote.msg import RemoteHistories, SessionBegun
 from ha.rmd.msg import LeaseKept, LeaveCluster, ResetNode, WatchdogArmed, Workers
-from ha.stonith.msg import Fenced, ResetYourself, SbdStatus, SelfFencingOption, shown_device
+from ha.stonith.msg import Fenced, OwnFencingMethod, ResetYourself, SbdStatus, SelfFencingOption, shown_device
 from ha.te.msg import GuestFenced, MaintenanceChanged, RequestAction, TransitionDone
 
 BUSY_ACTIONS = 16
@@ -452,6 +452,9 @@ class Controller:
             view=member.membership.view_id,
             running=dc.waits.running(now) if dc is not None else (),
             stalls=dc.stalls.describe() if dc is not None and member.role.is_dc else member.stalls(),
+            is_survivor=member.membership.view is not None and member.membership.view.is_survivor,
+            is_fencing_peer=dc is not None and dc.fencing.is_fencing_peer,
+            peer_failure=dc.fencing.peer_failure if dc is not None else "",
         )
 
 
@@ -476,6 +479,7 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ("heartbeat", Nodes): Member.on_nodes,
     ("connectd", RemoteHistories): lambda member, m: member.join.on_remote_histories(m),
     ("stonithd", ResetYourself): lambda member, m: member.lease.reset_node(m.reason),
+    ("stonithd", OwnFencingMethod): lambda member, m: member.own_fencing.on_method(m),
     ("rmd", WatchdogArmed): Member.on_watchdog,
     ("rmd", LeaseKept): lambda member, m: member.lease.on_stored(),
     ("rmd", LeaveCluster): lambda member, m: member.shutdown.on_request(member.configuration.current),

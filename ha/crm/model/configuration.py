@@ -74,6 +74,10 @@ class Configuration(Struct, frozen=True):
     """Of the values that rules could give to no-quorum-policy, the one that stops the fewest resources."""
     relaxes_requires: bool = False
     """A resource may have requires=nothing or requires=quorum, and so start while it is active on an unclean node."""
+    starts_without_quorum: bool = False
+    """A resource may have requires=nothing."""
+    is_kept_by_survivor: bool = False
+    """Without fencing: this node is the survivor of two, and keeps its resources whatever no-quorum-policy says."""
 
     @property
     def fences_off(self) -> bool:
@@ -138,7 +142,7 @@ class Configuration(Struct, frozen=True):
     def no_quorum_policy(self) -> str:
         return self.options.no_quorum_policy
 
-    def restricted_by(self, commitments: Iterable[StopCommitment]) -> Configuration:
+    def restricted_by(self, commitments: Iterable[StopCommitment], *, is_kept: bool = False) -> Configuration:
         """Return the configuration that a partition without quorum must follow under these stop commitments.
 
         Fencing counts as disabled, because the other partition does not fence these nodes but waits for them.
@@ -146,19 +150,19 @@ class Configuration(Struct, frozen=True):
         options = self.options.replaced(
             ClusterOptions.no_quorum_policy, strictest_policy(self.no_quorum_policy, commitments)
         )
-        return replace(self, stonith_enabled=False, options=options)
+        return replace(self, stonith_enabled=False, options=options, is_kept_by_survivor=is_kept)
 
     @property
     def stops_without_quorum(self) -> bool:
-        return self.no_quorum_policy not in ("ignore", "freeze")
+        return self.no_quorum_policy != "ignore" and not self.freezes
 
     @property
     def freezes(self) -> bool:
-        return self.no_quorum_policy == "freeze"
+        return self.no_quorum_policy == "freeze" or (self.is_kept_by_survivor and self.no_quorum_policy != "ignore")
 
     def why_nothing_stops_on(self, node: str) -> str:
         """Return the setting that keeps the node from stopping any resource when it loses quorum, or ""."""
-        if self.freezes:
+        if self.no_quorum_policy == "freeze":
             return "no-quorum-policy=freeze"
         return "maintenance" if self.is_in_maintenance(node) else ""
 
@@ -187,7 +191,7 @@ class _Structure(NamedTuple):
     blocking: Blocking
     priorities: Mapping[str, int]
     sbd_devices: frozenset[str]
-    relaxes_requires: bool
+    requires: frozenset[str]
     notified: frozenset[str]
 
 
@@ -214,7 +218,7 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
         blocking,
         priorities(configuration),
         frozenset(device.id for device in sbd_devices(parse_configuration(text))) if b"sbd" in text else frozenset(),
-        b"requires" in text and _relaxes_requires(configuration),
+        _requires(configuration) if b"requires" in text else frozenset(),
         _notified(configuration) if b"notify" in text else frozenset(),
     )
 
@@ -230,9 +234,8 @@ def _notified(configuration: etree._Element) -> frozenset[str]:
     )
 
 
-def _relaxes_requires(configuration: etree._Element) -> bool:
-    values = (pair.get("value", "") for pair in configuration.iterfind(".//nvpair[@name='requires']"))
-    return any(value.lower() not in ("fencing", "unfencing") for value in values)
+def _requires(configuration: etree._Element) -> frozenset[str]:
+    return frozenset(pair.get("value", "").lower() for pair in configuration.iterfind(".//nvpair[@name='requires']"))
 
 
 def read_configuration(configuration: etree._Element, now_s: int | None = None) -> Configuration:
@@ -269,7 +272,8 @@ def read_configuration(configuration: etree._Element, now_s: int | None = None) 
         priorities=structure.priorities,
         may_manage_nothing=any(possible_values(configuration, ClusterOptions.maintenance_mode)),
         mildest_policy=next((each for each in reversed(POLICIES) if each in policies), POLICIES[0]),
-        relaxes_requires=structure.relaxes_requires,
+        relaxes_requires=bool(structure.requires - {"fencing", "unfencing"}),
+        starts_without_quorum="nothing" in structure.requires,
     )
 
 

@@ -7,7 +7,7 @@ differences to the CIB. The format is Pacemaker's `node_state`.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping
 from typing import Literal, NamedTuple
 
 from lxml import etree
@@ -23,9 +23,11 @@ from ha.cib.language.history import (
     parse_transition_key,
 )
 from ha.cib.language.parse import parse_own
+from ha.cib.language.survivor import ATTRIBUTE as SURVIVOR
+from ha.cib.language.survivor import Survivor, parse_survivor
 from ha.cib.language.values import boolean, integer
 from ha.cib.model.document import attributes_of
-from ha.crm.model.history import call_id, changed_s, leaves_active, shows_failure
+from ha.crm.model.history import call_id, changed_s, is_held, is_promoted, leaves_active, shows_failure
 from ha.crm.model.history_text import history_text
 from ha.lrm.msg import Resource
 from ha.pe.model.commitments import StopCommitment, read_commitment
@@ -237,6 +239,10 @@ class NodeRecord(Struct):
         return read_commitment(self.attributes.get)
 
     @property
+    def survivor(self) -> Survivor | None:
+        return parse_survivor(self.attributes.get(SURVIVOR))
+
+    @property
     def is_lost(self) -> bool:
         """True if the node is outside the cluster, and has neither shut down cleanly nor been fenced."""
         return not self.in_cluster and self.attributes.get("expected") == "member"
@@ -323,6 +329,19 @@ class Status:
         """Return the member through which a remote node was last reached, or the name of any other node."""
         record = self.nodes.get(uname)
         return record.connection_host if record is not None and record.is_remote else uname
+
+    def held_by(self, members: Collection[str]) -> Survivor:
+        """Return what these members have started or found running, themselves or on their remote nodes."""
+        connected = [each for each in self.remote_nodes.values() if each.in_cluster and each.connection_host in members]
+        histories = [
+            (name, record.resources[name].operations.values())
+            for record in (*(self.nodes[node] for node in members if node in self.nodes), *connected)
+            for name in record.active_resources()
+        ]
+        return Survivor(
+            frozenset(name for name, operations in histories if is_held(operations)),
+            frozenset(name for name, operations in histories if is_promoted(operations)),
+        )
 
     def migration_sources(self) -> list[tuple[str, ResourceRecord]]:
         """Return the node and the history of each resource that has a migrate_to entry, pending or finished."""

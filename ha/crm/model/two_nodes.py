@@ -1,18 +1,26 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""When the survivor of two nodes fences its peer to gain quorum, and how long it waits first."""
+"""The rules for the survivor of two nodes: when it fences its peer, how long it waits first, and what it keeps."""
 
 from __future__ import annotations
 
 from ha.crm.model.configuration import Configuration
+from ha.pe.model.commitments import StopCommitment
 
 RACE_DELAY_DEADTIMES = 2
-"""In a split of two nodes, the one that was not the DC waits this many deadtimes, so that they do not fence each other.
-stonithd ignores this delay if the devices have different delays for the two nodes."""
+MAX_RACE_DELAY_MS = 8_000
 
 
 def fences_for_quorum(configuration: Configuration, node_count: int, *, is_quorate: bool) -> bool:
     """Return True if the DC itself must fence a lost peer, because the scheduler may not without quorum."""
     return node_count == 2 and not is_quorate and configuration.stonith_enabled
+
+
+def race_delay_ms(deadtime_ms: int) -> int:
+    """Return how long the node that was not the DC waits in a split, so that the two do not fence each other.
+
+    stonithd ignores this delay if the devices have different fixed delays for the two nodes.
+    """
+    return min(RACE_DELAY_DEADTIMES * deadtime_ms, MAX_RACE_DELAY_MS)
 
 
 def peer_delays_ms(
@@ -30,4 +38,33 @@ def peer_delays_ms(
     """
     if configuration.priority_fencing_delay_ms and own_weight != peer_weight:
         return (configuration.priority_fencing_delay_ms if peer_weight > own_weight else 0), 0
-    return 0, (0 if was_dc or is_peer_off else RACE_DELAY_DEADTIMES * deadtime_ms)
+    return 0, (0 if was_dc or is_peer_off else race_delay_ms(deadtime_ms))
+
+
+def committed_policy(configuration: Configuration, *, is_pair: bool) -> str:
+    """Return the no-quorum-policy of a stop commitment. `is_pair` means two nodes without a tie-breaker.
+
+    Neither of two nodes gains quorum by waiting, so neither needs the other's stops. The exceptions are a resource that
+    starts without quorum, and a watchdog, which resets a node that does not stop its resources.
+    """
+    needs_stops = configuration.starts_without_quorum or configuration.watchdog_wait_ms != 0
+    is_kept = is_pair and not needs_stops and configuration.mildest_policy == "stop"
+    return "freeze" if is_kept else configuration.mildest_policy
+
+
+def lets_survivor_keep(commitment: StopCommitment | None) -> bool:
+    """Return True if a peer of any release waits for an operator before it recovers a node with this commitment.
+
+    With "ignore" it does not, by the operator's choice.
+    """
+    return commitment is not None and commitment.policy != "stop"
+
+
+def keeps_resources(
+    configuration: Configuration, commitment: StopCommitment | None, *, fencing_ends_machine: bool
+) -> bool:
+    """Return True if a survivor keeps its resources, because its peer cannot take them over while it runs.
+
+    `fencing_ends_machine` is False if the node has a watchdog lease, and otherwise comes from `ha.stonith.core.plan`.
+    """
+    return fencing_ends_machine if configuration.stonith_enabled else lets_survivor_keep(commitment)

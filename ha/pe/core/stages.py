@@ -19,6 +19,7 @@ from ha.pe.core.constraints.section import read_constraints
 from ha.pe.core.placement.assignment import assign_all
 from ha.pe.core.placement.node_scores import add_node_score, ban_node
 from ha.pe.core.status.failcounts import clear_fail_count, fail_count, has_fail_counts, threshold_reached
+from ha.pe.core.survivor import restrict_to_survivor
 from ha.pe.model.action import ORDERED, actions_on_node
 from ha.pe.model.cluster import Action, Cluster, Node, Resource
 from ha.pe.model.enums import Discovery
@@ -26,6 +27,8 @@ from ha.pe.model.enums import Discovery
 
 def decide(cluster: Cluster) -> None:
     """Run stages 2 to 11 on a freshly read cluster: assign resources to nodes, then create and order the actions."""
+    if cluster.keeps_resources:
+        restrict_to_survivor(cluster)
     apply_node_health(cluster)
     read_constraints(cluster)
     apply_node_criteria(cluster)

@@ -66,7 +66,8 @@ def circumstances(judged: Judgement, resource: Resource) -> Iterator[str]:
         if target_role(level) == Role.STOPPED:
             yield f"target-role of {level.id} is Stopped"
         level = level.parent
-    if not resource.managed and not _lacks_fence_device(judged):
+    is_on_lost_peer = cluster.keeps_resources and any(node.awaited for node in resource.active)
+    if not resource.managed and not is_on_lost_peer and not _lacks_fence_device(judged):
         yield "it is not managed: the cluster neither starts nor stops it"
     if resource.any_within("blocked"):
         yield "it is blocked after a failure: fix the cause, then run `ha resource cleanup`"
@@ -76,7 +77,9 @@ def circumstances(judged: Judgement, resource: Resource) -> Iterator[str]:
         yield "the whole cluster is in maintenance-mode"
     if cluster.stop_all:
         yield "stop-all-resources is set"
-    if not cluster.quorate and cluster.no_quorum_policy != "ignore":
+    if cluster.keeps_resources:
+        yield "the peer is lost and not fenced yet: this node only keeps what it has been running"
+    elif not cluster.quorate and cluster.no_quorum_policy != "ignore":
         yield f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy})"
     if _lacks_fence_device(judged):
         yield "fencing is enabled and there is no fence device, so nothing is started or stopped: ha fencing add"

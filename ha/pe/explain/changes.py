@@ -19,6 +19,7 @@ from ha.cib.language.history import parse_transition_key
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.scores import readable
+from ha.cib.language.survivor import set_quorum
 from ha.cib.language.values import is_true
 from ha.cib.language.xml_text import quoteattr
 from ha.pe.core.status.failcounts import base_name
@@ -319,7 +320,7 @@ class Candidates:
         if not self.judged.cluster.quorate:
             yield Change(
                 "give this partition quorum: start more nodes", "",
-                lambda root: root.set("have-quorum", "1"),
+                lambda root: set_quorum(root, True),
             )  # fmt: skip
 
     # CIB lookups -----------------------------------------------------------------------------------------------

@@ -281,7 +281,8 @@ class IncrementalScheduler:
         self._node_histories = {}
         self._touched = {}
         self._altered = set()
-        if decision.cluster.document.root is self.root and not decision.cluster.commitments:
+        is_restricted = bool(decision.cluster.commitments) or decision.cluster.survivor is not None
+        if decision.cluster.document.root is self.root and not is_restricted:
             self._components = find_components(decision.cluster)
         self._texts = {}
         if self._components is not None:

@@ -369,6 +369,21 @@ class Resource(ABC):
     def printable_id(self) -> str:
         return self.id if self.unique else self.xml_id
 
+    @property
+    def held_role(self) -> Role:
+        """The role to which the survivor of two nodes may bring this primitive back. STOPPED in any other partition."""
+        survivor, names = self.cluster.survivor, (self.id, self.printable_id)
+        if survivor is None or not (self.fence_device or any(name in survivor.started for name in names)):
+            return Role.STOPPED
+        return Role.PROMOTED if any(name in survivor.promoted for name in names) else Role.UNPROMOTED
+
+    @property
+    def highest_frozen_role(self) -> Role:
+        """The highest role that this resource may have next in a partition that freezes its resources."""
+        if self.cluster.survivor is None:
+            return self.orig_role
+        return max(self.orig_role, min((child.highest_frozen_role for child in self.children), default=self.held_role))
+
     def is_within(self, other: Resource) -> bool:
         """Return True if `other` contains this resource, directly or indirectly."""
         resource = self.parent

@@ -8,6 +8,7 @@ from ha.cib.language.element import Element
 from ha.cib.language.option_sets import read_options
 from ha.cib.language.options import DEFAULTS, ClusterOptions
 from ha.cib.language.rules import RuleInput
+from ha.cib.language.survivor import Survivor
 from ha.pe.model.commitments import StopCommitment
 from ha.pe.model.document import Document
 from ha.pe.model.ticket import Ticket
@@ -50,6 +51,7 @@ class ClusterProperties:
         "startup_fencing",
         "stop_all",
         "stop_removed_resources",
+        "survivor",
         "symmetric",
         "tags",
         "template_definitions", "templates",
@@ -78,6 +80,8 @@ class ClusterProperties:
         self.have_fencing = self.have_remote_nodes = self.unfencing = False
         self.sanitized = False
         self.quorate = False
+        self.survivor: Survivor | None = None
+        """The record of one of two nodes that has lost its peer. Pacemaker's tools then report quorum."""
         self.commitments: dict[str, StopCommitment] = {}
         """Without quorum, the stop commitments of the reachable nodes, by node id. Empty with quorum."""
         self.health_colours: dict[str, int] = {}
@@ -89,6 +93,11 @@ class ClusterProperties:
     @property
     def is_frozen(self) -> bool:
         return not self.quorate and self.no_quorum_policy == "freeze"
+
+    @property
+    def keeps_resources(self) -> bool:
+        """True for the survivor of two nodes, unless no-quorum-policy=ignore lets it do more."""
+        return self.survivor is not None and self.is_frozen
 
     @property
     def stops_everything(self) -> bool:

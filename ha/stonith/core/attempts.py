@@ -194,6 +194,7 @@ class Attempts:
             cause=request.cause,
             remote=request.remote,
             skips_delays=request.skips_delays,
+            skips_random_delay=request.skips_random_delay,
         )
         request.attempt = step
         limit_ms = attempt_limit_ms(self._registry, device, step.target, action, step.timeout_ms)

@@ -29,6 +29,8 @@ class Cluster:
         self.early_ms: dict[str, int] = {}
         """For each lost node that was reported as off: how much of its deadtime was skipped."""
         self.quorate = False
+        self.survivor_in: ViewId | None = None
+        """The current view, if this node is the survivor of two in it."""
         self.newest_view: ViewId | None = None
         """The newest view that ccm or any request has named. Requests from older views are rejected."""
         self._view_on_disk: ViewId | None = None
@@ -58,6 +60,7 @@ class Cluster:
     def on_view(self, view: View | None) -> None:
         """Apply a view from ccm. Without a view, quorum is lost and the last members are kept."""
         self.quorate = view is not None and view.quorate
+        self.survivor_in = view.id if view is not None and view.is_survivor else None
         if view is not None:
             if self._view_on_disk is not None and view.id < self._view_on_disk:
                 self._outbox.send(Local("ccm"), ViewUsed(view=self._view_on_disk))

@@ -134,7 +134,9 @@ class Coordinator:
     def _accept(self, message: FenceNode, requester: Requester) -> None:
         """Create the request, and start it now or after its delay."""
         timeout_ms = attempt_timeout_ms(message.timeout_ms)
-        delay_ms = max(0, message.delay_ms, self._race_delay_ms(message))
+        # A delay on each side of a partition could cancel out, and both sides would be fenced.
+        is_even = not self._registry.delays_differ(self._node, message.target)
+        delay_ms = max(0, message.delay_ms, message.race_delay_ms if is_even else 0)
         is_lost = is_automatic(requester) and message.action != "on" and not self._is_reachable(message)
         session = message.remote.session if message.remote else ""
         rate_limit_ms = self._rate_limit.count_loss(message.target, session) if is_lost else 0
@@ -155,6 +157,7 @@ class Coordinator:
             target_incarnation=self._cluster.incarnations.get(message.target, ""),
             remote=message.remote,
             skips_delays=message.skips_delays,
+            skips_random_delay=message.wins_race and is_even,
         )
         self._requests[request.key] = request
         because = f": {request.cause}" if request.cause else ""
@@ -179,14 +182,6 @@ class Coordinator:
     def _is_reachable(self, message: FenceNode) -> bool:
         """Return True if the target is a member, or a remote node that is connected."""
         return message.remote.is_connected if message.remote else message.target in self._cluster.members
-
-    def _race_delay_ms(self, message: FenceNode) -> int:
-        """Return the request's race delay, or 0 if the devices' pcmk_delay_base already favours one of the two nodes.
-
-        A delay on each side of a partition could cancel out, and both sides would be fenced.
-        """
-        delays = [self._registry.delay_base_ms(node) for node in (self._node, message.target)]
-        return message.race_delay_ms if delays[0] == delays[1] else 0
 
     def _confirmed_down(self, message: FenceNode, requester: Requester) -> Fenced | None:
         """Return a recent successful fencing that answers the crmd's request, or None if the target must be fenced

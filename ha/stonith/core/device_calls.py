@@ -156,7 +156,7 @@ class DeviceCalls:
         task = Task(
             kind="fence", key=step.key, device=device, action=step.action, target=step.target,
             timeout_ms=max(1, step.timeout_ms), requester=requester, on_end=_nothing, skips_delays=step.skips_delays,
-            priority=Priority.FENCING, view=step.view,
+            skips_random_delay=step.skips_random_delay, priority=Priority.FENCING, view=step.view,
         )  # fmt: skip
 
         def on_end(result: FenceAgentResult) -> None:

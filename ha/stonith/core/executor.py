@@ -78,6 +78,7 @@ class Task(Struct, eq=False):
     view: ViewId | None = None
     """The view in which the DC has requested this fencing. If it is set, each try needs a permit."""
     skips_delays: bool = False
+    skips_random_delay: bool = False
     priority: Priority = Priority.QUERY
     begun_ms: Instant = 0
     is_retry: bool = False
@@ -178,6 +179,8 @@ class Executor:
         if task.kind != "fence" or task.action == "on" or task.skips_delays:
             return 0
         base = task.device.delay_base_ms(task.target)
+        if task.skips_random_delay:
+            return base
         return base + self._chance.randint(0, task.device.longest_delay_ms(task.target) - base)
 
     def _enqueue(self, queue: DeviceQueue, task: Task) -> None:

@@ -43,6 +43,7 @@ from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.host_checks import HostChecks
 from ha.stonith.core.permits import Permits
+from ha.stonith.core.plan import fencing_ends_machine
 from ha.stonith.core.power_questions import HEARTBEAT, PowerQuestions
 from ha.stonith.core.registry import CIB, Registry
 from ha.stonith.core.remote_targets import QUERY_PREFIX
@@ -90,6 +91,7 @@ from ha.stonith.msg import (
     GetFenceHistory,
     GetSelfFencingOption,
     KnownFences,
+    OwnFencingMethod,
     ResetYourself,
     RunDevice,
     SelfFencers,
@@ -162,6 +164,7 @@ class FenceManager:
                 self._sent_watchdog_option = None
                 self._send_watchdog_option()
                 self._sbd.send_to_crmd()
+                self._send_own_method()
             case Connected(Local("cib")):
                 self._outbox.send(CIB, Subscribe(but_status=True))
             case Connected(Local("ccm")):
@@ -373,6 +376,7 @@ class FenceManager:
         self._coordinator.on_members_changed()
         self._survivors.review()
         self._device_tests.test_unseen_members()
+        self._send_own_method()
 
     # The configuration -----------------------------------------------------------------------------------------------
 
@@ -381,6 +385,7 @@ class FenceManager:
         requests.
         """
         self._send_watchdog_option()
+        self._send_own_method()
         self._sbd_monitor.check()
         for device in self._registry.devices_to_list(self._node):
             if self._executor.find(f"list {device.id}") is None:
@@ -402,6 +407,13 @@ class FenceManager:
             return  # watchdog fencing is neither configured nor available
         self._sent_watchdog_option = option
         self._outbox.send(CRMD, option)
+
+    def _send_own_method(self) -> None:
+        """On a survivor, send whether its own fencing ends the machine, once the agents' metadata has been read."""
+        view, registry = self._cluster.survivor_in, self._registry
+        if view is not None and registry.known and not registry.is_reading:
+            ends_machine = fencing_ends_machine(registry, self._node)
+            self._outbox.send(CRMD, OwnFencingMethod(view=view, ends_machine=ends_machine))
 
     def _watch_disarming(self) -> None:
         """Log when fencing is disarmed or armed again, and set a timer for the end of the disarmed time."""

@@ -21,6 +21,7 @@ from msgspec import Struct
 
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import FENCE_WATCHDOG, OFF_ACTIONS, Device
+from ha.stonith.model.power_off import ends_machine
 from ha.stonith.model.sbd import sbd_devices
 from ha.stonith.msg import FenceAction
 
@@ -68,6 +69,13 @@ def sbd_devices_for(registry: Registry, target: str) -> list[Device]:
     """Return the devices that may be tried for the target and need an sbd daemon there."""
     planned = {name for level in make_plan(registry, target, "reboot").levels for name, _, _ in level}
     return [device for device in sbd_devices(registry.configuration) if device.id in planned]
+
+
+def fencing_ends_machine(registry: Registry, target: str) -> bool:
+    """Return True if no level can fence the target and leave it running. That includes having no level."""
+    levels = make_plan(registry, target, "reboot").levels
+    devices = ([device for name, _, _ in level if (device := registry.device(name)) is not None] for level in levels)
+    return all(ends_machine([(each, registry.metadata(each.agent)) for each in level]) for level in devices)
 
 
 def _steps(registry: Registry, devices: list[Device], action: FenceAction) -> tuple[Step, ...]:

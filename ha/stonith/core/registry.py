@@ -258,9 +258,13 @@ class Registry:
         check_ms = sum(device.timeout_ms(each, timeout_ms) for each in self.check_actions(device, target, action))
         return check_ms + device.longest_delay_ms(target)
 
-    def delay_base_ms(self, target: str) -> int:
-        """Return the longest pcmk_delay_base that any of the target's devices has for it."""
-        return max((device.delay_base_ms(target) for device in self.devices_for(target)), default=0)
+    def delays_differ(self, first: str, second: str) -> bool:
+        """Return True if the devices' fixed delays favour one of two nodes in a fence race."""
+        return self._fixed_delay_ms(first) != self._fixed_delay_ms(second)
+
+    def _fixed_delay_ms(self, target: str) -> int:
+        """Return the longest fixed delay that any of the target's devices has for it."""
+        return max((device.fixed_delay_ms(target) for device in self.devices_for(target)), default=0)
 
     def devices_for(self, target: str, action: FenceAction = "reboot") -> list[Device]:
         """Return the devices to try for the target: those known to reach it, then those that may, each sorted by id.

@@ -59,6 +59,7 @@ class Request(Struct, eq=False):
     unable_attempts: int = 0
     """The attempts in which the device did not have the target."""
     skips_delays: bool = False
+    skips_random_delay: bool = False
     is_handed_over: bool = False
     """The DC's request was refused, and goes on as that of an operator who had joined it."""
     exec_ms: int = 0

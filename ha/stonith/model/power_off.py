@@ -3,12 +3,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import Enum, auto
 
 from ha.cib.language.values import is_true
 from ha.stonith.model.device import FENCE_LEGACY, FENCE_WATCHDOG, AgentCapabilities, Device
 from ha.stonith.model.sbd import uses_sbd
 
+FENCE_KDUMP = "fence_kdump"
+"""It has only the action off, which succeeds when the target's kernel has crashed."""
 NETWORK_AGENTS = frozenset({"fence_aws_vpc_net"})
 NETWORK_OPTIONS = ("network-fencing", "network_fencing")
 """With these, fence_azure_arm only blocks the network. As for NETWORK_AGENTS, the metadata does not show that."""
@@ -39,6 +42,19 @@ def method_of(device: Device, metadata: AgentCapabilities) -> Method:
     if "reboot" not in metadata.actions:
         return Method.OTHER  # typical of agents that block a port
     return Method.POWER if "status" in metadata.actions else Method.UNKNOWN
+
+
+def ends_machine(level: Sequence[tuple[Device, AgentCapabilities]]) -> bool:
+    """Return True if the target no longer runs once all devices of a fencing level have succeeded.
+
+    An agent without the action status counts if it can reboot, and so does every plug-in of cluster-glue but sbd's.
+    """
+    if any(each.agent == FENCE_WATCHDOG or _uses_storage_or_network(each, metadata) for each, metadata in level):
+        return False
+    return bool(level) and all(
+        each.agent == FENCE_KDUMP or _is_plugin(each, metadata) or "reboot" in metadata.actions
+        for each, metadata in level
+    )
 
 
 def device_obstacle(device: Device, metadata: AgentCapabilities) -> str:

@@ -38,6 +38,7 @@ def layer_settings(settings: Settings) -> LayerSettings:
         deadtime_ms=settings.deadtime_ms,
         has_tie_breaker=settings.device is not None,
         tie_breaker_wait_ms=settings.device_wait_ms,
+        has_two_node_rule=settings.two_node,
     )
 
 

@@ -13,6 +13,7 @@ from ha.cib.language.option_sets import BOOTSTRAP_SET
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.xml_text import quoteattr
 from ha.crm.core.dc.shared_parts import SharedParts
+from ha.crm.core.dc.survivor import Survival
 from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.model import COMPATIBLE_WITH
@@ -23,10 +24,10 @@ PANIC = "no-quorum-panic"
 
 
 class ClusterProperties:
-    def __init__(self, local: LocalState, shared: SharedParts, lease: WatchdogLease) -> None:
+    def __init__(self, local: LocalState, shared: SharedParts, lease: WatchdogLease, survival: Survival) -> None:
         self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
         self._cib, self._status, self._triggers = shared.cib, shared.status, shared.triggers
-        self._lease = lease
+        self._lease, self._survival = lease, survival
         self._root_attributes: dict[str, str] = {}
 
     def load(self, cib: etree._Element) -> None:
@@ -37,7 +38,11 @@ class ClusterProperties:
     def write(self) -> None:
         """Write the values that differ from the CIB. Without quorum the configuration cannot be changed."""
         view = self._membership.required_view()
-        wanted = {"have-quorum": "1" if view.quorate else "0", "dc-uuid": self._status.node_id(self._context.node)}
+        self._survival.review()
+        if self._survival.reports_quorum:
+            self._status.flush()  # have-quorum alone would mean real quorum
+        has_quorum = view.quorate or self._survival.reports_quorum
+        wanted = {"have-quorum": "1" if has_quorum else "0", "dc-uuid": self._status.node_id(self._context.node)}
         if self._must_fence_own_nodes() or PANIC in self._root_attributes:
             wanted[PANIC] = "1" if self._must_fence_own_nodes() else "0"
         if wanted != self._root_attributes:

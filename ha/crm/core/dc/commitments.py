@@ -8,6 +8,7 @@ from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.takeover.commitments import commitments_for
 from ha.crm.model.status import NodeRecord
+from ha.crm.model.two_nodes import lets_survivor_keep
 from ha.pe.model.commitments import in_force
 
 
@@ -30,7 +31,8 @@ class Commitments:
             self._configuration.end_restriction()
             self._cib.query("configuration")
         else:
-            due = commitments_for(members, self._configuration.current, with_new_failures=is_status_committed)
+            configuration, is_pair = self._configuration.current, self._membership.is_pair
+            due = commitments_for(members, configuration, with_new_failures=is_status_committed, is_pair=is_pair)
             for node, commitment in due.items():
                 if node not in self._cib.lagging:  # a lagging node would act on the commitment that it has
                     self._nodes.set_commitment(node, commitment)
@@ -60,4 +62,5 @@ class Commitments:
                 f"the nodes with quorum may have missed a change of which resources stay running on {changed}; "
                 "stopping every resource that they might take over",
             )
-        self._configuration.restrict(binding.values())
+        is_kept = self._membership.required_view().is_survivor and all(map(lets_survivor_keep, binding.values()))
+        self._configuration.restrict(binding.values(), is_kept=is_kept)

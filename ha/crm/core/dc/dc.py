@@ -42,6 +42,7 @@ from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.dc.stalls import Stalls
 from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.dc.survivor import Survival
 from ha.crm.core.dc.transition import Transition, TransitionPhase
 from ha.crm.core.dc.triggers import Demand, Triggers
 from ha.crm.core.dc.waits import Waits
@@ -111,7 +112,8 @@ class Dc:
 
     def _create_deciding_parts(self, m: Member, shared: SharedParts) -> None:
         self.commitments = Commitments(m.local, shared)
-        self.properties = ClusterProperties(m.local, shared, m.lease)
+        self.survival = Survival(m.local, shared, m.own_fencing)
+        self.properties = ClusterProperties(m.local, shared, m.lease, self.survival)
         self.follower = CibFollower(m.local, shared, self.departures, m.alerts, self.remote_nodes)
         self.recovery = Recovery(m.local, shared, m.losses, m.lease, self.departures)
         self.absent_peer = AbsentPeer(m.local, shared, m.losses, m.confirmations, self.fencing)
@@ -154,6 +156,8 @@ class Dc:
             self.fenced_peer.review()
             self.remote_nodes.review()
             self.absent_peer.review()
+            if self._member.membership.required_view().is_survivor:
+                self.properties.write()
         self.status.finish_step(may_wait=self.transition.phase is TransitionPhase.RUNNING)
         self.dispatcher.send_recorded()
         self.courier.send_due()
@@ -174,8 +178,13 @@ class Dc:
             and not member.standby_writes.delays_scheduling(member.subscription.version)
             and self.joins.is_complete()
             and not (self.dispatcher.is_busy or self.fail_counts.delays_scheduling or self.cleanups.delays_scheduling)
-            and not (self.fencing.is_deciding_quorum or self.fenced_peer.delays_scheduling or may_change_a_verdict)
+            and not (self._waits_for_fencing() or self.fenced_peer.delays_scheduling or may_change_a_verdict)
         )
+
+    def _waits_for_fencing(self) -> bool:
+        """Return True during the first attempt to fence the peer, unless this node keeps its resources anyway."""
+        goes_on = self.survival.keeps_resources and self._member.configuration.current.no_quorum_policy != "ignore"
+        return self.survival.is_undecided or (self.fencing.is_deciding_quorum and not goes_on)
 
     @property
     def is_idle(self) -> bool:
@@ -191,6 +200,7 @@ class Dc:
         rebooted. So does a member that is in standby only by a transient attribute, which a merged CIB may lack.
         """
         self._member.timeline.on_status(self.status.copy.nodes)
+        self.fencing.on_members_lost(had_joined=all(map(self.joins.is_confirmed, view.lost)))
         self.transition.abort("a new view")
         self.dispatcher.on_new_view(stayed)
         sources = {self.status.copy.router_of(each.source) for each in self.migrations.in_flight()}

@@ -60,6 +60,15 @@ class Fencing:
         """The failed fencings of each node since it last joined or was fenced."""
         self._has_exhausted_attempts = False
         self._causes: Mapping[str, str] = {}
+        self.peer_failure = ""
+        """Why the last attempt to fence the peer has failed, or why none is made. "" during the first attempt."""
+        self._has_led_peer = False
+        """The peer had joined this DC when it was lost, so it has the race delay."""
+
+    @property
+    def is_fencing_peer(self) -> bool:
+        """True while a request to fence a lost cluster node is pending, including its delay."""
+        return any(each.message.target in self._losses.by_node for each in self.requests.values())
 
     @property
     def is_deciding_quorum(self) -> bool:
@@ -88,7 +97,7 @@ class Fencing:
 
     def _request(
         self, target: str, kind: FenceAction, timeout_ms: int, action: RequestAction | None, cause: str,
-        delay_ms: int = 0, race_delay_ms: int = 0,
+        delay_ms: int = 0, race_delay_ms: int = 0, *, wins_race: bool = False,
     ) -> None:  # fmt: skip
         """Send a request to stonithd. If an equal one is pending, its result answers this one too."""
         for pending in self.requests.values():
@@ -97,7 +106,7 @@ class Fencing:
                 return
         message = FenceNode(
             request_id=self._context.new_request_id(), target=target, action=kind,
-            timeout_ms=timeout_ms, delay_ms=delay_ms, race_delay_ms=race_delay_ms,
+            timeout_ms=timeout_ms, delay_ms=delay_ms, race_delay_ms=race_delay_ms, wins_race=wins_race,
             view=self._membership.view_id, cause=cause, remote=self._remote_target(target),
         )  # fmt: skip
         self.requests[message.request_id] = FencingRequest(message, action, target not in self._membership.members)
@@ -128,6 +137,7 @@ class Fencing:
         """End the request that has this result. A result that another node or a person requested triggers a run."""
         if result.ok:
             del self._failures[result.target]
+            self.peer_failure = ""
         pending = self.requests.pop(result.request_id, None)
         if pending is None:
             if result.ok:
@@ -149,6 +159,7 @@ class Fencing:
             result.target in self._losses.by_node and self._must_fence_for_quorum(result.target)
         )
         if is_for_quorum and (has_rejoined or not result.ok):
+            self.peer_failure = f"the fencing of {result.target} has failed: {result.reason or REJOINED}"
             attempts = self.failed_attempts.get(result.target, 0)
             self.failed_attempts[result.target] = attempts + 1
             delay_ms = min(MAX_RETRY_MS, RETRY_MS << min(attempts, 10))
@@ -182,6 +193,10 @@ class Fencing:
             if action is not None and name in action.meta:
                 self._fail_counts.set_attribute(result.target, attribute, action.meta[name])
 
+    def on_members_lost(self, *, had_joined: bool) -> None:
+        """Note whether all members had joined this DC. Two nodes that have only just met may both have been a DC."""
+        self._has_led_peer = had_joined
+
     def on_new_view(self, view: View, restarted: set[str]) -> None:
         """Stop waiting for the fencing of nodes that are back, because a fence agent may hang for minutes."""
         for request_id, pending in list(self.requests.items()):
@@ -189,6 +204,8 @@ class Fencing:
                 self._stop_waiting(request_id)
             elif pending.was_target_lost and pending.message.target in view.names():
                 self._context.arm_in(REJOIN_TIMER, REJOIN_WAIT_MS)
+        if view.quorate or len(view.members) > 1:
+            self.peer_failure = ""
         for node in restarted:
             del self._failures[node]
         for node in view.names():
@@ -211,11 +228,15 @@ class Fencing:
         if configuration.maintenance_mode:
             text = f"not fencing lost node {node}: maintenance-mode is set. To fence it, run: ha fencing fence {node}"
             self._context.log("warning", text)
+            self.peer_failure = f"{node} is not being fenced, because maintenance-mode is set"
             return
         assert_may_fence_peer(node, self._membership, configuration, self._context.settings)
         kind = configuration.options.fencing_action
         cause = "the peer of a two-node cluster is lost"
-        self._request(node, kind, configuration.fencing_timeout_ms, None, cause, *self._delays_ms(node))
+        was_dc, timeout_ms = self._membership.was_dc_before, configuration.fencing_timeout_ms
+        wins_race = was_dc and self._has_led_peer and self._delays_ms(node, was_dc=False)[1] > 0
+        delays_ms = self._delays_ms(node, was_dc=was_dc)
+        self._request(node, kind, timeout_ms, None, cause, *delays_ms, wins_race=wins_race)
 
     def _must_fence_for_quorum(self, node: str) -> bool:
         """Return True if `node` is the lost peer of a two-node cluster, and its fencing has not been requested yet.
@@ -236,14 +257,14 @@ class Fencing:
             and not (is_requested or node in self._confirmations.fenced)
         )
 
-    def _delays_ms(self, peer: str) -> tuple[int, int]:
+    def _delays_ms(self, peer: str, *, was_dc: bool) -> tuple[int, int]:
         """Return the priority delay and the race delay."""
         configuration, nodes = self._configuration.current, self._status.copy.nodes
         own_weight, peer_weight = (
             weight_of(nodes[each].resources, configuration.priorities) if each in nodes else 0
             for each in (self._context.node, peer)
         )
-        deadtime_ms, was_dc = self._context.settings.deadtime_ms, self._membership.was_dc_before
+        deadtime_ms = self._context.settings.deadtime_ms
         is_peer_off = self._losses.by_node[peer].early_ms > 0
         return peer_delays_ms(
             configuration, own_weight, peer_weight, deadtime_ms, was_dc=was_dc, is_peer_off=is_peer_off

@@ -6,6 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ha.cib.language.history import JOIN
+from ha.cib.language.survivor import ATTRIBUTE as SURVIVOR
+from ha.cib.language.survivor import Survivor
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.member.alerts import Alerts
 from ha.crm.core.member.configuration import KnownConfiguration
@@ -98,6 +100,14 @@ class NodeStates:
         self._status.make_urgent()
         if record.in_cluster:
             self._status.make_durable()
+
+    def set_survivor(self, node: str, survivor: Survivor | None) -> bool:
+        record = self._status.copy.nodes.get(node)
+        if survivor == (record.survivor if record is not None else None):
+            return False
+        self._status.record_of(node)
+        self._status.make_urgent()
+        return self._status.copy.set_state(node, {SURVIVOR: survivor.text() if survivor is not None else ""})
 
     def record_left_running(self, node: str) -> None:
         """Record what is active on a node that may now shut down. It could become managed before the node is gone."""

@@ -87,6 +87,9 @@ class SafetyRules:
         configuration = self._configuration.current
         if self._membership.required_view().quorate or configuration.mildest_policy != "stop":
             return
+        if any(record.survivor is not None for record in self._status.copy.nodes.values()):
+            assert self._membership.required_view().is_survivor, f"{_described(request)} on a node that is no survivor"
+            return
         policy = configuration.no_quorum_policy
         may_run_unpromoted = policy == "demote" and request.task == "start" and "promoted_max" in request.meta
         assert policy == "fence" or may_run_unpromoted, f"{_described(request)} without quorum"

@@ -3,6 +3,7 @@
 
 * With no-quorum-policy=freeze, a partition without quorum may restart its own resources. The scheduler includes all
   that may be active there, such as one whose probe has failed or that has migrated to the other side.
+* The survivor of two nodes starts and promotes only what it has held (`survivor`).
 * With fencing, an action is not recorded before it is sent. A member whose crmd or lrmd is down has not joined and is
   not fenced either. It may have started anything for the previous DC, except what a joined member is running,
   itself or on a remote node.
@@ -14,12 +15,12 @@
 
 from __future__ import annotations
 
+from ha.cib.language.survivor import Survivor
 from ha.crm.core.dc.recovery import Recovery
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.sbd_guard import SbdGuard
 from ha.crm.core.member.standby_writes import StandbyWrites
-from ha.crm.model.history import is_held, is_promoted
 from ha.crm.model.start_state import ON
 from ha.crm.model.status import NodeRecord
 from ha.te.msg import RequestAction
@@ -43,18 +44,24 @@ class StartGuard:
         """Pairs of "start" or "promote" and a resource that a joined member has had in that role meanwhile."""
         self._maybe_elsewhere: set[str] = set()
         """In a frozen partition: the resources that count as active here, but that no member certainly runs."""
+        self._kept: set[tuple[str, str]] | None = None
+        """On a survivor: the only pairs of task and resource that are allowed."""
 
     def on_transition_start(self) -> None:
         view, configuration = self._membership.required_view(), self._configuration.current
         unreported = [node for node in view.names() if configuration.stonith_enabled and self._has_not_rejoined(node)]
         unreported += filter(self._cold_start.has_never_met, sorted(self._recovery.deadlines))
         is_frozen = not view.quorate and configuration.freezes
-        held = self._held_by_joined_members() if unreported or is_frozen else set()
+        held = _as_pairs(
+            self._status.copy.held_by(self._joins.confirmed_members()) if unreported or is_frozen else None
+        )
         self._permitted = held | self._permitted if unreported and unreported == self._unreported else held
         self._unreported, self.refusals, self.awaited = unreported, [], []
         records = self._records([*view.names(), *self._status.copy.remote_nodes] if is_frozen else [])
         active = (name for record in records for name in record.active_resources())
         self._maybe_elsewhere = {name for name in active if ("start", name) not in held}
+        survivors = [each.survivor for each in self._records(list(view.names())) if each.survivor is not None]
+        self._kept = _as_pairs(survivors[0]) if survivors and configuration.no_quorum_policy != "ignore" else None
 
     def on_idle(self) -> None:
         self.awaited = []
@@ -69,7 +76,7 @@ class StartGuard:
         name = request.resource["id"]
         if request.task not in ("start", "promote") or request.resource.get("class") == "stonith":
             return ""
-        if name in self._maybe_elsewhere:
+        if name in self._maybe_elsewhere if self._kept is None else (request.task, name) not in self._kept:
             return "there is no quorum, and it may be active on a lost node"
         if self._awaits_standby(request.node):
             return f"{request.node} starts in standby, which the CIB does not show yet"
@@ -95,13 +102,7 @@ class StartGuard:
     def _records(self, nodes: list[str]) -> list[NodeRecord]:
         return [self._status.copy.nodes[node] for node in nodes if node in self._status.copy.nodes]
 
-    def _held_by_joined_members(self) -> set[tuple[str, str]]:
-        members, remote_nodes = self._joins.confirmed_members(), self._status.copy.remote_nodes.values()
-        connected = [each.name for each in remote_nodes if each.in_cluster and each.connection_host in members]
-        return {
-            (task, name)
-            for record in self._records(members + connected)
-            for name in record.active_resources()
-            for task, has_role in (("start", is_held), ("promote", is_promoted))
-            if has_role(record.resources[name].operations.values())
-        }
+
+def _as_pairs(held: Survivor | None) -> set[tuple[str, str]]:
+    held = held or Survivor()
+    return {("start", name) for name in held.started} | {("promote", name) for name in held.promoted}

@@ -39,9 +39,9 @@ class KnownConfiguration:
         """Return the current configuration, followed by those that were replaced at or after `since`."""
         return (self.current, *(each for until, each in self._replaced if until >= since))
 
-    def restrict(self, commitments: Iterable[StopCommitment]) -> None:
+    def restrict(self, commitments: Iterable[StopCommitment], *, is_kept: bool) -> None:
         """Apply the members' stop commitments, in a partition without quorum."""
-        self.current, self.is_restricted = self.current.restricted_by(commitments), True
+        self.current, self.is_restricted = self.current.restricted_by(commitments, is_kept=is_kept), True
 
     def end_restriction(self) -> None:
         self.is_restricted = False

@@ -32,6 +32,8 @@ class Settings(Struct, frozen=True):
     has_tie_breaker: bool = False
     tie_breaker_wait_ms: int = 0
     """The longest time that the tie-breaker may take to decide."""
+    has_two_node_rule: bool = True
+    """The cluster layer gives one of two nodes quorum only when the other is down, unless it has a tie-breaker."""
     least_deadtime_ms: int = 0
     """The shortest deadtime that an adaptive failure detector may use."""
     start_state: str = ""

@@ -26,6 +26,7 @@ from ha.crm.core.member.losses import Losses
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.node_list import NodeListChanges
 from ha.crm.core.member.node_reports import NodeReports
+from ha.crm.core.member.own_fencing import OwnFencing
 from ha.crm.core.member.ranking import Ranking
 from ha.crm.core.member.remote_sessions import RemoteSessions
 from ha.crm.core.member.reports import Reports
@@ -79,6 +80,7 @@ class Member:
         self.start_state = StartState(context, self.standby_writes)
         self.join = Join(context, membership, role, self.reports, self.remote_sessions, self.start_state)
         self.lease = WatchdogLease(context, membership, self.proofs, self.executor)
+        self.own_fencing = OwnFencing(membership, self.lease)
         self.shutdown = Shutdown(context, role, self.executor, self.lease)
         self.router = RequestRouter(context, membership, role)
         self.node_reports = NodeReports(context, self.executor)

@@ -51,6 +51,12 @@ class Membership:
         return tuple(self.view.votes) if self.view is not None and self.view.votes else self._context.settings.nodes
 
     @property
+    def is_pair(self) -> bool:
+        """True for two nodes of which neither has quorum while the other may be running."""
+        settings, votes = self._context.settings, self.required_view().votes
+        return list(votes.values()) == [1, 1] and settings.has_two_node_rule and not settings.has_tie_breaker
+
+    @property
     def view_id(self) -> ViewId | None:
         return self.view.id if self.view is not None else None
 

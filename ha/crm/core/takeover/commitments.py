@@ -20,11 +20,12 @@ from collections.abc import Sequence
 
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.status import NodeRecord
+from ha.crm.model.two_nodes import committed_policy
 from ha.pe.model.commitments import StopCommitment
 
 
 def commitments_for(
-    members: Sequence[NodeRecord], configuration: Configuration, *, with_new_failures: bool
+    members: Sequence[NodeRecord], configuration: Configuration, *, with_new_failures: bool, is_pair: bool = False
 ) -> dict[str, StopCommitment]:
     """Return the stop commitment that the configuration and the status imply for each member.
 
@@ -35,7 +36,7 @@ def commitments_for(
     unmanaged = configuration.left_running | _removed_but_active(members, configuration)
     return {
         node.name: StopCommitment(
-            configuration.mildest_policy,
+            committed_policy(configuration, is_pair=is_pair),
             configuration.may_manage_nothing or configuration.is_in_maintenance(node.name) or bool(node.maintenance),
             unmanaged | _blocked_on(node, configuration, with_new_failures),
             # Most changes of resources change the chain of stops. With fencing, that is not worth a write.

@@ -175,5 +175,5 @@ def _why_nothing_stops(node: NodeRecord, settings: RecoverySettings) -> str:
             return reason
     commitment = node.commitment or StopCommitment()
     if commitment.policy == "freeze":
-        return "no-quorum-policy=freeze"
+        return "one of two nodes" if len(settings.current.node_ids) == 2 else "no-quorum-policy=freeze"
     return "maintenance" if commitment.maintenance else ""

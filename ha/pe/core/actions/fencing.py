@@ -110,6 +110,8 @@ def _add_device_digests(cluster: Cluster, node: Node, action: Action) -> bool:
 
 def fence_node(cluster: Cluster, node: Node, reason: str, priority_delay: bool = False) -> None:
     """Mark the node as unclean, so that it is fenced. For a guest node, mark its container for recovery instead."""
+    if node.awaited and cluster.keeps_resources:
+        return  # the DC is fencing it already
     if node.is_guest:
         assert node.remote is not None
         guest = node.remote.launcher

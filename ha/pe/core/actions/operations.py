@@ -88,7 +88,8 @@ def _apply_quorum_policy(resource: Resource, action: Action) -> None:
         action.clear(RUNNABLE)
         action.give_reason("no quorum", overwrite=True)
     elif policy == "freeze":
-        if not resource.is_active(True) or resource.next_role > resource.orig_role:
+        may_start = resource.is_active(True) or resource.held_role is not Role.STOPPED
+        if not may_start or resource.next_role > resource.highest_frozen_role:
             action.clear(RUNNABLE)
             action.give_reason("quorum freeze", overwrite=True)
     else:

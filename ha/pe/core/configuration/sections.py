@@ -8,7 +8,8 @@ from bisect import insort
 from ha.cib.language import scores
 from ha.cib.language.element import Element, add, children
 from ha.cib.language.options import ClusterOptions
-from ha.cib.language.values import integer, is_true
+from ha.cib.language.survivor import has_quorum, read_survivor
+from ha.cib.language.values import integer
 from ha.pe.core.configuration.resources import contains_remote_connection, unpack_resource
 from ha.pe.core.placement.health import read_health_colours
 from ha.pe.model.cluster import Cluster, Node, Resource
@@ -19,7 +20,7 @@ from ha.pe.model.node import by_name
 def read_configuration(cluster: Cluster) -> None:
     """Read the CIB's options, nodes, resources and tags into the cluster."""
     root = cluster.document.root
-    cluster.quorate = is_true(root.get("have-quorum"))
+    cluster.quorate, cluster.survivor = has_quorum(root), read_survivor(root)
     cluster.rsc_defaults = cluster.document.section("rsc_defaults")
     cluster.op_defaults = cluster.document.section("op_defaults")
     _read_options(cluster)
@@ -72,6 +73,8 @@ def _quorum_policy(cluster: Cluster) -> str:
     policy = cluster.options.no_quorum_policy
     if cluster.commitments:
         policy = strictest_policy(policy, cluster.commitments.values())
+    if cluster.survivor is not None and policy != "ignore":
+        return "freeze"
     if policy in ("ignore", "freeze", "demote"):
         return policy
     if policy == "fence" and cluster.fencing_enabled:

@@ -262,7 +262,7 @@ def _set_role(clone: CloneBase, instance: Resource, promoted: int) -> int:
     if instance.promotion_priority >= 0 and (promoted < clone.promoted_max or not clone.managed):
         entry = _place_to_promote(clone, instance)
     cluster = clone.cluster
-    if instance.orig_role < Role.PROMOTED and (cluster.is_frozen or clone.id in cluster.roles_in_doubt):
+    if (cluster.is_frozen or clone.id in cluster.roles_in_doubt) and instance.highest_frozen_role < Role.PROMOTED:
         entry = None
     if entry is None:
         _next_unpromoted(instance)

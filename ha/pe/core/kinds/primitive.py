@@ -80,8 +80,8 @@ class Primitive(Resource):
         chain_scores.invalidate_sums(self)
         if self.next_role is Role.STOPPED:
             ban_everywhere(self, "target-role")
-        elif self.next_role > self.orig_role and cluster.is_frozen:
-            set_next_role(self, self.orig_role, "no-quorum-policy=freeze")
+        elif cluster.is_frozen and self.next_role > self.highest_frozen_role:
+            set_next_role(self, self.highest_frozen_role, "no-quorum-policy=freeze")
         if cluster.wants_tables:
             cluster.reporter.table("pcmk__primitive_assign", self)
         if cluster.fencing_enabled and not cluster.have_fencing:

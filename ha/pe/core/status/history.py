@@ -236,6 +236,8 @@ def _apply_resulting_state(resource: Resource, node: Node, on_fail: OnFail) -> N
     known_active = resource.orig_role > Role.STOPPED
     if known_active and not node.online and not node.maintenance and resource.managed:
         _fence_for(resource, node)
+    if on_fail is OnFail.FENCE_NODE and _postpones_own_fencing(resource.cluster, node):
+        on_fail = OnFail.BLOCK
     reaction = OnFail.IGNORE if node.unclean else on_fail
     _apply_on_fail(resource, node, reaction, known_active)
     if resource.failed and resource.is_remote_connection:
@@ -257,6 +259,14 @@ def _apply_resulting_state(resource: Resource, node: Node, on_fail: OnFail) -> N
         and resource.migration_source is node
     ):
         resource.orig_role = Role.STARTED
+
+
+def _postpones_own_fencing(cluster: Cluster, node: Node) -> bool:
+    """Return True for the survivor of two nodes, whose fencing would end its other resources and recover nothing.
+
+    As in Pacemaker, it is fenced only after its peer. But another site may rely on the stops after a lost ticket.
+    """
+    return cluster.keeps_resources and node is cluster.dc and all(each.granted for each in cluster.tickets.values())
 
 
 def _fence_for(resource: Resource, node: Node) -> None:
