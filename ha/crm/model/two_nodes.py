@@ -3,11 +3,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from ha.crm.model.configuration import Configuration
 from ha.pe.model.commitments import StopCommitment
 
 RACE_DELAY_DEADTIMES = 2
 MAX_RACE_DELAY_MS = 8_000
+
+
+def is_pair(votes: Mapping[str, int], *, has_two_node_rule: bool, has_tie_breaker: bool) -> bool:
+    """Return True for two nodes of which neither has quorum while the other may be running."""
+    return list(votes.values()) == [1, 1] and has_two_node_rule and not has_tie_breaker
 
 
 def fences_for_quorum(configuration: Configuration, node_count: int, *, is_quorate: bool) -> bool:
@@ -42,7 +49,7 @@ def peer_delays_ms(
 
 
 def committed_policy(configuration: Configuration, *, is_pair: bool) -> str:
-    """Return the no-quorum-policy of a stop commitment. `is_pair` means two nodes without a tie-breaker.
+    """Return the no-quorum-policy of a stop commitment.
 
     Neither of two nodes gains quorum by waiting, so neither needs the other's stops. The exceptions are a resource that
     starts without quorum, and a watchdog, which resets a node that does not stop its resources.

@@ -8,6 +8,7 @@ from collections.abc import Collection
 from ha.ccm.msg import View, ViewId
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.view_proofs import ViewProofs
+from ha.crm.model.two_nodes import is_pair
 from ha.heartbeat.msg import GetNodes
 from ha.machine import Instant, Message
 
@@ -52,9 +53,8 @@ class Membership:
 
     @property
     def is_pair(self) -> bool:
-        """True for two nodes of which neither has quorum while the other may be running."""
         settings, votes = self._context.settings, self.required_view().votes
-        return list(votes.values()) == [1, 1] and settings.has_two_node_rule and not settings.has_tie_breaker
+        return is_pair(votes, has_two_node_rule=settings.has_two_node_rule, has_tie_breaker=settings.has_tie_breaker)
 
     @property
     def view_id(self) -> ViewId | None:
