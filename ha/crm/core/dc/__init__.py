@@ -15,6 +15,7 @@ Nodes
     joins               which members have sent their history
     fencing             fencing requests
     recovery            what happens to a node that is not in the view; `departures` carries that out
+    proof               what one of two nodes needs that ran last and has started alone
     absent_peer         lets one of two nodes go on once it has fenced the other
     fenced_peer         has clones notified when one of two nodes has fenced the other
     survivor            lets one of two nodes keep its resources until the other is fenced

@@ -31,6 +31,7 @@ from ha.crm.core.dc.node_states import NodeStates
 from ha.crm.core.dc.operator_requests import NodeRequests, ResourceRequests
 from ha.crm.core.dc.pending_actions import PendingActions
 from ha.crm.core.dc.progress import Progress
+from ha.crm.core.dc.proof import Proof
 from ha.crm.core.dc.recovery import Recovery
 from ha.crm.core.dc.remote_history import RemoteRecorder
 from ha.crm.core.dc.remote_nodes import RemoteNodes
@@ -118,6 +119,7 @@ class Dc:
         self.recovery = Recovery(m.local, shared, m.losses, m.lease, self.departures)
         self.absent_peer = AbsentPeer(m.local, shared, m.losses, m.confirmations, self.fencing)
         self.fenced_peer = FencedPeer(m.local, shared, m.confirmations, self.departures)
+        self.proof = Proof(m.local, shared, m.confirmations)
         self.guard = guard = StartGuard(m.local, shared, m.sbd, m.standby_writes, self.recovery)
         self.graph = GraphActions(m.local, shared, self.dispatcher, guard, self.fencing, self.routes, self.fenced_peer)
         self.scheduler = Scheduler(m.local, shared, m.fsm, m.scheduler_runs, self.graph, self.fencing, self.recovery)
@@ -146,13 +148,14 @@ class Dc:
         for part in (
             self.scheduler, self.dispatcher, self.aborts, self.joins, self.fail_counts, self.fencing, self.recovery,
             self.courier, self.alerts, self.alert_reviews, self.status, self.cib, self.fenced_peer, self.audit,
-            self.progress,
+            self.progress, self.proof,
         ):  # fmt: skip
             part.close()
 
     def finish_step(self) -> None:
         """Write what the step has changed, and only then send the actions and start the run that depend on it."""
         if self.cib.is_ready:
+            self.proof.review()
             self.fenced_peer.review()
             self.remote_nodes.review()
             self.absent_peer.review()
@@ -282,6 +285,7 @@ class Dc:
         self.properties.write()
         self._review_fencing()
         self.absent_peer.on_cib_loaded()
+        self.proof.on_cib_loaded()
         self.recovery.review()
         for node in sorted(name for name, record in self.status.copy.nodes.items() if record.is_lost):
             self.departures.cancel_shutdown_of_lost(node)  # the previous DC may have died before it did that
@@ -423,6 +427,7 @@ class Dc:
         return self.resource_requests.fail(request)
 
     def on_linked(self, worker: str) -> None:
+        self.proof.on_linked(worker)
         if worker == "cib":
             self.cib.on_linked()
         elif worker == "stonithd" and self._member.role.is_dc:
