@@ -186,6 +186,19 @@ def test_a_survivor_can_shut_down(fencing):
     assert not pair.node("n1").processes
 
 
+def test_a_shutdown_waits_for_the_first_attempt_to_fence():
+    pair = Pair(SWITCH, *service("a", "n1"), *service("b", "n2"))
+    pair.break_switch(SwitchFault("slow", extra_ms=10_000))
+    pair.cut("n1", "n2")
+    pair.run(2)
+    pair.shut_down("n1")
+    pair.run(5)
+    assert pair.calls == []
+    pair.run(8)
+    assert pair.calls == ["stop a n1"]
+    assert not pair.node("n1").processes
+
+
 @pytest.mark.parametrize("policy", ["stop", "fence"])
 def test_a_lost_ticket_stops_resources(policy):
     xml = f'<constraints><rsc_ticket id="t" rsc="a" ticket="T" loss-policy="{policy}"/></constraints>'

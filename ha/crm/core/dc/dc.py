@@ -185,8 +185,12 @@ class Dc:
         )
 
     def _waits_for_fencing(self) -> bool:
-        """Return True during the first attempt to fence the peer, unless this node keeps its resources anyway."""
-        goes_on = self.survival.keeps_resources and self._member.configuration.current.no_quorum_policy != "ignore"
+        """Return True during the first attempt to fence the peer, unless this node keeps its resources anyway.
+
+        A shutdown always waits for that attempt, as in Pacemaker, so that the peer is not left in an unknown state.
+        """
+        policy, is_leaving = self._member.configuration.current.no_quorum_policy, self._member.shutdown.is_requested
+        goes_on = self.survival.keeps_resources and policy != "ignore" and not is_leaving
         return self.survival.is_undecided or (self.fencing.is_deciding_quorum and not goes_on)
 
     @property
