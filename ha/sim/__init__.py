@@ -27,6 +27,7 @@ What drives it:
   faults, administrators, closed_ports, corosync_faults, disaster, targeted_faults    the swarm's fault injectors
   disk_faults, fencing_faults, path_faults, worker_faults    those for parts that fail only halfway
   partial_failures       the runs with these, which `disk_checks` and `progress` judge
+  pairs                  the runs with two nodes, and the checkers of the node that has lost its peer
   search                 one more fault after every step of a failover
   replay                 replays recordings of real workers
 

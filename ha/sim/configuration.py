@@ -10,6 +10,7 @@
     colocation c inf: web ip
     order o ip web
     order p c web first-action=promote then-action=start
+    rsc_ticket t main: web loss-policy=stop
     rsc_defaults resource-stickiness=100
     op_defaults timeout=30s
     node n2 standby=on
@@ -194,6 +195,12 @@ def _order(configuration: etree._Element, words: list[str]) -> None:
     )
 
 
+def _ticket(configuration: etree._Element, words: list[str]) -> None:
+    identity, ticket, resource, *more = words
+    attributes = {"id": identity, "ticket": ticket.removesuffix(":"), "rsc": resource, **_options(more)}
+    etree.SubElement(_section(configuration, "constraints"), "rsc_ticket", attributes)
+
+
 def _defaults(configuration: etree._Element, words: list[str]) -> None:
     _nvpairs(_section(configuration, "rsc_defaults"), "meta_attributes", "rsc-options", words)
 
@@ -228,6 +235,7 @@ _BUILDERS: dict[str, Callable[[etree._Element, list[str]], None]] = {
     "location": _location,
     "colocation": _colocation,
     "order": _order,
+    "rsc_ticket": _ticket,
     "rsc_defaults": _defaults,
     "op_defaults": _operation_defaults,
     "fencing_topology": _fencing_topology,

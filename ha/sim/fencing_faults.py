@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from random import Random
 
 from ha.sim.computer import BOOT_US
-from ha.sim.faults import FaultContext, FaultInjector, heal_link
+from ha.sim.faults import FaultContext, FaultInjector, heal_link, isolate_node, pull_the_plug
 from ha.sim.guarantees import OneQuorum
 from ha.sim.node import Node
 from ha.sim.power import SwitchFault
@@ -26,6 +26,18 @@ def answer_late(context: FaultContext) -> None:
     context.cluster.break_switch(SwitchFault("late", node.name, context.chance.randrange(500, 30_000), count=1))
     node.power_off("pulled plug")
     context.later(100, 20_000, node.power_on)
+
+
+def lose_node_and_device(context: FaultContext) -> None:
+    """Partition a node or cut its power, while every fencing fails or is slow for a long time."""
+    fault = SwitchFault(context.chance.choice(("fails", "fails", "slow", "queued")), extra_ms=9_000)
+
+    def repair() -> None:
+        fault.count = 0
+
+    context.cluster.break_switch(fault)
+    context.later(5_000, 30_000, repair)
+    context.chance.choice((isolate_node, pull_the_plug))(context)
 
 
 def boot_quickly(context: FaultContext) -> None:

@@ -31,7 +31,8 @@ class SingleInstance(Watcher):
     """Checks single instance: no resource starts on a node while it may be active on another.
 
     A resource may be active from the beginning of its start until its stop ends or its node loses power. Anonymous
-    clones may run everywhere, but must not be promoted on more nodes than configured.
+    clones may run everywhere, but must not be promoted on more nodes than configured. A node that is fenced through
+    storage does not count.
     """
 
     def __init__(self, world: World) -> None:
@@ -46,17 +47,20 @@ class SingleInstance(Watcher):
         elif call.operation == "start" and call.unique:
             self._check_start(node, call)
 
+    def _others(self, node: Computer) -> list[Computer]:
+        unfenced = [each for each in self.world.computers.values() if each.name not in self.world.switch.blocked]
+        return [each for each in unfenced if each is not node] if node in unfenced else []
+
     def _check_promotion(self, node: Computer, call: AgentCall) -> None:
-        nodes = self.world.computers.values()
-        others = [other.name for other in nodes if other is not node and other.agents.may_be_promoted(call.resource_id)]
+        others = [other.name for other in self._others(node) if other.agents.may_be_promoted(call.resource_id)]
         if len(others) >= call.promoted_max:
             raise Violation(
                 "single instance", f"{call.resource_id} is promoted on {node.name} while it is so on {others[0]}"
             )
 
     def _check_start(self, node: Computer, call: AgentCall) -> None:
-        for other in self.world.computers.values():
-            if other is not node and other.agents.may_be_active(call.resource_id):
+        for other in self._others(node):
+            if other.agents.may_be_active(call.resource_id):
                 state = other.agents.state(call.resource_id)
                 raise Violation(
                     "single instance", f"{call.resource_id} starts on {node.name} while it is {state} on {other.name}"

@@ -43,7 +43,9 @@ class PartialFailures(Swarm):
     """Runs one seed whose plan has partial failures."""
 
     def prepare(self) -> None:
-        self.world.watch(disk_checks.ClockSetter(self.world), MajorityIsSpared(self.world))
+        self.world.watch(disk_checks.ClockSetter(self.world))
+        if self.plan.pair is None or self.plan.pair.policy != "ignore":
+            self.world.watch(MajorityIsSpared(self.world))
         super().prepare()
         if self.configuration:
             disk_checks.NamedDisks(self.world).watch()

@@ -37,6 +37,7 @@ from ha.sim.faults import (
     break_agent,
     break_stop,
 )
+from ha.sim.pairs.setup import Pair, draw_pair
 from ha.sim.remote import faults as remote_faults
 
 MAX_NODES = 5
@@ -123,6 +124,11 @@ PARTIAL_PROFILES = {1: "disks", 7: "held-up", 15: "held-up"}
 """By the seed modulo 16, the profiles that replace the drawn one."""
 PARTIAL_WATCHDOG_MS = 15_000
 """Twice this time is a sufficient stonith-watchdog-timeout for every deadtime and tie-breaker of these runs."""
+
+PAIR_SEEDS = 18_000_000
+"""From this seed on, there are two nodes, with every kind of fencing or none (`ha.sim.pairs`)."""
+TICKET, TICKETED = "main", "app"
+"""A ticket, and the resource that needs it."""
 
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
@@ -221,13 +227,24 @@ class Plan(Struct, frozen=True):
     deadtime_s: int = 0
     """If set, it replaces the deadtime of `times`."""
 
+    device: str = "fence_switch"
+    """The agent of the fence device, and the words that it needs."""
+
+    has_ticket: bool = False
+
+    pair: Pair | None = None
+
     def monitor(self, interval_s: int) -> str:
-        """Return the words that configure a monitor. Intervals are short in rounds, which wait for all monitors."""
-        return f"op monitor interval={1 + interval_s % 2 if self.rounds else interval_s}s"
+        """Return the words that configure a monitor. Intervals are short in runs that often wait for monitors."""
+        return f"op monitor interval={1 + interval_s % 2 if self.rounds or self.pair else interval_s}s"
 
     @property
     def deadtime_ms(self) -> int:
         return self.deadtime_s * 1_000 or PROFILES[self.times].deadtime_ms
+
+    @property
+    def initdead_ms(self) -> int:
+        return PROFILES[self.times].initdead_ms
 
     @property
     def detection_ms(self) -> int:
@@ -275,7 +292,15 @@ class Plan(Struct, frozen=True):
         )  # fmt: skip
         return base + TIE_BREAKERS[self.tie_breaker] + partial * 2
 
+    def _of_a_pair(self, pair: Pair) -> tuple[FaultInjector, ...]:
+        """Only with a power switch does the cluster check that a fenced machine is silent."""
+        unchecked = () if pair.has_only_power else (fencing_faults.suspend_until_fenced,)
+        losses = (fencing_faults.lose_node_and_device,) * 20 * self.fencing
+        return tuple(each for each in self._with_partial_failures() if each not in unchecked) + losses
+
     def _of_its_kind(self) -> tuple[FaultInjector, ...]:
+        if self.pair:
+            return self._of_a_pair(self.pair)
         if self.fails_partly:
             return self._with_partial_failures()
         if self.detects_power_off:
@@ -327,6 +352,8 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= PAIR_SEEDS:
+        return _of_two_nodes(chance)
     if seed >= PARTIAL_SEEDS:
         drawn = _with_partial_failures(chance)
         return replace(drawn, profile=PARTIAL_PROFILES.get(seed % 16, drawn.profile))
@@ -380,6 +407,34 @@ def _drawn(seed: int) -> Plan:
         older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
         tie_breaker=chance.choice(TIE_BREAKER_CHOICES) if nodes % 2 == 0 and seed % 7 in TIE_BREAKER_SEEDS else "",
         detector="adaptive" if seed % 11 in ADAPTIVE_SEEDS else "fixed",
+    )
+
+
+def _of_two_nodes(chance: Random) -> Plan:
+    pair, promotions = draw_pair(chance), chance.random() < 0.5
+    profile = chance.choice(("all", "outages", "outages"))
+    is_short = profile == "all" or pair.has_watchdogs or pair.has_tie_breaker
+    deadtime_s = chance.choice((1, 3) if is_short else (1, 3, 6, 15, 15, 30))
+    follows = targeted_faults.ON_THE_PROMOTED * (promotions and chance.random() < 0.5)
+    return Plan(
+        nodes=2,
+        pair=pair,
+        fencing=bool(pair.device),
+        device=pair.device,
+        fails_partly=True,
+        profile=profile,
+        faults=chance.randrange(2, 6) if profile == "all" else 2,
+        drift_ppm=tuple(chance.choice((0, chance.randrange(-200, 200))) for _ in range(2)),
+        times="vm" if deadtime_s >= 15 else "default",
+        deadtime_s=deadtime_s,
+        detects_power_off=pair.has_only_power and not pair.levels and deadtime_s > 3 and chance.random() < 0.3,
+        watchdog_ms=PARTIAL_WATCHDOG_MS * pair.has_watchdogs,
+        watchdogs_fence=True,
+        tie_breaker="register" * pair.has_tie_breaker,
+        promotions=promotions,
+        chained=chance.random() < 0.6,
+        has_ticket=chance.random() < 0.3,
+        variations=(STICKY, *pair.lines, *follows),
     )
 
 

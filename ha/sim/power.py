@@ -3,10 +3,14 @@
 
 SwitchFault rules make it fail, hang, answer slowly, or report success without cutting the power. StatusFault
 rules concern only the power status that it reports.
+
+It also stands in for a shared disk with reservations. A node that is fenced through storage keeps running, but its
+resources can do no harm, and it cannot fence through storage itself.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import Literal
 
@@ -27,9 +31,10 @@ MONITOR_MS = 20
 class SwitchFault(Struct):
     """A rule that makes fencing of `node` go wrong, or of every node if that is ""."""
 
-    kind: Literal["fails", "hangs", "slow", "lies", "late", "resumes"]
-    """As for agents, and two more. "late": the power is cut in time, but the result arrives `extra_ms` later.
-    "resumes" is like "late", but the reboot of a paused machine only resumes it."""
+    kind: Literal["fails", "hangs", "slow", "lies", "late", "resumes", "queued"]
+    """As for agents, and three more. "late": the power is cut in time, but the result arrives `extra_ms` later.
+    "resumes" is like "late", but the reboot of a paused machine only resumes it. "queued" is like "slow", but the
+    switch has the request at once, as a cloud's API does, and carries it out even if the executor loses power."""
     node: str = ""
     extra_ms: int = 0
     count: int | None = None
@@ -70,14 +75,21 @@ class PowerSwitch:
         """The machines whose power state an agent has read, as a fence device test does."""
         self.busy_until_us = 0
         """When all fencing requests and all slow or hanging checks so far will have ended."""
+        self.requests: Counter[str] = Counter()
+        self.confirmations: Counter[str] = Counter()
+        """By target: how many fencings have begun, and how many successes have reached their executor."""
+        self.blocked: set[str] = set()
+        """The nodes that are fenced through storage, and not unfenced yet."""
 
     def fence(
-        self, executor: Host, target: str, action: str, timeout_ms: int, finish: Callable[[SwitchOutcome], None]
-    ) -> None:
+        self, executor: Host, target: str, action: str, timeout_ms: int, finish: Callable[[SwitchOutcome], None],
+        *, uses_storage: bool = False,
+    ) -> None:  # fmt: skip
         """Switch `target` on or off, or reboot it. `finish` gets the outcome, unless the executor loses power first."""
         self._env.log(executor.name, "fence", f"{action} {target}")
+        self.requests[target] += action != "on"
         fault = self._fault(target)
-        duration_ms = SWITCH_MS + (fault.extra_ms if fault and fault.kind == "slow" else 0)
+        duration_ms = SWITCH_MS + (fault.extra_ms if fault and fault.kind in ("slow", "queued") else 0)
         timed_out = bool(fault and fault.kind == "hangs") or duration_ms >= timeout_ms
         duration_ms = min(duration_ms, timeout_ms) if not (fault and fault.kind == "hangs") else timeout_ms
         ok = not timed_out and not (fault and fault.kind == "fails") and target in self._nodes
@@ -87,9 +99,12 @@ class PowerSwitch:
         boot = executor.boot
 
         def act() -> None:
-            if not executor.is_up_since(boot):
+            nonlocal ok
+            if not executor.is_up_since(boot) and not (fault and fault.kind == "queued"):
                 return
-            if ok and fault and fault.kind == "resumes" and action == "reboot" and self._nodes[target].paused:
+            if uses_storage:
+                ok = ok and self._reserve(executor.name, target, action)
+            elif ok and fault and fault.kind == "resumes" and action == "reboot" and self._nodes[target].paused:
                 self._nodes[target].resume()
                 if fault.on_false_result is not None:
                     self._env.agenda.after(late_ms * MS, fault.on_false_result)
@@ -103,6 +118,7 @@ class PowerSwitch:
         def end() -> None:
             if not executor.is_up_since(boot):
                 return
+            self.confirmations[target] += ok and action != "on"
             result = "confirmed" if ok else "timed out" if timed_out else "failed"
             self._env.log(executor.name, "fence", f"{action} {target}: {result} after {duration_ms + late_ms} ms")
             finish(SwitchOutcome(ok, timed_out, duration_ms + late_ms))
@@ -170,6 +186,16 @@ class PowerSwitch:
                     fault.count -= 1
                 return fault
         return None
+
+    def _reserve(self, executor: str, target: str, action: str) -> bool:
+        """Give the target access to the disk, or take it away. Return False if the executor has lost its own."""
+        if action == "on":
+            self.blocked.discard(target)
+        elif executor in self.blocked:
+            return False
+        else:
+            self.blocked.add(target)
+        return True
 
     def _act(self, node: Computer, action: str) -> None:
         match action:

@@ -24,6 +24,7 @@ from ha.sim.computer import Computer
 from ha.sim.constraints import constraints_of
 from ha.sim.monitoring import Monitor, monitor_intervals
 from ha.sim.operators import Command, Round
+from ha.sim.pairs.swarm import Pairs
 from ha.sim.partial_failures import PartialFailures
 from ha.sim.plan import plan
 from ha.sim.process import Process
@@ -176,6 +177,8 @@ class RemoteRounds(Rounds, RemoteSwarm):
 def swarm_for(seed: int) -> type[Swarm]:
     """Return the class that runs this seed."""
     drawn = plan(seed)
+    if drawn.pair:
+        return Pairs
     if drawn.fails_partly:
         return PartialFailures
     if drawn.rounds:

@@ -32,7 +32,7 @@ from ha.sim.configuration import ConfigurationError
 from ha.sim.corosync_guarantees import MembersHaveTheVotes, NoOutdatedQuorum
 from ha.sim.guarantees import all_checkers
 from ha.sim.network import PING_ADDRESS, ucast_lines
-from ha.sim.plan import REPLICA, Plan
+from ha.sim.plan import REPLICA, TICKET, TICKETED, Plan
 from ha.sim.remote import adapter as channels
 from ha.sim.rings import service as corosync
 from ha.sim.workers import Setup, WorkerKind, Wrap
@@ -50,6 +50,9 @@ CLUSTER_LAYERS = ("heartbeat", "corosync", "rings")
 
 SYNC_TIMEOUT_MS = 8_000
 """The simulated quorum device's `sync_timeout`."""
+
+DIRECTIVES = ("keepalive", "deadtime", "warntime", "detector", "autojoin")
+"""The options that are lines of ha.cf."""
 
 HEARTBEAT_OPTIONS = ("tie_breaker", "listed")
 """The options that a cluster on corosync refuses."""
@@ -76,7 +79,7 @@ def keys() -> AuthKeys:
 def settings(setup: Setup) -> HaCf:
     """Return the ha.cf of one node, built from the simulation's options.
 
-    * `profile`, `detector`, `deadtime`, `warntime`, `autojoin`: as in ha.cf.
+    * `profile` and DIRECTIVES: as in ha.cf.
     * `media`: 1 or 2. They are bcast, unless `medium` is ucast.
     * `tie_breaker`: register or ping.
     * `listed`: how many of the nodes ha.cf names. The other nodes have the same file with `autojoin any`.
@@ -95,7 +98,7 @@ def settings(setup: Setup) -> HaCf:
 def _ha_cf_of(nodes: tuple[str, ...], options: dict[str, str], *more: str) -> HaCf:
     return ha_cf(
         nodes, options.get("profile", "default"), int(options.get("media", "1")), options.get("tie_breaker", ""),
-        *(f"{name} {options[name]}" for name in ("deadtime", "warntime", "detector", "autojoin") if name in options),
+        *(f"{name} {options[name]}" for name in DIRECTIVES if name in options),
         *(f"node_weight {weight.replace(':', ' ')}" for weight in options.get("weights", "").split(",") if weight),
         *more,
     )  # fmt: skip
@@ -262,7 +265,7 @@ def swarm_configuration(plan: Plan) -> list[str]:
     """
     stop = " op stop timeout=2s" if plan.watchdog_ms else ""
     meta = " meta detect-power-off=true" if plan.detects_power_off else ""
-    fencing = [f"primitive fence stonith:fence_switch{meta} {plan.monitor(60)}"] if plan.fencing else []
+    fencing = [f"primitive fence stonith:{plan.device}{meta} {plan.monitor(60)}"] if plan.fencing else []
     return [
         f"property stonith-enabled={'true' if plan.fencing or (plan.watchdog_ms and plan.watchdogs_fence) else 'false'}"
         + (" stonith-watchdog-timeout=-1" if plan.watchdog_ms else ""),
@@ -276,6 +279,14 @@ def swarm_configuration(plan: Plan) -> list[str]:
         *(["order after site web"] * plan.chained),
         *([f"primitive {LIVE} ocf:heartbeat:Dummy meta allow-migrate=true {plan.monitor(10)}"] * plan.migrations),
         *(_replicated(plan, stop) if plan.promotions else ()),
+        *(_with_ticket(plan, stop) if plan.has_ticket else ()),
+    ]
+
+
+def _with_ticket(plan: Plan, stop: str) -> list[str]:
+    return [
+        f"primitive {TICKETED} ocf:heartbeat:Dummy {plan.monitor(10)}{stop}",
+        f"rsc_ticket needs-ticket {TICKET}: {TICKETED} loss-policy=stop",
     ]
 
 

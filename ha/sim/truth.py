@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from lxml import etree
 
 from ha.cib.language.options import ClusterOptions
+from ha.cib.model.tickets import is_granted, states_in
 from ha.lrm.msg import OVERDUE_MARGIN_MS
 from ha.sim.agenda import MS
 from ha.sim.monitoring import SLACK_MS, monitor_intervals
@@ -80,12 +81,17 @@ class Truth:
 
     def _of_resources(self) -> Iterator[str]:
         for top in self._cib.iterfind("configuration/resources/*"):
-            if top.xpath(".//nvpair[@name='target-role'][@value!='Started']"):
+            if top.xpath(".//nvpair[@name='target-role'][@value!='Started']") or self._lacks_ticket(top):
                 continue
             is_promotable = top.find("meta_attributes/nvpair[@name='promotable'][@value='true']") is not None
             for primitive in top.iter("primitive"):
                 if primitive.get("class") != "stonith" and primitive.get("type") != "remote":
                     yield from self._of_resource(primitive.get("id", ""), top.tag == "clone", is_promotable)
+
+    def _lacks_ticket(self, resource: etree._Element) -> bool:
+        states = states_in(self._cib)
+        needed = self._cib.iterfind(f"configuration/constraints/rsc_ticket[@rsc='{resource.get('id')}']")
+        return not all(is_granted(states.get(each.get("ticket", ""), {})) for each in needed)
 
     def _of_resource(self, name: str, is_clone: bool, is_promotable: bool) -> Iterator[str]:
         states = [each.agents.states[name] for each in self._world.computers.values() if name in each.agents.states]

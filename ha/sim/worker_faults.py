@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from ha.rmd.model import Recovery
 from ha.sim.agenda import MS
+from ha.sim.cluster import Cluster
 from ha.sim.faults import FaultContext, FaultInjector, heal_link
 from ha.sim.node import Node
 
@@ -72,11 +73,14 @@ def _maybe_isolate(context: FaultContext, node: Node, lasts_ms: int) -> None:
 
 
 def reload_node(context: FaultContext) -> None:
+    reload(context.cluster, context.node())
+
+
+def reload(cluster: Cluster, node: Node) -> None:
     """Restart all workers of a node at once, as a reload or an upgrade does."""
-    node = context.node()
     for process in list(node.processes.values()):
         if process.name != "rmd" and not (process.ending or process.frozen or node.paused):
-            context.cluster.restart(node.name, process.name)
+            cluster.restart(node.name, process.name)
 
 
 WITHOUT_FENCING: tuple[FaultInjector, ...] = (restart_cluster_layer_again_and_again, reload_node)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A fake of `ha.stonith.io` and its runners, with one fence agent, `fence_switch`, which operates the power switch.
+"""A fake of `ha.stonith.io` and its runners, whose fence agents operate the power switch, or the shared disk.
 
 A running agent outlives stonithd, and its result waits for the restarted stonithd. Not simulated: missing agents, and
 targets that a device does not know.
@@ -40,6 +40,8 @@ SBD_DISKS = "sbd disks"
 """The key in `Host.memory` for the set of disks that the node's sbd watches."""
 SBD_MSGWAIT_S = 10
 AGENT = "fence_switch"
+STORAGE_AGENT = "fence_disk"
+"""The only agent that fences through storage. Every other one cuts the power."""
 PARAMETERS = ("action", "plug", "port", "nodename", "ip", "username", "password")
 ACTIONS = ("on", "off", "reboot", "status", "list", "monitor", "metadata")
 
@@ -107,7 +109,10 @@ def _run(world: World, process: Process, operation: str, request: RunFenceAgent)
     found.jobs[request.job] = job
     target = request.options.get("plug") or request.options.get("port") or request.target
     if request.action in ("on", "off", "reboot"):
-        world.switch.fence(process.host, target, request.action, request.timeout_ms, lambda o: job.end(_result(o)))
+        world.switch.fence(
+            process.host, target, request.action, request.timeout_ms, lambda o: job.end(_result(o)),
+            uses_storage=request.agent == STORAGE_AGENT,
+        )  # fmt: skip
     else:
         if request.action == "status" and target in world.computers:
             world.switch.status(
