@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Protocol
 
+from ha.ccm.msg import View
 from ha.cib.language.ids import derive_id
 from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import quoteattr
@@ -35,6 +36,8 @@ from ha.root import Root
 UNIT = "heartbeat.service"
 POLL_S = 0.1
 REPEAT_S = 2.0
+PROOF_WAIT_S = 5
+"""How long a node that ran last is given to gain quorum, as it does without fencing or if its peer is off."""
 EXIT_TIMEOUT_S = 15
 """How long a node's processes may take to end once it has left. A node of release 0.1.0 does not end by itself."""
 _NOT_RUNNING = 3
@@ -107,7 +110,7 @@ def await_online(root: Root, names: Iterable[str], timeout_s: float) -> bool:
     deadline, wanted = time.monotonic() + timeout_s, set(names)
     while True:
         try:
-            view = nodes.current_view(root)
+            view = _view_after_proof(root) if wanted == {root.node_name()} else nodes.current_view(root)
             missing = wanted if view is None else (wanted & view.votes.keys()) - set(view.names())
             if view is not None and not missing:
                 if not wanted or not view.quorate or haresources_mode(root):
@@ -124,6 +127,13 @@ def await_online(root: Root, names: Iterable[str], timeout_s: float) -> bool:
         if time.monotonic() > deadline:
             raise ClientError(Exit.TIMEOUT, f"after {timeout_s:g} s: {state}; see ha status and ha log show")
         time.sleep(POLL_S)
+
+
+def _view_after_proof(root: Root) -> View | None:
+    deadline = time.monotonic() + PROOF_WAIT_S
+    while (view := nodes.current_view(root)) is not None and view.needs_proof and time.monotonic() < deadline:
+        time.sleep(POLL_S)
+    return view
 
 
 def stop_local(root: Root, *, wait: bool = True, timeout_s: float | None = None) -> str:

@@ -94,10 +94,27 @@ def test_a_node_that_still_reads_a_new_agents_metadata_fences_with_the_declared_
         cluster.check_services()
 
 
-def test_the_last_node_fences_itself_after_a_failed_stop(layer):
+def reboot_n1_until_the_outlet_of_n2_is_off(cluster):
+    def status():
+        return cluster["n1"].run("ha status", check=False).stdout
+
+    cluster["n1"].reboot()
+    wait_until(lambda: "power reports that n2 is on" in status(), TIMEOUT_S, every=1, what="n1 waits")
+    assert "ha fencing confirm n2" in status() and not cluster.hosts_of(services.CLONED)
+    cluster.to_be_fenced.append("n2")
+    cluster.switch.execute(["olOff", "2"])
+
+
+def test_the_last_node_starts_alone_only_with_proof_and_fences_itself_after_a_failed_stop(layer):
     with running(layer, count=2) as cluster:
+        cluster.run("n1", "ha resource set power --meta detect-power-off=true && ha fencing drill")
         with cluster.disturbing("n1", "n2", without=["n2"]):
-            cluster.run("n2", "systemctl stop heartbeat")
+            cluster.run("n2", f"systemctl stop {layer}")
+            reboot_n1_until_the_outlet_of_n2_is_off(cluster)
+        cluster.check_services(without=["n2"])
+        cluster.run("n1", "grep -q 'off of n2 confirmed by power' /var/log/heartbeat/ha-log")
+        assert not cluster["n2"].is_on
+
         cluster["n1"].write("/usr/lib/ocf/resource.d/lab/stuck", CANNOT_STOP, 0o755)
         cluster.run("n1", "ha resource create stuck ocf:lab:stuck")
 

@@ -170,7 +170,8 @@ def test_the_peer_waits_until_the_last_man_standing_can_write(layer):
 
 
 def test_a_last_man_that_admitted_its_peer_anyway_would_run_the_service_twice():
-    site = meet_last_man_with_failed_disk("heartbeat", CcmTrustsMemory)
+    """Without a tie-breaker, it would wait for proof that its peer is down."""
+    site = meet_last_man_with_failed_disk("heartbeat", CcmTrustsMemory, tie_breaker="register")
     site.cut("n1", "n2")
     site.power_off("n2")
     site.run(15)

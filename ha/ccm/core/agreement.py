@@ -348,7 +348,11 @@ class Agreement:
         view = next_view.build_view(
             before, agreed, self.context.node, self.context.links, votes=self.context.quorum.votes
         )
-        view = replace(view, is_survivor=not view.quorate and self.context.is_survivor(view.names()))
+        if not view.quorate:
+            names = view.names()
+            view = replace(
+                view, is_survivor=self.context.is_survivor(names), needs_proof=self.context.needs_proof(names)
+            )
         self.proposal = None
         self.context.is_installed = True
         self.starting = False
@@ -357,7 +361,8 @@ class Agreement:
             view=view,
             base=view if view.quorate else self.context.state.base,
             evicted=False,
-            last_man=self.context.state.last_man and agreed.quorate and len(agreed.members) == 1,
+            last_man=self.context.state.last_man and (view.quorate or view.needs_proof) and len(view.members) == 1,
+            needs_proof=view.needs_proof,
         )
         self.context.log("notice", next_view.describe_change(before, view), ViewAgreed(view.id.instance, view.names()))
         if before is not None and self.context.last_event is None:

@@ -128,7 +128,8 @@ class Context(Outbox):
         A pending list may have been decided without this node's knowledge. Requiring both ensures that a group that
         uses the old list and one that uses the new list share a node.
         """
-        facts = Facts(self.state.complete, self.state.last_man, self._others_ended(group, self.nodes))
+        state = self.state
+        facts = Facts(state.complete, state.last_man, self._others_ended(group, self.nodes), state.needs_proof)
         return (
             self.node in self.node_list.votes
             and self.quorum.quorate(self._voters(group, self.nodes), facts)
@@ -142,7 +143,12 @@ class Context(Outbox):
         """Return True if this node is alone, and the fencing of its only peer would give it quorum."""
         facts = Facts(self.state.complete, last_man=False, others_ended=True)
         is_pair = isinstance(self.quorum, quorum.TwoNode) and not any(self.pending_changes(group))
-        return is_pair and group == (self.node,) and self.quorum.quorate(group, facts)
+        return is_pair and group == (self.node,) and self.quorum.quorate(group, facts) and not self.needs_proof(group)
+
+    def needs_proof(self, group: tuple[str, ...]) -> bool:
+        """Return True if this node ran last and has started alone, so that its quorum depends on its peer's fate."""
+        is_pair = isinstance(self.quorum, quorum.TwoNode) and not self.has_tie_breaker
+        return is_pair and group == (self.node,) and self.state.last_man and self.state.needs_proof
 
     def _is_being_forced(self, change: Change, group: tuple[str, ...]) -> bool:
         """Return True if the group is still agreeing on this forced change, which gives it no quorum until it is

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The last man standing of two nodes withdraws its claim from the disk before its peer joins.
 
-Problem. A node whose disk says that it is the last man standing has quorum alone after a boot. If its peer had joined
-while the disk could not be written, both might then have quorum alone.
+Problem. A node whose disk says that it is the last man standing may go on alone after a boot. If its peer had joined
+while the disk could not be written, both might then do so.
 
 Rule. The claim is first marked as valid for this boot only. The peer is admitted when the disk has confirmed that.
 Until then this node keeps its quorum, and its resources.

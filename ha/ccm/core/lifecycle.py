@@ -133,7 +133,7 @@ class Lifecycle:
         life = f"{self.context.incarnation}.{self._incarnations}"
         evicted = held or (self.context.state.evicted and boot == self.context.state.boot)
         last_man = state.last_man and (state.claim == "lasting" or boot == state.boot)
-        self.context.save(life=life, boot=boot, view=None, promise=None, base=None, ended={},
-                          complete=False, complete_in=0, evicted=evicted, last_man=last_man)  # fmt: skip
+        self.context.save(life=life, boot=boot, view=None, promise=None, base=None, ended={}, complete=False,
+                          complete_in=0, evicted=evicted, last_man=last_man, needs_proof=last_man)  # fmt: skip
         if held:
             self.context.send_evicted()

@@ -30,6 +30,7 @@ from ha.ccm.msg import (
     Enrol,
     Enrolled,
     FencesAbsentPeer,
+    FencingDisabled,
     Flush,
     GetMembership,
     GetViewProof,
@@ -291,6 +292,12 @@ class Ccm:
         else:
             self.context.log("warning", f"ignoring a request for quorum from {sender}: not permitted")
 
+    def on_fencing_disabled(self, sender: object, message: FencingDisabled) -> None:
+        if sender == CRMD:
+            self.context.save(needs_proof=False)
+        else:
+            self.context.log("warning", f"ignoring a request for quorum from {sender}: not permitted")
+
     def on_synchronized(self, sender: object, message: Synchronized) -> None:
         if isinstance(sender, Local):
             self.context.synchronized = message.view
@@ -481,6 +488,7 @@ MESSAGES: dict[type[Message], Callable[..., None]] = {
     ViewUsed: Ccm.on_view_used,
     GetMembership: Ccm.on_get_membership,
     FencesAbsentPeer: Ccm.on_fences_absent_peer,
+    FencingDisabled: Ccm.on_fencing_disabled,
     GoOnWithout: Ccm.on_go_on_without,
     Reach: Ccm.on_reach,
     Propose: Ccm.on_propose,

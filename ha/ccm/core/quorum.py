@@ -21,6 +21,8 @@ class Facts(Struct, frozen=True):
     """This node had quorum alone, with the whole CIB on its disk, and no other node has joined it since."""
     others_ended: bool
     """Every node that is not a member is certainly down: its fencing is confirmed, or it shut down cleanly."""
+    needs_proof: bool = False
+    """This node has not had quorum since it started, so `last_man` does not show that its peer is down."""
 
 
 class Quorum(Protocol):
@@ -66,6 +68,9 @@ class TwoNode:
     peer may be the last man standing, and return alone with newer changes. This also ends fencing loops, because a
     fenced node reboots without quorum.
 
+    The last man standing has the newest CIB, so after a start it need not meet its peer. But the peer must be down,
+    because an operator may have let it go on meanwhile. Without fencing, the crmd waives that proof.
+
     With a tie-breaker, its grant is required instead of fencing. The peer that was fenced or left may have held the
     grant, and acknowledged changes alone.
     """
@@ -77,8 +82,10 @@ class TwoNode:
         self._has_tie_breaker = has_tie_breaker
 
     def quorate(self, members: Collection[str], facts: Facts) -> bool:
-        if len(members) == 2 or facts.last_man:
+        if len(members) == 2:
             return True
+        if facts.last_man:
+            return self._has_tie_breaker or not facts.needs_proof or facts.others_ended
         return not self._has_tie_breaker and facts.complete and facts.others_ended
 
     def tied(self, members: Collection[str]) -> bool:

@@ -64,6 +64,8 @@ class State(msgspec.Struct, frozen=True, kw_only=True):
     last_man: bool = False
     """For two nodes: this one had quorum alone with the whole CIB, so it may start alone again, and its peer may not.
     """
+    needs_proof: bool = False
+    """`last_man` dates from an earlier incarnation, and an operator may have let the peer go on since."""
     claim: Claim = "lasting"
     nodes: NodeList | None = None
     """The node list that was agreed last. None while that of ha.cf applies."""

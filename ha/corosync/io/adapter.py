@@ -17,6 +17,7 @@ from ha.corosync.model.api import (
     AnswerShutdown,
     Attached,
     Callback,
+    CancelWaitForAll,
     Connect,
     Disconnected,
     GroupChanged,
@@ -37,7 +38,7 @@ CLOSE_TIMEOUT_S = 0.3
 
 
 class Corosync:
-    requests: tuple[type, ...] = (Connect, Listen, SendPieces, ReadVotes, ReadLinks, AnswerShutdown)
+    requests: tuple[type, ...] = (Connect, Listen, SendPieces, ReadVotes, ReadLinks, CancelWaitForAll, AnswerShutdown)
 
     def __init__(self, warnings: tuple[str, ...] = ()) -> None:
         """`warnings` about the configuration go to the loop's log, which keeps them until logd runs."""
@@ -125,6 +126,8 @@ class Attachment:
                 self._thread.run(connection.read_votes, finish)
             case ReadLinks():
                 self._thread.run(partial(connection.read_links, self._settings), finish)
+            case CancelWaitForAll():
+                self._thread.run(connection.cancel_wait_for_all, finish)
             case AnswerShutdown(allow):
                 self._thread.run(partial(connection.answer_shutdown, allow), finish)
             case _:

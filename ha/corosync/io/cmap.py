@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Reads the settings of the running corosync from cmap, its key-value store. Every function here can block.
+"""Reads and sets keys of the running corosync in cmap, its key-value store. Every function here can block.
 
 Source: cmap_keys(7), cmap_overview(3).
 """
@@ -42,6 +42,9 @@ class Cmap:
     def admit(self, uid: int) -> None:
         """Let this user connect to corosync, until corosync ends."""
         self.handle.request("set_uint8", f"uidgid.uid.{uid}".encode(), 1)
+
+    def cancel_wait_for_all(self) -> None:
+        self.handle.request("set_uint8", b"quorum.cancel_wait_for_all", 1)
 
     def keys(self) -> dict[str, str]:
         """Return the keys. They are read until two readings agree, because a reload can fall between two keys."""

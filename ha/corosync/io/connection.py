@@ -139,6 +139,9 @@ class Connection:
                 links += [Link(node.node_id, number, bool(link.connected)) for number, link in found if link.enabled]
         return tuple(links)
 
+    def cancel_wait_for_all(self) -> None:
+        self._cmap.cancel_wait_for_all()
+
     def answer_shutdown(self, allow: bool) -> None:
         """Answer the request to shut down. The result is an error if corosync has obeyed at once, and is ignored."""
         self._cfg.ask("replyto_shutdown", int(allow))

@@ -60,6 +60,10 @@ class ReadLinks(Struct, frozen=True):
     """Ask for the state of the links. Finishes with a tuple of Links or Unavailable, however long corosync takes."""
 
 
+class CancelWaitForAll(Struct, frozen=True):
+    """Have votequorum stop waiting until it has seen all nodes. Finishes with None or Unavailable."""
+
+
 class AnswerShutdown(Struct, frozen=True):
     """Answer ShutdownRequested. Finishes with None."""
 

@@ -17,7 +17,9 @@ from ha.sim.rings.totem import Totem
 from ha.sim.rings.votequorum import Votequorum, report_quorum
 from ha.sim.world import Watcher, World
 
-REQUESTS = (api.Connect, api.Listen, api.SendPieces, api.ReadVotes, api.ReadLinks, api.AnswerShutdown)
+REQUESTS = (
+    api.Connect, api.Listen, api.SendPieces, api.ReadVotes, api.ReadLinks, api.CancelWaitForAll, api.AnswerShutdown
+)  # fmt: skip
 NOT_RUNNING = "corosync is not running"
 MAX_UNSENT = 500
 """A daemon with this many waiting messages answers "try again"."""
@@ -134,6 +136,8 @@ class Corosync(Watcher):
                 self._ask(daemon, process, operation, lambda: daemon.ring and self._votequorum.count(daemon.ring))
             case api.ReadLinks():
                 self._ask(daemon, process, operation, lambda: self._links(daemon))
+            case api.CancelWaitForAll():
+                self._ask(daemon, process, operation, lambda: setattr(daemon, "has_seen_all", True))
             case api.AnswerShutdown(allow):
                 if allow and daemon in self._asked_to_stop and daemon.is_running:
                     self._end(daemon, "stopped")

@@ -87,15 +87,14 @@ class PowerQuestions:
 
     def _choose(self, target: str) -> Question:
         """Return the question about a silent member, whose answer heartbeat must be able to use."""
-        return self.question_about(target, self._report.obstacle)
+        question = self.question_about(target)
+        return Question(obstacle=self._report.obstacle) if question.asker and self._report.obstacle else question
 
-    def question_about(self, target: str, own_obstacle: str = "") -> Question:
-        """Return the question for the target's first level that qualifies, unless the caller has an obstacle."""
+    def question_about(self, target: str) -> Question:
+        """Return the question for the target's first level that qualifies."""
         registry, options = self._registry, self._registry.configuration.options
         if not options.enabled or options.disarmed_at(self._cluster.unix_s):
             return Question(obstacle="fencing is disarmed" if options.enabled else "fencing is disabled")
-        if own_obstacle:
-            return Question(obstacle=own_obstacle)
         obstacle = ""
         for level in make_plan(registry, target, "off").levels:
             devices = tuple(device for name, _, _ in level if (device := registry.device(name)))

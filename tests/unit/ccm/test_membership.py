@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 from functools import partial
 
 import pytest
@@ -239,7 +240,23 @@ def test_two_nodes_a_clean_leave_leaves_the_other_quorate_and_last_man() -> None
     world.run(50)
     world.power_off("a")
     world.power_on("a")
-    assert world.run(INITDEAD_MS + 50, lambda: world.members("a") == "a")
+    world.run(INITDEAD_MS + 500)
+    assert world.members("a") == "a-" and view(world, "a").needs_proof and not view(world, "a").is_survivor
+    world.fence("a", "b")
+    assert world.run(50, lambda: world.members("a") == "a")
+
+
+def test_two_nodes_a_running_last_man_of_an_earlier_release_keeps_its_view() -> None:
+    world = started("ab")
+    world.leave("b")
+    world.run(100)
+    before = view(world, "a")
+    world.kill("a", respawn_ms=50)
+    stored = json.loads(world.nodes["a"].durable[model.STATE_NAME])
+    del stored["needs_proof"], stored["view"]["needs_proof"], stored["base"]["needs_proof"]
+    world.nodes["a"].durable[model.STATE_NAME] = json.dumps({**stored, "ended": {}}).encode()
+    world.run(INITDEAD_MS + 500)
+    assert before.quorate and view(world, "a") == before
 
 
 def test_two_nodes_a_survivor_without_the_cib_on_disk_is_not_last_man() -> None:
@@ -286,7 +303,8 @@ def test_two_nodes_an_operator_can_force_quorum_without_the_last_man() -> None:
     world.run(50)
     world.power_off("b")
     world.power_on("b")
-    assert world.run(INITDEAD_MS + 50, lambda: world.members("b") == "b"), "b is now the last man"
+    world.run(INITDEAD_MS + 50)
+    assert view(world, "b").needs_proof, "b is now the last man"
     world.power_on("a")
     assert world.run(500, lambda: world.agreement("ab")), "the former last man joins b"
     assert world.go_on("b", without="a") == "still running: a"
@@ -346,8 +364,9 @@ def test_two_nodes_a_node_that_left_waits_for_an_unreachable_last_man() -> None:
     world.run(100)
     assert world.members("b") == "b-"
     world.power_on("a")
-    assert world.run(INITDEAD_MS + 100, lambda: world.members("a") == "a")
-    assert world.members("b") == "b-"
+    world.run(INITDEAD_MS + 100)
+    assert view(world, "a").needs_proof and not view(world, "b").needs_proof
+    assert (world.members("a"), world.members("b")) == ("a-", "b-")
 
 
 def test_an_accept_is_persisted_first_and_never_sent_for_a_lower_instance() -> None:

@@ -19,6 +19,7 @@ class Host:
     def __init__(self, world, node_id):
         self.world, self.node_id, self.name = world, node_id, f"n{node_id}"
         self.disk, self.received, self.shutdown_answers = {}, [], []
+        self.cancellations = 0
         self.boot_id = "first"
         self.group = ()
         self.machine = self.process = self.listening = None
@@ -65,6 +66,9 @@ class Host:
                 for host in self.world.group_of(self):
                     host.callbacks += [api.Delivered(self.process, piece) for piece in pieces]
                 return api.Accepted(len(pieces))
+            case api.CancelWaitForAll():
+                self.cancellations += 1
+                return None
             case api.AnswerShutdown(allow):
                 self.shutdown_answers.append(allow)
                 return None

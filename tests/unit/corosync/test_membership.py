@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 from msgspec.structs import replace
 
@@ -65,8 +67,9 @@ def test_one_of_two_nodes_has_quorum_only_once_its_peer_is_fenced():
     assert msg.lives(n1.view.members)["n2"] != fenced_life
 
 
-def test_of_two_rebooted_nodes_only_the_last_with_quorum_starts_alone():
-    world = World(2, two_node=True)
+def with_last_man(**settings):
+    """Return a world of two nodes in which n2 has left, and n1 has been killed since."""
+    world = World(2, **settings)
     n1, n2 = world.hosts
     n2.tell("heartbeat", NothingRuns())
     n2.kill()
@@ -74,13 +77,48 @@ def test_of_two_rebooted_nodes_only_the_last_with_quorum_starts_alone():
     assert (n1.event, n1.view.left) == ("NEW_MEMBERSHIP", ("n2",))
     world.synchronize(n1)
     n1.kill()
-    for host in (n1, n2):
+    return world
+
+
+def boot_apart(world, *, quorate):
+    for host in world.hosts:
         host.boot_id = "second"
-        world.form_ring(host, quorate=True)
+        world.form_ring(host, quorate=quorate)
         host.start()
     world.run(11_000)
+    return world.hosts
+
+
+@pytest.mark.parametrize("two_node", [True, False])
+def test_of_two_rebooted_nodes_only_the_last_with_quorum_starts_alone_and_only_with_proof(two_node):
+    n1, n2 = boot_apart(with_last_man(two_node=two_node), quorate=True)
+    assert (n1.event, n1.view.needs_proof, n1.view.is_survivor, n2.view.needs_proof) == ("INVALID", True, False, False)
+    n1.tell("crmd", ConfirmedDown(nodes=("n2",)))
     n2.tell("crmd", ConfirmedDown(nodes=("n1",)))
     assert (n1.event, n2.event) == ("NEW_MEMBERSHIP", "INVALID")
+
+
+def test_wait_for_all_is_cancelled_once_and_only_for_the_last_man_with_proof():
+    world = with_last_man(two_node=True)
+    n1, n2 = boot_apart(world, quorate=False)
+    assert n1.cancellations == 0
+    n1.tell("crmd", ConfirmedDown(nodes=("n2",)))
+    n2.tell("crmd", ConfirmedDown(nodes=("n1",)))
+    world.run(3_000)
+    assert (n1.cancellations, n2.cancellations, n1.event) == (1, 0, "INVALID")
+    world.give_verdict(n1, quorate=True)
+    assert n1.event == "NEW_MEMBERSHIP"
+
+
+def test_a_running_last_man_of_an_earlier_release_keeps_its_view():
+    world = with_last_man(two_node=True)
+    n1, before = world.hosts[0], world.hosts[0].view
+    stored = json.loads(n1.disk[state.STATE_NAME])
+    del stored["needs_proof"], stored["view"]["needs_proof"]
+    n1.disk[state.STATE_NAME] = json.dumps({**stored, "ended": {}}).encode()
+    n1.start()
+    world.run(11_000)
+    assert (n1.event, n1.view) == ("NEW_MEMBERSHIP", before)
 
 
 def test_a_crmd_that_returns_after_leaving_is_not_taken_for_gone_cleanly():

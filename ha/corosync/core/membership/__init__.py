@@ -11,6 +11,7 @@
     proposal    the next view, as a function of the reports
     quorum      the quorum rules
     last_man    withdrawing the right to start alone before another node joins
+    wait_for_all  ending corosync's wait for a peer that is known to be down
     views       installing a view, eviction, and the events for this node's workers
     doubt       whether the installed view may be out of date
     endings     incarnations that have left or were fenced

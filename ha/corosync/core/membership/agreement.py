@@ -149,8 +149,11 @@ class Agreement:
         # After a pause, what corosync has kept for this worker may be history.
         if is_promised and not self._echoes.is_overdue():
             self._finish()
-            is_survivor = quorum.is_survivor(current.standings())
-            self._views.install(accept.proposal, self._why_lost, self.withheld, is_survivor=is_survivor)
+            standings = current.standings()
+            self._views.install(
+                accept.proposal, self._why_lost, self.withheld, is_survivor=quorum.is_survivor(standings),
+                needs_proof=quorum.needs_proof(standings),
+            )  # fmt: skip
 
     def _finish(self) -> None:
         self._round.is_held = True

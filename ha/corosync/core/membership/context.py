@@ -45,7 +45,8 @@ class Context(Outbox):
         old = self.state
         is_void = old.last_quorum == (self.node,) and old.claim != "lasting" and old.boot != self.boot_id
         kept = State(promised=old.promised, last_quorum=() if is_void else old.last_quorum, claim=old.claim)
-        self._store(replace(kept, life=life, boot=self.boot_id, evicted=evicted))
+        needs_proof = kept.last_quorum == (self.node,)
+        self._store(replace(kept, life=life, boot=self.boot_id, evicted=evicted, needs_proof=needs_proof))
 
     def save(self, **changes: object) -> None:
         """Change fields of the durable state. For what later effects wait, see Persist."""

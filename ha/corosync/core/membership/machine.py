@@ -9,6 +9,7 @@ from ha.ccm.msg import (
     ChangeNodes,
     ConfirmedDown,
     FencesAbsentPeer,
+    FencingDisabled,
     GetMembership,
     GetRing,
     GetViewProof,
@@ -31,6 +32,7 @@ from ha.corosync.core.membership.multicast import Multicaster
 from ha.corosync.core.membership.ring import Ring
 from ha.corosync.core.membership.view_proof import ViewProver
 from ha.corosync.core.membership.views import Views
+from ha.corosync.core.membership.wait_for_all import CANCEL, WaitForAll
 from ha.corosync.core.session import Missed, Session, SessionEvent
 from ha.corosync.model import api
 from ha.heartbeat.core.throttle import Throttle
@@ -77,6 +79,7 @@ class Membership:
         self._endings = Endings(context, self.views)
         self._absent_peer = AbsentPeer(context, self.views)
         self._claim = LastManClaim(context)
+        self._wait_for_all = WaitForAll(context, self.views)
         self._multicaster = Multicaster(context)
         self._prover = ViewProver(context, self.views)
         self._throttle = Throttle(context)
@@ -135,6 +138,8 @@ class Membership:
                 self._ignore(sender, message)
             case Finished(operation) if operation == WITHDRAWAL:
                 self._claim.on_confirmed()
+            case Finished(operation, outcome) if operation == CANCEL:
+                self._wait_for_all.on_finished(outcome)
             case Finished(operation, outcome) if operation == VOTES:
                 self._is_reading_votes = False
                 if self._connection is not None and isinstance(outcome, api.Votes):
@@ -163,6 +168,7 @@ class Membership:
             elif is_withholding(self.context, connection.ring):
                 self._deliver_locally()
         self._absent_peer.review(connection.ring, connection.agreement)
+        self._wait_for_all.review(connection.ring)
         self._prover.advance(None if connection.is_hung else connection.echoes)
         connection.echoes.review()
         if connection.wants_votes and not self._is_reading_votes:
@@ -280,6 +286,8 @@ class Membership:
                     self._on_confirmed_down(node)
             case FencesAbsentPeer():
                 self._absent_peer.on_request(message.view)
+            case FencingDisabled() if sender == CRMD:
+                context.save(needs_proof=False)
             case GoOnWithout() if sender == CRMD and self._connection is not None:
                 self._absent_peer.on_peer_fenced(message, self._connection.ring, self._connection.agreement)
             case ChangeNodes():

@@ -75,6 +75,8 @@ def go_on_without(
     if view.quorate:
         is_done = not request.dry_run or named <= set(context.state.without)
         return GoingOn(done=is_done, refused="" if is_done else "the cluster has quorum, so nothing has to be forced")
+    if ring.settings.two_node and not ring.verdict and quorum.needs_proof(agreement.standings()):
+        return GoingOn()  # the client confirms that the peer is down, which ends corosync's wait_for_all
     if refused := _why_still_no_quorum(named, agreement.standings(), ring.settings.two_node):
         return GoingOn(refused=refused)
     if not request.dry_run:

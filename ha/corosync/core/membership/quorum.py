@@ -8,6 +8,7 @@ Rule. Members have quorum if corosync gives their ring quorum, and they hold
 
 * more than half of the votes, so that one of them has every acknowledged change, or
 * exactly half, and are known to have the latest CIB. With `two_node`, the peer must also be known to be down.
+  So must the peer of a node that ran last and has started alone, unless there is a quorum device or no fencing.
 
 Fewer votes never give quorum, whatever a quorum device, `last_man_standing` or lowered expected votes make corosync
 report, until an operator forces it.
@@ -39,14 +40,25 @@ def survives_peer(standings: Mapping[str, Standing], votes: Mapping[str, int]) -
     """Return True if one node of two may go on alone under `two_node`, where its peer has corosync's quorum too."""
     ((node, standing),) = standings.items()
     is_peer_down = votes.keys() - {node} <= set(standing.down)
-    return TwoNode(votes).quorate([node], Facts(standing.complete, were_last_quorum(standings), is_peer_down))
+    facts = Facts(standing.complete, were_last_quorum(standings), is_peer_down, standing.needs_proof)
+    return TwoNode(votes).quorate([node], facts)
+
+
+def _is_alone_of_two(standings: Mapping[str, Standing]) -> bool:
+    own, *others = standings.values()
+    return not others and len(own.votes) == 2 and len(set(own.votes.values())) == 1
+
+
+def needs_proof(standings: Mapping[str, Standing]) -> bool:
+    """Return True if one node of two ran last and has started alone, so that its quorum depends on its peer's fate."""
+    return _is_alone_of_two(standings) and all(standing.needs_proof for standing in standings.values())
 
 
 def is_survivor(standings: Mapping[str, Standing]) -> bool:
     """Return True if one node of two is alone under `two_node`, and only the fencing of its peer is missing."""
-    own, *others = standings.values()
-    is_pair = own.two_node and len(own.votes) == 2 and len(set(own.votes.values())) == 1
-    return is_pair and not others and own.has_verdict and own.complete and bool(why_no_quorum(standings))
+    own = next(iter(standings.values()))
+    has_met_peer = _is_alone_of_two(standings) and own.complete and not own.needs_proof
+    return has_met_peer and own.two_node and own.has_verdict and bool(why_no_quorum(standings))
 
 
 def has_latest_cib(standings: Mapping[str, Standing]) -> bool:
@@ -81,9 +93,11 @@ def _why_not_by(own: Standing, standings: Mapping[str, Standing]) -> str:
         return ""
     if share < 0:
         return f"the nodes that run the cluster manager have less than half of the votes; {FORCE} {missing}"
-    if own.two_node and len(standings) == 1:
+    if (own.two_node and len(standings) == 1) or needs_proof(standings):
         if survives_peer(standings, votes):
             return ""
+        if own.needs_proof:
+            return f"{missing} may have gone on while this node was stopped; {FORCE} {missing}"
         if own.complete:
             return f"{missing} may still be running, and has not been fenced yet"
     elif has_latest_cib(standings):

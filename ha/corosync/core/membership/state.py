@@ -30,6 +30,8 @@ class State(msgspec.Struct, frozen=True, kw_only=True):
     view: View | None = None
     evicted: bool = False
     """This node has had a view in this boot, and has lost it."""
+    needs_proof: bool = False
+    """This node has not had quorum since it started as the last man standing."""
     is_leaving: bool = False
     """The crmd has reported that no resource runs, and the other nodes may know."""
     complete: bool = False

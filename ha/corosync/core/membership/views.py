@@ -49,6 +49,7 @@ class Views:
             last_quorum=state.last_quorum,
             down=tuple(sorted(node for node, ended in state.ended.items() if ended.life == state.known.get(node, ""))),
             without=tuple(sorted({*state.without, *self.forced})),
+            needs_proof=state.needs_proof and state.last_quorum == (self._context.node,) and settings.device is None,
         )
 
     # The CIB ---------------------------------------------------------------------------------------------------------
@@ -94,18 +95,23 @@ class Views:
             self._context.save(promised=message.view.instance + 1)
 
     def install(
-        self, agreed: Proposal, why_lost: Callable[[str], str], withheld: str = "", *, is_survivor: bool = False
-    ) -> None:
+        self, agreed: Proposal, why_lost: Callable[[str], str], withheld: str = "", *, is_survivor: bool = False,
+        needs_proof: bool = False,
+    ) -> None:  # fmt: skip
         """Save the view and send it to the workers. `withheld` is why it has no quorum."""
         context, state, before = self._context, self._context.state, self._context.state.view
         assert state.promised == agreed.id.instance
         assert lives(agreed.members)[context.node] == state.life
         assert before is None or before.id.instance < agreed.id.instance
-        bare = View(agreed.id, agreed.members, agreed.quorate, votes=agreed.votes, is_survivor=is_survivor)
+        bare = View(
+            agreed.id, agreed.members, agreed.quorate, votes=agreed.votes, is_survivor=is_survivor,
+            needs_proof=needs_proof and not agreed.quorate,
+        )  # fmt: skip
         view = as_seen(bare, before, context.node, state.ended, why_lost)
         last_quorum = tuple(sorted(view.names())) if view.quorate else state.last_quorum
         claim = state.claim if last_quorum == state.last_quorum else "this boot"
-        context.save(view=view, evicted=False, without=agreed.without, last_quorum=last_quorum, claim=claim)
+        context.save(view=view, evicted=False, without=agreed.without, last_quorum=last_quorum, claim=claim,
+                     needs_proof=state.needs_proof and not view.quorate)  # fmt: skip
         if not view.quorate:
             self.on_gap()
         self.forced = ()
