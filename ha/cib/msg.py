@@ -51,6 +51,19 @@ class Write(Message, frozen=True, kw_only=True):
     """As in Query."""
     durable: bool = False
     """Sync a status update to disk before it is acknowledged. Changes of the configuration are always synced."""
+    wants_progress: bool = False
+    """The caller understands StillWaiting."""
+
+
+class StillWaiting(Message, frozen=True, kw_only=True):
+    """To the caller of a Write with `wants_progress`, every few seconds until Written: the cib has not given up.
+
+    The caller's timeout then needs to cover only a cib that hangs, and not the fencing that a change may wait for.
+    """
+
+    request_id: str
+    for_fencing: bool = False
+    """The write waits for the fencing of the peer in a two-node cluster."""
 
 
 class Written(Message, frozen=True, kw_only=True):
@@ -170,6 +183,19 @@ class Follow(Message, frozen=True, kw_only=True):
 
     view: ViewId
     writer: str
+    patience_ms: int = 0
+    """As in Lead."""
+
+
+class PeerFencing(Message, frozen=True, kw_only=True):
+    """From the local crmd, the DC of a survivor's view: whether the fencing of the peer is about to bring quorum.
+
+    Without a `failure`, it is repeated every few seconds until the fencing has ended.
+    """
+
+    view: ViewId
+    failure: str = ""
+    """Why the last attempt has failed, or why none is made."""
 
 
 class GetStorage(Message, frozen=True, kw_only=True):
@@ -255,6 +281,8 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True):
     """Only in the first entry after quorum was forced, or rests on a member with an empty disk."""
     status_only: bool = False
     """The view has quorum, but too few working disks (`ha.cib.core.storage`). `quorate` is False then."""
+    undone: tuple[str, ...] = ()
+    """The request ids of the uncommitted writes that this entry takes back (`ha.cib.core.undo`)."""
 
 
 class Known(msgspec.Struct, frozen=True):

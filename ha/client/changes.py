@@ -367,13 +367,14 @@ def _remove_stopped(root: Root, ids: tuple[str, ...], deadline: float) -> str:
 
 
 def _write_patch(root: Root, plan: Plan) -> str:
-    deadline = time.monotonic() + WRITE_TIMEOUT_S
+    deadline: float | None = None
     with _opened(root) as source:
         while True:
             patch = _patch_for(plan, _parsed(source.read())) if plan.configuration else plan.patch
             written = source.write("patch", xml=patch)
             if written.rc != Exit.OLD or not plan.configuration:
                 break
+            deadline = deadline or time.monotonic() + WRITE_TIMEOUT_S  # the first write may have waited for a fencing
             if time.monotonic() > deadline:
                 raise PlanError(Exit.TRY_AGAIN, "the cluster is too busy to accept the change; try again")
     if written.rc == Exit.OLD or (plan.insists and written.rc in _MISFITS):

@@ -35,6 +35,8 @@ RECONNECT_INTERVAL_S = 0.01
 MAX_RESENDS = 3
 """How many restarted workers get the same request again. The limit stops a request that crashes each of them."""
 
+IsProgress = Callable[[Message], bool]
+
 
 class NotConnected(Exception):
     """The worker is not running, closed the connection, or rejected this program. Tools exit with 102."""
@@ -200,10 +202,11 @@ class Connection:
         if isinstance(message, Refused):
             raise Rejected(f"{self.worker} rejected the connection: {message.reason}")
 
-    def ask(self, request: Message, timeout_ms: int) -> Message:
+    def ask(self, request: Message, timeout_ms: int, is_progress: IsProgress | None = None) -> Message:
         """Send a request and return the reply with the same request_id, or the next message if it has no id.
 
-        Other messages that arrive meanwhile are kept for receive().
+        Other messages that arrive meanwhile are kept for receive(). A reply for which `is_progress` is true only
+        restarts the timeout.
         """
         self.send(request)
         wanted = getattr(request, "request_id", None)
@@ -213,23 +216,26 @@ class Connection:
             while True:
                 left_ms = max(0, int((deadline - time.monotonic()) * 1000))
                 message = self.receive(left_ms)
-                if wanted is None or getattr(message, "request_id", None) == wanted:
+                if wanted is not None and getattr(message, "request_id", None) != wanted:
+                    passed.append(message)
+                elif is_progress is not None and is_progress(message):
+                    deadline = time.monotonic() + timeout_ms / 1000
+                else:
                     return message
-                passed.append(message)
         finally:
             self._arrived.extendleft(reversed(passed))
 
-    def ask_with_retry(self, request: Message, timeout_ms: int) -> Message:
+    def ask_with_retry(self, request: Message, timeout_ms: int, is_progress: IsProgress | None = None) -> Message:
         """Send a request and return its reply; if the worker dies first, resend it to the restarted worker.
 
         Use it only for requests that are idempotent, or that the worker deduplicates by their id.
         """
         for _ in range(MAX_RESENDS):
             try:
-                return self.ask(request, timeout_ms)
+                return self.ask(request, timeout_ms, is_progress)
             except Gone:
                 self._reconnect()
-        return self.ask(request, timeout_ms)
+        return self.ask(request, timeout_ms, is_progress)
 
     def _reconnect(self) -> None:
         """Connect to the restarted worker. Requests that the dead worker left unanswered get no reply."""

@@ -170,6 +170,15 @@ class WithdrawBeginnings(Message, frozen=True, kw_only=True):
     """
 
 
+class ExcuseTimeouts(Message, frozen=True, kw_only=True):
+    """From the crmd: a recurring monitor's timeout is no failure if the run began before `until`.
+
+    It replaces the previous message. The crmd repeats it with a later time while its peer is lost and not fenced.
+    """
+
+    until: ha.machine.Instant
+
+
 class GetHistory(Message, frozen=True, kw_only=True):
     """Asks lrmd for History: all known results and pending operations. The crmd sends it after connecting."""
 

@@ -10,6 +10,7 @@ journal     group commit to disk
 readers     queries, publication in shared memory, and subscribers
 users       the user behind a request
 callers     local writes, and their forwarding to the CIB primary
+peer_wait   whether changes wait for the fencing of the peer in a two-node cluster
 member      the follower's side of replication
 tickets     the report on this node's tickets, and the primary's merge of all reports
 forks       reporting a newer configuration that forced quorum discards
@@ -20,6 +21,7 @@ admission   retries, validation and quorum checks of writes
 followers   the log, and each follower's progress in it
 stragglers  followers that make no progress
 commits     the commit point
+undo        taking back the uncommitted changes of a node that has lost its only peer
 replies     answers to writes
 storage     how many disks must store a change
 """

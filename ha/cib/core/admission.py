@@ -6,6 +6,9 @@ Problem. Callers retry a write until it is answered, also with a later CIB prima
 Rule. A retry is recognised by its request id and gets the outcome of the original. A new write must belong to the
 current view and pass validation and the ACLs. Changing the configuration also needs quorum and enough working disks.
 So does a program's change of the status, unless it only withdraws tickets (`ha.cib.model.ticket_writes`).
+
+The survivor of two nodes also accepts transient attributes, and hands a change of the configuration back to `callers`,
+where it may wait for quorum (`ha.cib.model.survivor_writes`).
 """
 
 from __future__ import annotations
@@ -13,12 +16,15 @@ from __future__ import annotations
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.core.callers import Callers
 from ha.cib.core.context import Context
 from ha.cib.core.followers import MAX_IN_FLIGHT, Followers
+from ha.cib.core.peer_wait import PeerWait
 from ha.cib.core.replica import Replica
 from ha.cib.core.replies import Replies, Requester
 from ha.cib.core.storage import Disks
 from ha.cib.language.refusal import Rc, Refusal
+from ha.cib.model import survivor_writes
 from ha.cib.model.acl import PRIVILEGED_NAMES, Permissions, User, acls_apply_to
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import stamp
@@ -41,27 +47,35 @@ class Admission:
     """Checks writes and applies them to the document. Answers those that need no log entry."""
 
     def __init__(
-        self, context: Context, replica: Replica, schema: Schema, followers: Followers, disks: Disks, replies: Replies
-    ) -> None:
+        self, context: Context, replica: Replica, schema: Schema, followers: Followers, disks: Disks, replies: Replies,
+        callers: Callers, peer_wait: PeerWait,
+    ) -> None:  # fmt: skip
         self._context = context
         self._replica = replica
         self._schema = schema
         self._followers = followers
         self._disks = disks
         self._replies = replies
+        self._callers = callers
+        self._peer_wait = peer_wait
 
     def admit(self, requester: Requester, forward: Forward) -> AppliedWrite | None:
         """Apply a write to the document, and return the change.
 
         Return None if the document is unchanged because the write is a retry, a dry run, refused or without effect.
-        The requester is then answered, at once or after the commit that the answer depends on.
+        The requester is then answered, at once or after the commit that the answer depends on. None is also returned
+        for a write that is handed back to wait for quorum.
         """
         if self._handle_retry(requester, forward):
             return None
         try:
             return self._apply(requester, forward)
         except Refusal as refusal:
-            self._replies.refuse(requester, refusal)
+            may_be_cured = refusal.rc in survivor_writes.CURABLE and self._callers.holds_writes
+            if may_be_cured and self._can_hold(requester, forward) and survivor_writes.may_wait(forward.write):
+                self._callers.hold(requester.request_id)
+            else:
+                self._replies.refuse(requester, refusal)
             return None
 
     def _handle_retry(self, requester: Requester, forward: Forward) -> bool:
@@ -71,7 +85,7 @@ class Admission:
             assert seq > self._followers.committed, "the requesters of committed entries have been answered"
             return True
         if requester.request_id in self._replica.requests:
-            self._answer_applied(requester)
+            self._answer_applied(requester, forward)
             return True
         earlier = self._replies.earlier_answer(requester.request_id)
         if earlier is None or (forward.module and earlier.outcome == "refused"):  # a worker retries until it succeeds
@@ -79,17 +93,20 @@ class Admission:
         self._replies.answer(requester.node, earlier)
         return True
 
-    def _answer_applied(self, requester: Requester) -> None:
+    def _answer_applied(self, requester: Requester, forward: Forward) -> None:
         """Answer a retry of a write that is already in the document, as soon as that write is committed.
 
         A write from an earlier ballot is committed by the first entry of a ballot with quorum. Without quorum its fate
-        is open, so no answer is sent: the caller times out with "unknown", or is answered once quorum is back.
+        is open, so no answer is sent: the caller times out with "unknown", or is answered once quorum is back. A
+        survivor does answer for the status of nodes, because attrd would write nothing else meanwhile.
         """
         seq = self._followers.uncommitted_entry_of(requester.request_id)
+        is_answerable = self._context.is_survivor and survivor_writes.addresses_node_status(forward.write)
         if seq is not None:
             self._replies.answer_at_commit(seq, requester)
-        elif not self._context.quorate(self._followers.ballot.view):
-            return
+        elif not (self._context.quorate(self._followers.ballot.view) or is_answerable):
+            if self._can_hold(requester, forward):
+                self._callers.hold(requester.request_id, is_applied=True)
         elif self._followers.committed >= OPENING:
             version = self._replica.requests[requester.request_id]
             written = Written(request_id=requester.request_id, outcome="committed", version=version)
@@ -116,7 +133,9 @@ class Admission:
         before, after = transaction.before, document.version
         raised = (before.admin_epoch, before.epoch) != (after.admin_epoch, after.epoch)
         changes_configuration = not transaction.is_empty and (transaction.touches_configuration or raised)
-        if is_read_only and (changes_configuration or not _is_needed_to_stop(forward, tickets, transaction)):
+        if is_read_only and (changes_configuration or not self._needs_no_quorum(forward, tickets, transaction)):
+            if (changes_configuration or transaction.is_empty) and self._hold(requester, forward, transaction):
+                return None
             transaction.rollback()
             raise Refusal(Rc.QUORUM, self._why_read_only())
         if transaction.is_empty:
@@ -127,6 +146,39 @@ class Admission:
             stamp(transaction, write, forward.program, unix_ms)
         durable = write.durable or (tickets is not None and tickets.sets_a_switch)
         return AppliedWrite(transaction, changes_configuration, durable)
+
+    def _needs_no_quorum(self, forward: Forward, tickets: TicketWrite | None, transaction: Transaction) -> bool:
+        """Return True for a status update that is needed to stop resources, or is a survivor's transient attribute."""
+        if _is_needed_to_stop(forward, tickets, transaction):
+            return True
+        if not self._context.is_survivor:
+            return False
+        if transaction.is_empty:
+            return survivor_writes.addresses_node_status(forward.write)
+        return survivor_writes.changes_only_transient_attributes(transaction)
+
+    def _can_hold(self, requester: Requester, forward: Forward) -> bool:
+        """Return True for a local program's write, while this ballot lacks quorum because the peer was lost."""
+        view = self._context.view_of(self._followers.ballot.view)
+        is_of_local_program = requester.node == self._context.node and not forward.module
+        return is_of_local_program and not (view is not None and view.quorate) and self._peer_wait.applies
+
+    def _hold(self, requester: Requester, forward: Forward, transaction: Transaction) -> bool:
+        """Roll an applied write back and return True, if it may wait for quorum."""
+        if not self._can_hold(requester, forward) or any(part.tag == "tickets" for part in transaction.parts()):
+            return False
+        write = forward.write
+        if survivor_writes.names_version(write):
+            write = survivor_writes.as_patch(write, transaction)
+        if not survivor_writes.may_wait(write):
+            return False
+        transaction.rollback()
+        if write is forward.write:
+            self._callers.hold(requester.request_id)
+        else:
+            change = survivor_writes.PreparedChange(write, self._replica.position().configuration)
+            self._callers.hold(requester.request_id, change=change)
+        return True
 
     def _is_read_only(self) -> bool:
         return not (self._context.quorate(self._followers.ballot.view) and self._disks.are_enough_to_commit())

@@ -15,6 +15,7 @@ from ha.cib.core.readers import Readers
 from ha.cib.core.replica import Replica
 from ha.cib.core.replies import Replies
 from ha.cib.core.storage import Disks
+from ha.cib.core.undo import Undo
 from ha.cib.msg import OPENING, Leading, Written
 from ha.machine import Local
 
@@ -27,14 +28,16 @@ class Commits:
     """Advances the commit point of the current ballot, and reports it to readers, followers and requesters."""
 
     def __init__(
-        self, context: Context, replica: Replica, readers: Readers, followers: Followers, disks: Disks, replies: Replies
-    ) -> None:
+        self, context: Context, replica: Replica, readers: Readers, followers: Followers, disks: Disks,
+        replies: Replies, undo: Undo,
+    ) -> None:  # fmt: skip
         self._context = context
         self._replica = replica
         self._readers = readers
         self._followers = followers
         self._disks = disks
         self._replies = replies
+        self._undo = undo
         self.stored_locally = -1
         """The sequence number up to which this node's own disk has the log."""
         self._unstored: deque[tuple[int, int]] = deque()
@@ -62,6 +65,7 @@ class Commits:
             return
         is_first = self._followers.committed < OPENING <= seq
         self._followers.mark_committed(seq)
+        self._undo.on_commit(seq)
         self._readers.publish(self._replica.take_committed(seq))
         requesters = self._replies.take_committed(seq)
         self._report_commit({requester.node for requester in requesters}, at_once=is_first)

@@ -26,7 +26,7 @@ class Context(Outbox):
         self.writer = ""
         """The node that the local crmd last named as CIB primary; empty if there is none."""
         self.patience_ms = 0
-        """That of the last Lead."""
+        """That of the last Lead or Follow."""
         self.membership: View | None = None
         """The view that ccm last reported; None if this node is not a member, or before the first report."""
         self.ccm_has_reported = False
@@ -38,6 +38,11 @@ class Context(Outbox):
         self.is_status_only = False
         """This node's ballot has too few working disks (`storage`)."""
         self._synchronized: ViewId | None = None
+
+    @property
+    def is_survivor(self) -> bool:
+        """True if this is one of two nodes, which has lost its peer and has no quorum yet."""
+        return self.membership is not None and self.membership.is_survivor
 
     def view_of(self, view: ViewId) -> View | None:
         """Return ccm's current membership if it has this id, and None otherwise."""

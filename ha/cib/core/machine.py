@@ -14,6 +14,7 @@ from ha.cib.core.forks import save_newer
 from ha.cib.core.journal import Journal
 from ha.cib.core.loading import rebuild
 from ha.cib.core.member import Member
+from ha.cib.core.peer_wait import PeerWait
 from ha.cib.core.readers import Readers
 from ha.cib.core.replica import Replica
 from ha.cib.core.users import Request, Users
@@ -38,6 +39,7 @@ from ha.cib.msg import (
     Have,
     Lead,
     Outvoted,
+    PeerFencing,
     Propose,
     Purge,
     Query,
@@ -82,11 +84,11 @@ class Cib:
         self._journal = Journal(self._context, self._replica, self._on_journal_progress)
         self._readers = Readers(self._context, self._replica)
         self._member = Member(self._context, self._replica, self._journal, self._readers)
-        self._callers = Callers(self._context, self._readers, self._write_locally)
+        self._peer_wait = PeerWait(self._context, self._replica)
+        self._callers = Callers(self._context, self._replica, self._readers, self._peer_wait, self._write_locally)
         self._writer = Writer(
-            self._context, self._replica, self._journal, self._readers, schema,
-            answer_locally=self._callers.on_outcome, on_ready=self._callers.on_primary_changed,
-        )  # fmt: skip
+            self._context, self._replica, self._journal, self._readers, schema, self._callers, self._peer_wait
+        )
         self._led_by: Ballot | None = None
         """The ballot of the last proposal received, which shows that its primary has started to accept writes."""
         self._users = Users(self._context, self._on_request)
@@ -158,6 +160,7 @@ class Cib:
                 self._context.report_synchronized()
             case Connected() | Stopping():
                 pass  # a restarted crmd sends Lead or Follow by itself
+        self._callers.review_held()
         return self._context.take()
 
     def _on_finished(self, operation: str, outcome: object) -> None:
@@ -270,6 +273,8 @@ class Cib:
                 self._on_lead(message)
             case Local("crmd"), Follow():
                 self._on_follow(message)
+            case Local("crmd"), PeerFencing():
+                self._peer_wait.on_report(message)
             case Local("ccm"), MembershipEvent():
                 self._on_membership(message)
             case Local("heartbeat" | "rmd"), _:
@@ -339,7 +344,7 @@ class Cib:
         changed = (context.view, context.writer) != (message.view, message.writer)
         if changed:
             context.failing_disks = {}
-        context.view, context.writer = message.view, message.writer
+        context.view, context.writer, context.patience_ms = message.view, message.writer, message.patience_ms
         if self._writer.phase is not Phase.IDLE and message.writer != context.node:
             self._writer.become_idle()
         self._member.on_primary_named()
@@ -348,6 +353,7 @@ class Cib:
 
     def _on_membership(self, message: MembershipEvent) -> None:
         self._context.membership, self._context.ccm_has_reported = message.view, True
+        self._peer_wait.on_view(message.view)
         if message.view is not None and self._view_on_disk is not None and message.view.id < self._view_on_disk:
             self._context.send(Local("ccm"), ViewUsed(view=self._view_on_disk))
         if not self._context.writer:

@@ -142,6 +142,8 @@ class Replica:
         elif entry.status_only:
             self.status_only = entry.ballot
         self.fork = entry.fork or self.fork
+        for request_id in entry.undone:
+            self.requests.pop(request_id, None)
         if entry.request_id:
             self.remember(entry.request_id, entry.version)
 

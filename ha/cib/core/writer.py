@@ -21,7 +21,6 @@ No phase waits for ever for a minority of the members (`stragglers`).
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from enum import Enum
 
 from lxml import etree
@@ -29,18 +28,21 @@ from lxml import etree
 from ha.ccm.msg import ViewId
 from ha.cib.core.admission import Admission
 from ha.cib.core.ballots import opening_version, rank, round_after
+from ha.cib.core.callers import Callers
 from ha.cib.core.commits import Commits
 from ha.cib.core.context import Context
 from ha.cib.core.followers import RESEND_MS, Followers
 from ha.cib.core.forks import fork_for
 from ha.cib.core.journal import Journal
 from ha.cib.core.member import install
+from ha.cib.core.peer_wait import PeerWait
 from ha.cib.core.readers import Readers
 from ha.cib.core.replica import Mismatch, Replica
 from ha.cib.core.replies import Replies, Requester
 from ha.cib.core.storage import Disks
 from ha.cib.core.stragglers import Stragglers
 from ha.cib.core.tickets import opening_tickets, report_of
+from ha.cib.core.undo import Undo
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.edit import Transaction
 from ha.cib.model.node_entries import fold_node_names
@@ -61,7 +63,6 @@ from ha.cib.msg import (
     TicketReport,
     Whole,
     Write,
-    Written,
 )
 
 FAILING_DISK_POLL_MS = 5_000
@@ -78,11 +79,7 @@ class Phase(Enum):
 
 
 class Writer:
-    """Takes this node through the phases of a ballot, and replicates writes while it is the CIB primary.
-
-    `answer_locally` receives the outcomes of writes that were requested on this node. `on_ready` is called when the
-    primary starts to accept writes.
-    """
+    """Takes this node through the phases of a ballot, and replicates writes while it is the CIB primary."""
 
     def __init__(
         self,
@@ -91,19 +88,23 @@ class Writer:
         journal: Journal,
         readers: Readers,
         schema: Schema,
-        answer_locally: Callable[[Written], None],
-        on_ready: Callable[[], None],
+        callers: Callers,
+        peer_wait: PeerWait,
     ) -> None:
         self._context = context
         self._replica = replica
         self._journal = journal
-        self._on_ready = on_ready
+        self._callers = callers
+        self._peer_wait = peer_wait
+        self._undo = Undo(replica)
         self._followers = Followers(context, replica)
         self._disks = Disks(context, self._followers)
         self._stragglers = Stragglers(context, replica, self._followers)
-        self._replies = Replies(context, replica, answer_locally)
-        self._admission = Admission(context, replica, schema, self._followers, self._disks, self._replies)
-        self._commits = Commits(context, replica, readers, self._followers, self._disks, self._replies)
+        self._replies = Replies(context, replica, callers.on_outcome)
+        self._admission = Admission(
+            context, replica, schema, self._followers, self._disks, self._replies, callers, peer_wait
+        )
+        self._commits = Commits(context, replica, readers, self._followers, self._disks, self._replies, self._undo)
         self.phase = Phase.IDLE
         self._members: tuple[str, ...] = ()
         self._source = ""
@@ -249,14 +250,26 @@ class Writer:
             else:
                 sent_later.append(node)
         transaction = Transaction(self._replica.document)
+        undone = self._settle_uncommitted(transaction)
         set_version(transaction, opening_version(self._context, self._replica, self._ballot.view, self._members))
         fold_node_names(transaction)
         store_states(transaction, tickets)
-        self._append_entry(transaction, None, configuration=not self._context.is_status_only, fork=fork)
+        self._append_entry(transaction, None, configuration=not self._context.is_status_only, fork=fork, undone=undone)
         for node in sent_later:
             self._send_whole(node)
-        self._on_ready()
+        self._callers.on_primary_changed()
         self._flush()
+
+    def _settle_uncommitted(self, opening: Transaction) -> tuple[str, ...]:
+        """Keep the previous term's uncommitted changes, unless changes must now wait for the fencing of the peer."""
+        view = self._context.view_of(self._ballot.view)
+        if view is None or not (view.is_survivor and self._peer_wait.applies):
+            self._undo.keep_all()
+            return ()
+        undone = self._undo.take_back(opening)
+        if undone:
+            self._context.log("notice", f"taking back {len(undone)} uncommitted changes of the configuration")
+        return undone
 
     # Writing ---------------------------------------------------------------------------------------------------------
 
@@ -268,13 +281,15 @@ class Writer:
         applied = self._admission.admit(requester, forward)
         if applied is not None:
             seq = self._append_entry(applied.transaction, forward.write, applied.changes_configuration, applied.durable)
+            if applied.changes_configuration and node != self._context.node:
+                self._undo.keep_all()
             self._replies.answer_at_commit(seq, requester)
             self._flush()
         return True
 
     def _append_entry(
         self, transaction: Transaction, write: Write | None, configuration: bool, durable: bool = False,
-        fork: Fork | None = None,
+        fork: Fork | None = None, undone: tuple[str, ...] = (),
     ) -> int:  # fmt: skip
         """Add a transaction to the log and the journal, and return its number. The opening entry has no `write`."""
         before, after = self._replica.head, transaction.document.snapshot()
@@ -298,7 +313,9 @@ class Writer:
             committed=self._replica.published.version,
             fork=fork,
             status_only=self._context.is_status_only,
+            undone=undone,
         )
+        self._undo.on_entry(entry, before)
         self._replica.add_pending(entry)
         self._followers.add(entry)
         self._commits.await_record(self._journal.add_entry(entry), entry.seq)

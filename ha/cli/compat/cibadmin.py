@@ -38,7 +38,6 @@ from ha.escaping import printable
 from ha.root import Root
 
 PROGRAM = "cibadmin"
-DEFAULT_TIMEOUT_S = 30
 LONE_ATTRIBUTE_API = 42
 
 OPERATIONS: dict[str, Operation] = {
@@ -98,7 +97,7 @@ def parser() -> ToolParser:
     how.add_argument("-f", "--force", action="store_true")
     how.add_argument("-l", "--local", action="store_true", help="read this node's copy (always the case)")
     how.add_argument("-s", "--sync-call", "--blank", action="store_true", help=HIDDEN)
-    how.add_argument("-t", "--timeout", type=_seconds, default=DEFAULT_TIMEOUT_S, metavar="SECONDS")
+    how.add_argument("-t", "--timeout", type=_seconds, metavar="SECONDS")
     how.add_argument("-b", "--no-bcast", action="store_true", help=HIDDEN)
     how.add_argument("-N", "--node", "--host", help=HIDDEN)
     how.add_argument("-h", dest="host", nargs="?", const="", help=HIDDEN)
@@ -110,9 +109,9 @@ def parser() -> ToolParser:
     return p
 
 
-def _seconds(text: str) -> int:
+def _seconds(text: str) -> int | None:
     """Parse --timeout into seconds. As in Pacemaker, an invalid value or a number below 1 means the default."""
-    return round(duration_or_none(text) or 0) or DEFAULT_TIMEOUT_S
+    return round(duration_or_none(text) or 0) or None
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -155,7 +154,7 @@ def run_command(order: str, options: argparse.Namespace) -> Result:
         raise ClientError(Exit.USAGE, f"--{order} needs XML: --xml-text, --xml-file or --xml-pipe")
     if order.startswith("md5_sum") and xml is not None:
         return checksum(order, xml)
-    cib = open_cib(Root.choose(options.root), PROGRAM, options.timeout * 1000)
+    cib = open_cib(Root.choose(options.root), PROGRAM, options.timeout and options.timeout * 1000)
     if order == "query" and options.show_access:
         return show_access(cib, options)
     if order == "query":

@@ -19,13 +19,14 @@ from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
 from ha.cib.model.query import address_of, answer, select
-from ha.cib.msg import Answer, Operation, Query, Write, Written
+from ha.cib.msg import Answer, Operation, Query, StillWaiting, Write, Written
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.file import CibFile
 from ha.ipc.client import Connection, NotConnected, TimedOut, listens
 from ha.ipc.limits import CONNECT_TIMEOUT_MS
 from ha.ipc.other_cluster import other_cluster_refusal
+from ha.machine import Message
 from ha.root import Root
 
 DEFAULT_TIMEOUT_MS = 30_000
@@ -58,14 +59,18 @@ class LiveCib:
     The whole CIB is read from shared memory if this user has access. A change is visible there before it is
     acknowledged, so both ways give the same answer. Queries fall back to shared memory, so that a hung worker does not
     block readers.
+
+    Without `timeout_ms`, a write waits for as long as the worker reports that it is still waiting, as it does during
+    the fencing of the peer in a two-node cluster.
     """
 
-    def __init__(self, root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS) -> None:
+    def __init__(self, root: Root, program: str, timeout_ms: int | None = None) -> None:
         require_local_cluster()
         self._root = root
         self._program = program
         self._link: Connection | None = None
-        self.timeout_ms = timeout_ms
+        self.timeout_ms = DEFAULT_TIMEOUT_MS if timeout_ms is None else timeout_ms
+        self._wants_progress = timeout_ms is None
 
     def close(self) -> None:
         if self._link is not None:
@@ -139,7 +144,7 @@ class LiveCib:
         answer = self._ask(
             lambda name: Write(
                 request_id=name, operation=operation, scope=scope, xpath=xpath, xml=xml, allow_create=allow_create,
-                force=force, user=user or os.environ.get("CIB_user", ""),
+                force=force, user=user or os.environ.get("CIB_user", ""), wants_progress=self._wants_progress,
             ), self.timeout_ms,
         )  # fmt: skip
         if not isinstance(answer, Written):
@@ -153,7 +158,7 @@ class LiveCib:
         """
         link = self._connection(timeout_ms)
         try:
-            return link.ask_with_retry(request(link.new_request_id()), timeout_ms)
+            return link.ask_with_retry(request(link.new_request_id()), timeout_ms, _is_progress)
         except TimedOut as error:
             raise SourceError(Exit.TIMEOUT, str(error)) from error
         except NotConnected as error:
@@ -168,6 +173,10 @@ class LiveCib:
         except NotConnected as error:
             raise SourceError(Exit.NOT_CONNECTED, str(error)) from error
         return self._link
+
+
+def _is_progress(answer: Message) -> bool:
+    return isinstance(answer, StillWaiting)
 
 
 def part_of(cib: bytes, scope: str, xpath: str, no_children: bool) -> str:
@@ -225,7 +234,7 @@ def require_local_cluster() -> None:
         raise SourceError(Exit.NOT_CONNECTED, refusal)
 
 
-def open_cib(root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS, *, shadow: bool = True) -> CibSource:
+def open_cib(root: Root, program: str, timeout_ms: int | None = None, *, shadow: bool = True) -> CibSource:
     """Open the CIB that CIB_shadow or CIB_file selects, or else that of the running cluster. Raises SourceError."""
     path = chosen_file(shadow=shadow)
     if path is None:
@@ -233,7 +242,7 @@ def open_cib(root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS, *, 
     return CibFile(path, program)
 
 
-def connect(root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS) -> LiveCib:
+def connect(root: Root, program: str, timeout_ms: int | None = None) -> LiveCib:
     """Return the running cluster's CIB, ignoring CIB_shadow and CIB_file."""
     return LiveCib(root, program, timeout_ms)
 

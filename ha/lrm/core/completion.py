@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from ha.log_events import OperationFinished
 from ha.lrm.core.checks import Checks
 from ha.lrm.core.cleanup import Cleanup
+from ha.lrm.core.excuses import Excuses
 from ha.lrm.core.forwarding import Forwarding
 from ha.lrm.core.jobs import GUARD_MARGIN_MS, Jobs
 from ha.lrm.core.recurring import RecurringOperations, recurring_timer
@@ -33,6 +34,8 @@ from ha.machine import Level, Outbox
 from ha.remote.msg import ConnectionOperationDone
 from ha.stonith.msg import DeviceOperationDone
 
+EXCUSED = "its first run timed out while the peer was not fenced"
+
 
 class Completion:
     def __init__(
@@ -45,6 +48,7 @@ class Completion:
         cleanup: Cleanup,
         watches: Watches,
         forwarding: Forwarding,
+        excuses: Excuses,
     ) -> None:
         self._outbox = outbox
         self._resources = resources
@@ -54,6 +58,7 @@ class Completion:
         self._cleanup = cleanup
         self._watches = watches
         self._forwarding = forwarding
+        self._excuses = excuses
         self._escalation = StopEscalation(outbox, jobs)
         self._checks = Checks(outbox, resources, jobs)
         self._wall_offset_ms = 0
@@ -147,6 +152,9 @@ class Completion:
             return
         known = task.recurring
         self._recurring.schedule_next_run(queue, known)
+        if self._excuses.excuse(result, outcome.started_ms or task.begun_ms):
+            self._drop_excused(queue, known, drop)
+            return
         changed = previous is None or (previous.rc, previous.status) != (result.rc, result.status)
         if previous is not None and result.resource.is_connection:
             changed = previous.rc != result.rc  # a timeout and the error that follows it are one loss
@@ -156,6 +164,15 @@ class Completion:
             self._jobs.drop(drop)
         if task.worker is None:
             self._watches.on_monitor_result(queue, known, recurring_timer(queue, known), result, changed)
+
+    def _drop_excused(self, queue: ResourceQueue, known: Recurring, drop: str) -> None:
+        """Drop a run's result. A first run is cancelled instead, because the DC waits for it. The DC then retries."""
+        if known.last is not None:
+            self._jobs.drop(drop)
+            return
+        self._recurring.withdraw(queue, known)
+        self._outbox.send(CRMD, refused_result(known.request, EXCUSED, stale=True))
+        self._resources.save(queue, drop)
 
     def _report(self, queue: ResourceQueue, result: OperationResult, recurring: Recurring | None, drop: str) -> None:
         """Send the result to the crmd, save it, and drop the job, in this order.

@@ -13,6 +13,7 @@ from ha.lrm.core.alerts import ALERT_TIMER, Alerts
 from ha.lrm.core.cleanup import Cleanup
 from ha.lrm.core.completion import Completion
 from ha.lrm.core.emergency_stop import STOP_ORDER_TIMER, EmergencyStop
+from ha.lrm.core.excuses import Excuses
 from ha.lrm.core.forwarding import START_TIMER, Forwarding
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.metadata import MetadataCache, Requester
@@ -42,6 +43,7 @@ from ha.lrm.msg import (
     Activities,
     Agents,
     CancelOperation,
+    ExcuseTimeouts,
     ForgetResource,
     GetAccount,
     GetActivities,
@@ -97,7 +99,10 @@ class ResourceManager:
         self._recurring = recurring = RecurringOperations(outbox, resources, slots, jobs, watches)
         self._cleanup = Cleanup(outbox, resources, slots, recurring)
         self._requests = Requests(outbox, resources, slots, jobs, recurring)
-        self._completion = Completion(outbox, resources, slots, jobs, recurring, self._cleanup, watches, forwarding)
+        self._excuses = excuses = Excuses(outbox)
+        self._completion = Completion(
+            outbox, resources, slots, jobs, recurring, self._cleanup, watches, forwarding, excuses
+        )
         self._emergency_stop = EmergencyStop(outbox, resources, slots, jobs, self._requests)
         self._alerts = Alerts(outbox)
         self._adoption: Adoption | None = None
@@ -221,6 +226,8 @@ class ResourceManager:
                 self._recurring.cancel(message)
             case WithdrawBeginnings() if sender == CRMD:
                 self._requests.cancel_activations()
+            case ExcuseTimeouts() if sender == CRMD:
+                self._excuses.on_message(message)
             case GetHistory() if sender == CRMD:
                 self._outbox.send(CRMD, self._history())
             case GetAccount() if sender == CRMD:

@@ -141,6 +141,7 @@ def _write(call: Call, operation: Operation) -> Asking[Element | None]:
         force=operation == "erase",  # cibadmin has asked for --force
         dry_run=_has_option(call, _DRY_RUN),
         user=call.node,
+        wants_progress=True,
     )
     for each in [write] if not xpath or is_direct(xpath) else (yield from _by_address(write)):
         written: Written = yield Ask(CIB, each)

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
+from ha.cib.msg import StillWaiting
 from ha.escaping import printable
 from ha.ipc.log_limits import Moderation
 from ha.machine import Connected, Event, Fired, Local, Lost, Outbox, Received, Started, Wall
@@ -73,6 +74,8 @@ class Proxy:
                 self._tasks.on_lost(worker)
             case Received(Local() as worker, message):
                 is_consumed = self._tasks.on_message(worker, message)
+                if isinstance(message, StillWaiting):
+                    self._ready.update((host, None) for host in self._hosts.values() if host.waiting)
             case Fired(followers.TIMER):
                 self._followers.on_timer()
                 is_consumed = True
@@ -140,10 +143,14 @@ class Proxy:
         self._ready[host] = None
 
     def _start_ready(self) -> None:
-        """Start the oldest requests whose session is idle, as far as their host's limit allows."""
+        """Start the oldest requests whose session is idle, as far as their host's limit allows.
+
+        Changes that wait for a fencing do not count, or they would keep agents from setting transient attributes.
+        """
         while self._ready:
             host, _ = self._ready.popitem()
-            if len(host.active) >= MAX_ACTIVE_REQUESTS:
+            is_full = len(host.active) >= MAX_ACTIVE_REQUESTS
+            if is_full and len(set(host.active.values()) - self._tasks.held()) >= MAX_ACTIVE_REQUESTS:
                 continue
             index = next((at for at, call in enumerate(host.waiting) if call.session not in host.active), None)
             if index is not None:

@@ -13,13 +13,17 @@ from typing import Any, TypeAlias, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.msg import StillWaiting
 from ha.machine import Local, Message, Outbox
 from ha.remote.core.proxy.calls import Refused
 
 ATTRD, CIB, CRMD, STONITHD = Local("attrd"), Local("cib"), Local("crmd"), Local("stonithd")
 
 ANSWER_TIMEOUT_MS = 30_000
-"""Longer than the workers' own timeouts, so it ends only the wait for a worker that is down."""
+"""Longer than the workers' own timeouts, so it ends only the wait for a worker that is down.
+
+StillWaiting restarts it.
+"""
 SLOW_MS = 2_000
 TIMER = "proxy:ask"
 _PREFIX = "proxy-"
@@ -48,6 +52,8 @@ class _Waiting(Struct):
     task: Task
     on_end: OnEnd
     ask: Ask
+    is_held: bool = False
+    """It is a write that waits for the fencing of the peer in a two-node cluster."""
 
 
 class Tasks:
@@ -81,12 +87,19 @@ class Tasks:
         for request_id in [key for key, waiting in self._waiting.items() if waiting.task is task]:
             self._take(request_id)
 
+    def held(self) -> set[Task]:
+        """Return the handlers that wait for a fencing. The cib limits their number."""
+        return {waiting.task for waiting in self._waiting.values() if waiting.is_held}
+
     def on_message(self, sender: Local, message: Message) -> bool:
         """Resume the handler that waits for this message. Return False if it answers no request of the proxy."""
         request_id = getattr(message, "request_id", "")
         if sender not in (ATTRD, CIB, CRMD, STONITHD) or not request_id.startswith(_PREFIX):
             return False
-        if request_id in self._waiting:
+        if request_id in self._waiting and isinstance(message, StillWaiting):
+            self._waiting[request_id].is_held = message.for_fencing
+            self._outbox.arm_in(f"{TIMER}/{request_id}", ANSWER_TIMEOUT_MS)
+        elif request_id in self._waiting:
             waiting = self._take(request_id)
             self._resume(waiting.task, waiting.on_end, message)
         return True
