@@ -539,6 +539,7 @@ _MEMBER_TIMERS: dict[str, Callable[[Member, str], None]] = {
     "election": lambda member, timer: member.election.on_timer(timer),
     "engines": lambda member, timer: member.engines.start(),
     "lease": lambda member, timer: member.lease.renew(),
+    "monitor-excuse": lambda member, timer: member.monitor_excuse.renew(),
     "node-list": lambda member, timer: member.node_list.on_timer(timer),
     "node-reports": lambda member, timer: member.node_reports.on_timer(timer),
     "reports": lambda member, timer: member.reports.on_timer(),

@@ -19,6 +19,7 @@ Nodes
     absent_peer         lets one of two nodes go on once it has fenced the other
     fenced_peer         has clones notified when one of two nodes has fenced the other
     survivor            lets one of two nodes keep its resources until the other is fenced
+    peer_reports        reports the fencing of that peer to cib, where changes wait for it
     commitments         records stop commitments
     remote_nodes        sessions, and when a remote node is down; `remote_history` records its operations
     alert_distribution  sends the alerts section to the members

@@ -29,6 +29,7 @@ from ha.crm.core.dc.migrations import Migrations
 from ha.crm.core.dc.monitor_audit import MonitorAudit
 from ha.crm.core.dc.node_states import NodeStates
 from ha.crm.core.dc.operator_requests import NodeRequests, ResourceRequests
+from ha.crm.core.dc.peer_reports import PeerReports
 from ha.crm.core.dc.pending_actions import PendingActions
 from ha.crm.core.dc.progress import Progress
 from ha.crm.core.dc.proof import Proof
@@ -56,8 +57,8 @@ from ha.stonith.msg import Fenced
 from ha.te.msg import GuestFenced, MaintenanceChanged, RequestAction, TransitionDone
 
 TIMERS = (
-    "actions", "alerts", "audit", "cib", "courier", "fail-counts", "fencing", "grace", "join", "peer", "progress",
-    "reviews", "schedule", "status", "transition",
+    "actions", "alerts", "audit", "cib", "courier", "fail-counts", "fencing", "grace", "join", "peer", "peer-report",
+    "progress", "reviews", "schedule", "status", "transition",
 )  # fmt: skip
 """The first words of the names of the DC's timers."""
 
@@ -120,6 +121,7 @@ class Dc:
         self.absent_peer = AbsentPeer(m.local, shared, m.losses, m.confirmations, self.fencing)
         self.fenced_peer = FencedPeer(m.local, shared, m.confirmations, self.departures)
         self.proof = Proof(m.local, shared, m.confirmations)
+        self.peer_reports = PeerReports(m.local, m.confirmations, self.fencing)
         self.guard = guard = StartGuard(m.local, shared, m.sbd, m.standby_writes, self.recovery)
         self.graph = GraphActions(m.local, shared, self.dispatcher, guard, self.fencing, self.routes, self.fenced_peer)
         self.scheduler = Scheduler(m.local, shared, m.fsm, m.scheduler_runs, self.graph, self.fencing, self.recovery)
@@ -148,7 +150,7 @@ class Dc:
         for part in (
             self.scheduler, self.dispatcher, self.aborts, self.joins, self.fail_counts, self.fencing, self.recovery,
             self.courier, self.alerts, self.alert_reviews, self.status, self.cib, self.fenced_peer, self.audit,
-            self.progress, self.proof,
+            self.progress, self.proof, self.peer_reports,
         ):  # fmt: skip
             part.close()
 
@@ -159,6 +161,7 @@ class Dc:
             self.fenced_peer.review()
             self.remote_nodes.review()
             self.absent_peer.review()
+            self.peer_reports.review()
             if self._member.membership.required_view().is_survivor:
                 self.properties.write()
         self.status.finish_step(may_wait=self.transition.phase is TransitionPhase.RUNNING)
@@ -432,6 +435,7 @@ class Dc:
 
     def on_linked(self, worker: str) -> None:
         self.proof.on_linked(worker)
+        self.peer_reports.on_linked(worker)
         if worker == "cib":
             self.cib.on_linked()
         elif worker == "stonithd" and self._member.role.is_dc:
@@ -467,6 +471,8 @@ class Dc:
             self.status.on_timer()
         elif owner == "reviews":
             self.alert_reviews.on_timer()
+        elif owner == "peer-report":
+            self.peer_reports.on_timer()
         elif owner == "alerts":
             self.alerts.send()
         elif owner == "progress":

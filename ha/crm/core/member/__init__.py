@@ -9,6 +9,7 @@ role            who the DC is
 election        how the DC is chosen; `feature_sets` decides among nodes of different releases
 join            sends this node's operation history to a new DC
 executor        has lrmd run the DC's actions; `reports` returns the results; `agent_metadata` caches metadata
+monitor_excuse  has lrmd excuse the timeouts of monitors while the peer in a two-node cluster is not fenced
 remote_sessions receives connectd's sessions and results
 engines         starts and stops pengine and tengine
 alerts          calls alert agents

@@ -24,6 +24,7 @@ from ha.crm.core.member.join import Join
 from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.losses import Losses
 from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.monitor_excuse import MonitorExcuse
 from ha.crm.core.member.node_list import NodeListChanges
 from ha.crm.core.member.node_reports import NodeReports
 from ha.crm.core.member.own_fencing import OwnFencing
@@ -75,6 +76,7 @@ class Member:
         self.metadata = MetadataCache(context)
         self.trials = Trials(context)
         self.executor = Executor(context, role, self.reports, self.metadata, self.alerts, self.trials)
+        self.monitor_excuse = MonitorExcuse(self.local)
         self.remote_sessions = RemoteSessions(context, self.reports, self.executor)
         self.standby_writes = StandbyWrites(context, membership, role)
         self.start_state = StartState(context, self.standby_writes)
@@ -103,6 +105,7 @@ class Member:
             self.shutdown.query_configuration()
             self.standby_writes.on_cib_linked()
         elif worker == "lrmd":
+            self.monitor_excuse.resend()
             self.executor.resend(worker)
             self.metadata.resend()
             if self.join.owes_history:
@@ -131,7 +134,8 @@ class Member:
         self.alerts.flush()
 
     def finish_step(self) -> None:
-        """Advance the start state, which depends on the view, the DC, the cib and attrd."""
+        """Advance the parts that depend on the view, the DC and several workers."""
+        self.monitor_excuse.review()
         self.standby_writes.advance()
         self.start_state.review()
         self.join.resume(is_leaving=self.shutdown.is_requested)
@@ -160,7 +164,8 @@ class Member:
     def _make_cib_follow(self) -> None:
         view = self.membership.view
         if view is not None and self.role.dc_node and not self.role.is_dc:
-            self.context.send_to_worker("cib", Follow(view=view.id, writer=self.role.dc_node))
+            patience = patience_ms(self.context.settings.deadtime_ms)
+            self.context.send_to_worker("cib", Follow(view=view.id, writer=self.role.dc_node, patience_ms=patience))
 
     def _publish_attributes(self) -> None:
         self.join.publish_feature_set()
