@@ -178,13 +178,16 @@ class World(Simulation):
 
     # Membership ------------------------------------------------------------------------------------------------------
 
-    def view(self, *names: str, writer: str = "", quorate: bool | None = None) -> ViewId:
+    def view(self, *names: str, writer: str = "", quorate: bool | None = None, is_survivor: bool = False) -> ViewId:
         """Form a view of these nodes with `writer` (default: the first) as DC. By default a majority is quorate."""
         self.instance += 1
         writer = writer or names[0]
         quorum = len(names) * 2 > len(self.nodes) if quorate is None else quorate
         members = tuple(Member(name, 1) for name in names)
-        view = View(ViewId(self.instance, f"ccm-{names[0]}"), members, quorum, votes=dict.fromkeys(self.nodes, 1))
+        view = View(
+            ViewId(self.instance, f"ccm-{names[0]}"), members, quorum, votes=dict.fromkeys(self.nodes, 1),
+            is_survivor=is_survivor,
+        )  # fmt: skip
         for name in names:
             self.views[name] = (view, writer)
             self.introduce(name)

@@ -10,7 +10,7 @@ import pytest
 from lxml import etree
 
 from ha.attrd.msg import Attribute, Attributes, QueryAttributes, UpdateAttribute, Updated
-from ha.cib.msg import Answer, Forward, Query, Write
+from ha.cib.msg import Answer, Forward, PeerFencing, Query, Write
 from ha.crm.msg import Cleanup, Done, FailResource, GetState, State
 from ha.machine import Connected, Local, Lost
 from ha.remote.core.proxy import router, tasks
@@ -351,3 +351,22 @@ def test_random_requests_are_all_answered_and_leave_nothing_behind(world):
         assert tool.operations()[:1] in (["response"], ["destroy"]), etree.tostring(request)
         tool.notify("destroy")
         assert not world.timers
+
+
+def test_changes_that_wait_for_a_fencing_neither_time_out_nor_block_attributes(world):
+    view = world.cibs.view("n2", is_survivor=True)
+    world.cibs.settle(1)
+    tools = [world.connect("cib_rw") for _ in range(router.MAX_ACTIVE_REQUESTS)]
+    for tool in tools:
+        tool.send('<cib_command cib_op="cib_bump" cib_callopt="4096"/>')
+    world.connect("attrd").send('<op task="query" attr_name="a"/>')
+    assert len(world.asked) == 1
+    for _ in range(2 * tasks.ANSWER_TIMEOUT_MS // 10_000):
+        world.cibs.nodes["n2"].receive(Local("crmd"), PeerFencing(view=view))
+        world.cibs.run(10_000)
+        world.wait(10_000)
+        world.connect("cib_ro").cib("cib_query")
+    world.cibs.view("n2", quorate=True)
+    world.cibs.settle(1)
+    world.connect("cib_ro").cib("cib_query")
+    assert [[reply.get("cib_rc") for _, reply in tool.received()] for tool in tools] == [["0"]] * len(tools)
