@@ -18,6 +18,7 @@ The last column says what happens to input beyond a limit. "Disconnected" means 
 
 DROPPED, CLOSED, REFUSED = "dropped", "disconnected", "refused"
 BROKEN_OFF = "reconnected"
+HELD = "the oldest without a caller is dropped, else refused"
 
 # constant below `ha`, unit, what it bounds, what happens beyond
 LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
@@ -92,6 +93,9 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("cib.model.query.MAX_XPATH_HITS", "elements", "an XPath's matches", REFUSED),
         ("cib.model.acl_xpath.MAX_LEGS", "legs", "an ACL's XPath", REFUSED),
         ("cib.core.callers.MAX_WAITING", "writes", "writes queued on a node", 'refused: "try again"'),
+        ("cib.core.callers.MAX_HELD", "writes", "changes that wait for a fencing", HELD),
+        ("cib.core.callers.MAX_HELD_CHARACTERS", "characters", "their XML", HELD),
+        ("cib.core.callers.MAX_HOLD_MS", "ms", "their wait", REFUSED),
         ("cib.core.readers.MAX_SUBSCRIBERS", "subscribers", "one node", "a new one is told nothing; logged"),
         ("lrm.model.admission.MAX_RESOURCES", "resources", "a cluster node or remote node", "more are refused"),
         ("lrm.model.admission.MAX_WAITING_TASKS", "operations", "waiting operations of one resource", REFUSED),
