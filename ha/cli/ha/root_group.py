@@ -14,8 +14,9 @@ import click
 from ha import __version__
 from ha.cli.ha import command_line
 from ha.cli.ha.failure import exit_on_error
-from ha.cli.render import json_answer
+from ha.cli.render import json_answer, terminal
 from ha.client.exit_codes import Exit
+from ha.client.source.cib import noting_held_writes
 
 
 @contextlib.contextmanager
@@ -72,7 +73,7 @@ class LazyGroup(click.Group):
             return super().parse_args(context, command_line.normalized(context, args))
 
     def invoke(self, context: click.Context) -> object:
-        with _errors_recorded(), exit_on_error("ha"):
+        with _errors_recorded(), exit_on_error("ha"), noting_held_writes(_warn_of_held_write):
             return super().invoke(context)
 
     def list_commands(self, context: click.Context) -> list[str]:
@@ -90,6 +91,10 @@ class LazyGroup(click.Group):
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         with formatter.section("Commands"):
             formatter.write_dl([(name, self.COMMANDS[name][2]) for name in sorted(self.COMMANDS)])
+
+
+def _warn_of_held_write() -> None:
+    terminal.warn("the change waits until the lost node is fenced or back, even if you interrupt this command")
 
 
 @click.group(cls=LazyGroup)

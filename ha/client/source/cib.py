@@ -6,8 +6,10 @@ All of Pacemaker's tools honour these two variables, and `pcs -f FILE` works by 
 
 from __future__ import annotations
 
+import contextlib
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Protocol
 
@@ -34,6 +36,18 @@ QUICK_QUERY_TIMEOUT_MS = 300
 """How long a query waits for a hung or busy cib worker before it falls back to shared memory."""
 MAX_SHARED_BYTES = 1024 * 1024
 """The largest CIB that is read from shared memory. A larger one is faster to request from the cib worker."""
+
+_on_held: ContextVar[Callable[[], None]] = ContextVar("on_held", default=lambda: None)
+
+
+@contextlib.contextmanager
+def noting_held_writes(on_held: Callable[[], None]) -> Iterator[None]:
+    """Within this context, call `on_held` once for each write that waits for the fencing of this node's only peer."""
+    earlier = _on_held.set(on_held)
+    try:
+        yield
+    finally:
+        _on_held.reset(earlier)
 
 
 class CibSource(Protocol):
@@ -156,11 +170,21 @@ class LiveCib:
 
         If the worker restarts, the request is resent with the same id, so a write is not applied twice.
         """
-        link = self._connection(timeout_ms)
+        link, is_held = self._connection(timeout_ms), False
+
+        def is_progress(answer: Message) -> bool:
+            nonlocal is_held
+            if isinstance(answer, StillWaiting) and answer.for_fencing and not is_held:
+                is_held = True
+                _on_held.get()()
+            return isinstance(answer, StillWaiting)
+
+        message = request(link.new_request_id())
         try:
-            return link.ask_with_retry(request(link.new_request_id()), timeout_ms, _is_progress)
+            return link.ask_with_retry(message, timeout_ms, is_progress)
         except TimedOut as error:
-            raise SourceError(Exit.TIMEOUT, str(error)) from error
+            consequence = "; the change may still be made" if isinstance(message, Write) else ""
+            raise SourceError(Exit.TIMEOUT, f"{error}{consequence}") from error
         except NotConnected as error:
             self.close()
             raise SourceError(Exit.NOT_CONNECTED, str(error)) from error
@@ -173,10 +197,6 @@ class LiveCib:
         except NotConnected as error:
             raise SourceError(Exit.NOT_CONNECTED, str(error)) from error
         return self._link
-
-
-def _is_progress(answer: Message) -> bool:
-    return isinstance(answer, StillWaiting)
 
 
 def part_of(cib: bytes, scope: str, xpath: str, no_children: bool) -> str:

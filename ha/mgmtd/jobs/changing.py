@@ -10,7 +10,7 @@ import asyncio
 import contextlib
 import logging
 
-from ha.mgmtd.jobs.model import Answer, ChangeJob, Operation, PlanJob, Writing, Written
+from ha.mgmtd.jobs.model import Answer, ChangeJob, Held, Operation, PlanJob, Writing, Written
 from ha.mgmtd.jobs.running import Turns, answer_of, receive_in_time, started
 from ha.mgmtd.node import Node
 
@@ -64,8 +64,10 @@ class Changes:
                 await writing.enter_async_context(self._writing.turn())
             async with started(self._node.root(), job) as child:
                 message = await receive_in_time(child)
-                while isinstance(message, Writing):  # again if it lost a race with a writer outside mgmtd
-                    if message.awaits_stop:
+                while isinstance(message, Writing | Held):  # again if it lost a race with another writer
+                    if isinstance(message, Held):
+                        await writing.aclose()
+                    elif message.awaits_stop:
                         pending = Answer(message.change, "")
                         timer = asyncio.get_running_loop().call_later(job.timeout_s, _offer, answer, pending)
                         answer.add_done_callback(lambda _, timer=timer: timer.cancel())  # type: ignore[misc]

@@ -109,6 +109,10 @@ class Writing(Struct, frozen=True, tag=True):
     """Resources must stop before the last write, as in a restart or a deletion."""
 
 
+class Held(Struct, frozen=True, tag=True):
+    """A write waits for the fencing of the peer in a two-node cluster. The next change need not wait for it."""
+
+
 class Written(Struct, frozen=True, tag=True):
     """The last write is committed, so the next change may begin."""
 
@@ -147,4 +151,4 @@ class Refused(Struct, frozen=True, tag=True):
     """Those of a FieldError."""
 
 
-Message = Writing | Written | Answer | Exported | Document | Progress | Rehearsed | Refused
+Message = Writing | Held | Written | Answer | Exported | Document | Progress | Rehearsed | Refused

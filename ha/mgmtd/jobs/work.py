@@ -30,6 +30,7 @@ from ha.client.plan.model import Difference, Plan
 from ha.client.proposals import commit
 from ha.client.rehearsal.run import rehearse
 from ha.client.signals import unwound_by_signals
+from ha.client.source.cib import noting_held_writes
 from ha.client.web_forms.model import FieldError
 from ha.config.form.reading import Form
 from ha.masking import mask, mask_output
@@ -111,7 +112,7 @@ class Work:
         def attempt(plan: Plan) -> Change:
             return self._commit(intent._replace(proposal=replace(intent.proposal, plan=plan)), job)
 
-        with changes.written_by(job.author), unwound_by_signals():
+        with changes.written_by(job.author), noting_held_writes(self._on_held), unwound_by_signals():
             plan = intent.proposal.plan
             change = changes.write_replanned(plan, again, attempt) if job.tags is None else attempt(plan)
         return Answer(change, etag_of(changes.current_cib(self._root)))
@@ -143,6 +144,10 @@ class Work:
             placements=tuple(model.Moved(each.resource, each.before, each.after) for each in result.placements),
             stopped=result.stopped, notes=shown.notes + self._about_failures(result.notes),
         )  # fmt: skip
+
+    def _on_held(self) -> None:
+        with contextlib.suppress(ConnectionError):  # a change that has begun to write goes on without mgmtd
+            self._send(model.Held())
 
     def _on_written(self) -> None:
         self._is_written = True
