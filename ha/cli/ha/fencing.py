@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import sys
 import time
+from collections.abc import Sequence
 from typing import Literal
 
 import click
@@ -28,6 +29,8 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
 from ha.client.fencing import arming, by_hand, devices, requests
 from ha.client.proposals import Proposer, commit, enumerate_names
+from ha.client.rehearsal.model import Survival
+from ha.client.rehearsal.pair import read_survivals
 from ha.client.source.cib import connect
 from ha.client.source.durations import DurationError, parse_duration
 from ha.root import Root
@@ -58,9 +61,19 @@ def fencing() -> None:
 def status(form: str, root: Root) -> None:
     """Show the devices that would fence each node, and their last tests.
 
-    Problems that would hinder fencing follow, each with its remedy. The exit status is 1 if there are any.
+    Of two nodes, it also shows what each does until it has fenced the other. Problems that would hinder fencing follow,
+    each with its remedy. The exit status is 1 if there are any.
     """
-    _finish(requests.status(root), form)
+    answer = requests.status(root)
+    _finish(answer, form, survivals=_survivals(root) if answer.enabled else ())
+
+
+def _survivals(root: Root) -> Sequence[Survival]:
+    try:
+        return read_survivals(root)
+    except ClientError as error:
+        terminal.warn(f"cannot tell what one of two nodes does without the other: {error}")
+        return ()
 
 
 @fencing.command(epilog=examples(
@@ -300,13 +313,13 @@ def _seconds(text: str, option: str) -> float:
         raise ClientError(Exit.USAGE, f"{option} {text}: {error}") from error
 
 
-def _finish(answer: FencingStatus, form: str, device: str = "") -> None:
+def _finish(answer: FencingStatus, form: str, device: str = "", survivals: Sequence[Survival] = ()) -> None:
     shown = report.narrowed(answer, device)
     code = Exit.ERROR if shown.findings else Exit.OK
     if form == "json":
-        json_answer.set_document(report.as_json(shown))
+        json_answer.set_document(report.as_json(shown, survivals))
     elif form == "xml":
         click.echo(report.result_as_xml(shown, [PROGRAM, *sys.argv[2:]], code, words(code)), nl=False)
     else:
-        report.show(shown, time.time())
+        report.show(shown, time.time(), survivals)
     raise SystemExit(code)

@@ -7,6 +7,7 @@ import json
 import time
 from collections.abc import Iterator, Sequence
 
+import msgspec
 from lxml import etree
 from msgspec.structs import replace
 
@@ -15,6 +16,7 @@ from ha.cli.render import terminal
 from ha.cli.render.terminal import Styled
 from ha.cli.render.xml_result import XmlResult
 from ha.client.fencing.document import as_document, nodes_by_obstacle
+from ha.client.rehearsal.model import Survival
 from ha.stonith.msg import DeviceDrill, FencingStatus, NodeFencing
 
 WATCHDOG = "watchdog"
@@ -37,7 +39,7 @@ def moment(at_s: int) -> str:
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at_s))
 
 
-def show(answer: FencingStatus, now_s: float) -> None:
+def show(answer: FencingStatus, now_s: float, survivals: Sequence[Survival] = ()) -> None:
     """Print the status for people."""
     if answer.disarmed_until_s:
         terminal.line(Styled(f"*** Fencing is DISARMED until {moment(answer.disarmed_until_s)} ***", "bad"))
@@ -52,6 +54,8 @@ def show(answer: FencingStatus, now_s: float) -> None:
         names = ", ".join(nodes)
         state = f"not active for {names}: {obstacle}" if obstacle else f"active for {names}"
         terminal.line(f"Power-off detection is {state}.")
+    for sentence in _survival_lines(survivals):
+        terminal.line(sentence)
     if not answer.findings:
         terminal.line(Styled("Every node can be fenced, as far as a test without switching can show.", "good"))
         return
@@ -59,6 +63,19 @@ def show(answer: FencingStatus, now_s: float) -> None:
     for finding in answer.findings:
         terminal.line(Styled(f"- {finding.what}", "bad"), indent=2)
         terminal.line(finding.remedy, indent=6, hang=0)
+
+
+def _survival_lines(survivals: Sequence[Survival]) -> Iterator[str]:
+    for each in survivals:
+        if each.keeps_resources:
+            yield f"If {each.node} loses {each.peer}, it keeps its resources, also while the fencing fails."
+        else:
+            yield (
+                f"If {each.node} loses {each.peer} and cannot fence it, no-quorum-policy applies, because "
+                f"{each.node} has a watchdog, or a fence device that is not known to end the machine."
+            )
+    if survivals and (delay_ms := survivals[0].race_delay_ms):
+        yield f"No fixed delay favours a node, so the one that is not the DC fences {delay_ms / 1000:g} s later."
 
 
 def _rows(answer: FencingStatus, now_s: float) -> Iterator[tuple[str | Styled, ...]]:
@@ -117,8 +134,9 @@ def _takes(node: NodeFencing, level: Sequence[str], drills: Sequence[DeviceDrill
     return ", ".join(words)
 
 
-def as_json(answer: FencingStatus) -> str:
-    return json.dumps(as_document(answer), indent=2)
+def as_json(answer: FencingStatus, survivals: Sequence[Survival] = ()) -> str:
+    more = {"survivors": msgspec.to_builtins(survivals)} if survivals else {}
+    return json.dumps(as_document(answer) | more, indent=2)
 
 
 def result_as_xml(answer: FencingStatus, request: Sequence[str], code: int, words: str) -> str:

@@ -19,7 +19,7 @@ from ha.cib.language.node_names import node_key
 from ha.client.fencing.device_evidence import DeviceEvidence
 from ha.crm.model.self_fencing import wait_of
 from ha.machine import Outbox
-from ha.stonith.core.plan import Step, attempt_limit_ms, executors, make_plan, step_timeout_ms
+from ha.stonith.core.plan import Step, attempt_limit_ms, executors, fencing_ends_machine, make_plan, step_timeout_ms
 from ha.stonith.core.registry import NO_REMOTE_WATCHDOG, Registry
 from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.watchdogs import Watchdogs
@@ -164,6 +164,21 @@ class Fencer:
         slowest = max(fences, key=lambda each: each.bound_ms)
         hold_ms = options.mass_hold_ms if target in lost and options.exceeds_mass_limit(len(lost)) else 0
         return replace(slowest, bound_ms=hold_ms + slowest.bound_ms, is_sure=all(each.is_sure for each in fences))
+
+    def ends_machine(self, node: str) -> bool:
+        """Return True if the node has no watchdog lease, and no level could fence it and leave it running."""
+        key = node_key(node)
+        has_lease = self.watchdog_wait_ms and self._watchdogs.wait_ms(key)
+        return not has_lease and fencing_ends_machine(self._registry(key), key)
+
+    def has_even_delays(self, node: str, peer: str) -> bool:
+        """Return True if the devices' fixed delays favour neither of two nodes, so that the race delay applies."""
+        return not self._registry(node_key(node)).delays_differ(node_key(node), node_key(peer))
+
+    def devices_for(self, target: str) -> list[Device]:
+        """Return the configured devices that can or may fence the target."""
+        registry = self._registry("")
+        return [each for each in registry.devices_for(node_key(target)) if each is not registry.configuration.watchdog]
 
     @property
     def _has_rules(self) -> bool:

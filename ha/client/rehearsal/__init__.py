@@ -10,6 +10,7 @@ cases         plays one case
 losses        what happens between a loss and the scheduler's first run
 quorum        asks the cluster layer's quorum rules
 takeover      asks the controller's takeover verdict
+pair          asks the controller what one of two nodes keeps; also for `ha fencing status`
 excerpts      the part of a large CIB that one resource's failure concerns
 base_clones   separates resources that only share a clone which runs everywhere
 convergence   runs the scheduler until the cluster is idle

@@ -205,9 +205,13 @@ def _reasons(
 ) -> tuple[Reason, ...]:  # fmt: skip
     """Return why a primitive is down. The scheduler knows that a node is unclean; `obstacles` say why it stays so."""
     cluster = judged.cluster
-    if not cluster.quorate and cluster.no_quorum_policy != "ignore":
+    arbiter = "a tie_breaker to ha.cf" if settings.corosync is None else "a quorum device to corosync.conf"
+    if cluster.keeps_resources:
+        if outcome.result == "blocked":
+            text = "one of two nodes takes nothing over until its peer is fenced or confirmed as off"
+            return (*obstacles, Reason(text, "" if cluster.fencing_enabled else f"configure fencing, or add {arbiter}"))
+    elif not cluster.quorate and cluster.no_quorum_policy != "ignore":
         text = f"the remaining nodes have no quorum (no-quorum-policy is {cluster.no_quorum_policy})"
-        arbiter = "a tie_breaker to ha.cf" if settings.corosync is None else "a quorum device to corosync.conf"
         return (*obstacles, Reason(text, f"add a node, or {arbiter} if half of the votes are left"))
     if outcome.result == "blocked" and obstacles:
         return tuple(obstacles)

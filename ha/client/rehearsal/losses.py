@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Writes the loss of nodes into a CIB, as the cluster layer and the controller would before the scheduler sees it.
 
-This module only puts the steps in order. `quorum` and `takeover` ask the daemons' own rules for each decision.
+This module only puts the steps in order. `quorum`, `takeover` and `pair` ask the daemons' rules for each decision.
 """
 
 from __future__ import annotations
@@ -11,8 +11,10 @@ from collections.abc import Sequence
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
+from ha.cib.language.survivor import Survivor, set_quorum
 from ha.client.fencing.prediction import Fence, Fencer, Unfenceable
 from ha.client.rehearsal.model import Reason
+from ha.client.rehearsal.pair import would_keep
 from ha.client.rehearsal.quorum import Survivors
 from ha.client.rehearsal.source import Settings
 from ha.client.rehearsal.takeover import Takeover, apply_verdict
@@ -50,7 +52,7 @@ class Membership:
         self._configuration = configuration
         self._fencer = fencer
         skew_ms = detection_skew_ms(settings.timing.deadtime_ms, settings.timing.tie_breaker_wait_ms)
-        self._takeover = Takeover(status, configuration, skew_ms, fencer.watchdog_wait_ms)
+        self._takeover = Takeover(status, configuration, skew_ms, fencer.watchdog_wait_ms, is_pair=settings.is_pair)
 
     def lose(self, cib: EditedCib, lost: Sequence[str], survivors: Sequence[str]) -> Loss:
         """Mark the nodes as lost, and set the survivors' quorum and DC."""
@@ -70,7 +72,7 @@ class Membership:
             wait = "for an operator" if is_manual else f"{loss.wait_ms / 1000:g} s (takeover-grace)"
             loss.notes.append(f"fencing is disabled: recovery waits {wait}")
         self._count_votes(cib, lost, survivors, loss)
-        cib.root.set("have-quorum", "1" if loss.has_quorum else "0")
+        set_quorum(cib.root, loss.has_quorum, None if loss.has_quorum else self._survive(cib, survivors[0]))
         return loss
 
     def _count_votes(self, cib: EditedCib, lost: Sequence[str], members: Sequence[str], loss: Loss) -> None:
@@ -84,9 +86,25 @@ class Membership:
         must_fence = fences_for_quorum(configuration, len(settings.votes), is_quorate=loss.has_quorum)
         if must_fence and not (settings.has_tie_breaker or configuration.maintenance_mode):
             loss.has_quorum = survivors.have_quorum(is_fenced=self._fence_peer(cib, lost[0], members[0], loss))
-        if not loss.has_quorum:
-            policy = configuration.no_quorum_policy
+        if loss.has_quorum:
+            return
+        policy = configuration.no_quorum_policy
+        if policy != "ignore" and self._keeps_resources(members[0]):
+            state = "fenced" if configuration.stonith_enabled else "confirmed as off"
+            loss.notes.append(f"{members[0]} has no quorum until {lost[0]} is {state}, but keeps its resources")
+        else:
             loss.notes.append(f"quorum is lost with {survivors.votes_left}; no-quorum-policy is {policy}")
+
+    def _keeps_resources(self, node: str) -> bool:
+        commitment = self._takeover.record_of(node).commitment
+        return self._settings.is_pair and would_keep(node, self._configuration, commitment, self._fencer)
+
+    def _survive(self, cib: EditedCib, node: str) -> Survivor | None:
+        """Return the record of a node without quorum that keeps its resources, and make it the DC."""
+        if not self._keeps_resources(node):
+            return None
+        cib.root.set("dc-uuid", cib.node_state(node).get("id", ""))
+        return self._takeover.held_by(node)
 
     def _fence_peer(self, cib: EditedCib, peer: str, survivor: str, loss: Loss) -> bool:
         """Let the survivor of two nodes fence its peer. The bound holds whichever of them is the DC."""
@@ -97,8 +115,8 @@ class Membership:
         own_weight, peer_weight = (
             weight_of(self._takeover.record_of(each).resources, configuration.priorities) for each in (survivor, peer)
         )
-        delays_ms = peer_delays_ms(configuration, own_weight, peer_weight, deadtime_ms, was_dc=False)
-        loss.wait_ms = max(delays_ms) + fence.bound_ms
+        priority_ms, race_ms = peer_delays_ms(configuration, own_weight, peer_weight, deadtime_ms, was_dc=False)
+        loss.wait_ms = max(priority_ms, race_ms if self._fencer.has_even_delays(survivor, peer) else 0) + fence.bound_ms
         cib.set_node(peer, up=False)
         cib.forget_node(peer)
         return True

@@ -101,6 +101,17 @@ class Case(Struct, frozen=True, kw_only=True):
     """One of the outcomes is a problem, a node cannot be fenced, or the cluster does not converge."""
 
 
+class Survival(Struct, frozen=True):
+    """What `node` does if it loses `peer`. Its fields are part of the JSON of `ha fencing status`."""
+
+    node: str
+    peer: str
+    keeps_resources: bool
+    """It keeps them while the peer is not fenced. Otherwise no-quorum-policy applies."""
+    race_delay_ms: int
+    """How long it waits before it fences, if it was not the DC and no priority decides."""
+
+
 class Violation(Struct, frozen=True):
     """One way in which a case fails an `expect` line."""
 

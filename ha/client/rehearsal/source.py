@@ -22,6 +22,7 @@ from ha.config.form.vocabulary import Expectation
 from ha.config.remote_nodes import defined_nodes
 from ha.config.timing_conditions import Timing
 from ha.corosync.io import conf
+from ha.crm.model import two_nodes
 from ha.directives import ConfigError
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.ipc.client import listens
@@ -58,6 +59,12 @@ class Settings(Struct, frozen=True):
     @property
     def arbiter(self) -> str:
         return "the tie-breaker" if self.corosync is None else "the quorum device"
+
+    @property
+    def is_pair(self) -> bool:
+        """True for two nodes of which neither has quorum while the other may be running."""
+        has_rule = self.corosync is None or self.corosync.two_node
+        return two_nodes.is_pair(self.votes, has_two_node_rule=has_rule, has_tie_breaker=self.has_tie_breaker)
 
 
 class Source(Struct, frozen=True):

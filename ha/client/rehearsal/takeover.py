@@ -9,6 +9,7 @@ from functools import cached_property
 from lxml.etree import _Element as Element
 
 from ha.cib.language.node_names import node_key
+from ha.cib.language.survivor import Survivor
 from ha.client.rehearsal.model import Reason
 from ha.crm.core.takeover import verdict
 from ha.crm.core.takeover.commitments import commitments_for
@@ -20,12 +21,18 @@ from ha.pe.simulate.edited_cib import EditedCib
 class Takeover:
     """The verdicts in an idle cluster with this <status>, whose stop commitments match its configuration."""
 
-    def __init__(self, status: Element, configuration: Configuration, skew_ms: int, watchdog_wait_ms: int) -> None:
-        self._status, self._configuration = status, configuration
+    def __init__(
+        self, status: Element, configuration: Configuration, skew_ms: int, watchdog_wait_ms: int, *, is_pair: bool
+    ) -> None:
+        self._status, self._configuration, self._is_pair = status, configuration, is_pair
         self._settings = verdict.RecoverySettings((configuration,), skew_ms, watchdog_wait_ms)
 
     def record_of(self, name: str) -> NodeRecord:
         return self._records[node_key(name)]
+
+    def held_by(self, name: str) -> Survivor:
+        """Return the record that this node would have as a survivor."""
+        return Status.read(self._status).held_by([self.record_of(name).name])
 
     def verdicts(self, lost: Sequence[str]) -> dict[str, verdict.Verdict]:
         """Return the verdict on each node at the moment when these are lost together."""
@@ -50,7 +57,8 @@ class Takeover:
             members = [each for each in records.values() if each.in_cluster and not each.is_pending_recovery]
             for each in members:
                 _ = each.resources  # parses the history, without which no failure counts
-            for name, commitment in commitments_for(members, self._configuration, with_new_failures=True).items():
+            due = commitments_for(members, self._configuration, with_new_failures=True, is_pair=self._is_pair)
+            for name, commitment in due.items():
                 records[name].attributes.update(commitment.attributes())
         return {node_key(name): record for name, record in records.items()}
 

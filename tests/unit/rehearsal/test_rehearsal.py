@@ -251,7 +251,7 @@ def test_the_wait_before_recovery(play, given, fencing_ms):
         (("n2", "n3"), {"settings": {"votes": {"n1": 3, "n2": 1, "n3": 1}}}, True, None),
         (NODES, {}, False, "stopped"),
         (("n2",), {"nodes": NODES[:2]}, True, None),
-        (("n2",), {"nodes": NODES[:2], "options": {"stonith-enabled": False}}, False, "stopped"),
+        (("n2",), {"nodes": NODES[:2], "options": {"stonith-enabled": False}}, False, None),
         (
             ("n2",),
             {"nodes": NODES[:2], "options": {"stonith-enabled": False}, "settings": {"has_tie_breaker": True}},

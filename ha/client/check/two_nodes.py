@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The checks for two nodes without a tie-breaker or quorum device."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ha import node_config
+from ha.cib.language.node_names import node_key
+from ha.client.check.finding import Finding
+from ha.client.fencing import history
+from ha.client.fencing.prediction import Fencer
+from ha.client.source.cib import chosen_file
+from ha.corosync.io import conf
+from ha.crm.model import two_nodes
+from ha.crm.model.priorities import priorities
+from ha.directives import ConfigError
+from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.pe.model.cluster import Cluster
+from ha.root import Root
+from ha.stonith.model.configuration import ConfigurationError
+from ha.stonith.model.device import Device
+from ha.stonith.msg import FenceEvent
+
+CODE = "fence-race"
+
+
+def is_pair(root: Root, cluster: Cluster) -> bool:
+    """Return False also for a CIB file, and if this node's settings have a mistake, which other checks report."""
+    nodes = _cluster_nodes(cluster)
+    if len(nodes) != 2 or chosen_file() is not None:
+        return False
+    try:
+        ha_cf = node_config.load(root)
+        has_rule = ha_cf.cluster_layer != "corosync" or conf.load(root).two_node
+    except (HaCfError, ConfigError):
+        return False
+    votes = {name: ha_cf.weights.get(name, 1) for name in (*ha_cf.nodes, *nodes)}
+    return two_nodes.is_pair(votes, has_two_node_rule=has_rule, has_tie_breaker=ha_cf.has_tie_breaker)
+
+
+def race_findings(root: Root, ha_cf: HaCf | None, cluster: Cluster) -> Iterator[Finding]:
+    """Yield the advice of `slow_fencing`, from the history that this node's stonithd has."""
+    if ha_cf is None or not cluster.fencing_enabled or not is_pair(root, cluster):
+        return
+    try:
+        yield from slow_fencing(cluster, history.ask(root, "ha"), ha_cf.deadtime_ms)
+    except (history.HistoryError, ConfigurationError) as error:
+        yield Finding("warning", f"the times of the fence devices were not checked: {error}", "ha fencing status", CODE)
+
+
+def slow_fencing(cluster: Cluster, events: Sequence[FenceEvent], deadtime_ms: int) -> Iterator[Finding]:
+    """Yield a warning if only the race delay decides a fence race, and a device has needed longer than that."""
+    nodes, fencer = _cluster_nodes(cluster), Fencer(cluster.document.root, cluster.now)
+    devices = {node: fencer.devices_for(node) for node in nodes}
+    times = [
+        (each.exec_ms - max(_agent_delay_ms(device, each.target) for device in used), each.device)
+        for each in events
+        if each.state == "success" and each.action != "on"
+        if (used := [device for device in devices.get(each.target, ()) if device.id in each.device.split(",")])
+    ]
+    took_ms, slowest = max(times, default=(0, ""))
+    delay_ms = two_nodes.race_delay_ms(deadtime_ms)
+    if took_ms <= delay_ms or not fencer.has_even_delays(*nodes) or _priority_delay_ms(cluster) > took_ms:
+        return
+    favoured = next(node for node in nodes if devices[node])
+    device = devices[favoured][0]
+    delay_s = -(-(device.delay_base_ms(favoured) + 2 * took_ms) // 1000)
+    unset = " --unset pcmk_delay_max" if "pcmk_delay_max" in device.parameters else ""
+    yield Finding(
+        "warning", f"{slowest} has needed {took_ms / 1000:.1f} s for a fencing, and one of two nodes waits only "
+        f"{delay_ms / 1000:g} s for the other: after a network failure, they may fence each other",
+        f"give the node that should survive a fixed delay: ha resource set {device.id} "
+        f"pcmk_delay_base={favoured}:{delay_s}s{unset}", CODE,
+    )  # fmt: skip
+
+
+def _agent_delay_ms(device: Device, target: str) -> int:
+    """Return the part of the fixed delay that counts in the agent's run time."""
+    return device.fixed_delay_ms(target) - device.delay_base_ms(target)
+
+
+def _cluster_nodes(cluster: Cluster) -> list[str]:
+    return sorted(node_key(node.name) for node in cluster.nodes if not node.is_remote_kind)
+
+
+def _priority_delay_ms(cluster: Cluster) -> int:
+    """Return priority-fencing-delay, or 0 if no resource has a priority, without which it has no effect."""
+    has_priorities = any(priorities(each) for each in cluster.document.root.findall("configuration"))
+    return cluster.options.priority_fencing_delay_ms if has_priorities else 0

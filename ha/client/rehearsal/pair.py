@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Asks the controller's rules what one of two nodes does between the loss of its peer and the fencing."""
+
+from __future__ import annotations
+
+import time
+
+from ha.client.check.two_nodes import is_pair
+from ha.client.fencing.prediction import Fencer
+from ha.client.proposals import read_cluster
+from ha.client.rehearsal.baseline import configuration_of, fencer_of
+from ha.client.rehearsal.model import Survival
+from ha.client.rehearsal.source import Source, read_source
+from ha.crm.model.configuration import Configuration, read_configuration
+from ha.crm.model.two_nodes import keeps_resources, race_delay_ms
+from ha.pe.model.commitments import StopCommitment
+from ha.pe.simulate.edited_cib import EditedCib
+from ha.root import Root
+
+
+def read_survivals(root: Root) -> list[Survival]:
+    """Return `survivals` for the running cluster. Only for a pair does that run the agents. Raises ClientError."""
+    return survivals(read_source(root, None), int(time.time())) if is_pair(root, read_cluster(root)) else []
+
+
+def survivals(source: Source, now_s: int) -> list[Survival]:
+    """Return one entry for each node of a pair with fencing, and none for any other cluster."""
+    cib, settings = EditedCib(source.cib), source.settings
+    configuration = read_configuration(configuration_of(cib), now_s)
+    if not (settings.is_pair and configuration.stonith_enabled):
+        return []
+    fencer, nodes = fencer_of(cib, settings, now_s), sorted(settings.votes)
+    delay_ms = race_delay_ms(settings.timing.deadtime_ms) if fencer.has_even_delays(*nodes) else 0
+    return [
+        Survival(node, peer, would_keep(node, configuration, None, fencer), delay_ms)
+        for node, peer in (nodes, nodes[::-1])
+    ]
+
+
+def would_keep(node: str, configuration: Configuration, commitment: StopCommitment | None, fencer: Fencer) -> bool:
+    """Return True if this node of a pair, with this stop commitment, would keep its resources as a survivor."""
+    return keeps_resources(configuration, commitment, fencing_ends_machine=fencer.ends_machine(node))
