@@ -14,7 +14,7 @@ from collections.abc import Iterator
 
 from ha import node_config
 from ha.client.alerts.readiness import alert_obstacles
-from ha.client.check import cib, corosync_conf, last_result, node_files, remote_nodes, timing
+from ha.client.check import cib, corosync_conf, last_result, node_files, remote_nodes, timing, two_nodes
 from ha.client.check.environment import environment_findings
 from ha.client.check.finding import Finding
 from ha.client.check.power_off import power_off_findings
@@ -52,7 +52,8 @@ def examine(root: Root) -> Iterator[Finding]:
             data = read_cib(root, "ha")
             cluster = view_of(data, int(time.time()))
             findings += cib_findings(root, data, cluster)
-            findings += power_off_findings(root, ha_cf, data)
+            findings += power_off_findings(root, ha_cf, data, is_pair=two_nodes.is_pair(root, cluster))
+            findings += two_nodes.race_findings(root, ha_cf, cluster)
             findings += remote_nodes.connection_findings(root, cluster) if chosen_file() is None else ()
             for configuration in cluster.document.root.findall("configuration") if chosen_file() is None else ():
                 findings += (Finding("warning", *each, "alert") for each in alert_obstacles(root, configuration))

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from ha.cib.language.options import ClusterOptions
 from ha.client.check.finding import Finding
 from ha.client.check.resource_checks import ResourceChecks
+from ha.client.check.two_nodes import is_pair
 from ha.client.source.cib import chosen_file
 from ha.client.source.member_reports import member_reports
 from ha.config import validation
@@ -36,7 +37,7 @@ def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Fin
             "error", "stonith-enabled is true and there is no fence device: no resource is started",
             "add one with `ha fencing add`; `ha agent list stonith` shows the agents", "no-fence-device",
         )  # fmt: skip
-    if fences_by_watchdog(cluster) and cluster.no_quorum_policy == "ignore":
+    if fences_by_watchdog(cluster) and cluster.options.no_quorum_policy == "ignore":
         yield Finding(
             "error", "no-quorum-policy=ignore and stonith-watchdog-timeout do not go together: a node that runs "
             "resources without quorum is reset by its watchdog",
@@ -68,7 +69,7 @@ def cycles(cluster: Cluster) -> Iterator[Finding]:
 
 def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Finding]:
     """Yield warnings about settings that are valid but probably unintended, and about mistakes that `errors` omits."""
-    yield from _without_fencing(cluster)
+    yield from () if cluster.fencing_enabled else _without_fencing(cluster, is_pair=is_pair(root, cluster))
     active = _active(cluster)
     for configuration in cluster.document.root.findall("configuration"):
         for each in validation.validate(configuration, installed_catalog(root), offline=chosen_file() is not None):
@@ -91,8 +92,13 @@ def _is_reported(finding: validation.Finding) -> bool:
     return finding.kind == "value" and finding.key not in NOT_IN_VALUE_ERRORS
 
 
-def _without_fencing(cluster: Cluster) -> Iterator[Finding]:
-    if cluster.fencing_enabled:
+def _without_fencing(cluster: Cluster, *, is_pair: bool) -> Iterator[Finding]:
+    policy = cluster.options.no_quorum_policy
+    if is_pair and policy != "ignore":
+        yield Finding(
+            "warning", "stonith-enabled is false: if one of the two nodes is lost, the other takes nothing over until "
+            "you run `ha fencing confirm`", "configure fencing, or a tie_breaker or quorum device", "no-fencing",
+        )  # fmt: skip
         return
     grace = cluster.options.text(ClusterOptions.takeover_grace_ms)
     risk = f"takeover-grace {grace} covers a partitioned node, but not a frozen one or a failed stop"
@@ -100,7 +106,7 @@ def _without_fencing(cluster: Cluster) -> Iterator[Finding]:
         risk = "with takeover-grace 0 nothing prevents a resource from running on two nodes"
     remedy = "configure fencing: data that two nodes write at once is lost"
     yield Finding("warning", f"stonith-enabled is false: {risk}", remedy, "no-fencing")
-    if cluster.no_quorum_policy == "freeze":
+    if policy == "freeze":
         yield Finding(
             "warning", "no-quorum-policy=freeze without fencing: a lost node may keep running its resources, so they "
             "move only when it is confirmed down by hand", "configure fencing, or set no-quorum-policy to stop",

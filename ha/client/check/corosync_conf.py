@@ -95,11 +95,6 @@ def _two_nodes(keys: Mapping[str, str], ha_cf: HaCf) -> Iterator[tuple[str, str]
             "neither of two nodes has quorum alone: the loss of one stops the other's resources too",
             "set `two_node: 1` in quorum, or add a quorum device or a third node",
         )
-    else:
-        yield (
-            "neither of two nodes has a majority: a survivor must fence the other first",
-            "configure a fence device that works while the other node is dead, or a quorum device, or add a third node",
-        )
 
 
 def _not_reloaded(root: Root, ha_cf: HaCf) -> Iterator[tuple[str, str]]:

@@ -123,8 +123,3 @@ def _ha_cf(root: Root, ha_cf: HaCf) -> Iterator[Finding]:
         yield Finding(
             "warning", f"{root.ha_cf}: one network only: its loss partitions the cluster", "add a second network"
         )
-    if len(ha_cf.nodes) == 2 and ha_cf.tie_breaker is None and not haresources_mode(root):
-        yield Finding(
-            "warning", f"{root.ha_cf}: neither of two nodes has a majority: a survivor must fence the other first",
-            "configure a fence device that works while the other node is dead, or a tie_breaker, or add a third node",
-        )  # fmt: skip

@@ -18,13 +18,17 @@ from ha.stonith.model.power_off import device_obstacle
 CODE = "power-off"
 
 
-def power_off_findings(root: Root, ha_cf: HaCf | None, data: bytes) -> Iterator[Finding]:
-    """Yield what the files show. If they show nothing, ask stonithd, which also knows the agents and their tests."""
+def power_off_findings(root: Root, ha_cf: HaCf | None, data: bytes, *, is_pair: bool = False) -> Iterator[Finding]:
+    """Yield what the files show. If they show nothing, ask stonithd, which also knows the agents and their tests.
+
+    An obstacle of the cluster layer does not count in a pair, whose last node also starts alone by that attribute.
+    """
     if DETECT_POWER_OFF.encode() not in data:
         return
     of_layer = ""
     if ha_cf is not None:
         of_layer = ON_COROSYNC if ha_cf.cluster_layer == "corosync" else deadtime_obstacle(ha_cf.times)
+    of_layer, harmless = ("", of_layer) if is_pair else (of_layer, "")
     useless = {
         device.id: obstacle
         for device in parse_configuration(data).devices.values()
@@ -34,6 +38,6 @@ def power_off_findings(root: Root, ha_cf: HaCf | None, data: bytes) -> Iterator[
         yield Finding("warning", f"{DETECT_POWER_OFF} of {name} has no effect: {obstacle}", "remove it", CODE)
     status = None if useless else fencing_status(root)
     for obstacle, nodes in nodes_by_obstacle(status).items() if status else ():
-        if obstacle:
+        if obstacle not in ("", harmless):
             what = f"{DETECT_POWER_OFF} has no effect for {', '.join(nodes)}: {obstacle}"
             yield Finding("warning", what, "correct that if you can, then run: ha fencing drill", CODE)

@@ -2,7 +2,8 @@
 """Clusters of two nodes without fencing.
 
 Heartbeat gave the survivor of two nodes quorum, and so does corosync with `two_node`. Here the survivor has quorum only
-after fencing or with a tie-breaker. Without either, only no-quorum-policy=ignore lets it take over as it did before.
+after fencing or with a tie-breaker. Without either it keeps its own resources, and only no-quorum-policy=ignore lets it
+take over those of its peer as it did before.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ def keep_takeover(root: etree._Element, had_quorum_alone: bool, ids: FreeIds, re
     if not had_quorum_alone:
         remarks.changed(
             holder,
-            "two nodes without fencing: when one fails, the other has no quorum and does not take over",
+            "two nodes without fencing: when one fails, the other keeps its own resources and does not take over",
             "configure fencing or a tie_breaker; no-quorum-policy=ignore acts like two_node",
         )
         return

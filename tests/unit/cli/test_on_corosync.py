@@ -199,7 +199,7 @@ def test_cl_status_reports_a_stopped_node(root, capsys):
         ({"totem": "crypto_hash: sha256"}, ["corosync does not encrypt"]),
         ({"links": 1}, ["one network only"]),
         ({"nodes": THREE[:2]}, ["neither of two nodes has quorum alone"]),
-        ({"nodes": THREE[:2], "quorum": "two_node: 1"}, ["neither of two nodes has a majority"]),
+        ({"nodes": THREE[:2], "quorum": "two_node: 1"}, []),
         ({"nodes": THREE[:2], "quorum": "device {\nmodel: net\nvotes: 1\n}"}, []),
         ({"quorum": "two_node: 1\ndevice {\nmodel: net\n}"}, ["two_node cannot be combined with a quorum device"]),
         ({"quorum": "auto_tie_breaker: 1"}, ["with 3 votes, auto_tie_breaker needs wait_for_all"]),
