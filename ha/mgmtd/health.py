@@ -17,6 +17,7 @@ from ha.cib.io.layout import SharedMemoryError
 from ha.cib.io.read_once import newest_xml
 from ha.cib.msg import Version
 from ha.client.health.model import Answers, Evidence, Placement, Silent
+from ha.client.health.pair import would_survive
 from ha.client.health.placement import placement_of
 from ha.client.health.probe import Prober
 from ha.client.health.verdict import admission, dc_version
@@ -148,7 +149,10 @@ class Health:
 def _read_placement(root: Root) -> Placement | None:
     try:
         cib = newest_xml(root)
-        return None if cib is None else placement_of(view_of(cib, int(time.time())), root.node_name())
+        if cib is None:
+            return None
+        cluster = view_of(cib, int(time.time()))
+        return placement_of(cluster, root.node_name(), would_survive=would_survive(root, cluster))
     except (SharedMemoryError, CibError) as error:
         log.warning("health checks fail because the CIB cannot be read: %s", error)
         return None

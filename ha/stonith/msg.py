@@ -423,6 +423,8 @@ class NodeFencing(msgspec.Struct, frozen=True):
     node: str
     levels: list[list[str]]
     last_fence: FenceEvent | None = None
+    ends_machine: bool = False
+    """No level could fence the node and leave it running."""
 
 
 class FencingStatus(Message, frozen=True, kw_only=True):

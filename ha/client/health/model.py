@@ -55,3 +55,7 @@ class Placement(Struct, frozen=True):
     resources: dict[str, tuple[Part, ...]]
     """The primitives that each configured id stands for."""
     version: Version
+    is_survivor: bool = False
+    """The node keeps its resources while its peer is not fenced (`ha.cib.language.survivor`)."""
+    would_survive: bool = False
+    """The node is one of two, and its peer cannot take over while it runs."""

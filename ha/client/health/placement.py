@@ -17,7 +17,7 @@ from ha.pe.model.roles import Role
 from ha.pe.view import is_there, primitives, role_text
 
 
-def placement_of(cluster: Cluster, node_name: str) -> Placement:
+def placement_of(cluster: Cluster, node_name: str, *, would_survive: bool = False) -> Placement:
     """Return the placement on a node. It keeps no reference to `cluster`, which is large."""
     node = cluster.node(node_name)
     instances: dict[str, list[Resource]] = {}
@@ -40,7 +40,8 @@ def placement_of(cluster: Cluster, node_name: str) -> Placement:
     is_fencing_due = cluster.fencing_enabled and any(each.unclean for each in cluster.nodes)
     ignores_quorum = cluster.no_quorum_policy == "ignore" and not is_fencing_due
     version = Version(*(integer(cluster.document.root.get(name)) or 0 for name in COUNTERS))
-    return Placement(_node_objection(node), ignores_quorum, resources, version)
+    is_survivor = cluster.survivor is not None and node is cluster.dc
+    return Placement(_node_objection(node), ignores_quorum, resources, version, is_survivor, would_survive)
 
 
 def _replica_parts(replica: Replica, node: Node | None) -> tuple[Part, ...]:

@@ -37,10 +37,14 @@ def admission(answers: Answers) -> object:
 
 
 def dc_version(answers: Answers) -> Version | None:
-    """Return the version of the DC's CIB, if the DC has answered and has merged the state of all members."""
+    """Return the version of the DC's CIB, if the DC has answered and has merged the state of all members.
+
+    A survivor has no other member, and may begin its work as the DC only after it has fenced its peer.
+    """
     view = answers.membership.view
     for each in (answers.crmd, *answers.witnesses):
-        if each.node == answers.crmd.dc and each.fsm in _DC_AT_WORK and view and each.view in (None, view.id):
+        is_at_work = view is not None and (each.fsm in _DC_AT_WORK or view.is_survivor) and each.view in (None, view.id)
+        if each.node == answers.crmd.dc and is_at_work:
             return each.version
     return None
 
@@ -56,11 +60,13 @@ def node_objection(evidence: Evidence, placement: Placement | None) -> str:
         return "this node is not a member of the cluster"
     if evidence.membership.event == "NOT_PRIMARY":
         return "the membership is changing: this node has lost contact with a member"
-    if not view.quorate and not (placement and placement.ignores_quorum):
+    keeps_resources = view.is_survivor and placement and (placement.is_survivor or placement.would_survive)
+    if not (view.quorate or keeps_resources or (placement and placement.ignores_quorum)):
         return "this node has no quorum"
     if crmd.fsm in _NOT_JOINED or not crmd.dc or crmd.view not in (None, view.id):
         return f"this node follows no DC: its crmd is in state {crmd.fsm}"
-    if not is_confirmed(view, crmd, evidence.witnesses):
+    needs_no_witness = placement and placement.would_survive and not any(each.fsm for each in evidence.witnesses)
+    if not (needs_no_witness or is_confirmed(view, crmd, evidence.witnesses)):
         return "too few members confirm that this node is in the cluster"
     return "this node has no up-to-date CIB yet" if placement is None else placement.objection
 

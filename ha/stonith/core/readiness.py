@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.history import FenceLog
-from ha.stonith.core.plan import make_plan, sbd_devices_for
+from ha.stonith.core.plan import fencing_ends_machine, make_plan, sbd_devices_for
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device_test import definition
 from ha.stonith.model.sbd import remedy
@@ -24,7 +24,7 @@ def node_fencing(registry: Registry, log: FenceLog, nodes: list[str]) -> list[No
         plan = make_plan(registry, node, "reboot")
         levels = [list(dict.fromkeys(device for device, _, _ in level)) for level in plan.levels]
         last = next((event for event in reversed(log.of(node)) if event.action != "on"), None)
-        found.append(NodeFencing(node, levels, last))
+        found.append(NodeFencing(node, levels, last, fencing_ends_machine(registry, node)))
     return found
 
 

@@ -14,6 +14,7 @@ from ha.haresources.msg import GroupLine, Holding
 from ha.lrm.core.activities import activities
 from ha.lrm.msg import OperationResult, Resource, RunOperation
 from ha.pe.view import view_of
+from tests.unit.cli.survivor import survivor_cib
 from tests.unit.pe.small_cib import NOW, cib, operation, primitive, running
 
 NODES = ("n1", "n2", "n3")
@@ -156,3 +157,35 @@ def test_lrmd_derives_a_state_from_results_and_pending_operations(done, pending,
     ]  # fmt: skip
     orders = [RunOperation(resource=resource, operation=name, timeout_ms=1) for name in pending.split()]
     assert activities(results, orders).get("r") == state
+
+
+@pytest.mark.parametrize(("is_survivor", "keeps"), [(True, True), (True, False), (False, True)])
+def test_a_survivor_serves_what_it_keeps(is_survivor, keeps):
+    view = replace(ALONE.membership.view, is_survivor=is_survivor)
+    evidence = replace(ALONE, membership=MembershipEvent(event="INVALID", view=view), activities={"kept": "started"})
+    placed = placement_of(view_of(survivor_cib(keeps=keeps).encode(), NOW), "n1")
+    wanted = "" if is_survivor and keeps else "this node has no quorum"
+    assert resource_objection(evidence, placed, "kept", promoted=False) == wanted
+    assert resource_objection(evidence, placed, "theirs", promoted=False)
+    assert (not node_objection(evidence, replace(placed, would_survive=True))) == is_survivor
+
+
+@pytest.mark.parametrize(
+    ("witnesses", "would_survive", "is_healthy"),
+    [
+        ((), True, True),
+        ((crmd("n2", None, fsm=""),), True, True),
+        ((crmd("n2", NEWER),), True, False),
+        ((), False, False),
+    ],
+)
+def test_a_silent_peer_is_no_objection_if_it_cannot_take_over(witnesses, would_survive, is_healthy):
+    placed = replace(placement(), would_survive=would_survive)
+    assert (not node_objection(answers(["n1", "n2"], witnesses=witnesses), placed)) == is_healthy
+
+
+def test_the_cib_of_a_survivor_counts_while_it_waits_for_the_fencing():
+    waiting = replace(crmd("n1", fsm="S_INTEGRATION", dc="n1"), version=Version(0, 1, 2))
+    survivor = MembershipEvent(event="INVALID", view=replace(ALONE.membership.view, is_survivor=True))
+    assert dc_version(replace(ALONE, crmd=waiting)) is None
+    assert dc_version(replace(ALONE, crmd=waiting, membership=survivor)) == waiting.version
