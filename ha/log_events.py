@@ -135,6 +135,12 @@ class FencingFailed(LogEvent, frozen=True):
 # crmd ----------------------------------------------------------------------------------------------------------------
 
 
+class PeerUnfenced(LogEvent, frozen=True):
+    """This node keeps its resources, although `node`, the other of two, is lost and not known to be off."""
+
+    node: str
+
+
 class DcElected(LogEvent, frozen=True):
     """This node has become the DC."""
 

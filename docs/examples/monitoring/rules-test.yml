@@ -20,6 +20,10 @@ tests:
     input_series:
       - {series: 'ha_membership_quorate{job="ha",cluster="bad",instance="n1"}', values: 0+0x5}
       - {series: 'ha_membership_quorate{job="ha",cluster="good",instance="n1"}', values: 1+0x5}
+      - {series: 'ha_peer_unfenced{job="ha",cluster="bad",instance="n1",node="n2"}', values: 0+0x5}
+      # The survivor of two nodes raises HaPeerNotFenced instead.
+      - {series: 'ha_membership_quorate{job="ha",cluster="good",instance="n2"}', values: 0+0x5}
+      - {series: 'ha_peer_unfenced{job="ha",cluster="good",instance="n2",node="n3"}', values: 1+0x5}
     alert_rule_test:
       - alertname: HaNoQuorum
         eval_time: 5m
@@ -28,6 +32,19 @@ tests:
             exp_annotations:
               summary: "n1 has no quorum"
               remedy: "Start the missing nodes or repair the network. For the cause: ha membership"
+
+  - interval: 1m
+    input_series:
+      - {series: 'ha_peer_unfenced{job="ha",cluster="bad",instance="n1",node="n2"}', values: 1+0x5}
+      - {series: 'ha_peer_unfenced{job="ha",cluster="good",instance="n1",node="n2"}', values: 0 0 0 0 0 1}
+    alert_rule_test:
+      - alertname: HaPeerNotFenced
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ha, cluster: bad, instance: n1, node: n2}
+            exp_annotations:
+              summary: "n1 has lost its peer n2, which is not fenced or confirmed as off yet"
+              remedy: "Make sure that it is powered off, then run: ha fencing confirm n2. For the cause: ha status"
 
   - interval: 1m
     input_series:

@@ -13,12 +13,20 @@ groups:
           remedy: "Check that the node is up and its certificate is trusted, then run there: ha status"
 
       - alert: HaNoQuorum
-        expr: ha_membership_quorate == 0
+        expr: ha_membership_quorate == 0 unless on (job, instance) ha_peer_unfenced == 1
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no quorum"
           remedy: "Start the missing nodes or repair the network. For the cause: ha membership"
+
+      - alert: HaPeerNotFenced
+        expr: ha_peer_unfenced == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has lost its peer {{ $labels.node }}, which is not fenced or confirmed as off yet"
+          remedy: "Make sure that it is powered off, then run: ha fencing confirm {{ $labels.node }}. For the cause: ha status"
 
       - alert: HaNoDc
         expr: ha_crmd_has_dc == 0

@@ -25,6 +25,7 @@ WORDS: dict[Kind, str] = {
     "fencing": "fencing", "fenced": "fenced", "not-fenced": "FENCING FAILED", "stopped": "stopped",
     "start-ordered": "start sent", "started": "started", "failed": "FAILED", "done": "done",
     "connected": "connected", "disconnected": "connection lost", "power-status": "power status",
+    "kept": "resources kept",
 }  # fmt: skip
 _QUALIFIERS: dict[Accuracy, str] = {"measured": "", "estimated": "about ", "at-least": "at least "}
 _BEGINNINGS: dict[Accuracy, str] = {
@@ -59,7 +60,8 @@ def _print_incident(incident: Incident) -> None:
     outage, outcome = incident.outage, incident.outcome
     begins_ms = incident.begins_ms if outage is None else outage.begins_ms
     headline = Styled(f"{stamp(begins_ms)}  {_shortened(_cause(incident))}", "bold")
-    ending = _ending(outcome, outage)
+    kept = [f"{node} kept its resources while its peer was not known to be off" for node in outcome.kept_by]
+    ending = "; ".join(filter(None, (_ending(outcome, outage), *kept)))
     terminal.line(headline, *(("; ", Styled(ending, _STYLES[outcome.state])) if ending else ()))
     rows = [
         (f"{entry.at_ms - begins_ms:>9} ms", ", ".join(entry.nodes), WORDS[entry.kind], _shortened(entry.detail))

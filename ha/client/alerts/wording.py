@@ -56,7 +56,11 @@ def sample(cluster: str, node: str, now_ms: int) -> Notice:
 def _effects(incidents: Sequence[Incident], evidence: Evidence) -> Iterator[str]:
     events = [event for incident in incidents for event in incident.events()]
     missing = evidence.missing_resources
-    if not evidence.status.quorum:
+    if (peer := evidence.status.unfenced_peer) is not None:
+        state = "confirmed as off" if peer.fencing == "disabled" else "fenced"
+        verb = "keeps" if peer.keeps_resources else "has no quorum and stops"
+        yield f"{peer.node} is not {state} yet, and {evidence.node} {verb} its resources"
+    elif not evidence.status.quorum:
         yield "there is no quorum"
     if missing:
         yield f"not running: {listed(missing)}"

@@ -13,14 +13,19 @@ from ha.client.status.model import Severity, Status, Verdict
 def families_of(status: Status) -> Iterator[Family]:
     """Yield the families that alert rules need in order to tell a fault from an operator's choice."""
     lost = Family("ha_node_lost", "Whether a node is missing and was not shut down cleanly.")
+    unfenced = Family(
+        "ha_peer_unfenced", "Whether a node is the lost one of two, and neither fenced nor confirmed as off yet."
+    )
     for node in status.nodes:
         lost.add(node.lost, node=node.name)
+        if node.kind == "cluster":
+            unfenced.add(status.unfenced_peer is not None and status.unfenced_peer.node == node.name, node=node.name)
     wanted = Family("ha_resource_instances_wanted", "How many instances should run; 0 if the operator stopped them.")
     running = Family("ha_resource_instances_running", "How many instances run on reachable nodes.")
     for resource in status.resources:
         wanted.add(resource.wanted, resource=resource.id)
         running.add(resource.running, resource=resource.id)
-    yield from (lost, wanted, running)
+    yield from (lost, unfenced, wanted, running)
     yield from verdict_families(status)
     yield from _remote_families(status)
 

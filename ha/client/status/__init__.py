@@ -17,6 +17,7 @@ actions      the actions that take long
 from_cib     the part that follows from the CIB alone, made of `cluster`, `nodes` and `resources`
 instances    how many instances of a clone should run
 absent_peer  one of two nodes that waits for the other, and a newer configuration that was discarded
+survivor     one of two nodes whose lost peer is not fenced yet
 shutdowns    what keeps a node from finishing its shutdown
 local        problems that the CIB does not show: workers, long silences, restart loops
 haresources  the status of two nodes without a CRM

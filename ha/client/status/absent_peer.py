@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One of two nodes with an arbiter that waits for its peer, and a newer configuration that a returning node had."""
+"""One of two nodes that has started alone and waits, and a newer configuration that a returning node had."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from ha.cib.language.options import ClusterOptions
@@ -13,6 +13,20 @@ from ha.client.status.model import Problem, error, warning
 from ha.pe.model.cluster import Cluster
 
 OPTION = ClusterOptions.fence_absent_peer.name
+
+
+def waiting_for_proof(cluster: Cluster, missing_proof: Mapping[str, str]) -> Problem | None:
+    """Return the problem of a node that ran last and does not know whether its peer is off, or None for any other."""
+    if not cluster.fencing_enabled or cluster.no_quorum_policy == "ignore":
+        return None
+    for peer, reason in missing_proof.items():
+        if (node := cluster.node(peer)) is not None and node.unclean:
+            text = f"there is no quorum: this node waits for {peer}, which may have gone on while this node was stopped"
+            return error(
+                f"{text}; {reason}" if reason else text,
+                f"start {peer} or repair the network; if it is off and stays off: ha membership go-on-without {peer}",
+            )
+    return None
 
 
 def waiting_with_device(cluster: Cluster, peer: str) -> Problem:

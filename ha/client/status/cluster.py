@@ -3,13 +3,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from ha.client.backup import hold
 from ha.client.fencing.arming import disarmed_for_s
-from ha.client.status.absent_peer import waiting_with_device, waiting_with_tie_breaker
+from ha.client.status.absent_peer import waiting_for_proof, waiting_with_device, waiting_with_tie_breaker
 from ha.client.status.corosync import Corosync, missing_quorum
-from ha.client.status.model import Problem, error, warning
+from ha.client.status.model import Problem, UnfencedPeer, error, warning
+from ha.client.status.survivor import survivor_problems
 from ha.config.cluster_findings import fences
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there
@@ -18,16 +19,19 @@ ADD_FENCE_DEVICE = "ha fencing add NAME AGENT KEY=VALUE..."
 
 
 def cluster_problems(
-    cluster: Cluster, corosync: Corosync | None = None, *, has_tie_breaker: bool = False
-) -> Iterator[Problem]:
+    cluster: Cluster, corosync: Corosync | None = None, *, has_tie_breaker: bool = False,
+    peer: UnfencedPeer | None = None, missing_proof: Mapping[str, str] | None = None,
+) -> Iterator[Problem]:  # fmt: skip
     """Yield the problems that concern every resource."""
     if cluster.dc is None:
         yield error(
             "there is no DC, so no resource is started or stopped",
             "an election takes a few seconds; if it takes longer, see: ha membership",
         )
-    if not cluster.quorate:
-        yield _no_quorum(cluster, corosync, has_tie_breaker)
+    if peer is not None:
+        yield from survivor_problems(cluster, peer)
+    elif not cluster.quorate:
+        yield waiting_for_proof(cluster, missing_proof or {}) or _no_quorum(cluster, corosync, has_tie_breaker)
     yield from _fencing_problems(cluster, "a tie_breaker" if corosync is None else "a quorum device")
     if cluster.in_maintenance and hold.backup_id_in(cluster.document.root):
         yield error(

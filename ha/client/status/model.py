@@ -12,6 +12,7 @@ NodeState = Literal["online", "standby", "maintenance", "pending", "offline", "u
 NodeKind = Literal["cluster", "remote", "guest"]
 ResourceState = Literal["started", "starting", "stopping", "stopped", "failed", "blocked", "unknown"]
 Check = Literal["scheduler", "fencing", "monitors", "workers", "disks"]
+PeerFencing = Literal["pending", "failed", "disabled", "unknown"]
 Verdict = Literal["error", "warning", "busy", "unchecked", "well"]
 """The first that applies: `--check` fails; there is a warning; actions run; something was not checked; all is well."""
 
@@ -137,6 +138,20 @@ class Action(Struct, frozen=True):
     """More than 0 for a run of a recurring operation."""
 
 
+class UnfencedPeer(Struct, frozen=True):
+    """The lost peer of a survivor of two nodes. It is neither fenced nor confirmed as off."""
+
+    node: str
+    keeps_resources: bool
+    """The survivor keeps what it runs, although it has no quorum."""
+    waiting: tuple[str, ...]
+    """The resources that were last seen on the peer, and are started or promoted only when it is known to be off."""
+    fencing: PeerFencing
+    """`failed` between two attempts, and if none can be made. `unknown` if the DC has not answered."""
+    failure: str = ""
+    """Why the last attempt has failed, or why none is made."""
+
+
 class Status(Struct, frozen=True):
     """A cluster as one node sees it."""
 
@@ -161,6 +176,7 @@ class Status(Struct, frozen=True):
     """How many actions the scheduler has left to do."""
     actions: tuple[Action, ...] = ()
     """The actions that have been running for more than a few seconds, oldest first."""
+    unfenced_peer: UnfencedPeer | None = None
 
     @property
     def is_busy(self) -> bool:

@@ -67,12 +67,17 @@ def _was_shut_down(node: Node, left: set[str]) -> bool:
     return node_key(node.name) in left and not node.is_unreachable
 
 
-def node_problems(cluster: Cluster, fences: Mapping[str, FenceEvent], *, skip: str) -> Iterator[Problem]:
-    """Yield the problems of all nodes except `skip`, whose absence is reported as the cause of lost quorum."""
-    yield from _pending_recoveries(cluster)
+def node_problems(
+    cluster: Cluster, fences: Mapping[str, FenceEvent], *, skip: str, unfenced: str = ""
+) -> Iterator[Problem]:
+    """Yield the problems of all nodes except `skip`, whose absence is reported as the cause of lost quorum.
+
+    `unfenced` is the peer of a survivor, about which `ha.client.status.survivor` reports everything.
+    """
+    yield from () if unfenced else _pending_recoveries(cluster)
     left = _cleanly_left(cluster)
     for node in cluster.nodes:
-        if node.name != skip and not node.is_bundle_node:
+        if node.name not in (skip, unfenced) and not node.is_bundle_node:
             yield from _problems(node, fences.get(node_key(node.name)), left)
     yield from (error(*found) for found in sbd_node_findings(cluster))
 

@@ -95,7 +95,7 @@ def read_pulse(root: Root) -> Pulse:
         restarts = [(loop.resource_id, loop.restarts) for loop in state.restart_loops]
         slow = [(each.resource_id, 2 * each.age_ms > each.timeout_ms) for each in state.running if is_slow(each.age_ms)]
         stalls = [(each.cause, each.node) for each in state.stalls]
-        manager = (state.dc, state.idle, state.waits, restarts, slow, stalls)
+        manager = (state.dc, state.idle, state.waits, restarts, slow, stalls, state.peer_failure)
     peers = tuple(Peer(line.node, line.kind, line.state, line.links) for line in lines)
     silences = [line.long_silence is None for line in lines]
     disks = _disk_faults(root, {}, asks_cib="cib" not in down and not haresources_mode(root))

@@ -47,7 +47,10 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
 
     `cluster` must come fresh from `ha.pe.view.view_of`, and is of no use afterwards, because it is scheduled.
     """
-    status = status_of(cluster, observed.fences, observed.corosync, has_tie_breaker=observed.has_tie_breaker)
+    status = status_of(
+        cluster, observed.fences, observed.corosync, has_tie_breaker=observed.has_tie_breaker, dc=observed.dc,
+        missing_proof=observed.fencing.missing_proof if observed.fencing else None,
+    )  # fmt: skip
     status = _with_observations(status, observed)
     found: list[Finding] = [*observed.causes, *stall_problems(observed), *_dc_findings(status, observed)]
     found += () if observed.is_cib_partial else _of_check("workers", member_findings(cluster, observed))
@@ -102,9 +105,11 @@ def _with_observations(status: Status, observed: Observations) -> Status:
     releases = {name: member.release for name, member in observed.reports.items()}
     corosync = observed.corosync
     is_outside = corosync is not None and corosync.ring is not None and corosync.view is None
+    hides_record = observed.is_cib_partial and observed.dc is not None and observed.dc.is_survivor
     return replace(
         status,
-        quorum=status.quorum and not is_outside,  # the CIB is the last one that this node received as a member
+        # Outside, the CIB is the last one that this node received as a member.
+        quorum=status.quorum and not (is_outside or hides_record),
         nodes=tuple(replace(node, release=releases.get(node.name) or None) for node in status.nodes),
         waiting=observed.dc.waits if observed.dc else (),
         restarting=tuple(

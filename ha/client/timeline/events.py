@@ -17,11 +17,12 @@ from ha.rmd.model import MGMTD
 Kind: TypeAlias = Literal[
     "worker", "silent", "in-doubt", "loss-seen", "proposed", "view-agreed", "dc", "decided", "fencing", "fenced",
     "not-fenced", "stopped", "start-ordered", "started", "failed", "done", "connected", "disconnected", "power-status",
+    "kept",
 ]  # fmt: skip
 CAUSAL_RANK: dict[Kind, int] = {
     "worker": 0, "silent": 1, "in-doubt": 2, "loss-seen": 3, "failed": 3, "proposed": 4, "view-agreed": 5, "dc": 6,
     "decided": 7, "fencing": 8, "fenced": 9, "not-fenced": 9, "stopped": 10, "start-ordered": 11, "started": 12,
-    "done": 13, "disconnected": 2, "connected": 12, "power-status": 0,
+    "done": 13, "disconnected": 2, "connected": 12, "power-status": 0, "kept": 7,
 }  # fmt: skip
 """The order of events that have the same timestamp and no known causal order."""
 
@@ -153,6 +154,8 @@ def _of_cluster(event: LogEvent, witness: str) -> _Meaning | None:
             meaning = "fenced", (node,)
         case logged.FencingFailed(node):
             meaning = "not-fenced", (node,)
+        case logged.PeerUnfenced(node):
+            meaning = "kept", (node,)
         case logged.RemoteNodeLost(node):
             meaning = "disconnected", (node,)
         case logged.RemoteNodeConnected(node, host):

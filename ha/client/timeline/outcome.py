@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from typing import Literal, TypeAlias
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha import log_events as logged
 from ha.client.timeline.events import Event, Kind
@@ -40,6 +41,8 @@ class Outcome(Struct, frozen=True):
     not_running_count: int = 0
     not_fenced: tuple[str, ...] = ()
     """Nodes whose last fencing has failed."""
+    kept_by: tuple[str, ...] = ()
+    """Those of two nodes that have kept their resources, if the incident has ended without any fencing."""
 
 
 def lost_nodes(events: Sequence[Event]) -> list[str]:
@@ -97,6 +100,12 @@ def phases_of(events: Sequence[Event]) -> Phases | None:
 
 def outcome_of(events: Sequence[Event]) -> Outcome:
     """Return how the incident has ended. `events` are in causal order."""
+    is_settled = any(event.kind == "fenced" for event in events)
+    survivors = () if is_settled else dict.fromkeys(event.node for event in events if event.kind == "kept")
+    return replace(_of_recovery(events), kept_by=tuple(survivors))
+
+
+def _of_recovery(events: Sequence[Event]) -> Outcome:
     last_fencing = {event.subject[0]: event.kind for event in events if event.kind in ("fenced", "not-fenced")}
     not_fenced = tuple(node for node, kind in last_fencing.items() if kind == "not-fenced")
     own = leading_phases(events)

@@ -8,7 +8,7 @@ from ha import log_events as logged
 from ha.client.alerts.cases import reviewed
 from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import Ledger
-from ha.client.status.model import Action, NodeStatus, ResourceStatus, Restarting, Status, error
+from ha.client.status.model import Action, NodeStatus, ResourceStatus, Restarting, Status, UnfencedPeer, error
 from ha.client.timeline.incidents import incidents_in
 from ha.client.timeline.log_lines import LogLine
 
@@ -149,3 +149,20 @@ def test_a_clock_that_was_set_back_hides_no_failure(story):
     story.now_ms -= 3_600_000
     story.fail("web")
     assert story.after(2) == ["PROBLEM: monitor of web failed on n1"]
+
+
+@pytest.mark.parametrize(
+    ("fencing", "keeps", "effect"),
+    [
+        ("failed", True, "n2 is not fenced yet, and n1 keeps its resources; all resources run"),
+        ("disabled", True, "n2 is not confirmed as off yet, and n1 keeps its resources; all resources run"),
+        ("pending", False, "n2 is not fenced yet, and n1 has no quorum and stops its resources; all resources run"),
+    ],
+)
+def test_the_case_of_a_survivor_is_open_until_its_peer_is_fenced(story, fencing, keeps, effect):
+    alone = {"lost": ["n2"], "quorum": False, "unfenced_peer": UnfencedPeer("n2", keeps, (), fencing)}
+    story.lose("n2")
+    assert story.after(1, "n2 is lost", **alone) == ["PROBLEM: n2 was lost"]
+    assert story.sent[0].effect == effect
+    assert story.after(60, "n2 is lost", **alone) == []
+    assert story.after(60, lost=["n2"]) == ["OVER: n2 was lost (still offline: n2)"]

@@ -42,6 +42,7 @@ def test_crm_mon_reports_quorum_and_the_unclean_peer(run):
     report = etree.fromstring(run("crm_mon --output-as=xml")[1])
     assert report.xpath("summary/current_dc/@with_quorum") == ["true"]
     assert report.xpath("nodes/node[@name='n2']/@*[name()='online' or name()='unclean']") == ["false", "true"]
+    assert report.xpath("summary/cluster_options/@no-quorum-policy") == ["stop"]
     assert "WITHOUT quorum" in run("crm_mon -1", survivor_cib(keeps=False))[1]
 
 

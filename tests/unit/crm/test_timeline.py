@@ -6,12 +6,13 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
 from ha.ccm.msg import Member, View, ViewId
 from ha.crm.core.member.timeline import Timeline
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.status import NodeRecord, ResourceRecord
-from ha.log_events import RecoveryDone
+from ha.log_events import PeerUnfenced, RecoveryDone
 from ha.lrm.msg import Resource
 
 VIEW = View(id=ViewId(instance=2, coordinator="c"), quorate=True, members=(Member(node="n1", born_on=1),))
@@ -26,7 +27,7 @@ def node(operation=None, rc=0):
 
 def after_the_loss_of(lost):
     events = []
-    context = SimpleNamespace(unix_ms=lambda: 1, log=lambda level, text, event: events.append(event))
+    context = SimpleNamespace(node="n1", unix_ms=lambda: 1, log=lambda level, text, event: events.append(event))
     timeline = Timeline(context, SimpleNamespace(view=VIEW, members=VIEW.names()))
     timeline.on_nodes_lost(["n2"], VIEW)
     timeline.on_status({"n1": node(), "n2": lost})
@@ -64,3 +65,10 @@ def test_a_deleted_resource_is_not_reported_as_down():
     timeline, events = after_the_loss_of(node("start"))
     timeline.on_idle("idle", {"n1": node()}, Configuration())
     assert ends(events) == [()]
+
+
+def test_a_survivor_logs_once_in_each_view_that_it_keeps_its_resources():
+    timeline, events = after_the_loss_of(node())
+    for instance in (2, 2, 4):
+        timeline.on_survival(replace(VIEW, id=ViewId(instance, "c"), votes={"n1": 1, "n2": 1}), has_fencing=True)
+    assert events[1:] == [PeerUnfenced("n2")] * 2

@@ -10,7 +10,7 @@ from copy import copy
 from ha.cib.language.element import Element
 from ha.cib.language.history import split_key
 from ha.cib.language.options import ClusterOptions
-from ha.cib.language.values import integer, is_true
+from ha.cib.language.values import integer
 from ha.cli.render.monitor.bans import bans_of, read_shown_constraints
 from ha.cli.render.monitor.connectivity import connectivity_warning, expected_values
 from ha.cli.render.monitor.history import (
@@ -87,7 +87,15 @@ def _dc(cluster: Cluster, sections: Sections) -> Iterator[str]:
 
 def reports_quorum(cluster: Cluster) -> bool:
     """Return `have-quorum`, which is also set on the survivor of two nodes (`ha.cib.language.survivor`)."""
-    return is_true(cluster.document.root.get("have-quorum"))
+    return cluster.quorate or cluster.survivor is not None
+
+
+def reported_policy(cluster: Cluster) -> str:
+    """Return no-quorum-policy. A survivor reports that of a partition with quorum, not the one that it follows."""
+    if cluster.survivor is None:
+        return cluster.no_quorum_policy
+    policy = cluster.options.no_quorum_policy
+    return "stop" if policy == "fence" and not cluster.fencing_enabled else policy
 
 
 def has_mixed_versions(cluster: Cluster) -> bool:
@@ -114,7 +122,7 @@ def _times(cluster: Cluster, sections: Sections) -> Iterator[str]:
 def _options(cluster: Cluster, sections: Sections) -> Iterator[str]:
     yield f"  * STONITH of failed nodes {'enabled' if cluster.fencing_enabled else 'disabled'}"
     yield f"  * Cluster is {'symmetric' if cluster.symmetric else 'asymmetric'}"
-    yield f"  * No quorum policy: {NO_QUORUM_WORDS[cluster.no_quorum_policy]}"
+    yield f"  * No quorum policy: {NO_QUORUM_WORDS[reported_policy(cluster)]}"
 
 
 def _counts(cluster: Cluster, sections: Sections) -> Iterator[str]:

@@ -20,7 +20,7 @@ from ha.cli.render.monitor.connectivity import expected_values
 from ha.cli.render.monitor.fences import Fences
 from ha.cli.render.monitor.history import failed_histories, histories, shown_failures, task_of
 from ha.cli.render.monitor.sections import SUMMARY, Sections
-from ha.cli.render.monitor.text_report import has_mixed_versions, reports_quorum
+from ha.cli.render.monitor.text_report import has_mixed_versions, reported_policy, reports_quorum
 from ha.cli.render.monitor.xml_resources import append_resource, append_resources, append_unless_filtered_out
 from ha.cli.render.operation_words import rc_in_xml, status_in_xml
 from ha.cli.render.status_style import EVERYTHING, Style
@@ -113,7 +113,7 @@ def _dc(cluster: Cluster) -> dict[str, str]:
 
 
 def _options(cluster: Cluster, form: ApiForm) -> dict[str, str]:
-    policy = cluster.no_quorum_policy
+    policy = reported_policy(cluster)
     shown = {
         "stonith-enabled": yes_no(cluster.fencing_enabled),
         "symmetric-cluster": yes_no(cluster.symmetric),

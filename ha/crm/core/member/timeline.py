@@ -13,7 +13,7 @@ from collections.abc import Collection, Mapping
 from enum import Enum, auto
 
 from ha import log_events
-from ha.ccm.msg import View
+from ha.ccm.msg import View, ViewId
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.model.configuration import Configuration
@@ -48,6 +48,7 @@ class Timeline:
         """The resources that have to run again, each with whether it has to be promoted."""
         self._down: list[str] = []
         """The affected resources that did not run when the DC last became idle."""
+        self._survived_in: ViewId | None = None
 
     # The beginning ---------------------------------------------------------------------------------------------------
 
@@ -106,6 +107,15 @@ class Timeline:
             detail = f"view {view.id.instance}: {', '.join(view.names())}" + ("" if view.quorate else " (no quorum)")
             event = log_events.RecoveryView(self._context.unix_ms(), view.id.instance, tuple(view.names()))
             self._add("view-agreed", detail, event)
+
+    def on_survival(self, view: View, *, has_fencing: bool) -> None:
+        """Log once in each view that this node, the survivor of two, keeps its resources."""
+        if view.id != self._survived_in:
+            self._survived_in = view.id
+            state = "fenced" if has_fencing else "confirmed as off"
+            for peer in view.votes.keys() - set(view.names()):
+                text = f"{peer} is not {state} yet: {self._context.node} keeps its resources"
+                self._context.log("notice", text, log_events.PeerUnfenced(peer))
 
     def on_decision(self, generation: int, detail: str, *, has_work: bool) -> None:
         """Log a scheduler run as a phase, except the final run that finds nothing more to do."""

@@ -33,8 +33,13 @@ function figure(label, tone, value, remark, symbol = tone) {
     h("dd", null, icon(symbol), h("strong", null, value), remark && h("span", { class: "muted" }, ` ${remark}`)));
 }
 
+function peerState({ node, fencing }) {
+  return `${node} is not ${fencing === "disabled" ? "confirmed as off" : "fenced"} yet`;
+}
+
 export function figures(status) {
-  const { nodes, resources, quorum, dc, mode, cluster_layer: layer } = status;
+  const { nodes, resources, quorum, dc, mode, cluster_layer: layer, unfenced_peer: peer } = status;
+  const quorumRemark = peer ? peerState(peer) : layer === "corosync" && "on corosync";
   const online = nodes.filter((node) => node.state === "online").length;
   const nodeTone = nodes.some((node) => node.lost) ? "error" : online < nodes.length ? "warning" : "ok";
   const wanted = resources.filter((resource) => resource.wanted > 0);
@@ -42,7 +47,7 @@ export function figures(status) {
   const [tone, symbol] = running < wanted.length ? ["error"] : isBusy(status) ? ["info", "clock"] : ["ok"];
   return h("dl", { class: "vitals" },
     mode === "crm" && [
-      figure("Quorum", quorum ? "ok" : "error", quorum ? "Yes" : "No", layer === "corosync" && "on corosync"),
+      figure("Quorum", quorum ? "ok" : "error", quorum ? "Yes" : "No", quorumRemark),
       figure("Coordinator (DC)", dc ? "ok" : "warning", dc ?? "None"),
     ],
     figure("Nodes online", nodeTone, online, `of ${nodes.length}`),

@@ -19,6 +19,7 @@ const EVENTS = {
   fencing: ["warning", "fencing", "power"],
   fenced: ["ok", "fenced", "power"],
   "not-fenced": ["error", "fencing failed"],
+  kept: ["warning", "resources kept"],
   stopped: ["neutral", "stopped"],
   "start-ordered": ["info", "start sent", "arrow"],
   started: ["ok", "started"],

@@ -51,10 +51,11 @@ function causeOf({ lost, failures, events }) {
   return someNames(causes, 3) || events[0].detail;
 }
 
-function damageOf({ not_fenced: notFenced, not_running: down, not_running_count: downCount }) {
+function damageOf({ not_fenced: notFenced, not_running: down, not_running_count: downCount, kept_by: keptBy }) {
   return [
     ...(notFenced.length ? [`Fencing failed: ${someNames(notFenced)}`] : []),
     ...(downCount ? [`Not running: ${someNames(down, 6, downCount)}`] : []),
+    ...keptBy.map((node) => `${node} kept its resources while its peer was not known to be off`),
   ];
 }
 
