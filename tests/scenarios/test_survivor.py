@@ -108,6 +108,7 @@ def test_each_half_keeps_and_restarts_only_its_own_resources(layer, fencing):
     pair.lose_and_confirm("n1", at="n2")
     assert pair.calls[4:] == ["start a n2"]
     assert has_quorum(pair.cib("n2"))
+    assert pair.state("n2").waits == ()
 
 
 @pytest.mark.parametrize("policy", ["demote", "freeze", "suicide"])

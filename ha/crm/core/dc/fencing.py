@@ -137,17 +137,16 @@ class Fencing:
         """End the request that has this result. A result that another node or a person requested triggers a run."""
         if result.ok:
             del self._failures[result.target]
+            self.failed_attempts.pop(result.target, None)
             self.peer_failure = ""
         pending = self.requests.pop(result.request_id, None)
         if pending is None:
             if result.ok:
                 self._triggers.request_run(f"{result.target} was fenced")
             return
-        if result.ok:
-            self.failed_attempts.pop(result.target, None)
-            if result.action == "on":
-                self._record_unfencing(result, pending.action)
-        else:
+        if result.ok and result.action == "on":
+            self._record_unfencing(result, pending.action)
+        elif not result.ok:
             event = None if result.action == "on" else FencingFailed(result.target)
             self._context.log("error", f"fencing {result.target} failed: {result.reason}", event)
             self._count_failure(result.target)

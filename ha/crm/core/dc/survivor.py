@@ -25,7 +25,7 @@ class Survival:
     def __init__(self, local: LocalState, shared: SharedParts, own_fencing: OwnFencing) -> None:
         self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
         self._status, self._nodes, self._joins = shared.status, shared.nodes, shared.joins
-        self._triggers = shared.triggers
+        self._triggers, self._timeline = shared.triggers, local.timeline
         self._own_fencing = own_fencing
         self._held = Survivor()
         self._held_in: ViewId | None = None
@@ -62,6 +62,9 @@ class Survival:
         records = dict.fromkeys(self._status.copy.cluster_nodes, None) | {self._context.node: own}
         if [node for node, record in records.items() if self._nodes.set_survivor(node, record)]:
             self._triggers.request_run("what this node may run without its peer has changed")
+        if own is not None and not self.is_undecided:
+            has_fencing = self._configuration.current.stonith_enabled
+            self._timeline.on_survival(self._membership.required_view(), has_fencing=has_fencing)
 
     def _record(self) -> Survivor:
         if self._held_in != self._membership.view_id:
