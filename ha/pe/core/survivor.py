@@ -33,7 +33,7 @@ def _leave_alone(node: Node) -> None:
     node.unclean = node.remote_reset = node.shutdown = node.probes_allowed = False
     for resource in node.running:
         resource.managed, resource.maintenance = False, True
-        add_node_score(resource, node, INFINITY, "not managed")
+        add_node_score(resource, node, INFINITY, "last seen on the lost peer")
         remote = resource.cluster.node(resource.id) if resource.is_remote_connection else None
         if remote is not None and not remote.awaited:
             _leave_alone(remote)

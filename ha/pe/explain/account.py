@@ -66,8 +66,7 @@ def circumstances(judged: Judgement, resource: Resource) -> Iterator[str]:
         if target_role(level) == Role.STOPPED:
             yield f"target-role of {level.id} is Stopped"
         level = level.parent
-    is_on_lost_peer = cluster.keeps_resources and any(node.awaited for node in resource.active)
-    if not resource.managed and not is_on_lost_peer and not _lacks_fence_device(judged):
+    if not resource.managed and not resource.is_on_lost_peer and not _lacks_fence_device(judged):
         yield "it is not managed: the cluster neither starts nor stops it"
     if resource.any_within("blocked"):
         yield "it is blocked after a failure: fix the cause, then run `ha resource cleanup`"

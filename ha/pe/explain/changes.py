@@ -317,7 +317,7 @@ class Candidates:
                 kind = str(element.tag).removeprefix("rsc_")
                 command = f"ha constraint delete {quote(id)}"
                 yield _removal(f"remove {kind} {id}", command, path_of(element))
-        if not self.judged.cluster.quorate:
+        if not (self.judged.cluster.quorate or self.judged.cluster.keeps_resources):
             yield Change(
                 "give this partition quorum: start more nodes", "",
                 lambda root: set_quorum(root, True),

@@ -370,6 +370,11 @@ class Resource(ABC):
         return self.id if self.unique else self.xml_id
 
     @property
+    def is_on_lost_peer(self) -> bool:
+        """True if the survivor of two nodes leaves this resource alone, because its peer may be running it."""
+        return self.cluster.keeps_resources and any(node.awaited for node in self.active)
+
+    @property
     def held_role(self) -> Role:
         """The role to which the survivor of two nodes may bring this primitive back. STOPPED in any other partition."""
         survivor, names = self.cluster.survivor, (self.id, self.printable_id)

@@ -90,7 +90,7 @@ class Primitive(Resource):
         if not self.managed:
             set_next_role(self, self.orig_role, "unmanaged")
             assignment.assign_resource(self, self.current_node, True, stop_if_fail)
-            cluster.reporter.refused(self, "it is not managed")
+            cluster.reporter.refused(self, "the lost peer may run it" if self.is_on_lost_peer else "it is not managed")
         elif cluster.stop_all:
             assignment.assign_resource(self, None, True, stop_if_fail)
             cluster.reporter.refused(self, "stop-all-resources is set")
