@@ -6,6 +6,7 @@ step looks at the present state first. So an interrupted move can be repeated or
 
     model         the requests, the nodes' answers, and the record of an unfinished move      pure
     differences   the check's findings about the cluster as a whole                           pure
+    outages       its findings about the differences that can cost an outage                  pure
     dlm           the finding about DLM's fence program                                       pure
     maintenance   the changes of the CIB that keep the cluster from acting                    pure
     carried       what neither manager stores on disk, and how it is restored                 pure

@@ -13,7 +13,7 @@ from ha.attrd.model import is_of_agents
 from ha.cib.language.node_names import node_key
 from ha.cib.language.options import ClusterOptions
 from ha.client import sbd_move
-from ha.client.adoption import maintenance, readiness
+from ha.client.adoption import maintenance, outages, readiness
 from ha.client.adoption.model import Concern, Manager, Membership, NodeReport, blocker, difference
 from ha.client.fencing.prediction import Fence, Fencer
 from ha.client.plan.prediction import predict
@@ -21,9 +21,6 @@ from ha.client.proposals import enumerate_names
 from ha.config.convert import node_case, older_cib
 from ha.config.convert.cib_text import remove
 from ha.config.convert.model import ConversionError, Remark
-from ha.crm.core.takeover import verdict
-from ha.crm.model.configuration import read_configuration
-from ha.crm.model.status import NodeRecord
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import disabled
 
@@ -36,8 +33,7 @@ def concerns(target: Manager, cib: Element, cluster: Cluster, reports: Mapping[s
     if target == "Heartbeat":
         yield from _conversion(cib)
         yield from _node_case(cib)
-        yield from _without_fencing(cib, cluster, membership) if membership else ()
-        yield from _quorum_device(cluster, membership) if membership else ()
+        yield from outages.of_cluster(cib, cluster, membership)
     elif not cluster.fencing_enabled:
         yield difference(
             "no-fencing", "fencing is disabled, and Pacemaker has no takeover grace: it recovers the resources of "
@@ -105,38 +101,6 @@ def _node_case(cib: Element) -> Iterator[Concern]:
         if entries := node_case.missing_outlets(device, renamed):
             text = f"the fence device {device.get('id')} would get node names in lower case, and may not know them"
             yield blocker("node-names", text, f"add these entries to its parameter pcmk_host_map: {entries}")
-
-
-def _without_fencing(cib: Element, cluster: Cluster, membership: Membership) -> Iterator[Concern]:
-    if cluster.fencing_enabled:
-        return
-    configuration = read_configuration(cib.findall("configuration")[0], cluster.now)
-    settings = verdict.RecoverySettings((configuration,), membership.skew_ms, watchdog_wait_ms=0)
-    if grace_ms := verdict.takeover_grace_ms(verdict.Loss(since=0, was_clean=False), NodeRecord(""), settings):
-        yield difference(
-            "no-fencing", f"fencing is disabled, so Heartbeat waits for a takeover grace of {grace_ms / 1000:g} s "
-            "before it recovers the resources of a lost node. Pacemaker recovers them at once",
-            "configure fencing, or shorten the timeouts of stops. takeover-grace=0 accepts the risk of split brain",
-        )  # fmt: skip
-    if membership.has_two_node and cluster.options.no_quorum_policy != "ignore":
-        yield difference(
-            "two-nodes", "with two_node and without fencing, the survivor of two nodes has no quorum under Heartbeat, "
-            "and does not take over", "configure fencing or a quorum device. With no-quorum-policy=ignore it takes "
-            "over as before, at the risk of split brain",
-        )  # fmt: skip
-
-
-def _quorum_device(cluster: Cluster, membership: Membership) -> Iterator[Concern]:
-    if not membership.has_quorum_device or (cluster.options.fence_absent_peer and membership.size == 2):
-        return
-    remedy = "make sure that the other nodes are off, and run: ha membership go-on-without NODE"
-    if membership.size == 2:
-        remedy = f"after the move, run: ha option set {ClusterOptions.fence_absent_peer.name}=true. Or {remedy}"
-    yield difference(
-        "quorum-device", "if a lone node and the quorum device return after a power cut, that node waits and starts "
-        "nothing, because another may have a newer configuration. Pacemaker fences the absent nodes and goes on",
-        remedy,
-    )  # fmt: skip
 
 
 def _sbd(target: Manager, cib: Element, cluster: Cluster, reports: Mapping[str, NodeReport]) -> Iterator[Concern]:

@@ -91,6 +91,12 @@ class Membership(Struct, frozen=True, kw_only=True):
     has_quorum_device: bool
     skew_ms: int
     """How much later than its peers a partitioned node may notice the partition."""
+    waits_for_all: bool = False
+    """A corosync that has started gives no quorum until it has seen all nodes."""
+    starts_with_half: bool = False
+    """Half of the nodes get quorum without the others, and without a quorum device, right after they have started."""
+    keeps_minority: bool = False
+    """Fewer than half of the nodes can keep quorum."""
 
 
 class NodeReport(Struct, frozen=True, kw_only=True):

@@ -7,19 +7,24 @@ import os
 import shutil
 from collections.abc import Iterator
 
+from lxml.etree import _Element as Element
+
 from ha import node_config
 from ha.cib.io.pacemaker_folder import FOLDER
 from ha.cib.language.node_names import node_key
 from ha.client import check, pacemaker_unit
-from ha.client.adoption import dlm
+from ha.client.adoption import dlm, outages
 from ha.client.adoption.differences import of_remarks
 from ha.client.adoption.model import MANUAL, Concern, Manager, Membership, NodeReport, blocker, difference
-from ha.client.adoption.tools import run, view
+from ha.client.adoption.tools import parsed, run, view
+from ha.client.fencing.prediction import Fencer
+from ha.client.rehearsal.fence_devices import fence_agents, fencing_of
 from ha.client.sbd_move import read_sbd_facts
 from ha.config.agent_files import AgentFiles
 from ha.config.agent_metadata import Agent
 from ha.config.convert import way_back
 from ha.corosync.io import conf
+from ha.corosync.model import votequorum
 from ha.crm.model.takeover import detection_skew_ms
 from ha.environment.files import read_environment
 from ha.environment.settings import value_of
@@ -28,6 +33,7 @@ from ha.pe.core.configuration.operations import parameters
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.view import primitives
 from ha.remote.model.channel import DEFAULT_PORT
+from ha.rmd.io.configuration import read_settings as read_rmd_settings
 from ha.rmd.io.mode import cluster_layer
 from ha.root import Root
 from ha.runner import places
@@ -40,15 +46,17 @@ _DLM_PID = "/run/dlm_controld/dlm_controld.pid"
 
 def report(root: Root, target: Manager, name: str, data: bytes) -> NodeReport:
     """Check the node that is called `name` in the CIB `data` for a move to `target`."""
-    cluster = view(data)
+    cluster, membership = view(data), _membership(root)
     concerns = [*_system(root, target), *_dlm(root, target, cluster), *_remote_settings(root, cluster)]
     if cluster_layer(root) != "corosync":
         concerns.append(_other_layer(root, target))
     elif target == "Heartbeat":
         concerns += [*_findings(root, data, cluster), *_own_name(root, name), *_agents(root, name, cluster)]
+        is_pair = membership is not None and membership.has_two_node
+        concerns += [*_fencing(root, name, parsed(data), cluster, is_pair=is_pair), *_shutdown(root, cluster)]
     else:
         concerns += _way_back(root, data)
-    return NodeReport(concerns=tuple(concerns), membership=_membership(root), sbd=read_sbd_facts(root))
+    return NodeReport(concerns=tuple(concerns), membership=membership, sbd=read_sbd_facts(root))
 
 
 def has_systemd(root: Root) -> bool:
@@ -99,13 +107,31 @@ def _own_name(root: Root, name: str) -> Iterator[Concern]:
 
 def _membership(root: Root) -> Membership | None:
     try:
-        ha_cf, settings = node_config.load(root), conf.load(root)
+        ha_cf, settings, keys = node_config.load(root), conf.load(root), conf.keys(root)
     except (HaCfError, ConfigError):
         return None  # `_findings` has the cause
     return Membership(
         size=len(ha_cf.nodes), has_two_node=settings.two_node, has_quorum_device=settings.device is not None,
         skew_ms=detection_skew_ms(ha_cf.deadtime_ms, ha_cf.tie_breaker_wait_ms),
+        waits_for_all=votequorum.waits_for_all(keys), starts_with_half=votequorum.starts_with_half(keys, settings),
+        keeps_minority=votequorum.keeps_minority(keys, settings),
     )  # fmt: skip
+
+
+def _fencing(root: Root, name: str, cib: Element, cluster: Cluster, *, is_pair: bool) -> Iterator[Concern]:
+    fencing = fencing_of(cib)
+    metadata = fence_agents(root, fencing)
+    yield from outages.of_fence_agents(fencing.devices.values(), metadata)
+    if is_pair and cluster.fencing_enabled:
+        yield from outages.of_survivor(name, cluster, Fencer(cib, cluster.now, metadata=metadata))
+
+
+def _shutdown(root: Root, cluster: Cluster) -> Iterator[Concern]:
+    try:
+        leave_timeout_ms = read_rmd_settings(root).leave_timeout_ms
+    except ConfigError:
+        return  # `_findings` has the cause
+    yield from outages.of_shutdown(cluster, leave_timeout_ms)
 
 
 def _dlm(root: Root, target: Manager, cluster: Cluster) -> Iterator[Concern]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The combinations of quorum options that pass `corosync -t`, and that votequorum then rejects or ignores.
+"""What votequorum makes of the quorum options, and which combinations that pass `corosync -t` it rejects or ignores.
 
 Source: votequorum(5).
 """
@@ -7,6 +7,7 @@ Source: votequorum(5).
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import partial
 
 from ha.corosync.model.keys import number_of
 from ha.corosync.model.settings import Settings
@@ -15,10 +16,35 @@ from ha.corosync.model.validation import Problem
 _FAILS = "corosync will fail to start"
 
 
-def conflicts(keys: Mapping[str, str], settings: Settings) -> Iterator[Problem]:
-    def is_on(option: str) -> bool:
-        return number_of(keys, f"quorum.{option}") != 0
+def _is_on(keys: Mapping[str, str], option: str) -> bool:
+    return number_of(keys, f"quorum.{option}") != 0
 
+
+def waits_for_all(keys: Mapping[str, str]) -> bool:
+    """Return True if a corosync that has started gives no quorum until it has seen all nodes."""
+    return _is_on(keys, "wait_for_all" if "quorum.wait_for_all" in keys else "two_node")
+
+
+def starts_with_half(keys: Mapping[str, str], settings: Settings) -> bool:
+    """Return True if nodes with half of the votes get quorum when they start alone, without a quorum device."""
+    decides_ties = settings.two_node or _is_on(keys, "auto_tie_breaker")
+    return decides_ties and sum(settings.votes().values()) % 2 == 0 and not waits_for_all(keys)
+
+
+def keeps_minority(keys: Mapping[str, str], settings: Settings) -> bool:
+    """Return True if nodes with less than half of the nodes' votes can keep quorum."""
+    votes = sum(settings.votes().values())
+    if settings.device is not None:
+        needed = (votes + settings.device.votes) // 2 + 1 - settings.device.votes
+    elif _is_on(keys, "last_man_standing"):
+        needed = 1 if _is_on(keys, "auto_tie_breaker") else 2
+    else:
+        return False
+    return 2 * max(1, needed) < votes
+
+
+def conflicts(keys: Mapping[str, str], settings: Settings) -> Iterator[Problem]:
+    is_on = partial(_is_on, keys)
     votes = sum(settings.votes().values())
     if settings.device is not None:
         for option in filter(is_on, ("two_node", "last_man_standing", "auto_tie_breaker", "allow_downscale")):
@@ -31,6 +57,6 @@ def conflicts(keys: Mapping[str, str], settings: Settings) -> Iterator[Problem]:
     elif is_on("auto_tie_breaker"):
         if is_on("two_node"):
             yield "quorum.two_node", "corosync ignores two_node, because auto_tie_breaker is set"
-        if votes % 2 and not is_on("wait_for_all" if "quorum.wait_for_all" in keys else "two_node"):
+        if votes % 2 and not waits_for_all(keys):
             outcome = _FAILS if is_on("last_man_standing") else "corosync ignores it"
             yield "quorum.auto_tie_breaker", f"with {votes} votes, auto_tie_breaker needs wait_for_all: {outcome}"
