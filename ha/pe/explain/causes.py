@@ -138,14 +138,9 @@ def _of_cluster(judged: Judgement, part: Resource) -> Iterator[Cause]:
             "fencing is enabled and there is no fence device, so no resource is started",
             "choose an agent from `ha agent list`, then: ha fencing add NAME AGENT KEY=VALUE...",
         )
-    missing = " ".join(node.name for node in cluster.nodes if not node.is_remote_kind and not is_there(node))
-    if cluster.keeps_resources:
-        if part.highest_frozen_role < Role.STARTED:
-            yield Cause(
-                f"{missing} is lost and not fenced yet, and this node was not running it",
-                f"make sure that {missing} is off, then run: ha fencing confirm {missing}",
-            )
-    elif not cluster.quorate and cluster.no_quorum_policy != "ignore" and (part.needs_quorum or part.needs_fencing):
+    is_without_quorum = not (cluster.quorate or cluster.keeps_resources or cluster.no_quorum_policy == "ignore")
+    if is_without_quorum and (part.needs_quorum or part.needs_fencing):
+        missing = " ".join(node.name for node in cluster.nodes if not node.is_remote_kind and not is_there(node))
         last_resort = f"; if they are permanently off: ha membership go-on-without {missing}" if missing else ""
         yield Cause(
             f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy})",

@@ -92,6 +92,8 @@ def _apply_quorum_policy(resource: Resource, action: Action) -> None:
         if not may_start or resource.next_role > resource.highest_frozen_role:
             action.clear(RUNNABLE)
             action.give_reason("quorum freeze", overwrite=True)
+        elif resource.cluster.keeps_resources:
+            action.set(RUNNABLE)  # a restart for a changed parameter creates the start before it has a node
     else:
         action.set(RUNNABLE)
 
