@@ -100,7 +100,7 @@ def reboot_n1_until_the_outlet_of_n2_is_off(cluster):
 
     cluster["n1"].reboot()
     wait_until(lambda: "power reports that n2 is on" in status(), TIMEOUT_S, every=1, what="n1 waits")
-    assert "ha fencing confirm n2" in status() and not cluster.hosts_of(services.CLONED)
+    assert "go-on-without n2" in status() and not cluster.hosts_of(services.CLONED)
     cluster.to_be_fenced.append("n2")
     cluster.switch.execute(["olOff", "2"])
 
