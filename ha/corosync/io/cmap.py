@@ -18,6 +18,11 @@ from ha.corosync.model.values import is_number_key
 
 PREFIXES = (b"nodelist.", b"quorum.", b"totem.", b"runtime.config.totem.")
 """The keys that Settings are made of."""
+TRACKED_PREFIXES = (
+    *(prefix for prefix in PREFIXES if prefix != b"quorum."),
+    b"quorum.device.", b"quorum.two_node", b"quorum.auto_tie_breaker",
+)  # fmt: skip
+"""Those that can change. corosync 3.1.7 crashes if quorum.cancel_wait_for_all is set while a client tracks that key."""
 
 MAX_KEY_BYTES = 256
 MAX_VALUE_BYTES = 16 * 1024
@@ -36,7 +41,7 @@ class Cmap:
 
     def track(self, on_key: Any) -> None:
         """Have the C callback called for each change of a key that Settings are made of."""
-        for prefix in PREFIXES:
+        for prefix in TRACKED_PREFIXES:
             self.handle.request("track_add", prefix, TRACK_ALL_CHANGES_BY_PREFIX, on_key, None, byref(c_uint64()))
 
     def admit(self, uid: int) -> None:

@@ -12,6 +12,7 @@ from ha.corosync.model.api import (
     MAX_PIECE_BYTES,
     Accepted,
     AnswerShutdown,
+    CancelWaitForAll,
     Connect,
     Delivered,
     Disconnected,
@@ -119,6 +120,13 @@ def test_a_reload_reports_the_new_settings_once(n1, client):
     member.ask(SendPieces((b"end",)))
     member.next(Delivered)
     assert sum(isinstance(each, SettingsChanged) for each in member.callbacks) == 1
+
+
+def test_corosync_survives_the_end_of_wait_for_all_and_still_reports_quorum_options(n1, client):
+    member = client(n1).join()
+    assert member.ask(CancelWaitForAll()) is None
+    n1.run("corosync-cmapctl -s quorum.two_node u8 1")
+    assert member.next(SettingsChanged).settings.two_node
 
 
 def test_messages_arrive_whole_and_in_order_in_bounded_turns(pair):
