@@ -22,6 +22,4 @@ class OwnFencing:
         return self._method.ends_machine if self._method is not None and is_current else None
 
     def on_method(self, method: OwnFencingMethod) -> None:
-        """Store the first report of each view. A survivor's configuration cannot change, but stonithd can restart."""
-        if self._method is None or self._method.view != method.view:
-            self._method = method
+        self._method = method
