@@ -121,7 +121,7 @@ class ClusterOptions(OptionValues):
     have_watchdog = Option("have-watchdog", SCHEDULER, BOOLEAN, "false", "Nodes fence themselves by a watchdog")
     concurrent_fencing = Option("concurrent-fencing", SCHEDULER, BOOLEAN, "true", "Fence several nodes at once")
     startup_fencing = Option("startup-fencing", SCHEDULER, BOOLEAN, "true",
-        "Fence nodes that were not seen since the cluster started")
+        "Fence nodes that were not seen since the cluster started; one last seen as a member is always fenced")
     fence_absent_peer = Option("fence-absent-peer", CONTROLLER, BOOLEAN, "false",
         "One of two nodes with a quorum device or tie-breaker fences its absent peer and goes on, although that may "
         "have a newer configuration; it has no effect in other clusters")

@@ -143,6 +143,8 @@ def _writes(cluster: Cluster, membership: Membership) -> Iterator[Concern]:
 def _quorum_device(cluster: Cluster, membership: Membership) -> Iterator[Concern]:
     if not membership.has_quorum_device or (cluster.options.fence_absent_peer and membership.size == 2):
         return
+    if membership.waits_for_all or cluster.options.no_quorum_policy == "ignore":
+        return  # both managers wait, or neither does
     remedy = GO_ON
     if membership.size == 2:
         remedy = f"after the move, run: ha option set {ClusterOptions.fence_absent_peer.name}=true. Or {remedy}"

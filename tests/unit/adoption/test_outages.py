@@ -98,6 +98,8 @@ def check(tmp_path, monkeypatch):
         ((5, "last_man_standing: 1"), CIB, {}, {"minority"}),
         ((3, with_device("", "lms")), CIB, {}, {"minority", "quorum-device"}),
         ((4, with_device("votes: 1", "ffsplit")), CIB, {}, {"quorum-device"}),
+        ((4, "wait_for_all: 1\n" + with_device("votes: 1", "ffsplit")), CIB, {}, set()),
+        ((4, with_device("votes: 1", "ffsplit")), CIB, {"no_quorum_policy": "ignore"}, set()),
         (TRIO, MIGRATING, {}, set()),
         (TRIO, MIGRATING, {"enable_startup_probes": "false"}, {"migration-target-is-probed"}),
         (TRIO, unprobed(MIGRATING, "10"), {}, {"migration-target-is-probed"}),
