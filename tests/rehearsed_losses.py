@@ -18,6 +18,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.attrd.msg import UpdateAttribute, Updated
+from ha.cib.language.survivor import has_quorum
 from ha.client.rehearsal.baseline import settle
 from ha.client.rehearsal.cases import Fault, Stage
 from ha.client.rehearsal.source import VoteQuorum, read_source, settings_of
@@ -358,10 +359,10 @@ def _fencing_and_quorum(cluster, plan, case):
     fenced = {each.node for each in status.nodes if each.last_fence and each.last_fence.state == "success"}
     if fenced != set(case.fenced):
         yield f"{sorted(fenced)} were fenced, but {sorted(case.fenced)} were predicted"
-    has_quorum = etree.fromstring(cluster.query(survivor).xml).get("have-quorum") == "1"
-    if has_quorum != case.has_quorum:
-        yield f"quorum is {'kept' if has_quorum else 'lost'}, against the prediction"
-    has_tried = plan.has_fencing and (has_quorum or len(plan.nodes) == 2)
+    is_quorate = has_quorum(etree.fromstring(cluster.query(survivor).xml))
+    if is_quorate != case.has_quorum:
+        yield f"quorum is {'kept' if is_quorate else 'lost'}, against the prediction"
+    has_tried = plan.has_fencing and (is_quorate or len(plan.nodes) == 2)
     if has_tried and not plan.traits & {"maintenance-mode", "node maintenance"}:
         unfenced = set(plan.lost) - fenced
         if unfenced != set(case.unfenceable):

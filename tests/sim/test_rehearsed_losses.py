@@ -13,6 +13,7 @@ from tests.rehearsed_losses import compare
     [
         (5, {"takeover-grace=auto", "failed resource", "on-fail=block"}),
         (7, {"fencing: broken", "unfenceable", "result: blocked"}),
+        (8, {"2 nodes", "fencing: broken", "no-quorum-policy=stop"}),  # the survivor keeps its resources
         (24, {"takeover-grace=auto", "failed start", "promotable"}),
         (32, {"2 nodes", "corosync", "fencing: one device"}),
         (40, {"fencing: watchdog", "failed resource"}),

@@ -80,7 +80,6 @@ def test_nodes_listed_only_in_ha_cf_are_reported(short_path: Path) -> None:
     ("changes", "words"),
     [
         ({"ha_cf": "ucast eth0 192.0.2.1\nnode n1 n2 n3\n"}, "one network only"),
-        ({"ha_cf": "ucast eth0 192.0.2.1\nucast eth1 192.0.2.2\nnode n1 n2\n"}, "of two nodes"),
         ({"keys": "auth 1\n1 sha1 x\n"}, "sha1 is for peers that run Heartbeat 3"),
     ],
 )

@@ -1,13 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What the status, the metrics, the time line and `ha config check` report about the survivor of two nodes."""
 
+from itertools import islice
+
 import pytest
 
 from ha import log_events as logged
+from ha.cli.render.fencing import _survival_lines
 from ha.cli.render.timeline import _print_incident
+from ha.client.check.cib import warnings
 from ha.client.check.two_nodes import slow_fencing
 from ha.client.fencing.dlm import reason_to_wait
 from ha.client.metrics.status_families import families_of
+from ha.client.rehearsal.model import Survival
 from ha.client.status.model import UnfencedPeer
 from ha.client.status.observations import Observations
 from ha.client.status.verdict import judge
@@ -17,6 +22,7 @@ from ha.crm.msg import State
 from ha.pe.view import view_of
 from ha.stonith.msg import FenceEvent
 from tests.unit.cli.survivor import AWAITED, MEMBER, NO_FENCING, survivor_cib
+from tests.unit.cli.test_for_people import node
 from tests.unit.cli.two_nodes import pairs
 
 FAILURE = "the fencing of n2 has failed: no route to host"
@@ -140,3 +146,20 @@ def test_a_slow_device_needs_a_fixed_delay():
 )
 def test_no_delay_is_advised(given):
     assert advice(**given) == []
+
+
+@pytest.mark.parametrize(
+    ("nodes", "policy", "words"),
+    [("n1 n2", "freeze", ["takes nothing over until"]), ("n1 n2", "ignore", ["takeover-grace"]),
+     ("n1 n2 n3", "freeze", ["takeover-grace", "no-quorum-policy=freeze"])],
+)  # fmt: skip
+def test_a_pair_without_fencing_gets_its_own_advice(short_path, nodes, policy, words):
+    root = node(short_path, ha_cf=f"ucast eth0 192.0.2.1\nnode {nodes}\n")
+    data = survivor_cib(NO_FENCING | {"no-quorum-policy": policy}, peer=MEMBER, keeps=False).encode()
+    found = [each.what for each in islice(warnings(root, data, view_of(data, 1)), len(words))]
+    assert all(word in what for word, what in zip(words, found, strict=True)), found
+
+
+def test_the_fencing_status_says_which_node_would_keep_its_resources():
+    keeps, stops, race = _survival_lines([Survival("n1", "n2", True, 8_000), Survival("n2", "n1", False, 8_000)])
+    assert "If n1 loses n2, it keeps" in keeps and "no-quorum-policy applies" in stops and "8 s later" in race
