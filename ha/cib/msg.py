@@ -198,6 +198,10 @@ class PeerFencing(Message, frozen=True, kw_only=True):
     """Why the last attempt has failed, or why none is made."""
 
 
+class ChangeRefused(Message, frozen=True, kw_only=True):
+    """To the local crmd: a program's change was refused, because this node is a survivor and fencing is disabled."""
+
+
 class GetStorage(Message, frozen=True, kw_only=True):
     """From a client program: asks which nodes cannot write the CIB to disk. The reply is a Storage."""
 

@@ -286,3 +286,17 @@ def test_without_fencing_a_timeout_counts_only_if_quorum_is_ignored(policy, fail
     pair.misbehave(HANGS)
     pair.run(30)
     assert pair.has_failed == fails
+
+
+def test_where_quorum_is_ignored_a_timeout_is_excused_only_after_a_refused_change():
+    pair = Pair(properties=f"{UNFENCED} no-quorum-policy=ignore")
+    pair.lose_peer()
+    pair.run(1)
+    pair.misbehave(HANGS)
+    for _ in range(20):
+        call = pair.set("DISCONNECT")
+        pair.run(1)
+        assert call.outcome.rc == 106
+    assert not pair.has_failed
+    pair.run(15)
+    assert pair.has_failed

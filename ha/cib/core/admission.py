@@ -31,7 +31,8 @@ from ha.cib.model.operations import stamp
 from ha.cib.model.schema import Schema
 from ha.cib.model.ticket_writes import TicketWrite
 from ha.cib.model.validated_write import apply_write
-from ha.cib.msg import OPENING, Forward, Written
+from ha.cib.msg import OPENING, ChangeRefused, Forward, Written
+from ha.machine import Local
 
 
 class AppliedWrite(Struct, frozen=True):
@@ -137,6 +138,8 @@ class Admission:
             if (changes_configuration or transaction.is_empty) and self._hold(requester, forward, transaction):
                 return None
             transaction.rollback()
+            if self._context.is_survivor and not self._peer_wait.is_fenced_pair:
+                self._context.send(Local("crmd"), ChangeRefused())
             raise Refusal(Rc.QUORUM, self._why_read_only())
         if transaction.is_empty:
             transaction.rollback()

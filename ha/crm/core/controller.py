@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ha.attrd.msg import Updated
 from ha.ccm.msg import ArbiterChoice, LayerSettings, MembershipEvent, NodesChanged, View, ViewProof
-from ha.cib.msg import Answer, Changed, Leading, Waiting, Written
+from ha.cib.msg import Answer, Changed, ChangeRefused, Leading, Waiting, Written
 from ha.crm import msg
 from ha.crm.core.dc.dc import TIMERS as DC_TIMERS
 from ha.crm.core.dc.dc import Dc
@@ -464,6 +464,7 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ("heartbeat", LinkStatus): lambda member, m: None,
     ("ccm", LayerSettings): lambda member, m: member.context.on_layer_settings(m),
     ("ccm", ViewProof): Member.on_view_proof,
+    ("cib", ChangeRefused): lambda member, m: member.monitor_excuse.on_change_refused(),
     ("lrmd", OperationResult): lambda member, m: member.on_result(m),
     ("lrmd", Cancelled): lambda member, m: member.executor.on_request_done(m.user_data),
     ("lrmd", Forgotten): lambda member, m: member.executor.on_forgotten(m),

@@ -3,6 +3,9 @@
 
 Agents such as pgsql change the configuration in their monitor, and retry until that succeeds. The excuse is a lease,
 so it ends by itself if this crmd dies.
+
+Without fencing and with no-quorum-policy=ignore, a node may run alone for weeks, and must still recover a hung service.
+There, only a run during which a change was refused is excused.
 """
 
 from __future__ import annotations
@@ -38,6 +41,11 @@ class MonitorExcuse:
 
     def _has_peer(self) -> bool:
         return self._membership.is_pair and len(self._membership.members) == 2
+
+    def on_change_refused(self) -> None:
+        if not self._is_granted:
+            self._until = self._context.now
+            self.resend()
 
     def renew(self) -> None:
         if self._is_granted:
