@@ -41,6 +41,9 @@ metadata)
     echo '<actions><action name="on"/><action name="off"/><action name="reboot"/><action name="status"/>'
     echo '<action name="monitor"/><action name="metadata"/></actions></resource-agent>' ;;
 off|reboot)
+    echo "$HOSTNAME" >> /lab/fence-attempts
+    while [ -e /lab/fence-stalls ]; do sleep 0.1; done
+    [ ! -e /lab/fence-fails ] || exit 1
     echo "$port" > /lab/fence-requests
     exec {nothing}<> <(:)
     until [ -e "/lab/fence-done-$port" ]; do read -rt 0.002 -u $nothing; done

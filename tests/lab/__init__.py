@@ -7,6 +7,7 @@ hosts         hosts, power, network faults, processes, memory and traffic
 disks         a file system for a host that can turn read-only under open files
 machines      hosts that boot systemd from a minimal Debian, and get the product as a package
 stacks        Pacemaker, Heartbeat 3, keepalived and serf behind one interface (tests.bench.lab_stack adds ours)
+packages      the files of Debian packages that are not installed
 remoted       Debian's pacemaker-remoted on the lab's remote hosts
 measure       one experiment per call, one JSON line per sample
 shell         an interactive lab

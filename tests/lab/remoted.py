@@ -16,17 +16,15 @@ import functools
 import os
 import shutil
 import signal
-import subprocess
-import tempfile
 from pathlib import Path
 
-from tests.lab.hosts import HERE, Host, Lab, LabError, wait_until
+from tests.lab import packages
+from tests.lab.hosts import Host, Lab, LabError, wait_until
 
 PACKAGE = "pacemaker-remote"
 PACKAGE_VARIABLE = "PACEMAKER_REMOTE_DEB"
 ROOT_VARIABLE = "PACEMAKER_REMOTE_ROOT"
 DAEMON = "/usr/sbin/pacemaker-remoted"
-CACHED = HERE.parents[1] / ".cache" / "pacemaker-remoted"
 KEY_FILE = "/etc/pacemaker/authkey"
 LOG = "/var/log/pacemaker/remoted.log"
 PORT = 3121
@@ -45,7 +43,7 @@ def why_not() -> str:
     if not Path("/usr/sbin/crm_mon").exists():
         return "needs Debian's package pacemaker-cli-utils"
     try:
-        _run(str(binary()), "--version")
+        packages.run(str(binary()), "--version")
     except LabError as error:
         return f"needs Debian's package {PACKAGE} (or its file in {PACKAGE_VARIABLE}): {error}"
     return ""
@@ -55,25 +53,7 @@ def binary() -> Path:
     """Return the installed or unpacked daemon. Raises LabError if its package is not available."""
     if Path(DAEMON).exists():
         return Path(DAEMON)
-    if not CACHED.exists():
-        CACHED.parent.mkdir(exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=CACHED.parent) as folder:
-            package = os.environ.get(PACKAGE_VARIABLE)
-            if not package:
-                _run("apt-get", "download", "-o", "Acquire::Retries=0", PACKAGE, cwd=folder)
-                package = str(next(Path(folder).glob("*.deb")))
-            _run("dpkg-deb", "--extract", package, folder)
-            Path(folder + DAEMON).replace(CACHED)
-    return CACHED
-
-
-def _run(*command: str, cwd: str | None = None) -> None:
-    try:
-        done = subprocess.run(command, cwd=cwd, capture_output=True, text=True, timeout=60, check=False)
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise LabError(str(error)) from error
-    if done.returncode:
-        raise LabError(f"{' '.join(command)}: {done.stderr.strip()}")
+    return packages.unpacked(PACKAGE, os.environ.get(PACKAGE_VARIABLE)) / DAEMON.lstrip("/")
 
 
 def install_key(host: Host, key: bytes = KEY) -> None:
