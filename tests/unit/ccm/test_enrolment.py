@@ -242,6 +242,18 @@ def test_one_node_grows_to_three_by_autojoin() -> None:
     assert view(world, "b").quorate
 
 
+def test_one_node_that_has_added_a_second_keeps_quorum_until_it_boots() -> None:
+    world = started("ab", "a")
+    assert changed(world, "a", "add", "b") == ""
+    world.kill("a")
+    world.run(2 * INITDEAD_MS)
+    assert world.members("a") == "a"
+    world.power_off("a")
+    world.power_on("a")
+    world.run(2 * INITDEAD_MS)
+    assert world.members("a") == "a-" and view(world, "a").needs_proof
+
+
 def test_a_node_waiting_to_be_added_has_no_quorum_alone() -> None:
     world = World("ab", 1, delay_ms=(1, 1), listed="a", autojoin=True)
     world.power_on("b")
