@@ -37,6 +37,8 @@ class MajorityIsSpared(Watcher):
         view, is_for_dc = self._newest, ticket.key.split()[1] == "crmd" and not ticket.key.endswith(" by hand")
         if view is None or ticket.action == "on" or not is_for_dc or executor in view.names():
             return
+        if executor in self._world.switch.blocked:
+            return  # a node that is fenced through storage cannot know that
         is_running = self._held.get(ticket.target) == view.id and self._world.nodes[ticket.target].powered
         if is_running and self._world.agenda.now_us - self._since_us > SLACK_US:
             text = f"{executor} fences {ticket.target}, which has quorum without it in view {view.id}"

@@ -5,7 +5,7 @@ SwitchFault rules make it fail, hang, answer slowly, or report success without c
 rules concern only the power status that it reports.
 
 It also stands in for a shared disk with reservations. A node that is fenced through storage keeps running, but its
-resources can do no harm, and it cannot fence through storage itself.
+resources can do no harm, and its own fencing requests fail. Left out: a real node could still use a power switch.
 """
 
 from __future__ import annotations
@@ -102,8 +102,9 @@ class PowerSwitch:
             nonlocal ok
             if not executor.is_up_since(boot) and not (fault and fault.kind == "queued"):
                 return
-            if uses_storage:
-                ok = ok and self._reserve(executor.name, target, action)
+            ok = ok and (action == "on" or executor.name not in self.blocked)
+            if ok and uses_storage:
+                self.blocked = self.blocked - {target} if action == "on" else self.blocked | {target}
             elif ok and fault and fault.kind == "resumes" and action == "reboot" and self._nodes[target].paused:
                 self._nodes[target].resume()
                 if fault.on_false_result is not None:
@@ -186,16 +187,6 @@ class PowerSwitch:
                     fault.count -= 1
                 return fault
         return None
-
-    def _reserve(self, executor: str, target: str, action: str) -> bool:
-        """Give the target access to the disk, or take it away. Return False if the executor has lost its own."""
-        if action == "on":
-            self.blocked.discard(target)
-        elif executor in self.blocked:
-            return False
-        else:
-            self.blocked.add(target)
-        return True
 
     def _act(self, node: Computer, action: str) -> None:
         match action:

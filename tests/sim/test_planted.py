@@ -5,16 +5,22 @@ from __future__ import annotations
 
 import pytest
 
-from ha.sim.plan import PARTIAL_SEEDS, ROUND_SEEDS
+from ha.sim.plan import PAIR_SEEDS, PARTIAL_SEEDS, ROUND_SEEDS
 from ha.sim.rounds import swarm_for
 from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Result
 from ha.sim.workers import Wrap
 from ha.sim.world import World
-from tests.sim import planted, planted_disks, planted_progress, planted_proofs
+from tests.sim import planted, planted_disks, planted_pairs, planted_progress, planted_proofs
 from tests.sim.planted import Plant
 
-PLANTS = (*planted.PLANTS, *planted_disks.DISK_PLANTS, *planted_progress.PLANTS, *planted_proofs.PLANTS)
+PLANTS = (
+    *planted.PLANTS,
+    *planted_disks.DISK_PLANTS,
+    *planted_progress.PLANTS,
+    *planted_proofs.PLANTS,
+    *planted_pairs.PLANTS,
+)
 
 
 def run(seed: int, *, cluster_layer_only: bool, wrap: Wrap | None) -> Result:
@@ -28,7 +34,7 @@ def run(seed: int, *, cluster_layer_only: bool, wrap: Wrap | None) -> Result:
 def test_the_swarm_finds_the_planted_bug(plant: Plant) -> None:
     """Some seed violates the expected guarantee with the bug, and passes without it."""
     found: list[str] = []
-    first = max(start for start in (1, ROUND_SEEDS, PARTIAL_SEEDS) if start <= plant.likely)
+    first = max(start for start in (1, ROUND_SEEDS, PARTIAL_SEEDS, PAIR_SEEDS) if start <= plant.likely)
     for seed in (plant.likely, *range(first, first + plant.seeds)):
         result = run(seed, cluster_layer_only=plant.cluster_layer_only, wrap=plant.wrap)
         found.append(result.guarantee)

@@ -13,13 +13,13 @@ from ha.ccm.msg import MembershipEvent
 from ha.corosync.model.api import Attached, QuorumChanged
 from ha.machine import Finished, Send
 from ha.sim.__main__ import parser, run_seed
-from ha.sim.plan import GIVING_UP_SEEDS, LONG_PARTITION_SEEDS, plan
+from ha.sim.plan import GIVING_UP_SEEDS, LONG_PARTITION_SEEDS, PAIR_SEEDS, plan
 from ha.sim.scenario import Scenario, ScenarioError
 from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Swarm
 
 SCENARIOS = Path(__file__).parents[1] / "scenarios"
-SEEDS = (*range(1, 18), GIVING_UP_SEEDS, GIVING_UP_SEEDS + 1, LONG_PARTITION_SEEDS)
+SEEDS = (*range(1, 18), GIVING_UP_SEEDS, GIVING_UP_SEEDS + 1, LONG_PARTITION_SEEDS, PAIR_SEEDS + 17)
 
 
 @pytest.mark.parametrize("seed", SEEDS)

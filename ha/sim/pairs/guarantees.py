@@ -85,7 +85,7 @@ class TakeoverNeedsProof(Watcher):
         fencings, text = self._world.switch.confirmations[peer], f"{' of '.join(action)} on {node.name}"
         if self._unmet.get(peer) == fencings:
             raise Violation(PROOF, f"{text}, which has neither met nor fenced {peer} since it booted")
-        if self._lost.get(peer) == fencings and action in self._held[peer]:
+        if self._lost.get(peer) == fencings and action in self._held[peer] and peer not in self._world.switch.blocked:
             raise Violation(PROOF, f"{text}, although {peer} had it, and is not fenced")
         if call.unique or call.operation == "promote":
             self._held[node.name].add(action)
@@ -113,6 +113,8 @@ class Survivor(Watcher):
         self._revoked: set[str] = set()
         self.is_fencing_hopeless = False
         """Every attempt to fence fails at once."""
+        self.does_switch_answer = True
+        """Otherwise an attempt may end with the question whether the switch has an outlet for the peer."""
 
     @property
     def is_watched(self) -> bool:
@@ -144,6 +146,12 @@ class Survivor(Watcher):
         """Report a fault of a worker or a disk, which may delay the node's work, but is no reason to stop anything."""
         self._disturbed_us, self._is_delayed = max(self._disturbed_us, until_us), True
 
+    def on_lost_record(self) -> None:
+        """Report a restart of crmd or ccm. The node then cannot know that it had what is stopped at this moment."""
+        agents = self.node.agents
+        busy = {call.resource_id for call, _ in agents.running.values() if call.operation != "monitor"}
+        self.release(name for name in self._failed if name in busy or agents.state(name) != self._had.get(name))
+
     def powered_off(self, node: Node) -> None:
         self._has_ended |= node is self.node
 
@@ -168,7 +176,7 @@ class Survivor(Watcher):
         now_us, pair, name = self._world.agenda.now_us, self._pair, self.node.name
         alone_ms, calm_ms = (now_us - self._alone_us) // MS, (now_us - max(self._alone_us, self._disturbed_us)) // MS
         wait_ms = pair.longest_wait_ms(self._peer)
-        must_fence = pair.device and not pair.has_tie_breaker and not self._is_delayed
+        must_fence = pair.device and self.does_switch_answer and not (pair.has_tie_breaker or self._is_delayed)
         if must_fence and alone_ms > wait_ms + REQUEST_MS and self._world.switch.requests[self._peer] == self._requests:
             raise Violation(RACE, f"{name} has been alone for {alone_ms} ms, and has not begun to fence {self._peer}")
         if pair.keeps_resources(name) and calm_ms > REACTION_MS:

@@ -21,9 +21,11 @@ from ha.sim.programs import Program
 from ha.sim.targeted_faults import ON_THE_PROMOTED
 
 POLL_MS = 250
-LASTS_MS = (2_000, 12_000, 35_000, 35_000)
+WRITE_SHARE = 0.08
+"""The fraction of polls at which the configuration is changed on one of the nodes."""
+LASTS_MS = (2_000, 12_000, 35_000, 35_000, 35_000)
 """After the time to detect the loss, an outage lasts for between half of one of these and all of it."""
-MAX_EVENTS = 4
+MAX_EVENTS = 5
 MAX_FAILURES = 2
 """One more would reach a migration-threshold."""
 
@@ -74,6 +76,8 @@ class Outage:
             self._context.later(earliest_ms, min(lasts_ms, self._plan.deadtime_ms + 15_000), partial(self._act, event))
         while world.agenda.now_us < end_us:
             world.run_for(POLL_MS)
+            if chance.random() < WRITE_SHARE:
+                self._write_mark()
             for check in self._checks.values():
                 check.check_progress()
         if not all(check.is_untouched for check in self._checks.values()):
@@ -108,6 +112,7 @@ class Outage:
             self._cluster.break_switch(fault)
         for check in self._checks.values():
             check.is_fencing_hopeless = fault is hopeless
+            check.does_switch_answer = fault is None or fault.kind not in ("fails", "hangs")
 
     def _lose_peer(self) -> None:
         name, peer = self._node.name, self._peer
@@ -127,10 +132,12 @@ class Outage:
     # What happens to the survivor ------------------------------------------------------------------------------------
 
     def _events(self) -> tuple[Callable[[], None], ...]:
+        """With a quorum device, the survivor stays. Its peer could get the vote next, and lack a change."""
+        departures = () if self._plan.qdevice else (self._shut_down, self._reboot)
         return (
-            *[self._fail_resource] * 5, *[self._write_mark] * 4, self._set_attribute, self._stop_resource,
-            *[self._kill_worker] * 3, self._reload, self._fail_disk, self._shut_down, self._reboot,
-            self._confirm_peer, *[self._revoke_ticket] * 3 * self._plan.has_ticket,
+            *[self._fail_resource] * 9, self._set_attribute, self._stop_resource,
+            *[self._kill_worker] * 4, self._reload, self._fail_disk, *departures,
+            self._confirm_peer, *[self._revoke_ticket] * 5 * self._plan.has_ticket,
         )  # fmt: skip
 
     def _act(self, event: Callable[[], None]) -> None:
@@ -143,16 +150,26 @@ class Outage:
         if not active or self._failures == MAX_FAILURES:
             return
         self._failures += 1
-        resource_id = self._chance.choice(active)
+        resource_id = self._chance.choice(active + [REPLICA] * 3 * agents.may_be_promoted(REPLICA))
         self._check.on_failure(resource_id)
+        if self._chance.random() < 0.6:
+            self._interrupt_recovery(resource_id)
         if self._chance.random() < 0.5:
             agents.break_resource(resource_id)
         else:
             self._world.log(self._node.name, "operator", f"the next monitor of {resource_id} fails")
             self._cluster.misbehave(Misbehaviour("fails", resource_id, "monitor", self._node.name, count=1))
 
+    def _interrupt_recovery(self, resource_id: str) -> None:
+        """Abort the transition during the stop, so that the scheduler next sees a resource that runs nowhere."""
+        self._cluster.misbehave(Misbehaviour("slow", resource_id, "stop", self._node.name, extra_ms=1_200, count=1))
+        for delay_ms in range(500, 3_500, 1_000):
+            self._context.at(delay_ms, partial(self._act, self._set_attribute))
+
     def _set_attribute(self) -> None:
-        update = UpdateAttribute(request_id=self._cluster.request_id(), name="has-data", value="1")
+        """Set a promotion score that is too small to move anything."""
+        number, score = self._cluster.request_id(), str(self._chance.randrange(1, 9))
+        update = UpdateAttribute(request_id=number, name=f"master-{REPLICA}", value=score)
         Program("agent", self._node.processes["attrd"], lambda _: None).send(update)
 
     def _stop_resource(self) -> None:
@@ -172,11 +189,15 @@ class Outage:
         Program("booth", self._node.processes["cib"], on_answer).send(write)
 
     def _kill_worker(self) -> None:
+        worker = self._chance.choice(sorted(set(self._node.processes) - {"rmd"}))
         self._delay(0)
-        self._cluster.kill(self._node.name, self._chance.choice(sorted(set(self._node.processes) - {"rmd"})))
+        if worker in ("crmd", "ccm"):
+            self._check.on_lost_record()
+        self._cluster.kill(self._node.name, worker)
 
     def _reload(self) -> None:
         self._delay(0)
+        self._check.on_lost_record()
         worker_faults.reload(self._cluster, self._node)
 
     def _fail_disk(self) -> None:
