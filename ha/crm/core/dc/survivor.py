@@ -67,6 +67,8 @@ class Survival:
             self._timeline.on_survival(self._membership.required_view(), has_fencing=has_fencing)
 
     def _record(self) -> Survivor:
+        if self._configuration.current.no_quorum_policy == "ignore":
+            return Survivor()  # nothing is restricted, and each change of the record would abort the takeover
         if self._held_in != self._membership.view_id:
             self._held, self._held_in = Survivor(), self._membership.view_id
         members = self._joins.confirmed_members()
