@@ -76,6 +76,7 @@ PEERS = (
     "real/corosync/test_process_failures.py::test_a_node_without_corosync_is_fenced_and_its_resource_fails_over[dc-9]",
     "real/corosync/test_process_failures.py::test_corosync_does_not_shut_down_under_a_running_resource",
     "real/failover/test_booth.py::test_the_service_never_runs_at_both_sites",
+    "real/manual/test_drbd_handlers.py::test_the_constraint_is_placed_after_a_slow_fencing[heartbeat]",
     "real/remote/test_handshake.py",
     "real/remote/test_operating.py",
     "real/remote/test_protocol.py",
@@ -85,7 +86,8 @@ PEERS = (
     "real/remote/test_remote_nodes.py::test_power_loss_of_the_connection_host_restarts_nothing[dc]",
     "real/remote/test_tools.py",
 )
-"""The lab and slow tests that .ci/run runs: with the real corosync, pacemaker-remoted, booth, pcs and crmsh."""
+"""The lab and slow tests that .ci/run runs: with the real corosync, pacemaker-remoted, booth, pcs, crmsh and DRBD's
+handlers."""
 
 RELEASE_ONLY = (
     # The gate has smaller runs of the same tests.
@@ -101,6 +103,10 @@ RELEASE_ONLY = (
     "real/installation/test_upgrade_from_release.py::test_no_resource_is_restarted[0.1.0-",
     "real/installation/test_upgrade_from_release.py::test_no_resource_is_restarted[0.2.0-",
     "real/installation/test_upgrade_from_release.py::test_no_resource_is_restarted[0.3.0-dc-first]",
+    # The gate splits such a pair on the built-in layer, with a fencing that fails.
+    "machines/test_two_nodes.py::test_a_split_with_an_earlier_release_runs_nothing_twice[corosync-",
+    "machines/test_two_nodes.py::test_a_split_with_an_earlier_release_runs_nothing_twice[heartbeat-disabled]",
+    "machines/test_two_nodes.py::test_a_split_with_an_earlier_release_runs_nothing_twice[heartbeat-working]",
     # tests/machines stops and upgrades whole clusters too.
     "real/failover/test_stop_and_start.py::test_services_start_again_after_every_node_was_stopped[3]",
     "real/installation/test_reload.py::test_nodes_are_upgraded_in_place_one_by_one",
@@ -146,6 +152,7 @@ EXTRA = (
     "machines/test_roll.py::test_three_nodes_reboot_and_a_failed_command_stops_the_roll[corosync]",
     "machines/test_self_fencing.py::test_a_mute_node_is_reset_and_no_healthy_one[corosync]",
     "machines/test_tutorial.py::test_from_the_package_to_a_failover[corosync]",
+    "machines/test_two_nodes.py::test_the_survivor_keeps_and_restarts_its_services_while_it_cannot_fence[corosync]",
     "machines/test_upgrades.py::test_from_the_package[0.3.0-corosync]",
     # Each takes several minutes. The gate always installs and upgrades the package, and runs pcs in test_clients.py.
     "machines/test_ansible.py",

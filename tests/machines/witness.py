@@ -28,6 +28,8 @@ def logged_events(machine: Machine) -> list[LogEvent]:
 class Witness:
     def __init__(self, machines: Machines) -> None:
         self.machines = machines
+        self.unfenceable: set[str] = set()
+        """The nodes whose fencing the test has made fail."""
         self._explained: Counter[tuple[str, str, str]] = Counter()
 
     def check_stops(self, allowed_on: Collection[str] = ()) -> None:
@@ -64,7 +66,7 @@ class Witness:
         for machine in self.machines:
             for event in logged_events(machine):
                 assert not (isinstance(event, OperationFinished) and event.status == "timeout"), f"{machine}: {event}"
-                assert not isinstance(event, FencingFailed), f"{machine}: {event}"
+                assert not isinstance(event, FencingFailed) or event.node in self.unfenceable, f"{machine}: {event}"
             if machine.is_on:
                 machine.await_boot()
                 found = machine.run(["journalctl", "--quiet", "--grep", TROUBLE], check=False).stdout

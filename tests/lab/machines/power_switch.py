@@ -29,9 +29,14 @@ class PowerSwitch(socketserver.ThreadingTCPServer):
         self.outlets = {str(machine.number): machine for machine in machines}
         self.fenced: list[str] = []
         """The machines whose outlet was turned off, in order."""
+        self.has_power = True
+        """Without power, the switch ends each connection at once. Its outlets stay as they are."""
         self._turned_off: set[str] = set()
         with machines.network():
             super().__init__((ADDRESS, PORT), _Session)
+
+    def verify_request(self, request, client_address) -> bool:
+        return self.has_power
 
     def execute(self, command: list[str]) -> str:
         """Carry out a command, and return its output. An outlet is on even if its machine has halted or crashed."""

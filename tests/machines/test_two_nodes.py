@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""One of two nodes loses its peer. It keeps its own services, and starts the peer's only after a fencing."""
+
+import pytest
+
+from ha.log_events import FencingFailed
+from tests.lab.hosts import wait_until
+from tests.machines import services
+from tests.machines.cluster import INSTALL, TIMEOUT_S, booted, deliver_package, image_for, running
+from tests.machines.witness import logged_events
+
+STOPPING_RELEASE = "0.3.0"
+"""The last release in which the survivor of two nodes stops its resources."""
+OLD, NEW = "n1", "n2"
+GRACE_S = 1
+ONE_ON_EACH = f"""<configuration>
+<resources><primitive id="mail" class="ocf" provider="lab" type="probe"/></resources>
+<constraints>
+  <rsc_location id="store-at-home" rsc="store" node="{OLD}" score="1000"/>
+  <rsc_location id="mail-at-home" rsc="mail" node="{NEW}" score="1000"/>
+</constraints>
+</configuration>"""
+
+
+def failed_fencings(machine):
+    return sum(isinstance(event, FencingFailed) for event in logged_events(machine))
+
+
+def await_failed_fencing(machine):
+    before = failed_fencings(machine)
+    wait_until(lambda: failed_fencings(machine) > before, TIMEOUT_S, every=0.5, what=f"{machine} fails to fence")
+
+
+def events_since(cluster, count):
+    return [(each.host, each.action, each.resource) for each in cluster.machines.events()[count:]]
+
+
+def test_the_survivor_keeps_and_restarts_its_services_while_it_cannot_fence(layer):
+    with running(layer, count=2) as cluster:
+        survivor = cluster.group_node()
+        (idle,) = set(cluster.nodes) - {survivor}
+        count = len(cluster.machines.events())
+        restart = [(survivor, "stop", "shop"), (survivor, "start", "shop")]
+        cluster.witness.unfenceable.add(idle)
+        with cluster.disturbing(survivor, without=[idle]):
+            cluster.switch.has_power = False
+            cluster[idle].power_off()
+            await_failed_fencing(cluster[survivor])
+            cluster.run(survivor, "systemctl kill --signal KILL shop")
+            wait_until(lambda: len(events_since(cluster, count)) >= len(restart), TIMEOUT_S, what="shop restarts")
+            assert not cluster.status(survivor)["quorum"]
+            cluster.run(survivor, f"ha fencing confirm {idle}")
+        assert cluster.status(survivor)["quorum"]
+
+        with cluster.disturbing(survivor):  # the device may move
+            cluster.switch.has_power = True
+            cluster[idle].power_on()
+        assert events_since(cluster, count) == [*restart, (idle, "start", services.CLONED)]
+        cluster.check_services()
+
+
+def start_mixed_pair(cluster, layer):
+    """Run the group on the node with the earlier release, and the resource `mail` on the other."""
+    deliver_package(cluster[NEW])
+    cluster.run(NEW, INSTALL)
+    assert STOPPING_RELEASE in cluster.run(OLD, "ha --version")
+    cluster.create(layer)
+    cluster.start(layer)
+    cluster.add_services()
+    with cluster.disturbing(*cluster.nodes):
+        cluster.run(OLD, f"cibadmin --modify --allow-create --xml-text '{ONE_ON_EACH}'")
+
+
+def places(cluster):
+    return cluster.hosts_of(services.GROUP[0]), cluster.machines.running("mail")
+
+
+def split_with_working_fencing(cluster, dc, other):
+    boots = cluster[other].boots
+    cluster.to_be_fenced.append(other)
+    cluster.machines.partition([dc])
+    wait_until(lambda: places(cluster) == ([dc], [dc]), TIMEOUT_S, every=0.5, what=f"{dc} takes over")
+    cluster[other].await_boot(after=boots)
+
+
+def split_with_failing_fencing(cluster, dc, other):
+    cluster.witness.unfenceable.update(cluster.nodes)
+    cluster.switch.has_power = False
+    cluster.machines.partition([dc])
+    await_failed_fencing(cluster[other])
+    wait_until(lambda: not cluster.hosts_of(services.GROUP[0]), TIMEOUT_S, every=0.5, what=f"{OLD} stops the group")
+    assert places(cluster) == ([], [NEW])
+
+
+def split_without_fencing(cluster, dc, other):
+    """A DC of the earlier release has committed both nodes to stop, so its peer must not keep anything."""
+    expected = [], [NEW] if dc == NEW else []
+    cluster.machines.partition([dc])
+    wait_until(lambda: places(cluster) == expected, TIMEOUT_S, every=0.5, what=f"the services run on {expected}")
+    with pytest.raises(TimeoutError):
+        wait_until(lambda: places(cluster) != expected, 3 * GRACE_S, every=0.5)
+
+
+SPLITS = {
+    "working": split_with_working_fencing,
+    "failing": split_with_failing_fencing,
+    "disabled": split_without_fencing,
+}
+
+
+@pytest.mark.parametrize("fencing", SPLITS)
+def test_a_split_with_an_earlier_release_runs_nothing_twice(layer, fencing):
+    """Each release is the DC of one split, and of the cluster after it. The witness checks that nothing ran twice."""
+    with booted(image_for(layer, STOPPING_RELEASE), 2) as cluster:
+        start_mixed_pair(cluster, layer)
+        if fencing == "disabled":
+            cluster.run(OLD, f"ha option set stonith-enabled=false takeover-grace={GRACE_S}s")
+        first = cluster.status(OLD)["dc"]
+        (second,) = set(cluster.nodes) - {first}
+        for dc, other in ((first, second), (second, first)):
+            if cluster.status(dc)["dc"] != dc:
+                with cluster.disturbing(*cluster.nodes):
+                    cluster.run(other, "systemctl restart heartbeat")
+            assert (cluster.status(dc)["dc"], places(cluster)) == (dc, ([OLD], [NEW]))
+            with cluster.disturbing(*cluster.nodes):
+                SPLITS[fencing](cluster, dc, other)
+                cluster.machines.heal()
+            assert (cluster.status(dc)["dc"], places(cluster)) == (dc, ([OLD], [NEW]))
+            cluster.switch.has_power = True
+            cluster.check_services()
