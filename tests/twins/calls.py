@@ -135,6 +135,8 @@ def notable(calls: Iterable[Call], scenario: Scenario) -> list[Call]:
             last[place] = call.result
             if call.result in HEALTHY:
                 continue
+        elif scenario.repeats and call.kind == "fence" and not call.result and call.name in [c.name for c in found]:
+            continue  # whether a retry is under way depends on the moment
         else:
             last.pop(place, None)
         found.append(call)

@@ -39,3 +39,10 @@ def test_a_monitor_that_is_running_when_a_step_begins_belongs_to_that_step(tmp_p
         (tmp_path / f"{began}-n1-1.begin").write_text(f"kind=resource\0subject=app\0action={action}\0directory=/\0")
         (tmp_path / f"{began}-n1-1.end").write_text(f"{ended} 7\n")
     assert [call.began for call in CallLog(tmp_path).of_step(100.0)] == [99.9, 100.2]
+
+
+def test_with_repeats_a_retry_that_is_under_way_is_not_shown():
+    repeating = scenario.parse("a/b", "about: It fails.\nrepeats: true")
+    failed, running = (call("power", "off", "n1", result, "fence", option_nodename="n2") for result in ("1", ""))
+    assert list(describe([failed, failed, running], repeating)) == ["fence n2: power off -> 1"]
+    assert list(describe([running], repeating)) == ["fence n2: power off -> no result"]

@@ -1,0 +1,19 @@
+about: The promoted instance fails on the survivor while the fencing fails.
+difference: restart-before-fencing
+repeats: true
+config:
+  resources:
+    db:
+      promotable: {}
+      monitor: [{interval: 1s, role: Promoted}, {interval: 1500ms, role: Unpromoted}]
+steps: |
+  n1$ crm_attribute -N n1 -n master-db -v 10
+  n1$ crm_attribute -N n2 -n master-db -v 5
+  configure
+
+  agent power reboot: result 1
+  power off n2
+  wait until fencing history n2: *failed*
+  kill db on n1
+  sleep 8
+  look
