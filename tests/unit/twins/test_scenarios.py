@@ -40,7 +40,7 @@ def test_each_deliberate_difference_exists_and_is_on_the_page_on_compatibility(s
     different = [each for each in scenarios if each.difference]
     assert [each.name for each in different if each.expected.read_text() == each.recorded.read_text()] == []
     listed = re.findall(r"^\| `([a-z-]+)` \|", PAGE.read_text().partition("## The daemons")[2], re.MULTILINE)
-    assert {each.difference for each in different} <= set(listed)
+    assert sorted(listed) == sorted({each.difference for each in different})
 
 
 def test_the_gate_plays_a_scenario_of_each_folder(scenarios):
