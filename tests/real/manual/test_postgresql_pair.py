@@ -139,10 +139,12 @@ def test_pgsql_continues_without_its_replica_once_that_is_fenced(fencing: str, l
         database.assert_primary_is_undisturbed()
 
 
-def test_without_fencing_pgsql_continues_once_the_operator_confirms() -> None:
+@pytest.mark.parametrize("policy", ["stop", "ignore"])
+def test_without_fencing_pgsql_continues_once_the_operator_confirms(policy: str) -> None:
     with running_database(PgsqlOnPair()) as database:
         pair = database.pair
         pair.set_option("stonith-enabled", "false")
+        pair.set_option("no-quorum-policy", policy)
         pair.settle()
         pair.lab[database.replica].power_off()
         database.outlast_a_monitor()
