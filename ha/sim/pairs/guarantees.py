@@ -194,7 +194,12 @@ class Survivor(Watcher):
                 raise Violation(KEEPS, f"{resource_id} is not {state} again on {self.node.name} after {calm_ms} ms")
 
     def _check_stopped(self, calm_ms: int) -> None:
-        for resource_id, state in self.node.agents.states.items():
+        """With fencing, as in Pacemaker, a stop waits for the stops of its dependents on the unfenced peer."""
+        states, has_fencing = self.node.agents.states, self._pair.means != "none"
+        for resource_id, state in states.items():
+            others = self._dependents[resource_id] - {resource_id}
+            if has_fencing and any(name not in self._had or name in self._released for name in others):
+                continue
             may_stay = self._pair.policy == "demote" and resource_id == REPLICA and state == "started"
             if state != "stopped" and not may_stay:
                 raise Violation(STOPS, f"{resource_id} is {state} on {self.node.name} after {calm_ms} ms")
