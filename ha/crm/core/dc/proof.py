@@ -6,7 +6,8 @@ node shows that: its disk says that it ran last, and its CIB that the peer is do
 
 Rules. ccm gives such a node no quorum, and marks its view with `needs_proof`.
 
-* The peer is unclean, so that even no-quorum-policy=ignore starts nothing before a fencing.
+* The peer is unclean, so that even no-quorum-policy=ignore starts nothing before a fencing. That also holds for a
+  node that has run alone under that policy without quorum, of which ccm knows nothing.
 * Any fencing or confirmation of the peer is proof, and gives quorum.
 * The DC has the peer fenced only if its devices report it as off (`ha.stonith.core.absent_peer`). It repeats that
   request, because a device may be starting too, or be behind the same broken network.
@@ -31,6 +32,7 @@ QUICK_REQUESTS = 30
 class Proof:
     def __init__(self, local: LocalState, shared: SharedParts, confirmations: Confirmations) -> None:
         self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
+        self._cold_start = local.cold_start
         self._status, self._nodes = shared.status, shared.nodes
         self._confirmations = confirmations
         self._view: ViewId | None = None
@@ -46,8 +48,16 @@ class Proof:
         (peer,) = view.votes.keys() - view.names()
         return "" if peer in self._confirmations.fenced else peer
 
+    def _unmet_peer(self) -> str:
+        """Return the peer if this node has not met it since its start, and would run resources without quorum."""
+        view = self._membership.required_view()
+        if view.quorate or not self._membership.is_pair or self._configuration.current.no_quorum_policy != "ignore":
+            return ""
+        absent = view.votes.keys() - view.names() - self._confirmations.fenced
+        return next(filter(self._cold_start.has_never_met, absent), "")
+
     def on_cib_loaded(self) -> None:
-        peer = self._peer()
+        peer = self._peer() or self._unmet_peer()
         if not peer or not self._configuration.current.stonith_enabled:
             return
         record = self._status.copy.nodes.get(peer)
