@@ -100,6 +100,8 @@ class NodeStatus(Message, frozen=True, kw_only=True):
     """For this node only: the latest generation that began after a clean shutdown in the same boot."""
     early_ms: int = 0
     """How long before the end of its deadtime the node was declared dead, because it was reported to be off."""
+    is_restart: bool = False
+    """For this node only: this generation has replaced another under the same rmd, as in a reload, without leaving."""
 
 
 class NodeFenced(Message, frozen=True, kw_only=True):

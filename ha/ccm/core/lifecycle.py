@@ -57,8 +57,8 @@ class Lifecycle:
         return void
 
     def on_stopping(self) -> None:
-        # The node may be leaving, or only this worker may be replaced. Keeping `complete` after leaving could cause
-        # split brain, so it is cleared, and restored if the next worker finds the same heartbeat generation.
+        # The node may be leaving, or only its workers may be replaced. Keeping `complete` after leaving could cause
+        # split brain, so it is cleared, and restored if the next worker finds that heartbeat has not left.
         self._stopping = True
         if self.context.state.complete:
             self.context.save(complete=False, complete_in=self.context.links.peers[self.context.node].generation)
@@ -74,7 +74,8 @@ class Lifecycle:
                 message.boot_id, "the node has booted" if self.context.state.life else "first start"
             )
         elif self.context.state.complete_in:
-            self.context.save(complete=message.generation == self.context.state.complete_in, complete_in=0)
+            has_stayed = message.is_restart or message.generation == self.context.state.complete_in
+            self.context.save(complete=has_stayed, complete_in=0)
         self._incarnations = max(self._incarnations, 1)
         self.start_if_ready()
 

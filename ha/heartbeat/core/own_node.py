@@ -87,6 +87,7 @@ class OwnNode:
             boot_id=context.boot_id,
             evidence="this node",
             returned_in=self.run_records.returned_in,
+            is_restart=self.run_records.has_restarted,
         )
 
     def _consider_active(self) -> None:

@@ -22,6 +22,8 @@ class RunRecords:
         self.pair_id = pair_id
         self.returned_in = 0
         """The latest generation that began after a clean shutdown in the same boot, or 0."""
+        self.has_restarted = False
+        """This run `is_restart`."""
 
     def is_restart(self, started: Started) -> bool:
         """Return True if this worker replaces one that ran under the same rmd and did not leave the cluster."""
@@ -43,7 +45,8 @@ class RunRecords:
         start = f"{started.incarnation} {context.boot_id} {generation} {started.seed}"
         context.transmitter.begin(generation, uuid, Nonces(hashlib.sha256(start.encode()).digest()[:SALT_BYTES]))
         self._record_return(started)
-        if not self.is_restart(started):  # on a restart the file is up to date, and each write delays our first packet
+        self.has_restarted = self.is_restart(started)
+        if not self.has_restarted:  # on a restart the file is up to date, and each write delays our first packet
             context.emit(Persist(RUN_FILE, self._run_record(clean=False)))
 
     def record_clean_shutdown(self) -> None:

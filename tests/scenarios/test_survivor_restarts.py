@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What one of two nodes may still rely on after a reload, and what it may not after a boot."""
+
+import pytest
+
+from ha.sim.worker_faults import reload
+from tests.scenarios.test_survivor import LAYERS, SWITCH, Pair, service
+
+on_both_layers = pytest.mark.parametrize("layer", LAYERS)
+
+
+@on_both_layers
+@pytest.mark.parametrize("reloads_after_ms", [100, 5_000], ids=["before the loss is noticed", "as a survivor"])
+def test_a_reloaded_survivor_keeps_its_resources_and_takes_over_after_the_fencing(layer, reloads_after_ms):
+    pair = Pair(SWITCH, *service("web", "n1"), *service("db", "n2"), ground=layer)
+    pair.split(0)
+    pair.power_off("n2")
+    pair.world.run_for(reloads_after_ms)
+    reload(pair, pair.node("n1"))
+    pair.run(5)
+    assert pair.calls == []
+    pair.behave()
+    pair.run(15)
+    assert pair.calls == ["start db n1"]
+
+
+@on_both_layers
+def test_a_node_that_ran_alone_by_ignoring_quorum_fences_its_peer_again_after_a_boot(layer):
+    pair = Pair(SWITCH, "property no-quorum-policy=ignore", *service("web", "n1"), ground=layer)
+    pair.power_off("n1")
+    pair.power_off("n2")
+    pair.cut("n1", "n2")
+    for node in ("n2", "n1", "n2"):
+        pair.start([node])
+        pair.run(14)
+        assert pair.places()["web"] == [node]
