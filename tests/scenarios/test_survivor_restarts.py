@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What one of two nodes may still rely on after a reload, and what it may not after a boot."""
+"""What one of two nodes may still rely on after a reload, and what it may not after a boot of either."""
 
 import pytest
 
 from ha.sim.worker_faults import reload
+from ha.stonith.msg import FencingStatus, GetFencingStatus
 from tests.scenarios.test_survivor import LAYERS, SWITCH, Pair, service
 
 on_both_layers = pytest.mark.parametrize("layer", LAYERS)
@@ -34,3 +35,19 @@ def test_a_node_that_ran_alone_by_ignoring_quorum_fences_its_peer_again_after_a_
         pair.start([node])
         pair.run(14)
         assert pair.places()["web"] == [node]
+
+
+def test_a_device_test_that_took_the_dead_peer_for_running_is_repeated_when_it_is_back():
+    pair = Pair(SWITCH, deadtime="30")
+
+    def has_passed():
+        status = pair.ask("n1", "stonithd", GetFencingStatus(request_id=pair.request_id()), FencingStatus)
+        return [drill.ok for drill in status.drills if drill.node == "n1"]
+
+    pair.run(40)
+    pair.power_off("n2")
+    pair.run(40)
+    assert has_passed() == [False]
+    pair.start(["n2"])
+    pair.run(10)
+    assert has_passed() == [True]

@@ -9,7 +9,8 @@ For an sbd device, the disks' msgwait is read after the monitor, and compared wi
 The three calls are read-only. They wait in the device's queue like a monitor, and fencing goes first. The first test
 runs a minute after a device was added or changed, and later ones every `fencing-drill-interval`. The nodes take turns,
 because many devices accept few sessions. A device with detect-power-off is tested within seconds if no test has found
-one of its members on yet. Commands, options and messages call a test a "drill".
+one of its members on yet, and so is any device whose last test failed for a node that joins. Commands, options and
+messages call a test a "drill".
 """
 
 from __future__ import annotations
@@ -116,18 +117,27 @@ class DeviceTests:
         self.test_unseen_members()
 
     def test_unseen_members(self) -> None:
-        """Bring forward the test of each device with detect-power-off that has not reported a member as on, once."""
+        """Bring forward the test of each device that has yet to report a member as on, once while it is a member."""
         devices = [self._registry.configuration.devices[name] for name in self._due]
         unseen = {
             (device.id, self._definitions[device.id], member)
             for device in devices
-            if device.detects_power_off
-            for member in {*self._cluster.members} - {self._node, *self.seen_on(device, self._node)}
+            for member in self._members_to_see(device) - {self._node}
             if self._registry.reach(device, member) is not False
         }
         for name in sorted({name for name, _, _ in unseen - self._unseen}):
             self._arm(name, min(self._due[name], self._own_turn(POWER_TEST_DELAY_MS)))
         self._unseen = unseen
+
+    def _members_to_see(self, device: Device) -> set[str]:
+        """Return the members that detect-power-off waits for, and those whose status failed in the last test.
+
+        A node that has lost power stays a member for its deadtime. A test in that time takes the mapping for wrong.
+        """
+        members, last = set(self._cluster.members), self.known.get((device.id, self._node))
+        failed = {each.target for each in last.checks if not each.ok} if last is not None else set()
+        unseen = members.difference(self.seen_on(device, self._node)) if device.detects_power_off else set()
+        return unseen | (members & failed)
 
     def _own_turn(self, delay_ms: int) -> Instant:
         """Return when this node may test a device, if the first node does so after `delay_ms`."""
