@@ -176,7 +176,7 @@ def test_sections_that_pacemaker_requires_are_added():
     [
         ("Heartbeat", "false", "ignore", "set no-quorum-policy=ignore"),
         ("Heartbeat", "true", "stop", ""),
-        ("corosync", "false", "stop", "the other has no quorum"),
+        ("corosync", "false", "stop", "does not take over"),
     ],
 )
 def test_the_survivor_of_two_nodes_without_fencing(stack, fencing, policy, remark):
