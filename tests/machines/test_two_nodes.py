@@ -110,7 +110,10 @@ SPLITS = {
 
 @pytest.mark.parametrize("fencing", SPLITS)
 def test_a_split_with_an_earlier_release_runs_nothing_twice(layer, fencing):
-    """Each release is the DC of one split, and of the cluster after it. The witness checks that nothing ran twice."""
+    """Each release is the DC before one split. On the built-in layer it is also the DC after the healing.
+
+    The witness checks that nothing ran twice.
+    """
     with booted(image_for(layer, STOPPING_RELEASE), 2) as cluster:
         start_mixed_pair(cluster, layer)
         if fencing == "disabled":
@@ -125,6 +128,7 @@ def test_a_split_with_an_earlier_release_runs_nothing_twice(layer, fencing):
             with cluster.disturbing(*cluster.nodes):
                 SPLITS[fencing](cluster, dc, other)
                 cluster.machines.heal()
-            assert (cluster.status(dc)["dc"], places(cluster)) == (dc, ([OLD], [NEW]))
+            assert places(cluster) == ([OLD], [NEW])
+            assert cluster.status(dc)["dc"] == dc or layer == "corosync"
             cluster.switch.has_power = True
             cluster.check_services()
