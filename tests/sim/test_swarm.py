@@ -92,6 +92,8 @@ FOUND = (
     15000955,  # a shutdown was refused because of a probe that then found nothing, and was not scheduled again
     16000202,  # the simulator's own fault: it expected an idle cluster while the fence device's monitor still hung
     16000218,  # the simulator's own fault: it expected an alarm before a long deadtime had passed
+    18000081,  # a node was reloaded just before it lost its peer, and could not gain quorum any more
+    18000201,  # a fence device was tested within the deadtime of a dead node, and its mapping counted as wrong
 )
 
 

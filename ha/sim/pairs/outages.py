@@ -55,8 +55,8 @@ class Outage:
         self._cluster, self._world, self._chance = context.cluster, context.cluster.world, context.chance
         self._node = context.node()
         self._peer = self._world.nodes[peer_of(self._node.name)]
-        dependents = dependents_of(plan, context.resources)
-        self._checks = {name: Survivor(self._world, name, pair, dependents) for name in NODES}
+        self._dependents = dependents_of(plan, context.resources)
+        self._checks = {name: Survivor(self._world, name, pair, self._dependents) for name in NODES}
         self._check = self._checks[self._node.name]
         self._failures = 0
 
@@ -152,6 +152,7 @@ class Outage:
         self._failures += 1
         resource_id = self._chance.choice(active + [REPLICA] * 3 * agents.may_be_promoted(REPLICA))
         self._check.on_failure(resource_id)
+        self._checks[self._peer.name].release(self._dependents[resource_id] - {resource_id})  # it may still get reports
         if self._chance.random() < 0.6:
             self._interrupt_recovery(resource_id)
         if self._chance.random() < 0.5:
