@@ -23,6 +23,7 @@ from ha.crm.model import FEATURE_SET
 from ha.heartbeat import core as heartbeat_core
 from ha.heartbeat.model import AuthKeys, HaCf, parse, parse_authkeys
 from ha.heartbeat.model.api import ApiHangUp, ApiSend
+from ha.ipc.disks import ReadDiskFaults
 from ha.machine import Client, Effect, Event, Instant, Local, Machine, Members, Outbox, Received
 from ha.node_config import on_corosync
 from ha.recording import Header, RecordingError
@@ -33,8 +34,10 @@ from ha.sim.corosync_guarantees import MembersHaveTheVotes, NoOutdatedQuorum
 from ha.sim.guarantees import all_checkers
 from ha.sim.network import PING_ADDRESS, ucast_lines
 from ha.sim.plan import REPLICA, TICKET, TICKETED, Plan
+from ha.sim.process import Process
 from ha.sim.remote import adapter as channels
 from ha.sim.rings import service as corosync
+from ha.sim.worker_files import recorded_faults
 from ha.sim.workers import Setup, WorkerKind, Wrap
 from ha.sim.world import Service, Stack, World
 
@@ -203,6 +206,10 @@ CLASSIC_API: dict[type, Service] = dict.fromkeys(
 """Fake adapters for Heartbeat's classic client socket, which has no clients in the simulator."""
 
 
+def _read_disk_faults(world: World, process: Process, operation: str, request: object) -> None:
+    process.finish(operation, tuple(recorded_faults(process.host).values()))
+
+
 def production(options: dict[str, str]) -> Stack:
     """Return the stack of production workers, with the hang deadlines that their daemons set.
 
@@ -226,7 +233,8 @@ def production(options: dict[str, str]) -> Stack:
         WorkerKind("tengine", _tengine, on_demand=True),
         WorkerKind("connectd", _connectd, on_demand=True),
     )
-    adapters = (CLASSIC_API, *(adapter.SERVICES for adapter in (cib, lrm, stonith, pe, register, channels)))
+    disks: dict[type, Service] = {ReadDiskFaults: _read_disk_faults}
+    adapters = (CLASSIC_API, disks, *(adapter.SERVICES for adapter in (cib, lrm, stonith, pe, register, channels)))
     return Stack((*layer, *above), {kind: serve for services in adapters for kind, serve in services.items()})
 
 
