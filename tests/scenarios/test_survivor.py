@@ -122,6 +122,22 @@ def test_the_policy_does_not_apply_and_a_healed_split_restarts_nothing(policy):
     assert not pair.cib("n1").xpath("status/node_state[@peer-fence-result != '']")
 
 
+@pytest.mark.parametrize("layer", LAYERS)
+@pytest.mark.parametrize("agent_s", [8, 30])
+def test_a_split_that_heals_before_a_slow_fencing_succeeds_ends_on_the_survivor(layer, agent_s):
+    pair = Pair(SWITCH, *service("a", "n1"), *service("b", "n2"), ground=layer)
+    pair.break_switch(SwitchFault("fails", "n1"))
+    pair.break_switch(SwitchFault("slow", "n2", extra_ms=agent_s * 1000))
+    pair.cut("n1", "n2")
+    pair.run(5)
+    pair.heal()
+    assert pair.world.run_while(lambda: pair.node("n2").powered, 40_000)
+    pair.behave()
+    pair.power_off("n2")
+    pair.run(10)
+    assert pair.calls == ["start b n1"]
+
+
 def test_a_resource_is_restarted_during_a_slow_fencing_also_if_its_first_start_fails():
     pair = Pair(SWITCH, "property start-failure-is-fatal=false", *service("a", "n1"))
     pair.break_switch(SwitchFault("slow", extra_ms=40_000))
