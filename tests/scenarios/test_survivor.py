@@ -11,7 +11,7 @@ from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.power import SwitchFault
-from ha.sim.remote.hosts import add_remote_host
+from ha.sim.remote.hosts import add_guest, add_remote_host
 from ha.sim.stack import make_world
 from ha.sim.world import Watcher
 from ha.stonith.msg import ConfirmFenced, Fenced
@@ -41,9 +41,11 @@ def database(primary):
 class Pair(Cluster, Watcher):
     """Two idle nodes with n1 as the DC. `calls` are the later calls of agents, except monitors and notifications."""
 
-    def __init__(self, *lines, xml="", remote="", **options):
+    def __init__(self, *lines, xml="", remote="", guest=(), **options):
         super().__init__(make_world(["n1", "n2"], options, seed=1))
         self.calls, self.notified = [], []
+        if guest:
+            add_guest(self.world, *guest)
         if remote:
             add_remote_host(self.world, remote)
             self.start([remote])
@@ -298,6 +300,16 @@ def test_only_the_half_with_the_connection_restarts_a_resource_on_a_remote_node(
     assert pair.calls == []
     pair.crash_resource("a", "r1")
     assert pair.calls == ["stop a r1", "start a r1"]
+
+
+@pytest.mark.parametrize("host", ["n1", "n2"])
+def test_a_guest_and_its_resources_are_restarted_on_their_own_half(host):
+    pair = Pair(SWITCH, *service("vm", host, "meta remote-node=g1"), *service("a", "g1"), guest=("g1", "vm"))
+    pair.split()
+    assert pair.calls == []
+    pair.crash_resource("vm", host)
+    pair.run(60)
+    assert pair.calls == [f"stop vm {host}", f"start vm {host}", "start a g1"]
 
 
 def seconds_until_off(pair, node):
