@@ -52,9 +52,8 @@ class StartGuard:
         unreported = [node for node in view.names() if configuration.stonith_enabled and self._has_not_rejoined(node)]
         unreported += filter(self._cold_start.has_never_met, sorted(self._recovery.deadlines))
         is_frozen = not view.quorate and configuration.freezes
-        held = _as_pairs(
-            self._status.copy.held_by(self._joins.confirmed_members()) if unreported or is_frozen else None
-        )
+        needs_held = bool(unreported) or is_frozen
+        held = _as_pairs(self._status.copy.held_by(self._joins.confirmed_members())) if needs_held else set()
         self._permitted = held | self._permitted if unreported and unreported == self._unreported else held
         self._unreported, self.refusals, self.awaited = unreported, [], []
         records = self._records([*view.names(), *self._status.copy.remote_nodes] if is_frozen else [])
@@ -76,7 +75,7 @@ class StartGuard:
         name = request.resource["id"]
         if request.task not in ("start", "promote") or request.resource.get("class") == "stonith":
             return ""
-        if name in self._maybe_elsewhere if self._kept is None else (request.task, name) not in self._kept:
+        if self._may_run_on_lost_node(request.task, name):
             return "there is no quorum, and it may be active on a lost node"
         if self._awaits_standby(request.node):
             return f"{request.node} starts in standby, which the CIB does not show yet"
@@ -87,6 +86,11 @@ class StartGuard:
         if request.task == "start" and configuration.stonith_enabled and joiner is not None and joiner.reports_sbd:
             return self._sbd.objection(request.node, configuration.sbd_devices)
         return ""
+
+    def _may_run_on_lost_node(self, task: str, name: str) -> bool:
+        if self._kept is not None:
+            return (task, name) not in self._kept
+        return name in self._maybe_elsewhere
 
     def _awaits_standby(self, node: str) -> bool:
         joiner, wanted = self._joins.joiners.get(node), self._standby_writes.pending.get(node)
@@ -103,6 +107,5 @@ class StartGuard:
         return [self._status.copy.nodes[node] for node in nodes if node in self._status.copy.nodes]
 
 
-def _as_pairs(held: Survivor | None) -> set[tuple[str, str]]:
-    held = held or Survivor()
+def _as_pairs(held: Survivor) -> set[tuple[str, str]]:
     return {("start", name) for name in held.started} | {("promote", name) for name in held.promoted}
