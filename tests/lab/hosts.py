@@ -30,6 +30,8 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 
+from tests.polling import attempts
+
 HERE = Path(__file__).resolve().parent
 PAGE = os.sysconf("SC_PAGE_SIZE")
 CPUACCT = Path("/sys/fs/cgroup/cpuacct")
@@ -79,15 +81,11 @@ def now() -> float:
 
 
 def wait_until(test, timeout: float, every: float = 0.01, what: str = "condition"):
-    """Poll test() until it is true; return its value."""
-    end = now() + timeout
-    while True:
-        value = test()
-        if value:
+    """Poll test() until it is true; return its value. `every` is the shortest pause."""
+    for _ in attempts(timeout, every):
+        if value := test():
             return value
-        if now() > end:
-            raise TimeoutError(f"{what}: not within {timeout:g} s")
-        time.sleep(every)
+    raise TimeoutError(f"{what}: not within {timeout:g} s")
 
 
 @contextlib.contextmanager
