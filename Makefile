@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# make demo   a three-node cluster on this machine, without root
-# make test   the test suite, in 10 to 15 minutes on two cores
-# make help   the rest
+# make demo    a three-node cluster on this machine, without root
+# make check   the linters and the unit tests
+# make test    those, the simulated clusters and real processes
+# make help    the rest
 
 PYTHON ?= python3
 VENV := .venv
@@ -10,7 +11,11 @@ READY := $(VENV)/.ready
 PARALLEL := $(BIN)/python -m pytest -n auto --dist worksteal
 # Without root, the nodes' heartbeats have no real-time priority and tolerate less load.
 BY_FILE := $(BIN)/python -m pytest -n $(if $(filter 0,$(shell id -u)),3,2) --dist loadfile
-IN_PROCESS := tests/sim tests/architecture tests/unit tests/property tests/fuzz tests/scenarios tests/conformance
+UNIT := tests/architecture tests/unit
+IN_PROCESS := tests/sim tests/scenarios $(UNIT) tests/property tests/fuzz tests/conformance
+QUICK := -m 'not heavy and not release'
+HEAVY := -m 'heavy and not release'
+GATE := -m 'not release'
 SEEDS ?= 1000
 FIRST ?= 1
 EXAMPLES ?= 100000
@@ -24,8 +29,28 @@ DIST ?= dist
 .DEFAULT_GOAL := help
 .PHONY: help setup demo docs lint lint-scripts check test test-long test-peers test-machines test-twins test-extra twins record-twins release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos lock deb install uninstall clean
 
-help: ## list the targets
-	@sed -n 's/^\([a-z-]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 22
+# A line that begins with "##" is printed as it stands, and a target with its description.
+help:
+	@sed -n -e 's/^\([a-z-]*\):[^#]*## /  make \1\t/p' -e 's/^## \{0,1\}//p' $(MAKEFILE_LIST) | expand -t 23
+
+## To test a change. Each command contains the one before:
+
+check: lint ## the linters and the unit tests
+	$(PARALLEL) $(QUICK) $(UNIT)
+
+test: lint ## also scenarios, short searches and real processes, without root
+	$(PARALLEL) $(QUICK) $(IN_PROCESS)
+	$(BY_FILE) $(QUICK) tests/real
+
+##   .ci/run	the gate: also the heavy tests and, as root, those with real peers and on hosts with systemd
+##
+## Before a release:
+
+release-check: ## as root: all that .ci/run leaves out (hours), or parts: make release-check ONLY='guests twins'
+	@unset ONLY MAKEFLAGS && .ci/release $(ONLY)
+
+##
+## To try, build and install:
 
 setup: $(READY) ## make .venv with every command in .venv/bin
 
@@ -41,6 +66,24 @@ docs: ## build the manual as a site with navigation and search, in build/html; a
 	@PYTHON='$(PYTHON)' SITE_TOOLS=.cache/site-tools sh init/site/build build/html
 	@echo "docs: open build/html/index.html"
 
+lock: ## raise the bundled libraries in init/libraries to their newest versions: make lock ONLY=cryptography
+	@PYTHON='$(PYTHON)' sh init/libraries/refresh $(ONLY)
+
+deb: ## build a Debian package in dist/, with its Python dependencies inside
+	@PYTHON='$(DEB_PYTHON)' COMPILED='$(COMPILED)' sh init/deb/build '$(DIST)'
+
+install: ## as root: the program into PREFIX/lib/ha, ha and rmd into PREFIX/sbin, units, init script and manual
+	@PYTHON='$(PYTHON)' PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' COMPILED='$(COMPILED)' sh init/install
+
+uninstall: ## as root: remove the installation and restore the files that it replaced; configuration and state stay
+	@PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' sh init/uninstall
+
+clean: ## remove the virtual environment and the tools' caches
+	rm -rf $(VENV) build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .cache/site-tools .ci/eslint/node_modules
+
+##
+## Parts of the gate:
+
 lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check --quiet .
@@ -50,53 +93,42 @@ lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 lint-scripts: ## ShellCheck on shell scripts and ESLint on the console, for the files added since release 0.2.0
 	@.ci/lint-scripts
 
-check: lint ## the fast loop: lint, unit tests, scenarios (7 to 12 minutes)
-	$(PARALLEL) -m 'not release' tests/architecture tests/unit tests/scenarios
+test-long: setup ## the heavy tests that run in one process, such as the simulator's searches
+	$(PARALLEL) $(HEAVY) $(IN_PROCESS)
 
-test: setup ## unit tests, scenarios, short searches, and real processes for every subject (10 to 15 minutes)
-	$(PARALLEL) -m 'not long' $(IN_PROCESS)
-	$(BY_FILE) -m 'not long and not lab and not slow' tests/real
+test-extra: setup ## the heavy tests with real processes, such as the manual's examples
+	$(BY_FILE) $(HEAVY) tests/real
 
-test-long: setup ## the long searches and more real-process tests
-	$(PARALLEL) -m 'long and not release' $(IN_PROCESS)
-	$(BY_FILE) -m 'long and not lab and not slow and not extra and not release' tests/real
+test-peers: setup ## as root: the tests with Debian's programs, such as corosync, pacemaker-remoted, pcs and Chromium
+	$(BY_FILE) $(GATE) tests/peers
 
-# In the files' own order, the long tests of crmsh and pcs start first.
-test-peers: setup ## as root: a core of the tests with the real corosync, pacemaker-remoted, booth, pcs and crmsh
-	$(BY_FILE) --no-loadscope-reorder -m '(lab or slow) and not release' tests/real
-
-test-machines: setup ## as root: a cluster's life on hosts with systemd, from the package, with fencing: HA_DEBIAN=13 for Debian 13
+test-machines: setup ## as root: a cluster's life on hosts with systemd, from the package: HA_DEBIAN=13 for Debian 13
 	$(BIN)/python -m tests.lab.machines.images
-	$(BIN)/python -m pytest -n 3 --dist worksteal -m 'not extra and not release' tests/machines
+	$(BIN)/python -m pytest -n 3 --dist worksteal $(GATE) tests/machines
 
-test-twins: setup ## as root: a broad sample of the scenarios whose outcome under Pacemaker is recorded (under eight minutes)
-	$(BIN)/python -m tests.twins gate
+test-twins: setup ## as root: a broad sample of the scenarios whose outcome under Pacemaker is recorded
+	$(BIN)/python -m pytest -n 4 --dist worksteal $(GATE) tests/twins
 
-test-extra: setup ## most examples of the manual, the console's other tests and, as root, further tests on hosts with systemd
-	$(BY_FILE) -m extra tests/real
-	$(BIN)/python -m tests.lab.machines.images
-	$(BIN)/python -m pytest -n 3 --dist worksteal -m extra tests/machines
+##
+## Longer runs and measurements:
 
-twins: setup ## as root: all those scenarios, on both cluster layers: make twins ONLY='fencing/*'
+lab: setup ## as root: all of tests/peers, with the repeats that the gate leaves out
+	$(BIN)/python -m pytest tests/peers
+
+shells: setup ## as root: all tests of crmsh and pcs, and those in QEMU guests
+	$(BIN)/python -m pytest tests/peers/compatibility tests/guests
+
+twins: setup ## as root: all twin scenarios, on both cluster layers: make twins ONLY='fencing/*'
 	$(BIN)/python -m tests.twins play $(if $(ONLY),'$(ONLY)')
 
 record-twins: setup ## as root: play them on the installed Pacemaker, and store its outcomes: make record-twins ONLY='fencing/*'
 	$(BIN)/python -m tests.twins record $(if $(ONLY),'$(ONLY)')
 
-release-check: ## as root, before a release: all that .ci/run leaves out (hours), or parts: make release-check ONLY='guests twins'
-	@unset ONLY MAKEFLAGS && .ci/release $(ONLY)
-
-minimum: ## the tests of `make check` with the oldest version of each package that pyproject.toml allows
+minimum: ## the unit tests and scenarios with the oldest version of each package that pyproject.toml allows
 	@PYTHON='$(PYTHON)' .ci/minimum
 
 sim: setup ## a swarm of simulated clusters: make sim SEEDS=5000; with operators during the faults: FIRST=15000000
 	$(BIN)/python -m ha.sim swarm --seeds $(FIRST)..$$(($(FIRST) + $(SEEDS) - 1)) --jobs 2
-
-lab: setup ## as root: all real-process tests with the marker `lab`, which run on hosts in network namespaces
-	$(BIN)/python -m pytest -m lab tests/real
-
-shells: setup ## all real-process tests with the marker `slow`, such as those of crmsh, pcs and the QEMU guests
-	$(BIN)/python -m pytest -m slow tests/real
 
 bench: setup ## print the figures of the benchmarks that need no lab
 	$(BIN)/python -m tests.bench
@@ -119,18 +151,3 @@ fuzz: setup ## malformed input for every parser, invalid requests for every core
 chaos: setup ## kill, freeze and partition nodes: lab hosts with fencing (as root), else a playground: make chaos MINUTES=30
 	@if [ "$$(id -u)" = 0 ]; then $(BIN)/python -m tests.real.programs.lab_chaos --minutes $(MINUTES) --layer both; \
 	else $(BIN)/python -m tests.real.programs.chaos --minutes $(MINUTES); fi
-
-lock: ## raise the bundled libraries in init/libraries to their newest versions: make lock ONLY=cryptography
-	@PYTHON='$(PYTHON)' sh init/libraries/refresh $(ONLY)
-
-deb: ## build a Debian package in dist/, with its Python dependencies inside
-	@PYTHON='$(DEB_PYTHON)' COMPILED='$(COMPILED)' sh init/deb/build '$(DIST)'
-
-install: ## as root: the program into PREFIX/lib/ha, ha and rmd into PREFIX/sbin, units, init script and manual
-	@PYTHON='$(PYTHON)' PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' COMPILED='$(COMPILED)' sh init/install
-
-uninstall: ## as root: remove the installation and restore the files that it replaced; configuration and state stay
-	@PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' sh init/uninstall
-
-clean: ## remove the virtual environment and the tools' caches
-	rm -rf $(VENV) build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .cache/site-tools .ci/eslint/node_modules

@@ -18,6 +18,8 @@ from tests.conformance import checker
 from tests.conformance.cases import CASES, NO_CASES
 from tests.conformance.determinism import equal_text
 
+pytestmark = pytest.mark.heavy
+
 NAMES = ("random-000001", "random-000285", "random-000410")
 SEEDS = ("0", "1", "4711")
 

@@ -11,6 +11,8 @@ import pytest
 from tests.conformance.cases import CASES, NO_CASES, RATCHET, verdicts
 from tests.conformance.run import passed_cases
 
+pytestmark = pytest.mark.heavy
+
 RECORDED: dict[str, dict[str, list[str]]] = json.loads(RATCHET.read_text())
 
 

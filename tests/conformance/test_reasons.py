@@ -27,7 +27,7 @@ from ha.pe.model.reasons import Reasons, fold
 from tests.conformance import checker
 from tests.conformance.cases import CASES, NO_CASES, case_folders, part_of
 
-pytestmark = pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
+pytestmark = [pytest.mark.heavy, pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)]
 NOW = 1_700_000_000
 PART = os.environ.get("HA_REASONS_ALL")
 STRIDE = 16

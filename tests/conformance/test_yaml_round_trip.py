@@ -6,6 +6,8 @@ import pytest
 from tests.conformance.cases import CASES, NO_CASES
 from tests.conformance.yaml_round_trip import results
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 @pytest.mark.parametrize("name", ["scheduler", "random"])

@@ -130,6 +130,7 @@ def test_broken_links_end_in_the_largest_fully_connected_sets(size: int) -> None
                 assert world.reachable(other, one), f"seed {seed}: {describe(world)}"
 
 
+@pytest.mark.heavy
 def test_nodes_are_added_and_deleted_under_faults() -> None:
     """Additions and deletions are requested on any node at any time, also on both sides of a partition.
 

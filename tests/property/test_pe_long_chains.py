@@ -7,6 +7,8 @@ import pytest
 
 from tests.unit.pe.test_long_chains import STARTS_STOPS_MIGRATIONS, decided
 
+pytestmark = pytest.mark.release
+
 MANY = 20_000
 
 

@@ -45,11 +45,13 @@ def play(path):
         assert [line for line in scenario.trace if NOT_IDLE in line] == []
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("path", SAMPLE, ids=lambda path: path.stem)
 def test_scenario_of_the_sample(path):
     play(path)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("path", [path for path in PORTABLE if path not in SAMPLE], ids=lambda path: path.stem)
 def test_scenario_outside_the_sample(path):
     play(path)

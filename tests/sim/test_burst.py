@@ -3,6 +3,8 @@
 
 from collections import Counter
 
+import pytest
+
 from ha.machine import Members, Remote, Send
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
@@ -10,6 +12,8 @@ from ha.sim.guarantees import unbatched
 from ha.sim.host import Slowness
 from ha.sim.stack import make_world
 from ha.sim.world import Watcher
+
+pytestmark = pytest.mark.heavy
 
 NODES = ["n1", "n2", "n3", "n4"]
 RESOURCES = 60

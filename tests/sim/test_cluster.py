@@ -42,6 +42,7 @@ def whole_run(seed: int) -> str:
     return Swarm(seed, make_world, swarm_configuration).run().fingerprint
 
 
+@pytest.mark.heavy
 def test_equal_seeds_give_equal_runs_under_any_hash_seed() -> None:
     program = "from tests.sim.test_cluster import whole_run; print(whole_run(3))"
     prints = {
@@ -59,6 +60,7 @@ def test_equal_seeds_give_equal_runs_under_any_hash_seed() -> None:
     assert prints != {whole_run(2)}
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("node", ["n1", "n2"], ids=["on the DC", "where the service is to run"])
 @pytest.mark.parametrize("worker", WORKERS)
 @pytest.mark.parametrize("effects", [0, 1, 2, 3, 5, 8, 13, 21])
@@ -75,6 +77,7 @@ def test_a_crash_between_any_two_effects_while_a_service_starts(node: str, worke
     assert sum(line.text == "web start" for line in world.trace) == 1, "the agent was started more than once"
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("node", ["n1", "n3"], ids=["on the DC", "on another"])
 @pytest.mark.parametrize("worker", WORKERS)
 @pytest.mark.parametrize("effects", [0, 1, 2, 4, 8, 16, 32])

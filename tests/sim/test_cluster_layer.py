@@ -72,6 +72,7 @@ def test_equal_seeds_give_equal_runs_under_any_hash_seed() -> None:
     assert prints != {cluster_layer_run(12).fingerprint}
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("worker", ["heartbeat", "ccm"])
 @pytest.mark.parametrize("effects", range(0, 60, 2))
 def test_a_crash_between_any_two_effects_of_a_join(worker: str, effects: int) -> None:
@@ -166,6 +167,7 @@ def test_a_heavy_node_outweighs_two_light_ones() -> None:
     assert [(len(view.members), view.quorate) for view in held] == [(2, False), (2, False), (1, True)]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(1, 7))
 def test_any_link_failures_in_a_large_cluster_end_in_agreed_views_and_no_traffic(seed: int) -> None:
     """In a cluster this large, only some nodes forward a report, and changes are reviewed in batches."""

@@ -153,6 +153,7 @@ def test_a_member_of_an_older_release_receives_multicasts_too() -> None:
     assert group.heard == dict.fromkeys(NODES, words)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(1, 13))
 def test_all_nodes_multicast_while_links_and_workers_fail(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     if seed % 2:

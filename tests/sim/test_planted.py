@@ -14,6 +14,8 @@ from ha.sim.world import World
 from tests.sim import planted, planted_disks, planted_pairs, planted_progress, planted_proofs
 from tests.sim.planted import Plant
 
+pytestmark = pytest.mark.heavy
+
 PLANTS = (
     *planted.PLANTS,
     *planted_disks.DISK_PLANTS,

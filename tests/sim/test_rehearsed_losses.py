@@ -7,6 +7,8 @@ import pytest
 
 from tests.rehearsed_losses import compare
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.mark.parametrize(
     ("seed", "traits"),

@@ -18,6 +18,8 @@ from ha.sim.scenario import Scenario, ScenarioError
 from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Swarm
 
+pytestmark = pytest.mark.heavy
+
 SCENARIOS = Path(__file__).parents[1] / "scenarios"
 SEEDS = (*range(1, 18), GIVING_UP_SEEDS, GIVING_UP_SEEDS + 1, LONG_PARTITION_SEEDS, PAIR_SEEDS + 17)
 

@@ -31,11 +31,13 @@ def test_a_few_extra_faults_pass(layer: str) -> None:
     run_search("--cases", "3-device-dc-off", "--every", "150", "--ground", layer)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("case", CASES)
 def test_a_sample_of_each_case_passes(case: str) -> None:
     run_search("--cases", case, "--every", "20")
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
 @pytest.mark.parametrize("case", CASES)
 def test_the_whole_search_passes(case: str, layer: str) -> None:

@@ -108,22 +108,26 @@ def run_swarm(first: int, count: int) -> None:
     assert done.returncode == 0, done.stdout[-20_000:] + done.stderr[-5_000:]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("first", [1, *LATER_KINDS])
 def test_the_first_seeds_of_each_kind_pass(first: int) -> None:
     run_swarm(first, 6 if first == 1 else 2)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("first", [1, *LATER_KINDS])
 def test_the_swarm_is_green(first: int) -> None:
     run_swarm(first, SEEDS // 2 if first == 1 else SEEDS // 6)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", FOUND)
 def test_seeds_that_found_bugs(seed: int) -> None:
     done = sim("replay", str(seed))
     assert done.returncode == 0, done.stdout[-20_000:]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [4000012, 4000015, 4000016])
 def test_a_disaster_that_one_node_survives(seed: int) -> None:
     """One node survives, out of five, out of two, and out of four with a tie-breaker."""

@@ -11,5 +11,5 @@ calls       reads those records, and describes them without depending on the ord
 status      the facts that crm_mon reports
 player      plays a scenario, and returns its outcome as text
 subjects    what the scenarios must cover
-gate        the scenarios that .ci/run plays
+test_twins  plays each scenario as a test
 """

@@ -3,14 +3,12 @@
 
 record   plays each on Pacemaker until two runs agree, and stores that outcome
 play     plays each on our cluster layers, and shows how the outcome differs from the stored one
-gate     does that for the scenarios of tests/twins/gate.py, each on one layer
 accept   stores our own outcome of the scenarios that name a deliberate difference
 """
 
 from __future__ import annotations
 
 import argparse
-import difflib
 import sys
 import time
 from concurrent.futures import ProcessPoolExecutor, as_completed
@@ -19,17 +17,12 @@ from pathlib import Path
 
 from tests.bench.lab_stack import prepare
 from tests.lab.hosts import LabError
-from tests.twins import gate
 from tests.twins import scenario as scenarios
 from tests.twins.player import play
-from tests.twins.scenario import LAYERS, Scenario
+from tests.twins.scenario import LAYERS, Scenario, difference
 from tests.twins.script import ScenarioError
 
 MAX_RECORDINGS = 3
-
-
-def difference(expected: str, outcome: str) -> str:
-    return "\n".join(list(difflib.unified_diff(expected.splitlines(), outcome.splitlines(), n=4, lineterm=""))[2:])
 
 
 def record(scenario: Scenario, stack: str, logs: Path | None) -> str:
@@ -64,15 +57,14 @@ def run(command: str, scenario: Scenario, stack: str, logs: Path | None) -> tupl
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("command", choices=("record", "play", "gate", "accept"))
+    parser.add_argument("command", choices=("record", "play", "accept"))
     parser.add_argument("names", nargs="*", metavar="NAME")
     parser.add_argument("--layer", choices=LAYERS, help="play on this cluster layer only")
     parser.add_argument("--jobs", type=int, default=4, help="the number of clusters at a time")
     parser.add_argument("--logs", type=Path, metavar="DIR", help="keep the hosts' logs there")
     arguments = parser.parse_intermixed_args()
-    patterns = gate.SCENARIOS if arguments.command == "gate" else arguments.names
     try:
-        chosen = [scenarios.load(name) for name in scenarios.names(*patterns)]
+        chosen = [scenarios.load(name) for name in scenarios.names(*arguments.names)]
     except ScenarioError as error:
         parser.error(str(error))
     if not prepare():
@@ -80,7 +72,6 @@ def main() -> int:
     runs = {
         "record": [(each, "pacemaker") for each in chosen],
         "accept": [(each, each.layers[0]) for each in chosen if each.difference],
-        "gate": [(each, each.layers[turn % len(each.layers)]) for turn, each in enumerate(chosen)],
         "play": [(each, layer) for each in chosen for layer in each.layers if arguments.layer in (None, layer)],
     }[arguments.command]
     failed = 0

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import difflib
 from fnmatch import fnmatch
 from pathlib import Path
 from typing import Any, Literal
@@ -33,6 +34,7 @@ class Scenario(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
     covers: list[str] = []
     difference: str = ""
     layers: tuple[Layer, ...] = LAYERS
+    gate: Layer | None = None
     nodes: int = 2
     remotes: int = 0
     show: list[Literal["queries", "senders"]] = []
@@ -102,3 +104,7 @@ def names(*patterns: str) -> list[str]:
 
 def load(name: str) -> Scenario:
     return parse(name, (FOLDER / f"{name}.yaml").read_text(encoding="utf-8"))
+
+
+def difference(expected: str, outcome: str) -> str:
+    return "\n".join(list(difflib.unified_diff(expected.splitlines(), outcome.splitlines(), n=4, lineterm=""))[2:])

@@ -20,6 +20,7 @@ import threading
 import uuid
 from pathlib import Path
 
+from tests.lab.cgroups import own_group
 from tests.lab.hosts import Host, Lab, LabError, network_of, now, wait_until
 from tests.lab.machines import images
 from tests.lab.machines.layers import DROPPED_CAPABILITIES, ENTER_ROOT, Image
@@ -44,12 +45,7 @@ def why_not() -> str:
     missing = [tool for tool in ("ip", "nft", "nsenter", "unshare", "setpriv", "findmnt") if shutil.which(tool) is None]
     if missing:
         return f"needs {', '.join(missing)}"
-    return "" if _cgroup2() else "needs a cgroup2 mount"
-
-
-def _cgroup2() -> Path | None:
-    found = subprocess.run(["findmnt", "-nt", "cgroup2", "-o", "TARGET"], capture_output=True, text=True, check=False)
-    return next(map(Path, found.stdout.split()), None)
+    return "" if own_group() else "needs a cgroup2 mount"
 
 
 class Machine(Host):
@@ -187,7 +183,7 @@ class Machines(Lab):
 
     def __init__(self, image: Image, count: int) -> None:
         self.image = image
-        self.cgroup = _cgroup2() / f"ha-lab-{uuid.uuid4().hex[:8]}"
+        self.cgroup = own_group() / f"ha-lab-{uuid.uuid4().hex[:8]}"
         self.disks = subprocess.Popen(
             ["unshare", "--mount", "sh", "-c", "echo && exec cat"],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True,

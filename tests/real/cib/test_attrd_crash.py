@@ -17,8 +17,6 @@ from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
-
 
 @pytest.fixture(scope="module")
 def alone() -> Iterator[TestCluster]:

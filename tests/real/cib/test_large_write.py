@@ -6,7 +6,7 @@ import pytest
 from tests.bench.growth import AGENT
 from tests.real.support import cluster
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 def test_writing_ten_thousand_primitives_kills_no_worker(tmp_path):

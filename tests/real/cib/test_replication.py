@@ -17,8 +17,6 @@ from ha.ipc.client import Connection, NotConnected
 from tests.real.support.cluster import TestCluster, running
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
-
 ROUNDS = 3
 
 

@@ -24,7 +24,7 @@ from tests.real.support.waiting import wait_for
 KILLS = 25
 CHECKOUT = Path(__file__).parents[3]
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 @pytest.fixture

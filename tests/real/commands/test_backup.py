@@ -7,7 +7,7 @@ import pytest
 
 from tests.real.support.cluster import running
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 def test_a_cluster_is_destroyed_and_rebuilt_from_its_backup():

@@ -15,7 +15,7 @@ from ha.cli.manuals.content import DAEMON_METADATA, commands
 from tests.real.support.waiting import wait_for
 from tests.unit.cli.contract import CIB
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 BIN = Path(sys.executable).parent
 QUIET = (0, 1, 128 + signal.SIGPIPE)

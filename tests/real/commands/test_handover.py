@@ -22,7 +22,7 @@ from tests.real.support import cluster
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 @pytest.fixture(scope="module")

@@ -13,7 +13,7 @@ from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 from tests.unit.cli.openmetrics_checker import Read, check, value_of
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 SERVICE = "guarded"
 NODE = "n1"

@@ -8,7 +8,7 @@ import pytest
 from tests.real.programs import plans
 from tests.real.support import cluster
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 def test_a_plan_is_executed_and_an_outdated_one_is_refused() -> None:

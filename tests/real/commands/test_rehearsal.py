@@ -20,7 +20,7 @@ from ha.playground import control
 from tests.random_forms import random_form
 from tests.real.support import cluster
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 QUICK_SEEDS = 2
 
@@ -42,7 +42,9 @@ def placements(c, node):
     return {name: (each.nodes, each.promoted) for name, each in census(view(c, node)).placements.items()}
 
 
-@pytest.mark.parametrize("seed", [n if n < QUICK_SEEDS else pytest.param(n, marks=pytest.mark.slow) for n in range(20)])
+@pytest.mark.parametrize(
+    "seed", [n if n < QUICK_SEEDS else pytest.param(n, marks=pytest.mark.release) for n in range(20)]
+)
 def test_the_prediction_for_a_lost_node_is_correct(playground, seed):
     c, file = playground, playground.folder / "cluster.yaml"
     file.write_text(json.dumps(random_form(seed, c.layout.nodes)))

@@ -9,7 +9,7 @@ import pytest
 
 from tests.real.support import cluster
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 def test_a_resource_whose_parameter_keeps_changing_is_named():

@@ -14,7 +14,7 @@ from ha.playground import control
 from tests.real.support.cluster import running
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 WORDS = ("a 'b", "$(false)", "; exit 3", "--output-as", "", "größe")
 STATEFUL = Path("/usr/lib/ocf/resource.d/heartbeat/Stateful")
 

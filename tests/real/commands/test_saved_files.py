@@ -10,7 +10,7 @@ import pytest
 
 from ha.root import Root, shipped
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 BIN = Path(sys.executable).parent
 FILES = {

@@ -16,7 +16,7 @@ import pytest
 
 from ha.playground import cluster, control
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 BIN = Path(sys.executable).parent
 EXAMPLE = Path(__file__).parents[3] / "docs" / "examples" / "web-page.xml"

@@ -9,8 +9,6 @@ import pytest
 from tests.real.support import cluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
-
 
 @pytest.fixture(scope="module")
 def c():

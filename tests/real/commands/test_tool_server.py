@@ -24,7 +24,7 @@ from tests.real.support.waiting import wait_for
 
 CLIENT = BIN / "toolsd-client"
 pytestmark = [
-    pytest.mark.real,
+    pytest.mark.heavy,
     pytest.mark.skipif(not CLIENT.exists(), reason="there was no C compiler when the commands were installed"),
 ]
 

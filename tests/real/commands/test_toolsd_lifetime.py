@@ -16,7 +16,7 @@ from tests.real.support.rmd_node import REPOSITORY, Node
 from tests.real.support.waiting import wait_for
 
 pytestmark = [
-    pytest.mark.real,
+    pytest.mark.heavy,
     pytest.mark.skipif(not CLIENT.exists(), reason="there was no C compiler when the commands were installed"),
 ]
 

@@ -13,7 +13,7 @@ from tests.real.commands.test_verbs import ha
 from tests.real.support import failing_agent
 from tests.real.support.cluster import running
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 @pytest.fixture(scope="module")

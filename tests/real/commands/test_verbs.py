@@ -7,8 +7,6 @@ import pytest
 
 from tests.real.support.cluster import TestCluster, running
 
-pytestmark = pytest.mark.real
-
 
 @pytest.fixture
 def cluster() -> Iterator[TestCluster]:
@@ -42,6 +40,7 @@ def test_a_resource_moves_on_request_but_not_during_a_cluster_stop(cluster):
     assert len(cluster.where("web")) == 1
 
 
+@pytest.mark.heavy
 def test_repeated_fencing_failures_end_the_wait_and_report_the_cause(cluster):
     assert "n2 is a member" in ha(cluster, "fencing confirm n2", 107)
     ha(cluster, "fencing level n3 1 power-switch")
@@ -57,6 +56,7 @@ def test_repeated_fencing_failures_end_the_wait_and_report_the_cause(cluster):
     assert "web started on" in ha(cluster, "fencing confirm n2")
 
 
+@pytest.mark.heavy
 def test_all_nodes_stop_when_the_dc_leaves_first():
     """The next DC cancels the requests that the first has not carried out."""
     with running(4, "vm") as cluster:

@@ -11,8 +11,6 @@ import pytest
 from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 
-pytestmark = pytest.mark.real
-
 ANSWERS = (
     ("crmadmin -S n1", 0, r"S_IDLE.*ok"),
     ("crmadmin -D", 0, r"^Designated.* n1$"),

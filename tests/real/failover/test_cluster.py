@@ -18,8 +18,6 @@ from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
-
 SERVICE = "guarded"
 
 

@@ -19,7 +19,7 @@ from tests.real.support.heartbeat_node import free_ports
 from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 NODES = ("alpha", "beta")
 SCRIPT = """#!/bin/sh

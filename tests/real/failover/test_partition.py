@@ -11,7 +11,7 @@ import pytest
 from tests.real.support import cluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 GRACE_S = 3
 CONFIGURATION = """\

@@ -8,7 +8,7 @@ import pytest
 from tests.real.support import cluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 @pytest.mark.parametrize("nodes", [1, 3])

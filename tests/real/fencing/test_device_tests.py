@@ -18,7 +18,7 @@ from tests.real.support.cluster import running
 from tests.real.support.stonith_node import StonithNode
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 STRIP = """#!/bin/sh
 # A strip of three outlets with labels, behind a password.

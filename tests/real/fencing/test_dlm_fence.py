@@ -12,7 +12,7 @@ from ha.client.fencing import requests
 from ha.client.fencing.dlm import PROGRAM, ensure_fenced
 from tests.real.support.cluster import running
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 def test_a_member_is_fenced_once_on_request():

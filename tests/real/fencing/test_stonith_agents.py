@@ -16,8 +16,6 @@ from tests.real.support.lrm_node import WorkerLink
 from tests.real.support.stonith_node import VIEW, StonithNode, stonith_node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
-
 
 @pytest.fixture
 def node(short_path: Path) -> Iterator[StonithNode]:

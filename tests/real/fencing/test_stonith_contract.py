@@ -14,7 +14,7 @@ from ha.stonith.msg import DrillDevices, Fenced, FenceNode
 from tests.real.support.stonith_node import VIEW, StonithNode
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 EXTERNAL = "/usr/lib/stonith/plugins/external"
 RECORDER = """#!/bin/sh

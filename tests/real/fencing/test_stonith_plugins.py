@@ -11,7 +11,7 @@ from ha.stonith.msg import DeviceOperation, DeviceOperationDone, Fenced, FenceNo
 from tests.real.support.lrm_node import WorkerLink
 from tests.real.support.stonith_node import VIEW, StonithNode
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 SCRIPT = """#!/bin/sh
 [ "$1" != getconfignames ] || { echo "hostlist log password"; exit 0; }

@@ -14,7 +14,7 @@ from tests.real.support import cluster
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 DELAY = """\
 <configuration><resources><primitive id="power-switch"><instance_attributes id="power-switch-parameters">

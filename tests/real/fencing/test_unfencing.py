@@ -8,7 +8,7 @@ import pytest
 from tests.real.support.cluster import TestCluster, running
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 GUARD = """#!/bin/sh
 # Guards a disk by keys, one for each node; a node registers its own.

@@ -18,7 +18,7 @@ from ha.stonith.msg import Fenced
 from tests.real.support.stonith_node import StonithNode
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 Fencing = tuple[StonithNode, Future[Fenced]]
 

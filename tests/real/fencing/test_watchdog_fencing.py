@@ -13,7 +13,7 @@ from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 SERVICE = "guarded"
 WATCHDOG_MS = 3_000

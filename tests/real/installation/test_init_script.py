@@ -16,8 +16,6 @@ import pytest
 from ha.rmd.daemon import _stop
 from tests.real.support.rmd_node import REPOSITORY, Node
 
-pytestmark = pytest.mark.real
-
 BEATING = {"command": "tests.real.support.workers:beating"}
 
 

@@ -17,7 +17,7 @@ from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 @pytest.fixture
@@ -95,6 +95,7 @@ def test_reloading_the_services_node_or_the_dc_disturbs_nothing(c: TestCluster) 
         print(f"{node}: heartbeat was down for {silence_of(c, node)[-1]} ms")
 
 
+@pytest.mark.release
 def test_nodes_are_upgraded_in_place_one_by_one(c: TestCluster, installation: Installation) -> None:
     newer = installation.release("new")
     make_newer(newer)

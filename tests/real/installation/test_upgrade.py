@@ -22,7 +22,7 @@ from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 SOURCE = Path(__file__).parents[3]
 PARTS = ("ha", "supervisor.d", "resource.d")
@@ -148,6 +148,7 @@ def log_of(c: TestCluster, node: str) -> str:
     return "".join(path.read_text() for path in own_logs(c.layout.root(node)))
 
 
+@pytest.mark.release
 def test_a_rolling_upgrade_keeps_a_single_instance_of_the_service(c: TestCluster, installation: Installation) -> None:
     newer = installation.release("new")
     make_newer(newer)

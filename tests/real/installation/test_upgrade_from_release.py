@@ -15,7 +15,7 @@ from tests.lab.machines.images import RELEASES
 from tests.real.installation.test_upgrade import PARTS, SOURCE, Installation, leader
 from tests.real.support import cluster
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 RELOAD_TIMEOUT_S = 180
 """The new files are compiled and checked first, which is slow on a busy machine."""

@@ -18,7 +18,7 @@ import pytest
 from tests.documents import DOCUMENTS, REPOSITORY, Block, blocks, is_shown_by, rewrite
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 SYSTEM_AGENTS = {"Delay": "heartbeat/Delay", "Stateful": "heartbeat/Stateful", "ocf:pacemaker:ping": "pacemaker/ping"}
 """The agents of the examples that come from the system's packages, with their files."""

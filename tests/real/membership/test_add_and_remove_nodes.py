@@ -13,7 +13,7 @@ import pytest
 from tests.real.support.machines import LATER, NAMES, Machines, bare_machines
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 CONFIGURATION = """\
 <configuration><crm_config><cluster_property_set id="cib-bootstrap-options">

@@ -18,7 +18,6 @@ from ha.ipc.client import Connection, NotConnected
 from tests.real.support.heartbeat_node import HeartbeatNode, free_ports
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
 CONFIG = "keepalive 100ms\ndeadtime 600ms\ninitdead 10"
 LONG_DEADTIME = "keepalive 100ms\ndeadtime 4\ninitdead 10"
 """A ccm must be back within about two deadtimes. rmd only forks it, but these tests start a new interpreter."""

@@ -17,7 +17,6 @@ from tests.real.support.heartbeat_node import HeartbeatNode, free_ports
 from tests.real.support.waiting import wait_for
 from tests.unit.ccm.test_register import Store
 
-pytestmark = pytest.mark.real
 NAMES = ["n1", "n2"]
 
 

@@ -25,7 +25,7 @@ from ha.heartbeat.model.api import HEADER, MAGIC
 from tests.real.support.heartbeat_node import HeartbeatNode, Module, all_active, free_ports
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 CONFIG = "keepalive 100ms\ndeadtime 600ms\ninitdead 10"
 
 

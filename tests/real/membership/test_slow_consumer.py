@@ -9,7 +9,7 @@ from ha.ipc.limits import MAX_QUEUED_BYTES, MIB
 from tests.real.membership.test_heartbeat_daemons import running, ucast
 from tests.real.support.heartbeat_node import Module, all_active
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 def test_more_than_a_link_can_queue_waits_at_the_sender(short_path):

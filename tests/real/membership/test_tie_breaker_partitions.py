@@ -20,7 +20,7 @@ from tests.real.support import tie_breaker_servers as servers
 from tests.real.support.heartbeat_node import HeartbeatNode, free_ports
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 class Cable(threading.Thread):
@@ -98,7 +98,7 @@ def etcd(folder):
         yield f"etcd {','.join(urls)} 5 key=/ha/test"
 
 
-@pytest.mark.parametrize("partitions", [2, pytest.param(50, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("partitions", [2, pytest.param(50, marks=pytest.mark.release)])
 @pytest.mark.parametrize("server", [etcd, servers.seaweedfs])
 def test_each_partition_has_exactly_one_survivor(short_path, server, partitions):
     with server(short_path / "server") as directive, cluster(short_path, directive) as (nodes, cable):

@@ -58,7 +58,7 @@ WHY_NOT = {
     "fence_powerman": "needs a powerman daemon",
     "fence_rcd_serial": "needs a serial line to the target's reset pins",
     "fence_sanbox2": "needs a Fibre Channel switch",
-    "fence_sbd": "**yes**, in QEMU guests: tests/real/fencing/test_sbd_guest.py",
+    "fence_sbd": "**yes**, in QEMU guests: tests/guests/test_sbd_guest.py",
     "fence_scsi": RESERVATIONS,
     "fence_vbox": "needs a VirtualBox host",
     "fence_vmware": "needs VMware's Perl toolkit and a server",

@@ -25,7 +25,7 @@ from tests.real.support.legacy_lab import why_no_lab
 from tests.real.support.waiting import wait_for
 
 PAGES = ("operations.md", "howto/nodes.md", "howto/addresses-and-keys.md", "howto/upgrading.md", "howto/backup.md")
-TEST = "tests/real/manual/test_operations.py"
+TEST = "tests/peers/manual/test_operations.py"
 """A block is typed on the lab hosts if its comment names this test."""
 PROGRAMS = ("haproxy", "crm", "curl")
 KEYS = "/etc/ha.d/authkeys"

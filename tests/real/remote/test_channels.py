@@ -34,7 +34,7 @@ from ha.remote.model.channel import (
 from ha.root import Root
 from tests.real.support.psk_server import Driver, PskPeer, serving, why_no_gnutls
 
-pytestmark = [pytest.mark.real, pytest.mark.skipif(bool(why_no_gnutls()), reason=why_no_gnutls() or "-")]
+pytestmark = pytest.mark.skipif(bool(why_no_gnutls()), reason=why_no_gnutls() or "-")
 
 KEY = bytes(range(256)) * 16
 TLS_1_2 = "NORMAL:-VERS-TLS1.3:+PSK"

@@ -12,7 +12,7 @@ from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 AGENT = """#!/bin/sh
 # A file for each call, complete once it has its name: what the environment holds, and which descriptors are open.

@@ -17,7 +17,7 @@ from ha.lrm.msg import OperationResult
 from tests.real.support.lrm_node import lrm_node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 class Pages(BaseHTTPRequestHandler):

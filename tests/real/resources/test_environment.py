@@ -14,7 +14,7 @@ from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 PROXY = "http://user:swordfish@proxy.invalid"
 METADATA = '<resource-agent name="a"><version>1.1</version><parameters/><actions/></resource-agent>'

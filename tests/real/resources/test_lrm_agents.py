@@ -25,8 +25,6 @@ from ha.runner import secrets
 from tests.real.support.lrm_node import LrmNode, lrm_node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
-
 
 @pytest.fixture
 def node(short_path: Path) -> Iterator[LrmNode]:

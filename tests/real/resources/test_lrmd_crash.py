@@ -18,8 +18,6 @@ from ha.runner.spool import Spool
 from tests.real.support.lrm_node import LrmNode, lrm_node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
-
 GATED = "echo $$ >{gate}.pid; say $1 begins; while [ ! -e {gate} ]; do sleep 0.02; done; say $1 ends; exit 0"
 """An agent that ends when the test opens the gate."""
 

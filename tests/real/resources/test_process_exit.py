@@ -18,7 +18,7 @@ from tests.real.support.fake_systemd import Manager, Unit, bus
 from tests.real.support.lrm_node import LrmNode, lrm_node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 INTERVAL_MS = 600_000
 """Longer than any test, so a second monitor runs only if something triggers it early."""

@@ -17,7 +17,7 @@ from tests.real.support.lrm_node import lrm_node
 from tests.real.support.user_systemd import user_systemd
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 SLEEP = "ExecStart=/bin/sleep 1000"
 
@@ -306,7 +306,7 @@ def test_podmans_containers_outlive_the_node_at_shutdown(systemd, scope):
         assert "heartbeat.service" in systemd.get(scope, "Before", "Unit")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_64_units_stop_within_the_default_timeout_among_300(node, systemd, drop_ins):
     names = [f"web{number}" for number in range(64)]
     for name in names:

@@ -12,7 +12,7 @@ from tests.real.support import cluster
 from tests.real.support.receivers import Webhook, install_sendmail, receiving
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 SECRET = "hushhush"
 BY_PCS = '<alert id="alert" path="/bin/true"><recipient id="alert-recipient" value="somebody"/></alert>'

@@ -17,7 +17,7 @@ from tests.real.resources.test_lrm_agents import is_alive
 from tests.real.support.lrm_node import LrmNode, lrm_node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 STUBBORN = """lives() {{ kill -0 $1 2>/dev/null && ! grep -q ') Z' /proc/$1/stat; }}
 case $1 in

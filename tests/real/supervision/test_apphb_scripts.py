@@ -22,7 +22,7 @@ from tests.real.supervision.test_apphbd_clients import kill_and_await, watched
 from tests.real.support.rmd_node import Node, alive
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 HA = Path(sys.executable).with_name("ha")
 LONG = ("--interval-ms", "600000")

@@ -25,7 +25,7 @@ from ha.ipc.client import Connection
 from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 BEATING = {"command": "tests.real.support.workers:beating"}
 APPHBTEST = Path("/usr/libexec/heartbeat/apphbtest")
@@ -88,6 +88,7 @@ def test_malformed_input_only_closes_the_connection() -> None:
         assert node.pid("apphbd") == pid
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not APPHBTEST.exists(), reason="Heartbeat 3's apphbtest is not installed")
 @pytest.mark.skipif(os.geteuid() != 0, reason="a file system of one's own for the compiled-in path needs root")
 @pytest.mark.skipif(shutil.which("unshare") is None, reason="unshare (util-linux) is not installed")

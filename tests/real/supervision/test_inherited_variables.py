@@ -10,7 +10,7 @@ import pytest
 from tests.real.supervision.test_sd_notify import stanza
 from tests.real.support.rmd_node import Node
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 def test_workers_do_not_inherit_the_address_of_another_cluster() -> None:

@@ -10,7 +10,7 @@ import pytest
 from tests.real.programs.invalid_requests import flood, traces
 from tests.real.support import cluster
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 def test_no_worker_crashes() -> None:

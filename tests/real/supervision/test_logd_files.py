@@ -20,7 +20,7 @@ from ha.machine import Level, Message
 from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 LOGD = {"logd": {"command": "ha.logd.daemon:main"}}
 

@@ -15,7 +15,7 @@ from tests.real.support import cluster
 from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 BEATING = {"command": "tests.real.support.workers:beating"}
 VITAL = {**BEATING, "environment": 'HA_VITAL="yes"'}

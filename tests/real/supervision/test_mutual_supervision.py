@@ -22,8 +22,6 @@ from ha.rmd.msg import ResetNode
 from tests.real.support.rmd_node import FAST_PAIR, Node, alive, children_of, title_of, titles_below
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
-
 BEATING = {"command": "tests.real.support.workers:beating"}
 
 

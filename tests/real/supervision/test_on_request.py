@@ -12,7 +12,7 @@ from ha.rmd.msg import GetWorkers, StartWorker
 from tests.real.support.rmd_node import REPOSITORY, Node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 WORKER = """
 import os

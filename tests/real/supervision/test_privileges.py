@@ -21,7 +21,7 @@ from ha.ipc.credentials import CLUSTER_USER
 from tests.real.support.rmd_node import REPOSITORY, alive, children_of, title_of
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 SCRIPT = """
 set -e

@@ -17,7 +17,7 @@ import pytest
 from tests.real.support.rmd_node import REPOSITORY, Node, alive
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 APPLICATION = """\
 import os, signal, sys

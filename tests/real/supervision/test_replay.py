@@ -24,7 +24,7 @@ from ha.te.core import build as tengine
 from tests.real.support import cluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 CORES: dict[str, Callable[..., Machine]] = {
     "heartbeat": heartbeat, "ccm": ccm, "cib": cib, "attrd": attrd, "stonithd": stonithd, "lrmd": lrmd, "crmd": crmd,

@@ -22,7 +22,7 @@ from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 GRACE_S = 8
 """The stops take STOP_DELAY_S each; deadtime is a second."""

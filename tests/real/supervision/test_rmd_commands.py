@@ -24,7 +24,7 @@ from ha.rmd.msg import GetWorkers, LeaveCluster, ResetNode, StartWorker, StopWor
 from tests.real.support.rmd_node import Node, alive, children_of, stat_of, title_of
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 BEATING = {"command": "tests.real.support.workers:beating"}
 LATER = {**BEATING, "autostart": "false"}

@@ -18,8 +18,6 @@ from tests.real.support.guest import patient_rmd
 from tests.real.support.rmd_node import Node, alive, children_of, stat_of, title_of, titles_below
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
-
 BEATING = {"command": "tests.real.support.workers:beating"}
 
 

@@ -21,7 +21,7 @@ from ha.rmd.io.notify import PLACE
 from tests.real.support.rmd_node import FAST_PAIR, Node, alive, children_of
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 SERVICE = Path(__file__).parents[1] / "support" / "notifying_service.py"
 STRANGER_UID = 65_533

@@ -23,7 +23,7 @@ from ha.ipc.limits import MAX_FRAME_BYTES
 from ha.root import Root
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ import pytest
 from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 WORKERS = "tests.real.support.workers"
 BEATING = {"command": f"{WORKERS}:beating"}

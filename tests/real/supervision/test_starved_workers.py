@@ -15,7 +15,7 @@ from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for
 
 pytestmark = [
-    pytest.mark.real,
+    pytest.mark.heavy,
     pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="the kernel keeps no scheduler statistics"),
 ]
 

@@ -11,7 +11,7 @@ import pytest
 
 from tests.real.support.rmd_node import Node
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 HA = ("-m", "ha.cli.ha", "supervisorctl")
 PLAIN = ("-c", "from ha.cli.supervisorctl import main; main()")

@@ -20,7 +20,7 @@ from tests.real.support.lrm_node import WorkerLink
 from tests.real.support.rmd_node import FAST_PAIR, Node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 APPHBD_CF = "watchdog_interval_ms 20\nwatchdog_timeout_ms {timeout_ms}\n"
 PETS = 5

@@ -16,6 +16,8 @@ from ha.client.tokens import create_token
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for
 
+pytestmark = pytest.mark.heavy
+
 PASSWORD = "correct-horse"
 CONFIGURATION = f"""\
 resources:

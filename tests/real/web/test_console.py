@@ -15,7 +15,7 @@ from ha.root import Root
 from tests.real.support.browser import DESCRIPTION, scrolls_sideways
 from tests.unit.cli.test_remote_nodes import NOW_S, settled
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 PHONE = {"width": 375, "height": 700}
 
@@ -211,7 +211,7 @@ def test_a_failover_is_watched_and_undone_by_a_confirmed_plan(console, page):
     expect(button(page, "Actions for web")).to_be_focused()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_stale_state_is_shown_until_a_node_answers_again(console, page):
     console.log_in(page, "operator")
     banner = page.get_by_role("banner")

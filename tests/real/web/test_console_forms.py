@@ -11,7 +11,7 @@ from tests.real.support.browser import DESCRIPTION, scrolls_sideways
 from tests.real.support.console_forms import confirm, enter, field, press, submit
 from tests.real.web.test_console import PHONE, button, choose, link, node
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 def test_a_mistake_stands_at_its_field_and_nothing_typed_is_lost(console, page):

@@ -15,6 +15,8 @@ from ha.client.source.member_reports import MemberReport
 from tests.real.support.browser import scrolls_sideways
 from tests.real.support.console_history import open_history, plan_restore, restore_configuration
 
+pytestmark = pytest.mark.heavy
+
 MARKUP = "<img src=x onerror=alert(1)> & ü"
 CONFIGURATION = f"""
 nodes:

@@ -12,6 +12,8 @@ from playwright.sync_api import expect
 from ha.client.rehearsal.model import Case, Outcome, Placement, Reason, Report
 from tests.real.support.browser import DESCRIPTION, scrolls_sideways
 
+pytestmark = pytest.mark.heavy
+
 CONFIGURATION = f"""
 resources:
   web:

@@ -13,7 +13,7 @@ from tests.real.failover.test_haresources import pair  # noqa: F401 (a fixture)
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 PRIMARY = "/health/resources/db?role=promoted"
 CONFIGURATION = """<configuration><resources>
@@ -152,7 +152,7 @@ def test_a_node_whose_workers_are_gone_gets_503_although_its_cib_remains(cluster
     assert Path("/dev/shm" + cluster.layout.root("n1").shared_memory("cib")).exists()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_haresources_groups_are_checked(pair, tmp_path_factory):  # noqa: F811
     pair.runs(alpha="alpha", beta="beta")
     log = tmp_path_factory.mktemp("log") / "mgmtd.log"

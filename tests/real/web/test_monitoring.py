@@ -21,7 +21,7 @@ from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for
 from tests.unit.cli.openmetrics_checker import check, value_of
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 PROMOTABLE_AGENT = """#!/bin/sh
 state=$HA_RSCTMP/promotable.state

@@ -11,7 +11,7 @@ import pytest
 from ha.playground import cluster, layout
 from tests.real.support.cluster import folder_for_nodes
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 def playground(folder, *arguments):

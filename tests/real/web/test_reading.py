@@ -15,8 +15,6 @@ from ha.client.tokens import create_token
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
-
 PASSWORD = "hunter2-of-the-test"
 CONFIGURATION = f"""<configuration><resources>
   <primitive id="vip" class="ocf" provider="heartbeat" type="Dummy" description="log in with {PASSWORD}"/>

@@ -17,7 +17,7 @@ from tests.real.support.cluster import running
 from tests.real.support.rmd_node import alive
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 @pytest.fixture(scope="module")
@@ -138,7 +138,7 @@ def test_a_shutdown_does_not_wait_for_a_frozen_mgmtd_and_a_boot_starts_it(node, 
     assert serves(enabled)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_hung_mgmtd_is_replaced_and_a_reload_keeps_it(node, enabled):
     pid = status(node)["pid"]
     os.kill(pid, signal.SIGSTOP)

@@ -17,7 +17,7 @@ from ha.ipc.credentials import CLUSTER_USER
 from tests.real.support.real_root import run_on_real_root
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 CONFIGURATION = """
 fencing:

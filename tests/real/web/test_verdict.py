@@ -9,7 +9,7 @@ import pytest
 from ha.client.tokens import create_token
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.real
+pytestmark = pytest.mark.heavy
 
 
 @pytest.fixture(scope="module")

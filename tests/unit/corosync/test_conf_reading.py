@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The wording of corosync.conf's mistakes, the differences between corosync's releases, and the names of nodes.
 
-tests/real/corosync/test_conf_as_corosync.py compares the verdicts with those of the installed corosync.
+tests/peers/corosync/test_conf_as_corosync.py compares the verdicts with those of the installed corosync.
 """
 
 from ipaddress import ip_address

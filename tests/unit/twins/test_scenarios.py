@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.twins import gate, scenario
+from tests.twins import scenario
 from tests.twins.script import ScenarioError
 from tests.twins.subjects import SUBJECTS, WITHOUT_SCENARIO
 
@@ -44,9 +44,9 @@ def test_each_deliberate_difference_exists_and_is_on_the_page_on_compatibility(s
 
 
 def test_the_gate_plays_a_scenario_of_each_folder(scenarios):
-    assert {name.split("/")[0] for name in scenario.names(*gate.SCENARIOS)} == {
-        each.name.split("/")[0] for each in scenarios
-    }
+    played = {each.name.split("/")[0] for each in scenarios if each.gate}
+    assert played == {each.name.split("/")[0] for each in scenarios}
+    assert [each.name for each in scenarios if each.gate not in (None, *each.layers)] == []
 
 
 @pytest.mark.parametrize(

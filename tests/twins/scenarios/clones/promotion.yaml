@@ -1,4 +1,5 @@
 about: The instance with the best score is promoted, a service follows it, and a lost one is replaced after its fence.
+gate: builtin
 covers: [promotable, Collective Resources]
 config:
   resources:

@@ -1,4 +1,5 @@
 about: A node whose corosync is killed is fenced.
+gate: corosync
 covers: [ComponentFail]
 layers: [corosync]
 nodes: 3

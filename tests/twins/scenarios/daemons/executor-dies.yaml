@@ -1,4 +1,5 @@
 about: The executor of a node that runs a resource is killed.
+gate: builtin
 covers: [ComponentFail]
 difference: worker-restart
 nodes: 3

@@ -1,4 +1,5 @@
 about: The node on which a device is started and monitored is the first to use it.
+gate: corosync
 show: [senders]
 config:
   fencing:

@@ -1,4 +1,5 @@
 about: One failed start bans a node, unless start-failure-is-fatal is false.
+gate: builtin
 covers: [start-failure-is-fatal]
 config:
   resources:

@@ -1,4 +1,5 @@
 about: A node on which a stop fails is fenced, and the resource then starts elsewhere.
+gate: corosync
 config:
   resources:
     app: {monitor: 1s}

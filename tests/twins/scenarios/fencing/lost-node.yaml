@@ -1,4 +1,5 @@
 about: A node that loses power is fenced before its resource starts elsewhere, and rejoins without taking it back.
+gate: builtin
 covers: [stonith-enabled, resource-stickiness, Fencing]
 nodes: 3
 config:

@@ -1,4 +1,5 @@
 about: A node is unfenced before it probes or starts what requires that, and again when the device changes.
+gate: builtin
 covers: [provides, requires]
 show: [senders]
 config:

@@ -1,4 +1,5 @@
 about: The levels are tried in order, and every device of a level must succeed.
+gate: corosync
 covers: [Fencing]
 nodes: 1
 config:

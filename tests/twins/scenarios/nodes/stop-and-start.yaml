@@ -1,4 +1,5 @@
 about: A node that stops hands its resources over and is not fenced, and takes them back when it starts.
+gate: corosync
 covers: [FlipTest, StopTest, StartTest, RestartTest]
 config:
   resources:

@@ -1,4 +1,5 @@
 about: What a resource agent finds in its environment.
+gate: corosync
 layers: [corosync]
 nodes: 1
 variables: [user, "OCF_*", "HA_cluster_type", "HA_quorum_type", "*_mcp", "PCMK_cluster_type", "PCMK_service", HOME,

@@ -1,4 +1,5 @@
 about: The survivor's instance is promoted only when the node with the promoted instance has been fenced.
+gate: corosync
 repeats: true
 config:
   resources:

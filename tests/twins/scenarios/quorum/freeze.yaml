@@ -1,4 +1,5 @@
 about: With no-quorum-policy=freeze, a partition without quorum keeps and recovers what it runs, and starts nothing else.
+gate: builtin
 covers: [no-quorum-policy]
 nodes: 3
 config:

@@ -1,4 +1,5 @@
 about: The majority fences an isolated node, and recovers its resource only then.
+gate: corosync
 covers: [SplitBrainTest]
 nodes: 3
 config:

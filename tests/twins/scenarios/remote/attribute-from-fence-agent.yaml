@@ -1,4 +1,5 @@
 about: A private attribute that a fence agent sets on its remote target outlives the fence.
+gate: builtin
 nodes: 1
 remotes: 1
 config:

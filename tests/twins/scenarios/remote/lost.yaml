@@ -1,4 +1,5 @@
 about: A remote node that loses power is fenced, and is connected again after reconnect_interval.
+gate: builtin
 covers: [RemoteStonithd, reconnect_interval, Configuration Explained]
 nodes: 1
 remotes: 1

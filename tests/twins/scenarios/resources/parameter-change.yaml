@@ -1,4 +1,5 @@
 about: A changed parameter restarts a resource, which is stopped with its old parameters. A reloadable one only reloads it.
+gate: builtin
 covers: [Resource Operations]
 nodes: 1
 config:

@@ -1,4 +1,5 @@
 about: A site keeps its ticket while its nodes reboot in turn, and forgets it when all have lost power.
+gate: corosync
 config:
   resources:
     app: {monitor: 1s}

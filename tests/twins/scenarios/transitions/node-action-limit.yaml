@@ -1,4 +1,5 @@
 about: node-action-limit limits the actions on a node at a time.
+gate: builtin
 covers: [node-action-limit]
 nodes: 1
 config:

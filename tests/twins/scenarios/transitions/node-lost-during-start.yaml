@@ -1,4 +1,5 @@
 about: A node that is lost while a resource starts on it is fenced before the resource starts elsewhere.
+gate: corosync
 config:
   resources:
     app: {monitor: 1s}

@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Follows databases.md, web-and-files.md and corosync.md of docs/howto on hosts with systemd and from the package."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from functools import partial
+
+import pytest
+
+from tests.lab.hosts import wait_until
+from tests.lab.machines import images, machine
+from tests.machines.cluster import TIMEOUT_S, Cluster, booted
+from tests.machines.services import DEVICE
+from tests.real.support.recipes import Reader, section
+
+pytestmark = pytest.mark.release
+
+PACKAGES = (
+    "postgresql", "mariadb-server", "galera-4", "rsync", "lsof", "redis-server", "apache2", "vsftpd", "psmisc", "kmod",
+)  # fmt: skip
+DISABLE_ALL = "systemctl disable nginx postgresql mariadb redis-server apache2 vsftpd"
+FILES = {
+    "postgresql.conf": ">/etc/postgresql/15/main/conf.d/replication.conf",
+    "pg_hba.conf": ">>/etc/postgresql/15/main/pg_hba.conf",
+    "my.cnf": ">/etc/mysql/mariadb.conf.d/90-cluster.cnf",
+    "sql": ">accounts.sql",
+    "galera.cnf": ">/etc/mysql/mariadb.conf.d/90-galera.cnf",
+    "redis.conf": ">/etc/redis/redis.conf",
+    "vsftpd.conf": ">>/etc/vsftpd.conf",
+    "yaml": ">servers.yaml",
+}
+SHARED_FOLDER = {"device: /dev/disk/by-id/DISK, fstype: ext4": "device: /lab/files, fstype: none, options: bind"}
+"""These hosts reach no disk. test_web_and_files.py mounts a real file system."""
+SLOW_GALERA = {"wsrep_provider_options=": "#wsrep_provider_options="}
+"""The page advises this for machines that stall, and these hosts share a few processors."""
+DATABASES = "databases.md"
+SWITCHOVER, REPAIR = "Switch over to another node", "Bring back a primary that failed"
+
+
+@pytest.fixture(autouse=True)
+def needs_machines() -> None:
+    if reason := machine.why_not():
+        pytest.skip(reason)
+
+
+@contextlib.contextmanager
+def with_servers(units: str, count: int = 3) -> Iterator[tuple[Cluster, Reader]]:
+    """Yield a cluster with a fence device. The units run and are enabled, as after their installation."""
+    image = images.with_packages(images.debian("12"), *PACKAGES).extended("servers-disabled12", DISABLE_ALL)
+    with booted(images.with_product(image), count) as cluster:
+        cluster.run_on_all(f"systemctl enable --now {units}")
+        cluster.create("heartbeat")
+        cluster.start("heartbeat")
+        cluster.await_nodes(cluster.nodes)
+        with cluster.disturbing(*cluster.nodes):
+            parameters = " ".join(f"'{name}={value}'" for name, value in DEVICE.items())
+            cluster.run("n1", f"ha fencing add power fence_apc {parameters}")
+            yield (
+                cluster,
+                Reader(
+                    cluster.nodes, partial(cluster.run, timeout_s=3 * TIMEOUT_S), FILES, SHARED_FOLDER | SLOW_GALERA
+                ),
+            )
+
+
+def holders(cluster: Cluster, address: str) -> list[str]:
+    return [name for name in cluster.nodes if cluster[name].run(f"ip -o address show to {address}").stdout]
+
+
+def await_output(cluster: Cluster, node: str, command: str, text: str) -> None:
+    wait_until(lambda: text in cluster[node].run(command, check=False).stdout, TIMEOUT_S, every=2, what=text)
+
+
+def test_postgresql_keeps_a_row_through_a_switchover_and_a_crash() -> None:
+    with with_servers("postgresql") as (cluster, reader):
+        reader.follow(section(DATABASES, "PostgreSQL 15", SWITCHOVER))
+        assert holders(cluster, "192.0.2.200") == ["n1"]
+        cluster.run("n1", "su - postgres -c \"psql -c 'CREATE TABLE numbers AS SELECT 41 AS number'\"")
+        reader.follow(section(DATABASES, SWITCHOVER, REPAIR))
+        (second,) = holders(cluster, "192.0.2.200")
+        assert second != "n1"
+
+        await_output(cluster, "n1", "crm_mon -1A", "HS:sync")
+        cluster.cut_power(second)
+        cluster.settle()
+        reader.follow(section(DATABASES, REPAIR, "MariaDB 10.11"), on=second)
+        (third,) = holders(cluster, "192.0.2.200")
+        cluster.run(third, "su - postgres -c \"psql -c 'UPDATE numbers SET number = number + 1'\"")
+        for node in cluster.nodes:
+            await_output(cluster, node, "su - postgres -c \"psql -Atc 'TABLE numbers'\"", "42")
+
+
+@pytest.mark.parametrize(("heading", "until"), [("MariaDB 10.11", "Galera"), ("Galera", "Redis 7")])
+def test_a_write_on_n2_reaches_every_mariadb_server(heading: str, until: str) -> None:
+    with with_servers("mariadb") as (cluster, reader):
+        reader.follow(section(DATABASES, heading, until))
+        await_output(cluster, "n2", "mariadb -BNe 'SELECT @@read_only'", "0")
+        cluster.settle()
+        cluster.run("n2", "mariadb -e 'CREATE DATABASE shop'")
+        for node in cluster.nodes:
+            await_output(cluster, node, "mariadb -BNe 'SHOW DATABASES'", "shop")
+
+
+def test_redis_keeps_a_key_through_a_switchover() -> None:
+    with with_servers("redis-server") as (cluster, reader):
+        reader.follow(section(DATABASES, "Redis 7"))
+        assert holders(cluster, "192.0.2.102") == ["n2"]
+
+
+def test_the_web_and_file_servers_move_and_stay() -> None:
+    with with_servers("apache2 vsftpd", 2) as (cluster, reader):
+        cluster.run("n1", "mkdir -m 755 /lab/files")
+        reader.follow(section("web-and-files.md", "Prepare the servers"))
+        assert holders(cluster, "192.0.2.120") == holders(cluster, "192.0.2.130") == ["n2"]
+
+
+def test_two_nodes_form_a_cluster_on_corosync() -> None:
+    with booted(images.with_product(images.corosync()), 2) as cluster:
+        reader = Reader(cluster.nodes, cluster.run, {})
+        reader.follow(section("corosync.md", "Setting up", "Stopping and upgrading corosync"))
+        cluster.await_nodes(cluster.nodes)
