@@ -5,11 +5,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping, Sequence
-from typing import Literal, Protocol
+from typing import Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.client.clock import Clock
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.roll.cluster import LiveCluster
@@ -32,11 +33,6 @@ class Event(Struct, frozen=True):
     node: str
     text: str
     kind: Literal["step", "output", "reboot", "done"] = "step"
-
-
-class Clock(Protocol):
-    def monotonic(self) -> float: ...
-    def sleep(self, seconds: float, /) -> None: ...
 
 
 def describe_obstacles(obstacles: Mapping[str, Sequence[str]]) -> str:

@@ -8,7 +8,9 @@ import pytest
 from ha.client.errors import ClientError
 from ha.client.roll.job import Job
 from ha.client.roll.problems import fingerprints, new_problems
-from ha.client.source.roll_record import Record, newest_record
+from ha.client.roll.run import Roll
+from ha.client.roll.turn import Turns
+from ha.client.source.roll_record import Record, Turn, newest_record
 from tests.unit.roll.world import BOOT_S, Killed, World
 
 REBOOT = Job(("patch",), reboot=True, ready="caught-up", timeout_s=60)
@@ -105,6 +107,66 @@ def test_a_new_problem_stops_every_run_until_it_is_accepted():
     assert world.did("reboot") == ["n2"]
     world.roll(REBOOT, accept_problems=True)
     assert world.did("reboot") == ORDER
+
+
+def test_an_error_that_shows_only_on_the_rolled_node_stops_the_roll():
+    world = World()
+    world.errors_on = lambda node: ["the disk is full"] * world.boots[node]
+    with pytest.raises(ClientError, match="at n2: a new problem has appeared: the disk is full"):
+        world.roll(REBOOT)
+    assert world.did("reboot") == ["n2"]
+
+
+def test_no_command_runs_on_a_node_on_which_a_resource_is_still_active():
+    world = World()
+    world.active_on = lambda node: ["web"]
+    with pytest.raises(ClientError, match="web is still active on n2"):
+        world.roll(REBOOT)
+    assert world.did("command") == []
+
+
+@pytest.mark.parametrize(
+    ("method", "result", "message"),
+    [
+        ("boot_id", "same", "n2 has not rebooted"),
+        ("is_booting", True, "n2 is still booting"),
+        ("start", None, "not joined"),
+    ],
+)
+def test_a_node_that_does_not_return_stops_the_roll(method, result, message):
+    world = World()
+    setattr(world, method, lambda node: result)
+    with pytest.raises(ClientError, match=f"stopped at n2: after 60 s, .*{message}"):
+        world.roll(REBOOT)
+    assert (world.did("command"), world.did("start"), world.standby) == (["n2"], [], {"n2"})
+
+
+def test_an_abandoned_roll_names_its_standby_and_the_next_takes_all_nodes():
+    world = World()
+    world.on_command = failing_on("n3")
+    with pytest.raises(ClientError):
+        world.roll(REBOOT)
+    assert Roll(world, world, world).abandon() == ["n3"]
+    assert Roll(world, world, world).plan(REBOOT).order == tuple(ORDER)
+
+
+@pytest.mark.parametrize("record", [None, Record("another job"), Record(REBOOT.digest, turn=Turn("n3"))], ids=repr)
+def test_no_turn_begins_unless_the_record_allows_it(record):
+    world = World()
+    world.state["record"] = record
+    with pytest.raises(ClientError, match="stopped before n2"):
+        Turns(REBOOT, world, world, print, world).take("n2")
+    assert world.log == []
+
+
+def test_a_roll_continues_without_the_failed_node_once_that_is_deleted():
+    world = World()
+    world.on_command = failing_on("n3")
+    with pytest.raises(ClientError):
+        world.roll(REBOOT)
+    world.names.remove("n3")
+    world.standby.clear()
+    assert world.roll(REBOOT) and world.did("reboot") == ["n2", "n1"] and world.load() is None
 
 
 def test_the_next_node_waits_for_the_ready_command():

@@ -1,0 +1,176 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a roll runs on a node, and what it makes of a failure, a hang or a lost connection."""
+
+import fcntl
+import json
+import os
+
+import pytest
+
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.remote_shell import CONNECTION_LOST
+from ha.client.roll.hosts import FOLDER, OUTPUT, Hosts
+from ha.root import Root, kernel_boot_id
+from tests.unit.roll.shell import HANGS
+
+NODES = ("n1", "n2", "n3")
+WORDS = ("a 'b", "$(false)", "; exit 3", "--output-as", "", "größe")
+NOT_RUNNING = 3
+STATUS = "ha status --output-as json"
+
+
+@pytest.fixture
+def hosts(shell):
+    return Hosts(shell.roots["n1"], shell, 60)
+
+
+@pytest.fixture
+def machines(shell):
+    """The hosts of a node that owns its machine, and so reboots the others by the shell."""
+    return Hosts(Root(""), shell, 60)
+
+
+def test_each_word_of_a_command_arrives_whole_and_the_output_is_shown_and_kept(shell, hosts):
+    lines = []
+    hosts.run_command("n2", ("sh", "-c", "echo old"), print)
+    hosts.run_command("n2", ("sh", "-c", 'printf "<%s>" "$@"; cat; echo; echo error >&2', "sh", *WORDS), lines.append)
+    assert lines == ["".join(f"<{word}>" for word in WORDS), "error"]
+    assert shell.roots["n2"].path(OUTPUT).read_text().splitlines() == lines
+    assert shell.roots["n2"].path(FOLDER).stat().st_mode & 0o777 == 0o700
+
+
+def test_one_word_is_a_line_for_the_shell_and_its_exit_code_counts(shell, hosts):
+    with pytest.raises(ClientError, match=r"the command failed with exit code 3$"):
+        hosts.run_command("n2", ("ha --version && exit 3",), print)
+    assert (shell.calls("n1"), shell.calls("n2")) == ([], ["ha --version"])
+
+
+@pytest.mark.parametrize(
+    ("ending", "code", "text"),
+    [(CONNECTION_LOST, Exit.ERROR, "the connection was lost"), (HANGS, Exit.TIMEOUT, "60 s, and may still run")],
+)
+def test_a_command_with_an_unknown_outcome_has_failed(shell, hosts, ending, code, text):
+    shell.endings.append(ending)
+    with pytest.raises(ClientError, match=text) as failure:
+        hosts.run_command("n2", ("true",), print)
+    assert failure.value.code == code
+
+
+def test_a_command_has_a_session_of_its_own_and_holds_the_nodes_lock(hosts):
+    lines = []
+    script = f"""read -r _ _ _ _ _ session _ </proc/$$/stat; [ $session != {os.getsid(0)} ] || echo attached
+    flock --shared --nonblock "$HA_ROOT{FOLDER}/command.lock" true || echo locked"""
+    hosts.run_command("n2", (script,), lines.append)
+    assert lines == ["locked"]
+    hosts.require_free(["n2"])
+
+
+def test_no_roll_begins_beside_the_command_of_an_earlier_one(shell, hosts):
+    hosts.run_command("n2", ("true",), print)
+    with shell.roots["n2"].path(f"{FOLDER}/command.lock").open() as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        with pytest.raises(ClientError, match="an earlier roll still runs on n2"):
+            hosts.require_free(NODES)
+
+
+def test_no_roll_begins_beside_another(shell, hosts):
+    with hosts.locked():
+        with pytest.raises(ClientError, match="another roll is running on n1"), hosts.locked():
+            pytest.fail("the lock was given twice")
+        with Hosts(shell.roots["n3"], shell, 60).locked(), pytest.raises(ClientError, match="running on n3") as refusal:
+            hosts.require_free(NODES)
+        assert refusal.value.code == Exit.TRY_AGAIN
+        hosts.require_free(NODES)
+
+
+def test_no_roll_begins_without_its_lock(shell, hosts):
+    shell.roots["n1"].path(FOLDER).touch()
+    with pytest.raises(ClientError, match="run this as root on a node"), hosts.locked():
+        pytest.fail("there is no lock")
+
+
+def test_no_roll_begins_while_a_node_is_unreachable(shell, hosts):
+    shell.unreachable.add("n3")
+    with pytest.raises(ClientError, match="on n3\nNothing was changed") as refusal:
+        hosts.require_free(NODES)
+    assert refusal.value.code == Exit.UNAVAILABLE
+
+
+def test_a_node_is_ready_only_if_the_ready_command_succeeds(shell, hosts):
+    assert hosts.why_not_ready("n2", "echo 'in sync'", 1) == ""
+    assert (
+        hosts.why_not_ready("n2", "echo a; echo lags; exit 2", 1) == "the --ready command fails with exit code 2\nlags"
+    )
+    shell.endings += [HANGS, CONNECTION_LOST]
+    assert hosts.why_not_ready("n2", "true", 1) == "the --ready command does not end"
+    assert hosts.why_not_ready("n2", "true", 1)
+
+
+@pytest.mark.parametrize(("status", "call"), [(0, "rmd --reload"), (NOT_RUNNING, "ha cluster start --no-wait")])
+def test_a_reload_starts_a_heartbeat_that_the_command_has_stopped(shell, hosts, status, call):
+    shell.let("n2", "rmd --status", status)
+    hosts.reload("n2")
+    assert shell.calls("n2") == ["rmd --status", call]
+
+
+def test_a_failed_reload_or_start_is_reported_with_its_output(shell, hosts):
+    shell.let("n2", "rmd --reload", 1, b"invalid ha.cf\n")
+    shell.let("n2", "ha cluster start --no-wait", 4)
+    with pytest.raises(ClientError, match=r"cannot reload Heartbeat on n2: invalid ha\.cf"):
+        hosts.reload("n2")
+    with pytest.raises(ClientError, match="cannot start Heartbeat on n2: exit code 4"):
+        hosts.start("n2")
+
+
+@pytest.mark.parametrize(("status", "calls"), [(0, ["rmd --stop", "reboot"]), (NOT_RUNNING, ["reboot"])])
+def test_heartbeat_stops_before_the_reboot(shell, machines, status, calls):
+    shell.let("n2", "rmd --status", status)
+    machines.reboot("n2")
+    assert shell.calls("n2") == ["rmd --status", *calls]
+
+
+@pytest.mark.parametrize("endings", [[], [HANGS], [CONNECTION_LOST]], ids=["fails", "hangs", "connection lost"])
+def test_a_node_whose_heartbeat_has_not_stopped_is_not_rebooted(shell, machines, endings):
+    shell.let("n2", "rmd --stop", 1)
+    shell.endings += endings
+    with pytest.raises(ClientError, match="cannot stop Heartbeat on n2"):
+        machines.reboot("n2")
+    assert "reboot" not in shell.calls("n2")
+
+
+def test_a_reboot_may_end_its_connection_but_must_not_be_refused(shell, machines):
+    for ending in (CONNECTION_LOST, HANGS, 128 + 15):
+        shell.endings += [0, ending]
+        machines.reboot("n2")
+    for call in ("reboot", "systemctl reboot"):
+        shell.let("n2", call, 1, b"inhibited by apt\n")
+    with pytest.raises(ClientError, match="cannot reboot n2: inhibited by apt"):
+        machines.reboot("n2")
+
+
+def test_nodes_that_share_a_machine_never_reboot_it(shell, hosts):
+    cycled = []
+    Hosts(shell.roots["n1"], shell, 60, cycled.append).reboot("n2")
+    assert (cycled, shell.calls("n2"), hosts.can_reboot) == (["n2"], ["rmd --status", "rmd --stop"], False)
+
+
+def test_the_boot_id_is_the_nodes_own_or_else_the_kernels(shell, hosts):
+    (shell.roots["n2"].run_dir / "boot_id").write_text("second\n")
+    assert (hosts.boot_id("n2"), hosts.boot_id("n3")) == ("second", kernel_boot_id())
+    assert not hosts.is_booting("n2")
+
+
+@pytest.mark.parametrize(("state", "is_booting"), [("starting", True), ("", True), ("degraded", False)])
+def test_a_node_with_a_failed_unit_has_finished_its_boot(shell, hosts, state, is_booting):
+    shell.run = lambda *command, **options: f"Welcome!\n{state}\n".encode()
+    assert hosts.is_booting("n2") == is_booting
+
+
+def test_only_the_errors_in_a_nodes_status_count(shell, hosts):
+    problems = [{"severity": "warning", "text": "standby"}, {"severity": "error", "text": "disk full", "new": 1}]
+    shell.let("n2", STATUS, prints=json.dumps({"problems": problems}, indent=2).encode())
+    assert hosts.errors_on("n2") == ["disk full"]
+    shell.let("n2", STATUS, prints=b"{}")
+    with pytest.raises(ClientError, match="invalid status from n2"):
+        hosts.errors_on("n2")
