@@ -66,7 +66,7 @@ def hand_back(check: bool, dry_run: bool, timeout: float, root: Root) -> None:
 @root_option
 def serve_move(root: Root) -> None:
     """Serve one request of adopt or hand-back, from standard input."""
-    terminal.print_file(node.answer(root, sys.stdin.buffer.read()))
+    terminal.print_file(node.answer(root, node.Machine(root), sys.stdin.buffer.read()))
 
 
 def _move(root: Root, target: Manager, timeout_s: float, *, only_check: bool) -> None:

@@ -25,12 +25,14 @@ from ha.client.adoption import leftovers, maintenance, model, node_check
 from ha.client.adoption.carried import epochs_of
 from ha.client.adoption.model import Epochs, Manager, NodeState, Record, Request
 from ha.client.adoption.tools import TIMEOUT_S, Tools, parsed, run, view
+from ha.client.clock import Clock
 from ha.client.command_names import Installation
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.peers import reply_to
 from ha.environment.files import read_environment
 from ha.environment.settings import START_STATE, value_of
+from ha.pe.model.cluster import Resource
 from ha.rmd.io.pacemaker import running_pacemaker
 from ha.root import Root
 
@@ -46,13 +48,45 @@ class _Stored(msgspec.Struct, frozen=True):
     record: Record
 
 
-def answer(root: Root, data: bytes) -> str:
+class Machine:
+    """Everything of the node's machine that is not a file. The methods raise ClientError."""
+
+    def __init__(self, root: Root, clock: Clock = time) -> None:
+        self._root, self.clock = root, clock
+
+    def require_own(self) -> None:
+        require_own_machine(self._root)
+
+    def manager(self) -> Manager | None:
+        """Return the manager that runs."""
+        if running_pacemaker() is not None:
+            return "Pacemaker"
+        return "Heartbeat" if lifecycle.is_running(self._root) else None
+
+    def query(self, manager: Manager) -> bytes:
+        return Tools(self._root, manager).query()
+
+    def systemctl(self, *arguments: str, timeout_s: float | None = TIMEOUT_S) -> bytes:
+        return run("systemctl", *arguments, timeout_s=timeout_s)
+
+    def is_enabled(self, unit: str) -> bool:
+        return node_check.unit_file_state(unit) == "enabled"
+
+    def stop_heartbeat(self) -> None:
+        """Stop a Heartbeat that was started without systemd."""
+        lifecycle.stop_local(self._root)
+
+    def check_connection(self, connection: Resource) -> None:
+        remote_nodes.check_connection(self._root, connection)
+
+
+def answer(root: Root, machine: Machine, data: bytes) -> str:
     """Serve a request in JSON, and return the reply. Raises ClientError for an invalid call."""
 
     def serve(request: Request) -> object:
-        require_own_machine(root)
-        with _one_at_a_time(root):
-            return _serve(root, request)
+        machine.require_own()
+        with _one_at_a_time(root, machine):
+            return _serve(root, machine, request)
 
     return reply_to(data, Request, serve)
 
@@ -66,57 +100,56 @@ def require_own_machine(root: Root) -> None:
 
 
 @contextlib.contextmanager
-def _one_at_a_time(root: Root) -> Iterator[None]:
+def _one_at_a_time(root: Root, machine: Machine) -> Iterator[None]:
     """Wait for the request of an interrupted move, which may still run, and for a stop that it has left to systemd."""
     root.run_dir.mkdir(mode=0o751, exist_ok=True)
     descriptor = os.open(root.run_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX)
-        deadline = time.monotonic() + TIMEOUT_S
-        while node_check.has_systemd(root) and b"stop" in run("systemctl", "list-jobs", "--no-legend", *UNITS).split():
-            if time.monotonic() > deadline:
+        deadline = machine.clock.monotonic() + TIMEOUT_S
+        while node_check.has_systemd(root) and _is_stopping(machine):
+            if machine.clock.monotonic() > deadline:
                 raise ClientError(Exit.TRY_AGAIN, "the cluster is still stopping; see: systemctl list-jobs")
-            time.sleep(POLL_S)
+            machine.clock.sleep(POLL_S)
         yield
     finally:
         os.close(descriptor)
 
 
-def _serve(root: Root, request: Request) -> object:
+def _is_stopping(machine: Machine) -> bool:
+    return b"stop" in machine.systemctl("list-jobs", "--no-legend", *UNITS).split()
+
+
+def _serve(root: Root, machine: Machine, request: Request) -> object:
     match request:
         case model.GetState():
             return NodeState(
-                release=__version__, manager=_manager(root), record=_record(root), stored_epochs=_stored_epochs(root),
+                release=__version__, manager=machine.manager(), record=_record(root),
+                stored_epochs=_stored_epochs(root),
                 has_start_state=bool(value_of(read_environment(root).variables, START_STATE)),
             )  # fmt: skip
         case model.GetCib():
-            return _cib(root).decode(errors="replace")
+            return _cib(machine).decode(errors="replace")
         case model.Check(target, name, cib):
             return node_check.report(root, target, name, cib.encode())
         case model.Store(record):
             _store(root, record)
         case model.Stop(manager):
-            _stop(root, manager)
+            _stop(root, machine, manager)
         case model.Switch(manager):
-            _switch(root, manager)
+            _switch(root, machine, manager)
         case model.Start(manager):
-            _start(root, manager)
+            _start(root, machine, manager)
         case model.TryConnection(resource):
-            if (connection := view(_cib(root)).find(resource)) is not None and not connection.active:
-                remote_nodes.check_connection(root, connection)
+            if (connection := view(_cib(machine)).find(resource)) is not None and not connection.active:
+                machine.check_connection(connection)
     return None
 
 
-def _cib(root: Root) -> bytes:
-    if (manager := _manager(root)) is None:
+def _cib(machine: Machine) -> bytes:
+    if (manager := machine.manager()) is None:
         raise ClientError(Exit.NOT_CONNECTED, "neither Pacemaker nor Heartbeat runs")
-    return Tools(root, manager).query()
-
-
-def _manager(root: Root) -> Manager | None:
-    if running_pacemaker() is not None:
-        return "Pacemaker"
-    return "Heartbeat" if lifecycle.is_running(root) else None
+    return machine.query(manager)
 
 
 def _stored_epochs(root: Root) -> Epochs:
@@ -149,53 +182,53 @@ def _store(root: Root, record: Record | None) -> None:
         whole_file.replace(_record_file(root), msgspec.json.encode(_Stored(root.boot_id(), record)))
 
 
-def _stop(root: Root, manager: Manager) -> None:
-    if _manager(root) == manager:
-        _await_maintenance_on_disk(root)
+def _stop(root: Root, machine: Machine, manager: Manager) -> None:
+    if machine.manager() == manager:
+        _await_maintenance_on_disk(root, machine.clock)
         leftovers.copy_secrets(root, manager)
-    elif _manager(root) is not None:
+    elif machine.manager() is not None:
         return
-    run("systemctl", "stop", *UNITS, timeout_s=None)
-    if _manager(root) == "Heartbeat":
-        lifecycle.stop_local(root)
-    if _manager(root) is not None:
+    machine.systemctl("stop", *UNITS, timeout_s=None)
+    if machine.manager() == "Heartbeat":
+        machine.stop_heartbeat()
+    if machine.manager() is not None:
         raise ClientError(Exit.ERROR, f"{manager} runs outside {UNIT}: stop it as it was started")
 
 
-def _switch(root: Root, manager: Manager) -> None:
+def _switch(root: Root, machine: Machine, manager: Manager) -> None:
     if manager == "Heartbeat":
         command_names.switch(Installation.running(root))
         return
     leftovers.leave_units_to_pacemaker(root)
     command_names.restore(Installation.running(root))
-    if node_check.unit_file_state(lifecycle.UNIT) == "enabled":
-        run("systemctl", "enable", UNIT)
-        run("systemctl", "disable", lifecycle.UNIT)
-    run("systemctl", "daemon-reload")
+    if machine.is_enabled(lifecycle.UNIT):
+        machine.systemctl("enable", UNIT)
+        machine.systemctl("disable", lifecycle.UNIT)
+    machine.systemctl("daemon-reload")
 
 
-def _start(root: Root, manager: Manager) -> None:
-    if _manager(root) == manager:
+def _start(root: Root, machine: Machine, manager: Manager) -> None:
+    if machine.manager() == manager:
         return
-    _await_maintenance_on_disk(root)
+    _await_maintenance_on_disk(root, machine.clock)
     try:
-        run("systemctl", "start", UNIT, timeout_s=None)
+        machine.systemctl("start", UNIT, timeout_s=None)
     except ClientError:
-        run("systemctl", "stop", UNIT, timeout_s=None)  # systemd's retries could succeed during the way back
+        machine.systemctl("stop", UNIT, timeout_s=None)  # systemd's retries could succeed during the way back
         raise
 
 
-def _await_maintenance_on_disk(root: Root) -> None:
+def _await_maintenance_on_disk(root: Root, clock: Clock) -> None:
     path, record = root.path(FOLDER) / "cib.xml", _record(root)
     if record is None:
         raise ClientError(Exit.ERROR, f"no move has begun on this node: {_record_file(root)} is missing")
-    deadline = time.monotonic() + WRITE_TIMEOUT_S
-    while time.monotonic() < deadline:
+    deadline = clock.monotonic() + WRITE_TIMEOUT_S
+    while clock.monotonic() < deadline:
         if whole_file.exists(path):
             cib = parsed(path.read_bytes())
-            if epochs_of(cib) >= record.epochs and maintenance.is_on(cib, int(time.time())):
+            if epochs_of(cib) >= record.epochs and maintenance.is_on(cib, int(clock.time())):
                 return
-        time.sleep(POLL_S)
+        clock.sleep(POLL_S)
     raise ClientError(
         Exit.ERROR,
         f"{path} does not have the current configuration with maintenance-mode=true. "

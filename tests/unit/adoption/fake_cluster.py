@@ -124,6 +124,13 @@ class FakeCluster:
                 self.managers[node] = manager
         return None
 
+    def set_standby(self, node, is_on):
+        entry = self.cib.find(f"configuration/nodes/node[@uname='{node}']")
+        block = etree.SubElement(entry, "instance_attributes", id=f"{node}-attributes")
+        etree.SubElement(block, "nvpair", id=f"{node}-standby", name="standby", value="on" if is_on else "off")
+        entry[:] = [block]
+        self.path.write_bytes(etree.tostring(entry.getroottree()))
+
     def act(self):
         cib = self.cib
         plan = plan_of(cib)
@@ -189,6 +196,9 @@ class _Tools:
         cib = EditedCib(self.query())
         cib.set_transient(cib.node_state(node), name, value)
         self._cluster.path.write_bytes(cib.text())
+
+    def set_standby(self, node, is_on):
+        self._cluster.set_standby(node, is_on)
 
     def await_idle(self, timeout_s):
         self._cluster.act()
