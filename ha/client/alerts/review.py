@@ -23,6 +23,7 @@ from ha.client.alerts.cases import reviewed
 from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import Ledger, Notice
 from ha.client.audit import AuditLog
+from ha.client.clock import Clock
 from ha.client.source import attributes
 from ha.client.status.reading import read_status
 from ha.client.timeline.incidents import Incident, incidents_in
@@ -45,13 +46,13 @@ MAX_LOG_BYTES = 2 * 1024 * 1024
 class Review:
     """`receiver` has the ids of the alert and of the recipient."""
 
-    def __init__(self, root: Root, receiver: str) -> None:
-        self._root, self._receiver = root, receiver
+    def __init__(self, root: Root, receiver: str, clock: Clock = time) -> None:
+        self._root, self._receiver, self._clock = root, receiver, clock
         self._attribute = hashlib.sha256(receiver.encode()).hexdigest()[:32]
 
     def run(self, since_ms: int, send: Callable[[Notice], None]) -> None:
         """Report what has happened after `since_ms`. Raises ClientError, NotConnected, and what `send` raises."""
-        stored, now_ms = self._load(), time.time_ns() // 1_000_000
+        stored, now_ms = self._load(), int(self._clock.time() * 1000)
         # The log is read last, so that it has the cause of each error in the status.
         status = read_status(self._root)
         incidents = self._incidents(min([now_ms, *(case.began_ms for case in stored.cases)]) - LOOK_BACK_MS)

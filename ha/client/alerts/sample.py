@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from msgspec import Struct
 
@@ -21,6 +21,7 @@ from ha.masking import RECIPIENT, mask_value
 from ha.rmd.io.directories import cluster_owner
 from ha.root import Root
 from ha.runner import process
+from ha.runner.model import End, Job
 from ha.runner.output import secrets_of
 from ha.runner.places import agent_environment
 
@@ -35,7 +36,9 @@ class Sample(Struct, frozen=True):
     error: str = ""
 
 
-def send_samples(root: Root, names: Sequence[str] = (), *, dry_run: bool = False) -> Iterator[Sample]:
+def send_samples(
+    root: Root, names: Sequence[str] = (), *, dry_run: bool = False, run_job: Callable[[Job], End] = process.call
+) -> Iterator[Sample]:
     """Send a sample to each recipient of these alerts, or of all enabled ones. Raises ClientError.
 
     An agent that is not shipped gets the event that this node is a member. The calling process acts as the agent's
@@ -55,12 +58,13 @@ def send_samples(root: Root, names: Sequence[str] = (), *, dry_run: bool = False
     ids = {each.get("uname", "").lower(): each.get("id", "") for each in cib.iterfind("configuration/nodes/node")}
     for agent in (each for each in enabled if not names or each.alert in names):
         now_ms = time.time_ns() // 1_000_000
-        event = node_event(node, ids.get(node, ""), "member", now_ms)
-        error = "" if dry_run else _run(root, agent, AlertEvent("test", now_ms, {}) if agent.is_shipped else event)
+        member = node_event(node, ids.get(node, ""), "member", now_ms)
+        event = AlertEvent("test", now_ms, {}) if agent.is_shipped else member
+        error = "" if dry_run else _run(root, agent, event, run_job)
         yield Sample(agent.alert, mask_value(RECIPIENT, agent.recipient or ""), not (dry_run or error), error)
 
 
-def _run(root: Root, agent: AlertAgent, event: AlertEvent) -> str:
+def _run(root: Root, agent: AlertAgent, event: AlertEvent, run_job: Callable[[Job], End]) -> str:
     """Run the agent, and return why it failed, or ""."""
     call = call_of(agent, event, 0)
     request = RunAlertAgent(
@@ -68,7 +72,7 @@ def _run(root: Root, agent: AlertAgent, event: AlertEvent) -> str:
         at_ms=call.at_ms, environment=call.environment,
     )  # fmt: skip
     job = alert_job(request, agent_environment(root, root.node_name()), cluster_owner(root), "ha alert test")
-    result = agent_result("ocf", "alert", process.call(job), secrets_of(job))
+    result = agent_result("ocf", "alert", run_job(job), secrets_of(job))
     if result.status == "done" and result.rc == 0:
         return ""
     return result.exit_reason or result.output.rpartition("\n")[2] or f"the agent has exited with {result.rc}"

@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""No message of a review is lost, whether the receiver, attrd or the DC fails."""
+
+import os
+
+import pytest
+
+from ha import log_events as logged
+from ha.attrd.msg import UpdateAttribute, Updated
+from ha.client.alerts.delivery import DeliveryError
+from ha.client.alerts.review import LOOK_BACK_MS, MAX_UNSENT, RETRY_FOR_MS, Review
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.logd.model import text_line
+from ha.logd.msg import Record
+from tests.unit.fake_node import running_node
+from tests.unit.pe.small_cib import cib, primitive
+
+BOTH = ["problem", "over"]
+
+
+class Dc:
+    """A healthy cluster whose log has quick recoveries. Each review is a new process, as on any DC."""
+
+    def __init__(self, node):
+        self.node, self.clock, self.log = node, node.clock, node.root.log_dir / "ha-log"
+        self.log.parent.mkdir(parents=True)
+        self.received = []
+
+    @property
+    def now_ms(self):
+        return int(self.clock.time() * 1000)
+
+    def recover(self):
+        at_ms = self.now_ms
+        for event in (
+            logged.RecoveryResourceFailed(at_ms, "web", "monitor", "n1", 100),
+            logged.RecoveryStartSent(at_ms, "web", "n1"), logged.RecoveryStarted(at_ms, "web", "n1"),
+            logged.RecoveryDone(at_ms, "idle", True, (), 0),
+        ):  # fmt: skip
+            record = Record(
+                at_ms=at_ms, boot_ms=0, module="crmd", node="n1", pid=1, level="notice", text="text",
+                event=logged.fields_of(event),
+            )  # fmt: skip
+            with self.log.open("a") as file:
+                print(text_line(record), file=file)
+        os.utime(self.log, (self.clock.time(),) * 2)
+        self.clock.sleep(30)
+
+    def review(self, receiver="team/ops", since_ms=0):
+        """Return the states of the messages that a review delivers."""
+        known = len(self.received)
+        Review(self.node.root, receiver, self.clock).run(since_ms, self.received.append)
+        return [each.state for each in self.received[known:]]
+
+    def refused_review(self, accepted=0):
+        """Run a review whose receiver fails after some messages, and return the message that it refused."""
+        offered = []
+
+        def send(notice):
+            offered.append(notice)
+            if len(offered) > accepted:
+                raise DeliveryError("HTTP 503")
+
+        with pytest.raises(DeliveryError):
+            Review(self.node.root, "team/ops", self.clock).run(0, send)
+        return offered[-1]
+
+
+@pytest.fixture
+def dc(short_path, monkeypatch):
+    with running_node(short_path, cib(resources=primitive("web"))) as node:
+        (file := short_path / "cib.xml").write_bytes(node.cib)
+        agent = node.root.path("/usr/lib/ocf/resource.d/heartbeat/Dummy")
+        agent.parent.mkdir(parents=True)
+        agent.touch(0o755)
+        monkeypatch.setenv("CIB_file", str(file))  # the status then needs no other worker
+        monkeypatch.setenv("HA_LOG_STDERR", "1")
+        yield Dc(node)
+
+
+def test_each_recipient_gets_each_message_once(dc, capfd):
+    assert dc.review() == []
+    dc.recover()
+    assert [dc.review(), dc.review(), dc.review("team/boss")] == [BOTH, [], BOTH]
+    assert {each.cause for each in dc.received} == {"monitor of web failed on n1"}
+    assert capfd.readouterr().err.count("alert team/ops: sent") == 2
+
+
+def test_the_ledger_stays_out_of_the_cib_and_is_written_only_for_a_change(dc):
+    requests = []
+    dc.node.on_request = requests.append
+    dc.recover()
+    dc.review()
+    assert {each.private for each in requests if isinstance(each, UpdateAttribute)} == {True}
+    requests.clear()
+    dc.review()
+    assert not [each for each in requests if isinstance(each, UpdateAttribute)]
+
+
+@pytest.mark.parametrize("accepted", [0, 1])
+def test_a_refused_message_is_sent_again_even_by_a_dc_without_the_log(dc, accepted):
+    dc.recover()
+    refused = dc.refused_review(accepted)
+    dc.log.unlink()
+    dc.clock.sleep(60)
+    assert dc.review() == BOTH[accepted:] and dc.received[0] == refused
+    assert dc.review() == []
+
+
+def test_nothing_is_sent_that_could_not_be_stored(dc):
+    def refuse(request):
+        return isinstance(request, UpdateAttribute) and Updated(request_id=request.request_id, rc=Exit.TIMEOUT)
+
+    dc.recover()
+    dc.node.on_request = refuse
+    with pytest.raises(ClientError):
+        dc.review()
+    assert dc.received == []
+
+
+def test_a_message_is_discarded_after_an_hour_and_holds_up_no_other(dc, capfd):
+    dc.recover()
+    first = dc.refused_review()
+    dc.clock.sleep(RETRY_FOR_MS / 1000)
+    assert dc.refused_review() == first
+    dc.recover()
+    assert dc.review() == BOTH and first.incident not in {each.incident for each in dc.received}
+    assert f"discarding a message that could not be delivered: {first.subject}" in capfd.readouterr().err
+
+
+def test_only_the_newest_messages_wait_for_a_receiver_that_is_down(dc):
+    for _ in range(MAX_UNSENT // 2 + 1):
+        dc.recover()
+        dc.refused_review()
+    assert dc.review() == BOTH * (MAX_UNSENT // 2) and dc.received[-1].at_ms == dc.now_ms
+
+
+def test_a_failure_from_before_the_alert_or_from_long_ago_is_not_reported(dc):
+    dc.recover()
+    assert dc.review(since_ms=dc.now_ms) == []
+    dc.clock.sleep(LOOK_BACK_MS / 1000)
+    os.utime(dc.log, (dc.clock.time(),) * 2)
+    assert dc.review() == []
+
+
+def test_a_failure_in_the_rotated_log_is_reported(dc):
+    dc.recover()
+    dc.log.rename(f"{dc.log}.1")
+    assert dc.review() == BOTH
+
+
+@pytest.mark.parametrize("value", ["?", "AAAA", "eJyrBgAAfAB8"], ids=["base64", "zlib", "json"])
+def test_a_damaged_ledger_only_repeats_messages(dc, capfd, value):
+    dc.recover()
+    dc.review()
+    dc.node.attributes = dict.fromkeys(dc.node.attributes, value)
+    assert [dc.review(), dc.review()] == [BOTH, []]
+    assert "the record of earlier messages is damaged" in capfd.readouterr().err
+
+
+def test_an_unreadable_log_holds_up_no_message(dc, capfd):
+    dc.recover()
+    dc.refused_review()
+    dc.log.unlink()
+    dc.log.mkdir()
+    assert dc.review() == BOTH
+    assert "the log cannot be read" in capfd.readouterr().err
