@@ -12,6 +12,7 @@ from functools import partial
 from lxml.etree import _Element as Element
 
 from ha.client import changes
+from ha.client.clock import Clock
 from ha.client.editing import failures
 from ha.client.editing.draft import Draft
 from ha.client.editing.editor import Editor
@@ -35,14 +36,20 @@ RENEW_EVERY_S = LEASE_S / 3
 VALIDATION_MARGIN_S = 30
 """How long a validation may wait for its turn in lrmd."""
 
+IdleWait = Callable[[Root, float, Callable[[], None]], bool]
+"""A function like `ha.client.idle.await_idle`."""
+_AWAIT_IDLE: IdleWait = partial(await_idle, unless_stalled=True)
+
 
 class Trial:
     """One trial of a disabled resource. Creating it changes nothing. All methods raise ClientError."""
 
     def __init__(
-        self, root: Root, name: str, node: str | None = None, *, timeout_s: float = changes.DEFAULT_TIMEOUT_S
-    ) -> None:
+        self, root: Root, name: str, node: str | None = None, *, timeout_s: float = changes.DEFAULT_TIMEOUT_S,
+        clock: Clock = time, idle_wait: IdleWait = _AWAIT_IDLE,
+    ) -> None:  # fmt: skip
         self._root, self._name, self._timeout_s = root, name, timeout_s
+        self._clock, self._await_idle = clock, idle_wait
         self._id = TRIAL_ID_PREFIX + secrets.token_hex(4)
         cib = changes.current_cib(root)
         editor = Editor(Draft(cib))
@@ -97,14 +104,13 @@ class Trial:
 
     def _validate(self, members: Members) -> None:
         allowed = planning.allowed_nodes(changes.current_cib(self._root), self.setup)
-        deadline = (
-            time.monotonic() + VALIDATION_MARGIN_S + max((members.validate(*each) for each in allowed), default=0)
-        )
+        deadline = self._clock.monotonic() + VALIDATION_MARGIN_S
+        deadline += max((members.validate(*each) for each in allowed), default=0)
         awaited = {(part.xml_id, node.name) for part, node in allowed}
         while awaited := awaited - {(each.resource, each.node) for each in self.actions if each.action == VALIDATE}:
-            time.sleep(POLL_EVERY_S)
+            self._clock.sleep(POLL_EVERY_S)
             self._poll()
-            if time.monotonic() > deadline:
+            if self._clock.monotonic() > deadline:
                 nodes = enumerate_names(sorted(node for _, node in awaited))
                 raise ClientError(Exit.TIMEOUT, f"no result of the validation has come from {nodes}; see ha status")
 
@@ -168,11 +174,11 @@ class Trial:
 
     def _settle(self) -> None:
         def while_busy() -> None:
-            if time.monotonic() > self._polled_at + POLL_EVERY_S:
+            if self._clock.monotonic() > self._polled_at + POLL_EVERY_S:
                 self._poll()
 
         try:
-            is_idle = await_idle(self._root, time.monotonic() + self._timeout_s, while_busy, unless_stalled=True)
+            is_idle = self._await_idle(self._root, self._clock.monotonic() + self._timeout_s, while_busy)
         except NotConnected as error:
             raise ClientError(Exit.NOT_CONNECTED, str(error)) from error
         if not is_idle:
@@ -186,7 +192,7 @@ class Trial:
             self.actions.append(action)
             if self._on_action is not None:
                 self._on_action(action)
-        self._polled_at = time.monotonic()
+        self._polled_at = self._clock.monotonic()
         if renews and self._phase is not None and self._polled_at > self._written_at + RENEW_EVERY_S:
             self._enter(self._phase)
 
@@ -201,10 +207,10 @@ class Trial:
 
     def _write(self, planned: Callable[[], Plan]) -> None:
         changes.write_replanned(planned(), planned, partial(changes.write, self._root))
-        self._written_at = time.monotonic()
+        self._written_at = self._clock.monotonic()
 
     def _claim(self) -> Claim:
-        return Claim(self._id, self._root.node_name(), os.getpid(), int(time.time()) + LEASE_S)
+        return Claim(self._id, self._root.node_name(), os.getpid(), int(self._clock.time()) + LEASE_S)
 
     def _claims(self) -> set[Claim]:
         return settings.claims(configuration_of(changes.current_cib(self._root)), self.setup.primitives)
