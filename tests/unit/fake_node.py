@@ -57,6 +57,8 @@ class FakeNode:
         self.calls = []
         """What the agents and fence devices have done, such as "start web n1" and "fence n2"."""
         self.earlier_release = set()
+        self.retries = ()
+        """If set, the DC is never idle, and gives these reasons."""
         self.on_request = lambda request: None
         """Sees each request first, and may return the answer."""
         self._results, self._scheduled = defaultdict(list), None
@@ -81,7 +83,8 @@ class FakeNode:
                 assert node not in self.earlier_release
                 for each in request.validations:
                     self._call("validate-all", each.resource.id, node)
-                return TrialResults(request_id=request.request_id, results=self._results.pop(node, []))
+                oldest, self._results[node] = self._results[node][:1], self._results[node][1:]
+                return TrialResults(request_id=request.request_id, results=oldest)
             case UpdateAttribute():
                 self.attributes[request.node, request.name] = request.value
                 return Updated(request_id=request.request_id)
@@ -105,7 +108,8 @@ class FakeNode:
             self.settle()
         report = None if request.node in self.earlier_release else NodeReport(release=__version__)
         return State(
-            request_id=request.request_id, node=request.node, fsm="S_IDLE", dc="n1", idle=True, report=report,
+            request_id=request.request_id, node=request.node, fsm="S_IDLE", dc="n1", idle=not self.retries,
+            is_backing_off=bool(self.retries), waits=self.retries, report=report,
             version=Document.from_bytes(self.cib).version,
         )  # fmt: skip
 

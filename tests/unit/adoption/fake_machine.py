@@ -22,6 +22,8 @@ class FakeMachine:
         self.running = running
         self.is_started_by_hand = self.is_stopping = self.cannot_start = self.is_retrying = self.has_wrong_key = False
         self.enabled, self.tried = {"pacemaker.service"}, []
+        self.drop_ins = {}
+        """As systemd has loaded them."""
 
     def write(self, path, text):
         (file := self.root.path(path)).parent.mkdir(parents=True, exist_ok=True)
@@ -52,7 +54,7 @@ class FakeMachine:
         return unit in self.enabled
 
     def stop_heartbeat(self):
-        assert self.running == "Heartbeat"
+        assert self.running == "Heartbeat" and self.is_started_by_hand
         self.running = None
 
     def check_connection(self, connection):
@@ -82,4 +84,6 @@ class FakeMachine:
                 assert self.enabled, "after an interruption here, no manager would start at boot"
             case _:
                 assert verb == "daemon-reload"
+                files = self.root.path("/run/systemd/system").glob("*.d/*.conf")
+                self.drop_ins = {f"{each.parent.name}/{each.stem}": each.read_text() for each in files}
         return b""

@@ -21,15 +21,15 @@ from tests.unit.adoption.fake_machine import CRM_MON, FakeMachine
 from tests.unit.backup.machines import FakeShell
 
 RECORD = model.Record(
-    serial=1, nodes=NODES, was_in_maintenance=False, maintenance_text=None, epochs=(0, 9), running={}, connections=(),
+    serial=1, nodes=NODES, was_in_maintenance=False, maintenance_text=None, epochs=(1, 9), running={}, connections=(),
     carried=Carried(at_s=1, standby={"n1": True}),
 )  # fmt: skip
 
 
-def cib(maintenance="true", epoch=9):
+def cib(maintenance="true", admin_epoch=1, epoch=9):
     pair = f'<nvpair id="m" name="maintenance-mode" value="{maintenance}"/>'
     options = f'<crm_config><cluster_property_set id="o">{pair}</cluster_property_set></crm_config>'
-    return f'<cib admin_epoch="0" epoch="{epoch}" num_updates="0"><configuration>{options}</configuration></cib>'
+    return f'<cib admin_epoch="{admin_epoch}" epoch="{epoch}"><configuration>{options}</configuration></cib>'
 
 
 def ask(machine, request, kind=object):
@@ -52,7 +52,11 @@ def machine(tmp_path):
 @pytest.mark.parametrize(
     ("request_", "running"), [(Stop("Pacemaker"), "Pacemaker"), (Start("Pacemaker"), None)], ids=["stop", "start"]
 )
-@pytest.mark.parametrize("on_disk", [cib("false"), cib(epoch=8), None], ids=["no maintenance", "outdated", "missing"])
+@pytest.mark.parametrize(
+    "on_disk",
+    [cib("false"), cib(epoch=8), cib(admin_epoch=0, epoch=500), None],
+    ids=["no maintenance", "outdated", "outranked", "missing"],
+)
 def test_a_manager_stops_or_starts_only_once_maintenance_is_on_the_disk(machine, request_, running, on_disk):
     machine.running = running
     machine.cib_xml.unlink()
@@ -151,9 +155,9 @@ def test_the_state_has_the_newest_cib_of_an_earlier_run_and_the_start_state(mach
     assert (state_of(machine).stored_epochs, state_of(machine).has_start_state) == ((0, 0), False)
     machine.write("/var/lib/heartbeat/crm/cib.xml", cib(epoch=40))
     machine.write("/etc/default/pacemaker", "PCMK_node_start_state=standby\n")
-    assert (state_of(machine).stored_epochs, state_of(machine).has_start_state) == ((0, 40), True)
-    machine.write("/var/lib/heartbeat/crm/history/0.41.xml", cib(epoch=41))
-    assert state_of(machine).stored_epochs == (0, 41)
+    assert (state_of(machine).stored_epochs, state_of(machine).has_start_state) == ((1, 40), True)
+    machine.write("/var/lib/heartbeat/crm/history/1.41.xml", cib(epoch=41))
+    assert state_of(machine).stored_epochs == (1, 41)
 
 
 def test_only_a_running_manager_has_a_cib(machine):
@@ -194,14 +198,12 @@ def test_pacemaker_starts_at_boot_only_if_heartbeat_did(machine, before, after):
 
 
 def test_pacemaker_gets_the_drop_ins_that_it_will_remove(machine):
-    units = "/run/systemd/system"
     for name in ("web.service.d/50-pacemaker", "web.service.d/zz-heartbeat", "db.service.d/50-heartbeat",
                  "data.mount.d/50-pacemaker", "data.mount.d/zz-heartbeat", "other.mount.d/50-pacemaker"):  # fmt: skip
-        machine.write(f"{units}/{name}.conf", name.partition("/")[2])
+        machine.write(f"/run/systemd/system/{name}.conf", name.partition("/")[2])
     for _ in range(2):
         ask(machine, Switch("Pacemaker"))
-        left = {f"{each.parent.name}/{each.stem}": each.read_text() for each in machine.root.path(units).glob("*/*")}
-        assert left == {
+        assert machine.drop_ins == {
             "web.service.d/50-pacemaker": "50-pacemaker\nzz-heartbeat", "db.service.d/50-pacemaker": "50-heartbeat",
             "other.mount.d/50-pacemaker": "50-pacemaker",
         }  # fmt: skip

@@ -31,7 +31,7 @@ class Dc:
     def now_ms(self):
         return int(self.clock.time() * 1000)
 
-    def recover(self):
+    def recover(self, pause_s=30):
         at_ms = self.now_ms
         for event in (
             logged.RecoveryResourceFailed(at_ms, "web", "monitor", "n1", 100),
@@ -45,7 +45,7 @@ class Dc:
             with self.log.open("a") as file:
                 print(text_line(record), file=file)
         os.utime(self.log, (self.clock.time(),) * 2)
-        self.clock.sleep(30)
+        self.clock.sleep(pause_s)
 
     def review(self, receiver="team/ops", since_ms=0):
         """Return the states of the messages that a review delivers."""
@@ -142,6 +142,13 @@ def test_a_failure_from_before_the_alert_or_from_long_ago_is_not_reported(dc):
     dc.clock.sleep(LOOK_BACK_MS / 1000)
     os.utime(dc.log, (dc.clock.time(),) * 2)
     assert dc.review() == []
+
+
+def test_a_late_end_is_reported_with_the_measured_outage(dc):
+    dc.recover(pause_s=1)
+    assert dc.review() == ["problem"]
+    dc.clock.sleep(2 * LOOK_BACK_MS / 1000)
+    assert dc.review() == ["over"] and dc.received[-1].duration_ms == 100
 
 
 def test_a_failure_in_the_rotated_log_is_reported(dc):

@@ -41,7 +41,9 @@ class FakeShell:
             (self._path / name).chmod(0o755)
         self.unreachable = set()
         self.endings = []
-        """Replace the next results of `stream`, whose scripts are then not run."""
+        """The next results of `stream`. Only for 0 is the script run."""
+        self.script_s = 0
+        """How long each script takes."""
 
     def let(self, node, call, code=0, prints=b""):
         """Choose the result of a stand-in's call, such as "rmd --status". Others succeed silently."""
@@ -58,6 +60,8 @@ class FakeShell:
         return b"Welcome! Let's roll, by your command\n" + output
 
     def stream(self, node, script, on_line, timeout_s):
+        if timeout_s < self.script_s:
+            return HANGS
         if self.endings and (ending := self.endings.pop(0)) != 0:
             return ending
         code, output = self._execute(node, ["sh"], f"{{\n{script}\n}} </dev/null 2>&1\n".encode())

@@ -5,7 +5,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.attrd.msg import UpdateAttribute, Updated
-from ha.client import nodes
+from ha.client import idle, nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import commit
@@ -66,6 +66,13 @@ def test_a_cluster_that_is_not_idle_in_time_stops_the_roll(cluster):
     with pytest.raises(ClientError, match="still busy") as failure:
         cluster.await_idle(0)
     assert failure.value.code == Exit.TIMEOUT
+
+
+def test_a_cluster_that_only_retries_stops_the_roll_with_the_cause(node, cluster, monkeypatch):
+    monkeypatch.setattr(idle, "STALLED_AFTER_S", -1)
+    node.retries = ("fencing of n3 fails",)
+    with pytest.raises(ClientError, match="fencing of n3 fails"):
+        cluster.await_idle(20)
 
 
 @pytest.mark.parametrize("call", [LiveCluster.load, LiveCluster.online, lambda cluster: cluster.await_idle(60)])

@@ -14,6 +14,7 @@ from ha.client.roll.finishing import Finisher, Request, serve
 from ha.client.roll.job import Job
 from ha.client.roll.turn import Event
 from ha.root import Root
+from tests.unit.roll.shell import HANGS
 
 JOB = Job(("echo", "it's $HOME", "%s\\n"), reboot=True)
 REQUEST = msgspec.json.encode(Request("n1", JOB))
@@ -53,6 +54,9 @@ def finisher(shell):
 def test_the_finisher_is_the_first_node_that_reaches_this_one(shell, finisher):
     shell.let("n2", "ssh -o BatchMode=yes -- n1 true", 255, b"Permission denied\n")
     assert finisher.choose(["n2", "n3"]) == "n3"
+    shell.endings.append(HANGS)
+    with pytest.raises(ClientError, match="n3 cannot reach n1: no answer"):
+        finisher.choose(["n3"])
     shell.unreachable.add("n3")
     with pytest.raises(ClientError, match=r"n2 cannot reach n1: Permission denied\nn3 .*\nNothing was changed"):
         finisher.choose(["n2", "n3"])
@@ -69,7 +73,7 @@ def test_the_finisher_uses_the_operators_remote_shell_without_the_forwarded_agen
 
 def test_the_finisher_gets_the_whole_job_and_its_progress_is_shown(shell, finisher, served):
     shell.let("n2", SERVER, prints=served())
-    shown = []
+    shown, shell.script_s = [], 5 * JOB.timeout_s  # the timeout is for each step
     assert finisher.hand_over("n2", JOB, shown.append)
     assert (shown, shell.roots["n2"].path("/input").read_bytes()) == (EVENTS, REQUEST)
 

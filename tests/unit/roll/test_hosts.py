@@ -63,7 +63,13 @@ def test_a_command_has_a_session_of_its_own_and_holds_the_nodes_lock(hosts):
     flock --shared --nonblock "$HA_ROOT{FOLDER}/command.lock" true || echo locked"""
     hosts.run_command("n2", (script,), lines.append)
     assert lines == ["locked"]
-    hosts.require_free(["n2"])
+
+
+def test_a_daemon_that_the_command_has_started_holds_up_no_roll(shell, hosts):
+    os.mkfifo(pipe := shell.roots["n2"].path("/pipe"))
+    hosts.run_command("n2", (f"cat {pipe} &",), print)
+    with pipe.open("w"):
+        hosts.require_free(["n2"])
 
 
 def test_no_roll_begins_beside_the_command_of_an_earlier_one(shell, hosts):
@@ -144,8 +150,8 @@ def test_a_reboot_may_end_its_connection_but_must_not_be_refused(shell, machines
         shell.endings += [0, ending]
         machines.reboot("n2")
     for call in ("reboot", "systemctl reboot"):
-        shell.let("n2", call, 1, b"inhibited by apt\n")
-    with pytest.raises(ClientError, match="cannot reboot n2: inhibited by apt"):
+        shell.let("n2", call, 127, b"not found\n")
+    with pytest.raises(ClientError, match="cannot reboot n2: not found"):
         machines.reboot("n2")
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A cluster with fencing, in which the disabled x stands in a group between the running a and the waiting z."""
+"""A cluster with fencing and the disabled resource x. In GROUP, x stands between the running a and the waiting z."""
 
 import contextlib
 
@@ -13,7 +13,8 @@ X = primitive("x", meta={"target-role": "Stopped"}, monitor_s=0).replace(
     "<operations>", '<operations><op id="x-start" name="start" interval="0" on-fail="fence"/>'
 )
 GROUP = f'<group id="g">{primitive("a")}{X}{primitive("z")}</group>'
-NEAR = '<rsc_location id="near" rsc="g" node="n1" score="100"/>'
+ON_N2 = '<rsc_location id="f-n2" rsc="f" node="n2" score="100"/>'
+"""This leaves n1 to the other resources."""
 STEP_S = 5
 
 
@@ -66,9 +67,11 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def running_cluster(folder, resources=GROUP, constraints=NEAR, options=None, **more):
-    options = {"stonith-enabled": "true", **(options or {})}
-    text = cib(resources=DEVICE + resources, constraints=constraints, options=options, **more)
+def running_cluster(folder, resources=X, constraints="", **more):
+    text = cib(
+        resources=resources + DEVICE, constraints=ON_N2 + constraints, options={"stonith-enabled": "true"}, **more
+    )
     with running_node(folder, text) as node:
+        node.clock.sleep(3600)  # plans use the real time, at which no lease may expire however slow the machine is
         yield Cluster(node)
     assert not [each for each in node.calls if each.startswith("fence")]

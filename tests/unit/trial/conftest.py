@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 import pytest
 
-from tests.unit.trial.cluster import running_cluster
+from tests.unit.trial.cluster import X, running_cluster
 
 
 @pytest.fixture
-def cluster(short_path):
-    with running_cluster(short_path) as made:
+def cluster(request, short_path):
+    with running_cluster(short_path, getattr(request, "param", X)) as made:
         yield made

@@ -8,13 +8,17 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import commit
 from ha.client.trial import abandoning
+from tests.unit.pe.small_cib import primitive
 from tests.unit.trial.cluster import X, running_cluster
 
 
-@pytest.mark.parametrize("resource", [X, f'<clone id="c">{X}</clone>'], ids=["primitive", "clone"])
-def test_an_abandoned_resource_is_deleted_without_another_call_of_its_agent(short_path, resource):
-    name = "x" if resource == X else "c"
-    with running_cluster(short_path, resource, "") as cluster:
+@pytest.mark.parametrize(
+    ("name", "resource"),
+    [("x", f'<group id="g">{primitive("a")}{X}</group>'), ("c", f'<clone id="c">{X}</clone>')],
+    ids=["member", "clone"],
+)
+def test_an_abandoned_resource_is_deleted_without_a_call_of_any_agent(short_path, name, resource):
+    with running_cluster(short_path, resource) as cluster:
         node = cluster.node
         node.exit_codes.update({"stop x": 1, "probe x": 1})
         assert "--abandon" in cluster.failure(cluster.trial(name), validate=False)[1]
@@ -23,13 +27,12 @@ def test_an_abandoned_resource_is_deleted_without_another_call_of_its_agent(shor
         node.forget_calls()
         abandoning.abandon(node.root, [name], timeout_s=60)
         commit(node.root, resources.delete(node.root, [name]))
-        assert node.calls == [] and 'id="x' not in node.configuration and "rsc_location" not in node.configuration
+        assert node.calls == [] and 'id="x' not in node.configuration and "abandoned" not in node.configuration
 
 
-@pytest.mark.parametrize("name", ["a", "x"])
-def test_a_resource_without_a_guard_cannot_be_abandoned(cluster, name):
-    with pytest.raises(ClientError, match=f"{name} is not blocked") as refusal:
-        abandoning.abandon(cluster.node.root, [name], timeout_s=60)
+def test_a_resource_without_a_guard_cannot_be_abandoned(cluster):
+    with pytest.raises(ClientError, match="x is not blocked") as refusal:
+        abandoning.abandon(cluster.node.root, ["x"], timeout_s=60)
     assert refusal.value.code == Exit.UNSAFE and cluster.is_as_before
 
 

@@ -6,25 +6,29 @@ import itertools
 import os
 
 import pytest
+from lxml import etree
 
 from ha.cib.language.history import UNIMPLEMENTED
 from ha.cib.msg import Write, Written
-from ha.client import resources
+from ha.client import idle, resources
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.trial.run import Trial
 from ha.client.trial.settings import LEASE_S
 from ha.crm.msg import FollowTrial, TrialResults
-from tests.unit.trial.cluster import X, running_cluster
+from tests.unit.trial.cluster import GROUP, X, running_cluster
 
 VALIDATED = ["validate-all n1", "validate-all n2"]
 TRIED = ["start n1", "monitor n1", "stop n1"]
 START_AND_STOP = ["start x n1", "stop x n1"]
+in_group = pytest.mark.parametrize("cluster", [GROUP], ids=["group"], indirect=True)
 
 
 def listed(actions):
     return [f"{each.action} {each.node}" for each in actions]
 
 
+@in_group
 def test_a_trial_reports_each_action_disturbs_no_other_resource_and_leaves_nothing(cluster):
     trial, shown = cluster.trial(), []
     trial.run(on_action=shown.append)
@@ -38,6 +42,7 @@ def test_a_trial_reports_each_action_disturbs_no_other_resource_and_leaves_nothi
     ("action", "node", "expected"),
     [("validate-all", "n2", []), ("start", "n1", ["start n1", "stop n1"]), ("monitor", "n1", TRIED)],
 )
+@in_group
 def test_a_failed_action_fails_the_trial_and_is_cleaned_up(cluster, action, node, expected):
     cluster.node.exit_codes[f"{action} x {node}"] = 1
     trial = cluster.trial()
@@ -48,6 +53,7 @@ def test_a_failed_action_fails_the_trial_and_is_cleaned_up(cluster, action, node
     assert cluster.changes() == (START_AND_STOP if expected else []) and cluster.is_as_before
 
 
+@in_group
 def test_a_failed_stop_blocks_the_resource_until_a_cleanup(cluster):
     node = cluster.node
     node.exit_codes["stop x"] = 1
@@ -66,15 +72,37 @@ def test_a_failed_stop_blocks_the_resource_until_a_cleanup(cluster):
     assert cluster.is_as_before
 
 
-def test_a_trial_runs_on_the_chosen_node_and_may_skip_the_validation(short_path):
-    with running_cluster(short_path, X, "") as cluster:
-        cluster.trial(on="n1").run(validate=False)
-        cluster.trial(on="n2").run(validate=False)
-        assert cluster.node.calls == [
-            f"{action} x {on}" for on in ("n1", "n2") for action in ("start", "monitor", "stop")
-        ]
+def test_a_trial_runs_on_the_chosen_node_and_may_skip_the_validation(cluster):
+    cluster.trial(on="n2").run(validate=False)
+    assert cluster.node.calls == ["start x n2", "monitor x n2", "stop x n2"]
 
 
+@pytest.mark.parametrize("score", ["0", "-INFINITY"])
+def test_a_failed_probe_counts_only_on_a_node_that_may_run_the_resource(short_path, score):
+    def probe_after_the_claim():
+        if cluster.waits == 2:
+            cib = etree.fromstring(cluster.node.cib)
+            etree.strip_elements(cib.find("status/node_state[@id='n2']"), "lrm")
+            cluster.node.cib = etree.tostring(cib)
+            cluster.node.settle()
+
+    with running_cluster(short_path, X, f'<rsc_location id="l" rsc="x" node="n2" score="{score}"/>') as cluster:
+        cluster.node.exit_codes["probe x n2"], cluster.on_wait = 1, probe_after_the_claim
+        if score == "0":
+            assert "probe of x failed on n2" in cluster.failure()[1]
+        else:
+            cluster.trial().run()
+        assert "probe x n2" in cluster.node.calls and ("start x n1" in cluster.changes()) == (score != "0")
+
+
+def test_no_trial_begins_in_a_cluster_that_only_retries(cluster, monkeypatch):
+    monkeypatch.setattr(idle, "STALLED_AFTER_S", -1)
+    cluster.node.retries = ("fencing of n3 fails",)
+    assert "fencing of n3 fails" in cluster.failure(Trial(cluster.node.root, "x", timeout_s=20))[1]
+    assert cluster.is_as_before
+
+
+@in_group
 def test_a_refused_trial_writes_nothing(cluster):
     before = cluster.node.cib
     assert cluster.failure(cluster.trial(on="n2"))[0] == Exit.UNSATISFIED
@@ -90,7 +118,7 @@ def test_a_trial_does_not_run_on_a_file(cluster, tmp_path, monkeypatch):
 
 def test_a_validation_that_cannot_run_is_skipped_with_its_reason(short_path):
     nodes, standing = ("n1", "n2", "n3", "n4"), {"n3": {"maintenance": "true"}}
-    with running_cluster(short_path, X, "", nodes=nodes, down=["n4"], transient=standing) as cluster:
+    with running_cluster(short_path, nodes=nodes, down=["n4"], transient=standing) as cluster:
         cluster.node.exit_codes["validate-all x"] = UNIMPLEMENTED
         cluster.node.earlier_release.add("n2")
         (trial := cluster.trial(on="n1")).run()
@@ -200,6 +228,11 @@ def end_the_process(cluster):
     cluster.node.cib = cluster.node.cib.replace(f"pid={os.getpid()} ".encode(), b"pid=999999999 ")
 
 
+def enable(cluster):
+    """Enable x with a tool that knows nothing of trials."""
+    cluster.node.cib = cluster.node.cib.replace(b'id="x-m-target-role" name="target-role"', b'id="r" name="other"')
+
+
 def test_the_cluster_stops_the_resource_of_a_killed_trial_when_the_lease_expires(cluster):
     kill_when(cluster, lambda: cluster.is_running)
     for seconds, expected in ((LEASE_S - 1, []), (1, ["stop x n1"])):
@@ -215,6 +248,14 @@ def test_a_second_trial_takes_over_only_when_the_first_ones_process_is_gone(clus
     end_the_process(cluster)
     cluster.trial().run(validate=False)
     assert cluster.changes() == ["stop x n1", *START_AND_STOP] and cluster.is_as_before
+
+
+def test_a_resource_that_was_enabled_after_a_killed_trial_is_not_tried(cluster):
+    kill_when(cluster, lambda: cluster.is_running)
+    end_the_process(cluster)
+    enable(cluster)
+    cluster.failure(trial := cluster.trial())
+    assert trial.actions == [] and cluster.changes() == []
 
 
 def test_the_failure_in_a_killed_trial_does_not_fail_the_next(cluster):
@@ -234,8 +275,5 @@ def test_a_trial_whose_settings_were_removed_starts_nothing(cluster):
 
 
 def test_a_resource_that_another_tool_enables_meanwhile_is_not_reported_as_stopped(cluster):
-    def enable(action):
-        cluster.node.cib = cluster.node.cib.replace(b'id="x-m-target-role" name="target-role"', b'id="r" name="other"')
-
-    assert "x has not stopped on n1" in cluster.failure(validate=False, on_action=enable)[1]
+    assert "x has not stopped on n1" in cluster.failure(validate=False, on_action=lambda action: enable(cluster))[1]
     assert cluster.changes() == ["start x n1"]
