@@ -14,6 +14,7 @@ from ha.client.plan.deviations import snapshot
 from ha.client.plan.model import Snapshot, Step
 from ha.pe.core.engine import decide_on
 from ha.pe.core.reading import read
+from ha.pe.io.collector import paused_collector
 from ha.pe.model.cluster import Cluster
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.simulate.summary import TransitionSummary
@@ -79,12 +80,15 @@ def predict(cib: bytes, now_s: int) -> Prediction:
     summary: tuple[str, ...] = ()
     steps: list[Step] = []
     for transition in range(1, MAX_TRANSITIONS + 1):
-        played = _play_transition(edited, transition, now_s)
+        with paused_collector():
+            played = _play_transition(edited, transition, now_s)
+            # A scheduler run leaves reference cycles, which would double the memory in use. With the collector paused
+            # they are still young, and a full collection would cost as much as the calling program is large.
+            gc.collect(0)
         summary = summary or played.summary
         steps.extend(played.steps)
         if not played.steps or not played.is_finished:
             break
-        gc.collect()  # a scheduler run leaves reference cycles, which would double the memory in use
     end = played.start if played.is_finished and not played.steps else None
     connections = {each.get("id") for each in edited.status.iterfind("node_state[@remote_node]")}
     is_firm = not any(

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import gc
 import sys
 from pathlib import Path
 
@@ -15,6 +16,9 @@ from ha.cli.render.plan import describe
 from ha.client.changes import plan_between
 from ha.client.plan import edits
 from ha.client.plan.model import Plan, PlanError, Step, load
+from ha.client.plan.prediction import predict
+from ha.pe.io.collector import paused_collector
+from ha.pe.model.cluster import Cluster
 from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
 
 META = '<meta_attributes id="A-m"><nvpair id="A-m-target-role" name="target-role" value="{}"/></meta_attributes>'
@@ -47,6 +51,16 @@ def test_the_moves_caused_by_standby_are_listed_in_order() -> None:
     assert "Move       A" in text
     assert "1. stop         A" in text
     assert "plus checks and monitors: 1" in text
+
+
+def test_a_prediction_frees_each_scheduler_run_without_a_full_collection() -> None:
+    def clusters_and_full_collections() -> tuple[int, int]:
+        return sum(isinstance(each, Cluster) for each in gc.get_objects()), gc.get_stats()[2]["collections"]
+
+    with paused_collector():
+        before = clusters_and_full_collections()
+        assert predict(standby(two_nodes()), NOW).steps
+        assert clusters_and_full_collections() == before
 
 
 def test_a_resource_that_is_deleted_is_stopped_and_forgotten() -> None:
