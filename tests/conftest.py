@@ -7,6 +7,7 @@ HYPOTHESIS_PROFILE=searching to try new examples.
 
 from __future__ import annotations
 
+import gc
 import inspect
 import os
 import tempfile
@@ -19,8 +20,11 @@ import pytest
 from click.testing import CliRunner, Result
 from hypothesis import settings
 
+from ha.cli.entry import GARBAGE_THRESHOLD
+
 pytest_plugins = ("tests.reports.outcomes", "tests.reports.meter")
 
+gc.set_threshold(GARBAGE_THRESHOLD)
 os.environ["TZ"] = "UTC"  # date rules mean local time
 time.tzset()
 settings.register_profile("same", derandomize=True, deadline=None)
@@ -31,6 +35,16 @@ if "mix_stderr" in inspect.signature(CliRunner).parameters:
     # Before click 8.2 a result has either both streams apart or both together. The tests use all three.
     CliRunner.__init__ = partialmethod(CliRunner.__init__, mix_stderr=False)
     Result.output = property(lambda result: result.stdout + result.stderr)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup() -> None:
+    """Free the garbage of the previous test, and hide all other objects from the garbage collector.
+
+    Otherwise every full collection, also one that the product asks for, would scan all modules and collected tests.
+    """
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.fixture
