@@ -12,7 +12,7 @@ import pytest
 from ha.ccm import msg as ccm_msg
 from ha.heartbeat import msg as heartbeat_msg
 from ha.machine import Message
-from tests.architecture.test_source_files import REPOSITORY
+from tests.architecture.test_source_files import REPOSITORY, statements
 
 ABOVE = ("cib", "attrd", "stonith", "lrm", "crm", "pe", "te")
 CLUSTER_LAYER = {module.__name__: module for module in (ccm_msg, heartbeat_msg)}
@@ -32,7 +32,7 @@ def documented() -> set[str]:
 
 def messages_used(source: str) -> Iterator[str]:
     """A `msg` that is imported whole counts with all its messages."""
-    for node in ast.walk(ast.parse(source)):
+    for node in statements(ast.parse(source)):
         if not isinstance(node, ast.Import | ast.ImportFrom):
             continue
         prefix = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""

@@ -6,6 +6,7 @@ from __future__ import annotations
 import importlib
 import re
 import shlex
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -24,6 +25,7 @@ from tests.documents import DOCUMENTS, REPOSITORY, all_blocks, inline_commands
 from tests.unit.cli.test_validation import FakeAgents
 
 BLOCKS = all_blocks()
+COMMANDS = commands()
 SERVERS_OWN = {
     "galera.cnf", "libvirtd.conf", "machine.xml", "my.cnf", "paf.conf", "pg_hba.conf", "postgresql.conf",
     "redis.conf", "sql", "vsftpd.conf",
@@ -35,6 +37,7 @@ PARSED = {"xml", "yaml", "ha.cf", "authkeys"}
 KINDS = {"console", "python", "sh", "text", *PARSED, *SERVERS_OWN, *ANSIBLES_OWN}
 SPOKEN = re.compile(r"^[A-Z][A-Z_.]*$")
 """Matches a placeholder: a word in capitals that the reader replaces."""
+cached_manual = cache(manual)
 
 
 def test_every_block_is_of_a_kind_that_is_tested() -> None:
@@ -98,17 +101,12 @@ def test_the_python_api_has_the_documented_names() -> None:
             assert getattr(importlib.import_module(module), name).__doc__, f"{module}.{name} has no docstring"
 
 
-def named() -> list[tuple[Path, int, str]]:
-    known = set(commands()) - set(DAEMON_METADATA)
-    return [(document, line, text) for document in DOCUMENTS for line, text in inline_commands(document)
-            if text.split(" ")[0] in known and " " in text]  # fmt: skip
-
-
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
 def test_every_documented_option_exists(document: Path) -> None:
-    shown = [(line, text) for where, line, text in named() if where == document]
+    known = set(COMMANDS) - set(DAEMON_METADATA)
+    shown = [(line, text) for line, text in inline_commands(document) if text.split(" ")[0] in known and " " in text]
     shown += [(block.line, command) for block in BLOCKS if block.document == document and block.kind == "console"
-              for command in block.commands if command.split()[0] in commands()]  # fmt: skip
+              for command in block.commands if command.split()[0] in COMMANDS]  # fmt: skip
     for line, text in shown:
         check(f"{document.name}:{line}", text)
 
@@ -117,7 +115,7 @@ def check(where: str, text: str) -> None:
     words = [word for word in shlex.split(text, comments=True) if word not in ("...", "…")]
     if any(word in ("|", "&&", ";", ">") or word.endswith(";") for word in words):
         return  # a shell command line: it is run if it is an example
-    place = manual(words[0])
+    place = cached_manual(words[0])
     for number, word in enumerate(words[1:], 1):
         parts = {part.name.rsplit(" ", 1)[-1]: part for part in place.parts}
         if word in parts:

@@ -3,7 +3,9 @@
 
 import json
 import stat
+import tempfile
 import time
+from functools import cache
 
 import pytest
 from click.testing import CliRunner
@@ -65,6 +67,12 @@ def settled(root, text=CLUSTER):
     return settle(source.cib, source.settings, NOW_S)
 
 
+@cache
+def idle_cib():
+    with tempfile.TemporaryDirectory(prefix="ha-", dir="/tmp") as folder:
+        return settled(Root.choose(folder)).cib.replace(b"<cib ", b'<cib dc-uuid="n1" ')
+
+
 @pytest.fixture
 def root(short_path):
     return Root.choose(str(short_path))
@@ -73,7 +81,7 @@ def root(short_path):
 @pytest.fixture
 def file(root, tmp_path, monkeypatch):
     path = tmp_path / "cib.xml"
-    path.write_bytes(settled(root).cib.replace(b"<cib ", b'<cib dc-uuid="n1" '))
+    path.write_bytes(idle_cib())
     monkeypatch.setenv("CIB_file", str(path))
     monkeypatch.setenv("HA_ROOT", root.prefix)
     return path
