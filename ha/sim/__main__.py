@@ -14,12 +14,13 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
+from ha.pe.io.collector import paused_collector
 from ha.recording import RecordingError, read
 from ha.sim.replay import replay
 from ha.sim.rounds import swarm_for
@@ -45,14 +46,10 @@ R = TypeVar("R")
 
 def run_seed(seed: int, layer: str = CLUSTER_LAYERS[0]) -> Result:
     """Run one seed of the swarm. For speed, garbage is collected only afterwards: one run needs little memory."""
-    gc.freeze()
-    gc.disable()
-    try:
-        return swarm_for(seed)(seed, make_world, swarm_configuration, layer).run()
-    finally:
-        gc.enable()
-        gc.collect()
-        gc.unfreeze()
+    with paused_collector():
+        result = swarm_for(seed)(seed, make_world, swarm_configuration, layer).run()
+        gc.collect(0)  # all that the run has allocated is still in the youngest generation
+        return result
 
 
 def commit() -> str:
@@ -263,9 +260,9 @@ def parser() -> argparse.ArgumentParser:
     return top
 
 
-def main() -> int:
+def main(argv: Sequence[str] | None = None) -> int:
     try:
-        options = parser().parse_args()
+        options = parser().parse_args(argv)
     except SystemExit as leaving:
         return EXIT_USAGE if leaving.code else EXIT_OK
     status: int = options.run(options)

@@ -51,7 +51,7 @@ def test_scenario_of_the_sample(path):
     play(path)
 
 
-@pytest.mark.release
+@pytest.mark.release  # the gate has the sample, and all of them on the built-in layer
 @pytest.mark.parametrize("path", [path for path in PORTABLE if path not in SAMPLE], ids=lambda path: path.stem)
 def test_scenario_outside_the_sample(path):
     play(path)

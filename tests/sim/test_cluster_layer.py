@@ -22,6 +22,7 @@ from ha.sim.plan import CHANGING_SEEDS, plan
 from ha.sim.process import Process
 from ha.sim.stack import ha_cf, make_world
 from ha.sim.world import Watcher
+from tests.marking import marked
 from tests.sim.cluster_layer import cluster_layer_run, make_cluster_layer
 
 NODES = ["n1", "n2", "n3"]
@@ -42,12 +43,13 @@ class CcmMessages(Watcher):
             self.sent[process.host.name] += others if isinstance(effect.to, Everyone) else 1
 
 
-@pytest.mark.parametrize("seed", range(1, 21))
+@pytest.mark.parametrize("seed", marked(pytest.mark.heavy, range(1, 21), but=range(1, 5)))
 def test_membership_under_random_faults(seed: int) -> None:
     result = cluster_layer_run(seed)
     assert result.ok, f"{result.failure}\nreplay: tests.sim.cluster_layer.cluster_layer_run({seed})"
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [CHANGING_SEEDS + 13 * number for number in range(2, 7)])
 def test_nodes_are_added_and_deleted_under_random_faults(seed: int) -> None:
     assert plan(seed).newcomers
@@ -55,6 +57,7 @@ def test_nodes_are_added_and_deleted_under_random_faults(seed: int) -> None:
     assert result.ok, f"{result.failure}\nreplay: tests.sim.cluster_layer.cluster_layer_run({seed})"
 
 
+@pytest.mark.heavy
 def test_equal_seeds_give_equal_runs_under_any_hash_seed() -> None:
     program = "from tests.sim.cluster_layer import cluster_layer_run; print(cluster_layer_run(11).fingerprint)"
     prints = {
@@ -74,7 +77,8 @@ def test_equal_seeds_give_equal_runs_under_any_hash_seed() -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("worker", ["heartbeat", "ccm"])
-@pytest.mark.parametrize("effects", range(0, 60, 2))
+# The gate crashes both workers at every fourth of these points.
+@pytest.mark.parametrize("effects", marked(pytest.mark.release, range(0, 60, 2), but=range(2, 60, 8)))
 def test_a_crash_between_any_two_effects_of_a_join(worker: str, effects: int) -> None:
     """A worker of n2 crashes after a given number of effects while n3 joins. All three still end in one view."""
     world = make_cluster_layer(NODES, {}, 5)
@@ -130,7 +134,7 @@ def test_simultaneous_crashes_cause_one_report_per_survivor() -> None:
 
 @pytest.mark.parametrize("profile", ["default", "fast"])
 @pytest.mark.parametrize("victims", [("n5", "n6", "n7"), ("n1", "n2", "n4")], ids=["juniors", "seniors"])
-@pytest.mark.parametrize("fifths", range(5))
+@pytest.mark.parametrize("fifths", marked(pytest.mark.heavy, range(5), but=[2]))
 def test_nodes_that_crash_together_are_lost_in_one_view(profile: str, victims: tuple[str, ...], fifths: int) -> None:
     """Their keepalives are out of step, and the crash falls anywhere between them."""
     names = [*NODES, "n4", "n5", "n6", "n7"]
@@ -168,7 +172,7 @@ def test_a_heavy_node_outweighs_two_light_ones() -> None:
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("seed", range(1, 7))
+@pytest.mark.parametrize("seed", marked(pytest.mark.release, range(1, 7), but=[1, 2]))  # the gate has two seeds
 def test_any_link_failures_in_a_large_cluster_end_in_agreed_views_and_no_traffic(seed: int) -> None:
     """In a cluster this large, only some nodes forward a report, and changes are reviewed in batches."""
     names = [f"n{number}" for number in range(1, 12)]

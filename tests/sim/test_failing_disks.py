@@ -78,6 +78,7 @@ class Site(Cluster, Watcher):
         return [each.text for each in Verdicts(self.world).status_on(self.node(node)).problems if each.check == "disks"]
 
 
+@pytest.mark.heavy
 @on_both_layers
 @with_each_fault
 def test_a_node_with_a_failed_disk_keeps_its_vote_and_its_service(layer, fault):
@@ -255,6 +256,7 @@ def test_random_disk_faults_are_named_and_stop_nothing(layer):
     assert fail_disks(layer, 5).checks
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("plant", DISK_PLANTS, ids=lambda plant: plant.name)
 def test_random_disk_faults_show_the_planted_bug(plant):
     with pytest.raises(Violation, match=plant.guarantee):

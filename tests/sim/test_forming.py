@@ -3,6 +3,8 @@
 
 from collections import Counter
 
+import pytest
+
 from ha.heartbeat.model.wire import unpack
 from ha.machine import Packet, Received, Remote
 from ha.sim.cluster import Cluster
@@ -50,6 +52,7 @@ def test_no_reports_are_repeated_while_all_nodes_wait_for_an_absent_one():
     assert counts["Reach"] == before > 0
 
 
+@pytest.mark.heavy
 def test_slow_nodes_form_a_cluster_without_a_storm_of_repeats():
     nodes = 17
     pairs = nodes * (nodes - 1)

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from functools import cache
+
 import pytest
 
 from ha.sim.plan import PAIR_SEEDS, PARTIAL_SEEDS, ROUND_SEEDS
@@ -32,6 +34,11 @@ def run(seed: int, *, cluster_layer_only: bool, wrap: Wrap | None) -> Result:
     return swarm_for(seed)(seed, make, lambda plan: [] if cluster_layer_only else swarm_configuration(plan)).run()
 
 
+@cache
+def passes_without_a_bug(seed: int, cluster_layer_only: bool) -> bool:
+    return run(seed, cluster_layer_only=cluster_layer_only, wrap=None).ok
+
+
 @pytest.mark.parametrize("plant", PLANTS, ids=lambda plant: plant.name)
 def test_the_swarm_finds_the_planted_bug(plant: Plant) -> None:
     """Some seed violates the expected guarantee with the bug, and passes without it."""
@@ -40,6 +47,6 @@ def test_the_swarm_finds_the_planted_bug(plant: Plant) -> None:
     for seed in (plant.likely, *range(first, first + plant.seeds)):
         result = run(seed, cluster_layer_only=plant.cluster_layer_only, wrap=plant.wrap)
         found.append(result.guarantee)
-        if result.guarantee == plant.guarantee and run(seed, cluster_layer_only=plant.cluster_layer_only, wrap=None).ok:
+        if result.guarantee == plant.guarantee and passes_without_a_bug(seed, plant.cluster_layer_only):
             return
     pytest.fail(f"{plant.seeds} seeds have not shown {plant.name}; they showed {found}")

@@ -80,6 +80,7 @@ def logged(cluster: Cluster, text: str) -> bool:
     return any(text in line.text for line in cluster.world.trace)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("nodes", "role", "worker", "patiences", "is_fenced", "layer"),
     [

@@ -17,6 +17,7 @@ from ha.sim.plan import GIVING_UP_SEEDS, LONG_PARTITION_SEEDS, PAIR_SEEDS, plan
 from ha.sim.scenario import Scenario, ScenarioError
 from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Swarm
+from tests.marking import marked
 
 pytestmark = pytest.mark.heavy
 
@@ -24,18 +25,19 @@ SCENARIOS = Path(__file__).parents[1] / "scenarios"
 SEEDS = (*range(1, 18), GIVING_UP_SEEDS, GIVING_UP_SEEDS + 1, LONG_PARTITION_SEEDS, PAIR_SEEDS + 17)
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+# The gate has three plain seeds and the later kinds, and four more seeds in test_the_swarm_finds_the_planted_bug.
+@pytest.mark.parametrize("seed", marked(pytest.mark.release, SEEDS, but=(3, 8, 12, *SEEDS[-4:])))
 def test_the_swarm_is_green(seed):
     result = run_seed(seed, "corosync")
     assert result.ok, "\n".join([result.failure, *result.trace[-60:]])
 
 
 def test_a_seed_is_reproducible_under_both_names_and_differs_between_cluster_layers(capsys):
-    options = parser().parse_args(["replay", "2", "--ground", "rings"])
+    options = parser().parse_args(["replay", "8", "--ground", "rings"])
     assert options.run(options) == 0
     printed = capsys.readouterr().out
-    assert run_seed(2, "corosync").fingerprint in printed
-    assert run_seed(2).fingerprint not in printed
+    assert run_seed(8, "corosync").fingerprint in printed
+    assert run_seed(8).fingerprint not in printed
 
 
 class PlantedCcm:
@@ -71,6 +73,7 @@ class PlantedCcm:
 
 class TrustsTwoNode(PlantedCcm):
     scenario, violation = "corosync-two-node-split", "have quorum at once"
+    likely = 50
 
     @staticmethod
     def applies_to(drawn):
@@ -82,6 +85,7 @@ class TrustsTwoNode(PlantedCcm):
 
 class CountsBareCorosyncs(PlantedCcm):
     scenario, violation = "corosync-bare", "has quorum with 1 of 3 votes"
+    likely = 2
 
     @staticmethod
     def applies_to(drawn):
@@ -95,6 +99,7 @@ class WaitsForTheQdevice(PlantedCcm):
     """It reports neither doubt nor a loss of quorum until corosync has done so."""
 
     scenario, violation = "corosync-qdevice", "still claims quorum"
+    likely = 55
 
     @staticmethod
     def applies_to(drawn):
@@ -106,6 +111,7 @@ class WaitsForTheQdevice(PlantedCcm):
 
 class TrustsQuorumAfterAThaw(PlantedCcm):
     scenario, violation = "corosync-thawed", "still claims quorum"
+    likely = 46
 
     @staticmethod
     def applies_to(drawn):
@@ -131,8 +137,8 @@ def test_its_scenario_finds_the_planted_bug(plant):
 
 @pytest.mark.parametrize("plant", PLANTS)
 def test_the_swarm_finds_the_planted_bug(plant):
-    """Some seed shows the violation with the bug, and passes without it."""
-    seeds = (seed for seed in range(1, 1_000) if plant.applies_to(plan(seed, "corosync")))
+    """Some seed shows the violation with the bug, and passes without it. The `likely` seed is tried first."""
+    seeds = (seed for seed in (plant.likely, *range(1, 1_000)) if plant.applies_to(plan(seed, "corosync")))
     results = (Swarm(seed, planted(plant), swarm_configuration, "corosync").run() for seed in seeds)
     assert any(plant.violation in result.failure and run_seed(result.seed, "corosync").ok for result in results)
 

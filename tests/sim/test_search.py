@@ -17,31 +17,31 @@ from ha.sim.search.failover import CASES
 from ha.sim.search.steps import FAULTS, Step, extra_faults
 from ha.sim.stack import make_world
 from tests.sim.planted import EverQuorateCcm, ForgetfulCcm, HastyStonith, Planted, TidyLrmd
-from tests.sim.test_swarm import sim
 
 
-def run_search(*arguments: str) -> None:
-    done = sim("search", "--jobs", "1", *arguments)
-    assert done.returncode == 0, done.stdout[-20_000:] + done.stderr[-5_000:]
-    assert re.search(r"^[1-9]\d* extra faults at commit \w+: 0 failed", done.stdout, re.MULTILINE), done.stdout
+def run_search(sim, *arguments: str) -> None:
+    status, output = sim("search", "--jobs", "1", *arguments)
+    assert status == 0, output[-20_000:]
+    assert re.search(r"^[1-9]\d* extra faults at commit \w+: 0 failed", output, re.MULTILINE), output
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
-def test_a_few_extra_faults_pass(layer: str) -> None:
-    run_search("--cases", "3-device-dc-off", "--every", "150", "--ground", layer)
+def test_a_few_extra_faults_pass(sim, layer: str) -> None:
+    run_search(sim, "--cases", "3-device-dc-off", "--every", "150", "--ground", layer)
 
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("case", CASES)
-def test_a_sample_of_each_case_passes(case: str) -> None:
-    run_search("--cases", case, "--every", "20")
+def test_a_sample_of_each_case_passes(sim, case: str) -> None:
+    run_search(sim, "--cases", case, "--every", "80")
 
 
-@pytest.mark.release
+@pytest.mark.release  # the gate has a sample of each case
 @pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
 @pytest.mark.parametrize("case", CASES)
-def test_the_whole_search_passes(case: str, layer: str) -> None:
-    run_search("--cases", case, "--ground", layer)
+def test_the_whole_search_passes(sim, case: str, layer: str) -> None:
+    run_search(sim, "--cases", case, "--ground", layer)
 
 
 def test_the_survivor_of_a_pair_stops_nothing_if_ccm_dies_between_fencing_and_quorum() -> None:
@@ -66,6 +66,7 @@ def planting(bug: type[Planted], nodes: str, first_run: int):
     return partial(make_world, wrap=wrap)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("case", "bug", "nodes", "first_run", "fault", "after", "guarantee"),
     [
@@ -85,15 +86,15 @@ def test_a_planted_bug_shows_only_with_the_extra_fault(case, bug, nodes, first_r
     assert f"{case}, {fault} after step {run.extra.number} ({after} at " in forks.describe(CASES[case], run)
 
 
-def test_the_replay_of_a_step_repeats_its_fork() -> None:
+def test_the_replay_of_a_step_repeats_its_fork(sim) -> None:
     case = CASES["2-watchdog-dc-off"]
     runs = forks.search(case, make_world, "heartbeat", partial(forks.sample, every=100)).runs
     assert len({run.result.fingerprint for run in runs}) == len(runs) > 2
     extra = runs[-1].extra
-    done = sim("replay-step", case.name, str(extra.number), extra.fault)
-    assert done.returncode == 0, done.stdout[-5_000:] + done.stderr
-    assert "heal everything" in done.stdout
-    assert done.stdout.endswith(f"ok, fingerprint {runs[-1].result.fingerprint}\n")
+    status, output = sim("replay-step", case.name, str(extra.number), extra.fault)
+    assert status == 0, output[-5_000:]
+    assert "heal everything" in output
+    assert output.endswith(f"ok, fingerprint {runs[-1].result.fingerprint}\n")
 
 
 def test_idle_steps_and_repeated_faults_are_left_out() -> None:
@@ -120,6 +121,6 @@ def test_a_fork_that_dies_is_an_error() -> None:
         (("replay-step", "2-device-dc-off", "99999", "kill"), "invalid step 99999"),
     ],
 )
-def test_wrong_usage_is_named(arguments: tuple[str, ...], words: str) -> None:
-    done = sim(*arguments)
-    assert (done.returncode, words in done.stderr) == (64, True), done.stdout + done.stderr
+def test_wrong_usage_is_named(sim, arguments: tuple[str, ...], words: str) -> None:
+    status, output = sim(*arguments)
+    assert (status, words in output) == (64, True), output

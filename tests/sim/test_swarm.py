@@ -26,6 +26,8 @@ from ha.sim.plan import (
 
 ROOT = Path(__file__).parents[2]
 SEEDS = int(os.environ.get("HA_SIM_SEEDS", "300"))
+SHOWN_CHARACTERS = 20_000
+SEEDS_PER_KIND = 1_000_000
 LATER_KINDS = (
     GIVING_UP_SEEDS,
     LONG_PARTITION_SEEDS,
@@ -97,24 +99,25 @@ FOUND = (
 )
 
 
-def sim(*arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, "-m", "ha.sim", *arguments], cwd=ROOT, capture_output=True, text=True, check=False
-    )
-
-
 def run_swarm(first: int, count: int) -> None:
-    done = sim("swarm", "--seeds", f"{first}..{first + count - 1}", "--jobs", "2")
-    assert done.returncode == 0, done.stdout[-20_000:] + done.stderr[-5_000:]
+    command = [sys.executable, "-m", "ha.sim", "swarm", "--seeds", f"{first}..{first + count - 1}", "--jobs", "2"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout[-SHOWN_CHARACTERS:] + done.stderr
+
+
+def replay(sim, seed: int) -> None:
+    status, output = sim("replay", str(seed))
+    assert status == 0, output[-SHOWN_CHARACTERS:]
+    assert f"seed {seed} at commit" in output
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("first", [1, *LATER_KINDS])
-def test_the_first_seeds_of_each_kind_pass(first: int) -> None:
-    run_swarm(first, 6 if first == 1 else 2)
+@pytest.mark.parametrize("first", sorted(set(LATER_KINDS) - {seed - seed % SEEDS_PER_KIND for seed in FOUND}))
+def test_the_first_seeds_of_each_other_kind_pass(first: int) -> None:
+    run_swarm(first, 2)
 
 
-@pytest.mark.release
+@pytest.mark.release  # the gate has seeds of each kind: those in FOUND, or else the first two
 @pytest.mark.parametrize("first", [1, *LATER_KINDS])
 def test_the_swarm_is_green(first: int) -> None:
     run_swarm(first, SEEDS // 2 if first == 1 else SEEDS // 6)
@@ -122,23 +125,19 @@ def test_the_swarm_is_green(first: int) -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("seed", FOUND)
-def test_seeds_that_found_bugs(seed: int) -> None:
-    done = sim("replay", str(seed))
-    assert done.returncode == 0, done.stdout[-20_000:]
+def test_seeds_that_found_bugs(sim, seed: int) -> None:
+    replay(sim, seed)
 
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("seed", [4000012, 4000015, 4000016])
-def test_a_disaster_that_one_node_survives(seed: int) -> None:
+def test_a_disaster_that_one_node_survives(sim, seed: int) -> None:
     """One node survives, out of five, out of two, and out of four with a tie-breaker."""
-    done = sim("replay", str(seed))
-    assert done.returncode == 0, done.stdout[-20_000:]
+    replay(sim, seed)
 
 
-def test_replay_of_a_good_seed() -> None:
-    done = sim("replay", "1")
-    assert done.returncode == 0, done.stdout
-    assert "seed 1 at commit" in done.stdout
+def test_replay_of_a_good_seed(sim) -> None:
+    replay(sim, 8)
 
 
 @pytest.mark.parametrize(
@@ -153,6 +152,6 @@ def test_replay_of_a_good_seed() -> None:
         (("recording", "README.md"), 65, "README.md"),
     ],
 )
-def test_each_error_has_its_exit_code(arguments: tuple[str, ...], status: int, words: str) -> None:
-    done = sim(*arguments)
-    assert (done.returncode, words in done.stdout + done.stderr) == (status, True), done.stdout + done.stderr
+def test_each_error_has_its_exit_code(sim, arguments: tuple[str, ...], status: int, words: str) -> None:
+    found, output = sim(*arguments)
+    assert (found, words in output) == (status, True), output

@@ -23,6 +23,7 @@ from ha.client.rehearsal.run import rehearse
 from ha.client.rehearsal.source import read_source
 from ha.pe.simulate.edited_cib import EditedCib, Result
 from ha.root import Root
+from tests.marking import marked
 from tests.random_forms import random_form
 
 NOW_S = int(time.time())
@@ -68,8 +69,26 @@ def play(source_of):
     return played
 
 
+class PoolInThisProcess:
+    """Plays the cases like `Pool`, without starting interpreters."""
+
+    def __init__(self, workers):
+        pass
+
+    def close(self):
+        pass
+
+    def settle(self, source, now_s):
+        return settle(source.cib, source.settings, now_s)
+
+    def play(self, baseline, faults):
+        return map(Stage(baseline).play, faults)
+
+
 @pytest.fixture
-def command(short_path):
+def command(short_path, monkeypatch):
+    monkeypatch.setattr("ha.client.rehearsal.run.Pool", PoolInThisProcess)
+
     def run(content, *options):
         file = short_path / "cluster"
         file.write_bytes(content if isinstance(content, bytes) else json.dumps(content).encode())
@@ -285,7 +304,7 @@ def test_the_failure_of_a_resource(play, web, result, fenced):
         assert case.recovery == Recovery(70_000, 30_000, 0, 40_000)
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", marked(pytest.mark.heavy, range(8), but=[0, 1]))
 def test_an_excerpt_gives_the_same_case_as_the_whole_cib(source_of, seed):
     data = {**random_form(seed, NODES), "fencing": {"devices": {"power": power()}}}
     data["options"]["placement-strategy"] = "default"
@@ -348,6 +367,16 @@ def test_a_bare_xml_configuration_is_rehearsed_like_its_yaml(command, source_of)
     assert [case["name"] for case in from_xml["cases"]][:3] == ["lose n1", "lose n2", "lose n3"]
 
 
+@pytest.mark.heavy
+def test_worker_processes_give_the_same_cases(short_path, source_of):
+    root, source = Root.choose(str(short_path)), source_of(sections())
+    cases = rehearse(root, form_of(sections()), workers=2).cases
+    baseline = settle(source.cib, source.settings, NOW_S)
+    faults = [*(Fault((node,)) for node in NODES), *resource_faults(baseline)]
+    assert list(cases) == list(map(Stage(baseline).play, faults))
+
+
+@pytest.mark.heavy
 def test_workers_have_the_lowest_priority_and_end_when_the_run_is_cancelled(short_path):
     priorities = []
 
