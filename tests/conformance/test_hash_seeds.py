@@ -17,6 +17,7 @@ import pytest
 from tests.conformance import checker
 from tests.conformance.cases import CASES, NO_CASES
 from tests.conformance.determinism import equal_text
+from tests.marking import marked
 
 pytestmark = pytest.mark.heavy
 
@@ -37,7 +38,7 @@ def outputs(xml: Path, seed: str, folder: Path) -> tuple[bytes, bytes, bytes, by
 
 
 @pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", marked(pytest.mark.release, NAMES, but=NAMES[:1]))  # the gate has one case
 def test_the_hash_seed_does_not_matter(name: str, tmp_path: Path) -> None:
     cases = checker.CaseSet(CASES / "random")
     try:

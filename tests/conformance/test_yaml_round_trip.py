@@ -10,7 +10,8 @@ pytestmark = pytest.mark.heavy
 
 
 @pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
-@pytest.mark.parametrize("name", ["scheduler", "random"])
+# The gate has Pacemaker's own cases.
+@pytest.mark.parametrize("name", ["scheduler", pytest.param("random", marks=pytest.mark.release)])
 def test_export_and_apply_keep_the_decision(name: str) -> None:
     found = dict(results(CASES / name, "1/40"))
     assert found

@@ -10,6 +10,7 @@ import pytest
 from ha.ipc import codec
 from tests.fuzz import programs
 from tests.fuzz.senseless import PACKAGES, senseless
+from tests.marking import marked
 
 
 @pytest.mark.parametrize("worker", PACKAGES)
@@ -19,6 +20,6 @@ def test_every_message_of_a_worker_is_tried(worker: str) -> None:
     assert made >= {kind for kind in codec.MESSAGES if kind.__module__ == f"ha.{PACKAGES[worker]}.msg"}
 
 
-@pytest.mark.parametrize("seed", range(1, 13))
+@pytest.mark.parametrize("seed", marked(pytest.mark.heavy, range(1, 13), but=[1, 2]))
 def test_invalid_requests_are_answered_or_ignored(seed: int) -> None:
     assert programs.run(seed) > 0

@@ -14,6 +14,7 @@ from random import Random
 
 import pytest
 
+from tests.marking import marked
 from tests.unit.ccm.world import World
 
 SEEDS = int(os.environ.get("CCM_SEEDS", "25"))
@@ -81,7 +82,7 @@ def describe(world: World) -> str:
     return f"{states}\n{timers}\n" + "\n".join(world.log[-80:])
 
 
-@pytest.mark.parametrize("size", [2, 3, 4, 5])
+@pytest.mark.parametrize("size", marked(pytest.mark.heavy, [2, 3, 4, 5], but=[2, 3]))
 def test_faults_violate_no_guarantee_and_the_cluster_converges(size: int) -> None:
     for seed in range(SEEDS):
         chance = Random(f"{size} {seed}")

@@ -6,6 +6,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from lxml import etree
@@ -63,6 +64,7 @@ def test_diff_then_apply(old: Document, new: Document) -> None:
     assert old.snapshot() == before
 
 
+@pytest.mark.heavy
 @settings(max_examples=60, deadline=None)
 @given(_documents(), _documents(), _documents())
 def test_a_transactions_diff_reproduces_it_on_a_replica(first: Document, second: Document, third: Document) -> None:
@@ -77,6 +79,7 @@ def test_a_transactions_diff_reproduces_it_on_a_replica(first: Document, second:
         assert replica.snapshot() == first.snapshot()
 
 
+@pytest.mark.heavy
 @given(_documents())
 def test_equal_documents_have_an_empty_diff(document: Document) -> None:
     diff = diff_of(document, Document.from_bytes(document.snapshot().to_bytes()))

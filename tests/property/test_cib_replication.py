@@ -106,6 +106,7 @@ def _run(seed: int, nodes: int, steps: int) -> list[str]:
     return breaches(list(history.fates.values()), values, world.nodes["n1"].core.version)  # type: ignore[union-attr]
 
 
+@pytest.mark.heavy
 @settings(max_examples=80, deadline=None)
 @given(st.integers(0, 2**32), st.sampled_from([1, 2, 3, 3, 5]), st.sampled_from([100, 400]))
 @example(317313733, 2, 400)  # acknowledged while an older generation was on its way to shared memory

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
@@ -140,6 +141,7 @@ def test_no_message_crashes_a_crmd(members: tuple[str, ...], story: list[tuple[s
     hear(running(members), story)
 
 
+@pytest.mark.heavy
 @settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(story=st.lists(st.tuples(st.just("n2"), st.one_of(joins, reports)), max_size=12))
 def test_no_history_crashes_a_dc(story: list[tuple[str, Message]]) -> None:

@@ -48,6 +48,7 @@ def test_messages_arrive_in_order_and_once(
     assert got == expected
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "weather",
     [Weather(), Weather(loss=0.05, doubling=0.05, delay_ms=(1, 4)), Weather(loss=0.2, delay_ms=(1, 20))],

@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import random
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from lxml import etree
@@ -43,6 +44,7 @@ def start() -> bytes:
     )  # fmt: skip
 
 
+@pytest.mark.heavy
 @settings(max_examples=SEQUENCES, deadline=None)
 @given(st.integers(min_value=0))
 def test_incremental_scheduling_equals_a_full_run(seed: int) -> None:

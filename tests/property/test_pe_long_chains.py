@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.pe.test_long_chains import STARTS_STOPS_MIGRATIONS, decided
 
-pytestmark = pytest.mark.release
+pytestmark = pytest.mark.release  # the gate has shorter chains in tests/unit/pe/test_long_chains.py
 
 MANY = 20_000
 

@@ -39,6 +39,7 @@ def check_single_copies(world: World) -> None:
             del running[resource]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("victim", ["n1", "n2"])
 def test_a_crash_while_the_cluster_starts(victim: str) -> None:
     calm = World("n1", "n2", "n3", decide=decide)

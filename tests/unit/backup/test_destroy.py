@@ -39,6 +39,7 @@ def assert_refused(machines, cause):
     assert machines.files() == before
 
 
+@pytest.mark.heavy
 def test_a_destruction_can_be_interrupted_anywhere(tmp_path):
     for at in count():
         machines = started(Machines(tmp_path / str(at)).with_cluster())

@@ -35,6 +35,7 @@ def test_a_write_with_its_diff_and_rollback_is_linear(name):
     assert work_of(lambda: write_and_replicate(*large)) <= MAX_RATIO * work_of(lambda: write_and_replicate(*small))
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "make",
     [lambda every: cib(running=every), lambda every: cib(primitives(every), chain(every))],

@@ -144,6 +144,7 @@ def test_the_copy_for_pacemaker_3_has_the_same_meaning_under_a_schema_that_fits(
     assert meaning(copy) == meaning(etree.fromstring(cib(ALL[name])))
 
 
+@pytest.mark.heavy
 @needs_schemas
 @pytest.mark.parametrize("name", REWRITTEN | DROPPED | WRITABLE)
 def test_the_installed_schemas_accept_the_copy_and_the_conversion(name: str) -> None:

@@ -56,6 +56,7 @@ def test_a_missing_data_sync_is_detected(monkeypatch: pytest.MonkeyPatch) -> Non
     assert any(cut.lost for cut in play(CUTS, seed=3))
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("error", "calls_failing"), [(errno.EIO, 1), (errno.ENOSPC, 3), (errno.EROFS, 2)])
 def test_a_disk_error_loses_no_acknowledged_change(tmp_path: Path, error: int, calls_failing: int) -> None:
     """The disk fails for a few calls and then recovers. The core retries, and keeps every acknowledged change."""

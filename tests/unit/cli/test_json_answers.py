@@ -148,6 +148,7 @@ def test_the_fast_path_of_status_answers_errors():
     assert "too long" in run("status", *JSON, HA_ROOT="/tmp/" + "x" * 200)["text"]
 
 
+@pytest.mark.heavy
 @pytest.mark.usefixtures("file")
 def test_bytes_that_are_not_text_leave_the_document_valid():
     assert "not valid UTF-8" in run("resource", "show", b"\xff", *JSON)["text"]

@@ -31,6 +31,7 @@ def run(line: str, **variables: str) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "line",
     ["cibadmin -B", "crm_attribute -n a -v 1", "crm_mon", "attrd_updater -n a -U 1", "stonith_admin -C n2",

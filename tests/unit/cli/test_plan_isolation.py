@@ -103,6 +103,7 @@ def test_other_pcs_commands_get_the_copy(words):
     assert pcs.on_file(words.split(), "copy.xml") == ["-f", "copy.xml", *words.split()]
 
 
+@pytest.mark.heavy
 @pytest.mark.skipif(not shutil.which("pcs"), reason="pcs is not installed")
 @pytest.mark.parametrize("command", [["pcs", "acl", "role", "create", "ops"], ["sh", "-c", "pcs acl role create ops"]])
 def test_pcs_changes_the_copy(isolated, command):

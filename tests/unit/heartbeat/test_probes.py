@@ -38,6 +38,7 @@ def test_a_healthy_cluster_sends_no_probes(config: str) -> None:
     assert not world.probes
 
 
+@pytest.mark.heavy
 def test_probes_prevent_false_deaths_at_20_percent_loss() -> None:
     asking, waiting = Tapped(), Tapped(config="warntime 1")
     for world in (asking, waiting):

@@ -133,6 +133,7 @@ def test_a_plan_shows_neither_old_nor_new_secrets(planned):
     assert "hush" not in repr(answer)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("value", ["*hush-new", "!hush-new", "[hush-new"])
 def test_a_syntax_error_does_not_repeat_a_secret(planned, value):
     answer = planned(f"resources:\n  db:\n    params:\n      password: {value}\n")
@@ -141,6 +142,7 @@ def test_a_syntax_error_does_not_repeat_a_secret(planned, value):
     assert "hush" not in answer.text
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "ask",
     [

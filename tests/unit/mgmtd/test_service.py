@@ -88,6 +88,7 @@ def test_saving_the_address_keeps_other_lines_and_comments(before, after):
     assert with_listen(before, Address("::1", 9)) == after
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("arguments", "code"),
     [

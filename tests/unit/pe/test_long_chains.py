@@ -41,6 +41,7 @@ def decided(kind: str, count: int) -> str:
     return done.stdout.strip()
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", STARTS_STOPS_MIGRATIONS)
 def test_stack_use_does_not_grow_with_chain_length(kind: str) -> None:
     assert decided(kind, 300) == " ".join(str(300 * times) for times in STARTS_STOPS_MIGRATIONS[kind])

@@ -23,6 +23,7 @@ def work_for(shape, size):
     return [work_of(partial(stage.play, fault)) for fault in (Fault(("n2",)), failure)]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("shape", [services, pinned, promotable, on_storage])
 def test_a_loss_takes_linear_work_and_a_failure_constant_work(shape):
     (loss, failure), (larger_loss, larger_failure) = work_for(shape, 15), work_for(shape, 75)

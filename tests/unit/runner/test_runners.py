@@ -118,6 +118,7 @@ def test_a_child_that_keeps_the_pipe_open_does_not_delay_the_result(bench: Bench
     os.kill(int(end.stdout), signal.SIGKILL)
 
 
+@pytest.mark.heavy
 def test_a_hundred_concurrent_jobs_all_complete(bench: Bench) -> None:
     jobs = [bench.start(f"echo {n}") for n in range(100)]
     assert [int(bench.end_of(job).stdout) for job in jobs] == list(range(100))
