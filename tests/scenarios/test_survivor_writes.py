@@ -90,7 +90,7 @@ def slow(seconds):
     return SwitchFault("slow", extra_ms=seconds * 1000)
 
 
-@pytest.fixture(params=["heartbeat", "corosync"])
+@pytest.fixture(params=["heartbeat", pytest.param("corosync", marks=pytest.mark.heavy)])
 def layer(request):
     return request.param
 

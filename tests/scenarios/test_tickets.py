@@ -95,7 +95,7 @@ class Site(Cluster):
             self.power_off(node)
 
 
-@pytest.fixture(params=["heartbeat", "corosync"])
+@pytest.fixture(params=["heartbeat", pytest.param("corosync", marks=pytest.mark.heavy)])
 def layer(request):
     return request.param
 
