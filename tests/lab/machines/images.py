@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The images that machines boot from, and the product's packages, which are built in an image too.
 
-`python -m tests.lab.machines.images` fills the cache.
+`python -m tests.lab.machines.images` builds those that the gate needs. A test builds any other on first use.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ echo 'APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/90lab
 echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/lab
 apt-get update
 {INSTALL} systemd systemd-sysv dbus libpam-systemd openssh-server python3 iproute2 procps curl inetutils-telnet \\
-    init-system-helpers resource-agents fence-agents nginx-light
+    init-system-helpers resource-agents FENCE_AGENTS nginx-light
 # Debian 13 has fence_sbd in a package of its own. It is only unpacked, because it depends on the real sbd.
 [ -e /usr/sbin/fence_sbd ] || (cd /tmp && apt-get download fence-agents-sbd && dpkg --extract fence-agents-sbd_*.deb /)
 mkdir -p {SPARE_PACKAGES} /var/log/journal /root/.ssh
@@ -69,6 +69,8 @@ systemctl enable lab-network
 echo 'd /run/probe' >/etc/tmpfiles.d/lab.conf
 """
 UNPACK = "mkdir /tmp/source && cd /tmp/source && tar -xf /lab/source.tar"
+OMIT_SITE = """{ [ ! -d init/site ] || echo 'mkdir "$1"' >init/site/build; }"""
+"""Leaves the manual's site empty, which halves the time of `make deb`."""
 SOURCE = "/srv/source"
 MAKE_INSTALL = f"PIP_NO_INDEX=1 PIP_FIND_LINKS=/srv/wheels make -C {SOURCE} install"
 """Installs the working tree on a machine that has booted from `with_source`."""
@@ -95,7 +97,10 @@ def mirror() -> str:
 
 @functools.cache
 def debian(version: str = DEBIAN) -> Image:
-    """Return a minimal Debian with systemd, ssh, nginx, and the resource and fence agents. nginx starts at boot."""
+    """Return a minimal Debian with systemd, ssh, nginx, and the resource and fence agents. nginx starts at boot.
+
+    The fence agents of Debian 13 bring 900 MB of libraries, so it has only fence_apc unless HA_DEBIAN selects it.
+    """
 
     def bootstrap(layer: Path) -> None:
         namespaces = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
@@ -104,7 +109,8 @@ def debian(version: str = DEBIAN) -> Image:
         )
 
     minimal = Image((cached(f"debian{version}", [mirror().encode()], bootstrap),), version)
-    return minimal.extended(f"system{version}", SYSTEM)
+    agents = "fence-agents" if version in ("12", DEBIAN) else "fence-agents-apc"
+    return minimal.extended(f"system{version}", SYSTEM.replace("FENCE_AGENTS", agents))
 
 
 def with_packages(image: Image, *packages: str) -> Image:
@@ -172,11 +178,12 @@ def source(release: str = CURRENT) -> bytes:
 def package(release: str = CURRENT, version: str = DEBIAN) -> Path:
     """Return the package that `make deb` builds from a release for a version of Debian.
 
-    HA_DEB may name a file to take in place of the working tree's package for HA_DEBIAN.
+    Only the working tree's package for HA_DEBIAN has the manual's site. HA_DEB may name a file to take in its place.
     """
-    if (release, version) == (CURRENT, DEBIAN) and (given := os.environ.get("HA_DEB")):
+    is_complete = (release, version) == (CURRENT, DEBIAN)
+    if is_complete and (given := os.environ.get("HA_DEB")):
         return Path(given)
-    script = f"{UNPACK} && make deb DIST=/lab"
+    script = " && ".join([UNPACK, *([] if is_complete else [OMIT_SITE]), "make deb DIST=/lab"])
     name = f"deb-{release.replace('.', '')}-{version}"
     built = compiler(version).extended(name, script, {"source.tar": source(release)})
     (file,) = built.results.glob("*.deb")
@@ -188,6 +195,11 @@ def with_product(image: Image, release: str = CURRENT) -> Image:
     """Return the image with the package of a release installed."""
     name = f"{image.layers[0].stem}-with-{release.replace('.', '')}"
     return image.extended(name, f"{INSTALL} /lab/ha.deb", {"ha.deb": package(release, image.debian).read_bytes()})
+
+
+def beside_pacemaker_3() -> Image:
+    """Return Debian 13 with the package, Pacemaker 3, its remote daemon, pcs and crmsh: the gate's only Debian 13."""
+    return with_product(pacemaker_and_remote("13"))
 
 
 @functools.cache
@@ -206,19 +218,17 @@ def with_source(image: Image) -> Image:
 
 
 def build_all() -> None:
-    """Fill the cache with the images of tests/machines. The slowest layers are built side by side."""
+    """Fill the cache with the images that the gate boots. The slowest layers are built side by side."""
     builds = [
         lambda: with_product(debian()),
-        lambda: with_product(pacemaker("13")),
-        lambda: with_product(pacemaker()),
-        lambda: [with_product(pacemaker_and_remote(version)) for version in CODE_NAMES],
+        beside_pacemaker_3,
         lambda: with_product(debian(), LAST_RELEASE),
+        pacemaker,
         lambda: with_source(first_release()),
         lambda: with_packages(debian(), "lintian"),
         lambda: with_packages(debian(), "ansible-core", "python3-apt"),
         lambda: with_product(with_packages(debian(), "msmtp-mta")),
         lambda: with_product(corosync()),
-        lambda: with_product(corosync(), LAST_RELEASE),
         lambda: with_product(quorum_device()),
         lambda: with_product(pacemaker_remote()),
     ]
