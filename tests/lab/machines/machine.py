@@ -36,6 +36,13 @@ others would not reach the power switch until their ARP entries expire."""
 BOOT_TIMEOUT_S = 120
 RESTART = (-signal.SIGHUP, 128 + signal.SIGHUP)
 """The exit status of `unshare` after a restart, which depends on its release."""
+IDLE_GENERATORS = (
+    "cryptsetup", "debug", "getty", "gpt-auto", "hibernate-resume", "integritysetup", "rc-local", "run", "ssh",
+    "system-update", "tpm2", "veritysetup",
+)  # fmt: skip
+"""systemd runs each at every daemon-reload, and none has any work on a machine without disks and consoles."""
+SSH_CONFIG = "KexAlgorithms curve25519-sha256\n"
+"""The default, a post-quantum key exchange, takes more than half of a login's processor time."""
 
 
 def why_not() -> str:
@@ -66,6 +73,12 @@ class Machine(Host):
         self.disk = Path(f"/proc/{lab.disks.pid}/root{self.disk}")
         (self.disk / "etc/hostname").write_text(f"{name}\n")
         (self.disk / "etc/machine-id").write_text(f"{uuid.uuid4().hex}\n")
+        generators, ssh = self.disk / "etc/systemd/system-generators", self.disk / "etc/ssh/ssh_config.d"
+        for folder in (generators, ssh):
+            folder.mkdir(parents=True)
+        for generator in IDLE_GENERATORS:
+            (generators / f"systemd-{generator}-generator").symlink_to("/dev/null")
+        (ssh / "lab.conf").write_text(SSH_CONFIG)
 
     @property
     def is_on(self) -> bool:
