@@ -1,14 +1,24 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A cluster's life on lab machines: from the package, under systemd, with a fence agent that really cuts the power.
 
-`make test-machines` and `make test-extra` run these tests as root. The first run builds the images, and a run after a
-change of the product builds the package again. A test looks like this:
+`make test-machines` runs these tests as root, except those with the marker `release`. The first run builds the images,
+and a run after a change of the product builds the package again. A test looks like this:
 
-    def test_restart(layer):                  # once for each cluster layer
-        with running(layer) as cluster:       # three machines, with the services of services.py
-            with cluster.disturbing("n1"):    # resources may stop on n1; waits for the cluster at the end
+    @pytest.mark.parametrize("layer", MAINLY_BUILT_IN)   # the gate leaves corosync to the release check
+    def test_restart(shared, layer):
+        with shared.running(layer) as cluster:           # three machines, with the services of services.py
+            with cluster.disturbing("n1"):               # resources may stop on n1; waits for the cluster at the end
                 cluster["n1"].run("systemctl restart heartbeat")
 
-`booted(image)` gives machines without a cluster. At its end each test checks, in witness.py, that no healthy node was
-fenced, that no resource stopped without a cause or ran twice, and that no operation ran into its timeout.
+`running(layer, count=2)` gives a test a cluster of its own, and `booted(image)` machines without a cluster. At its end
+each test checks that no healthy node was fenced, that no resource stopped without a cause or ran twice, and that no
+operation ran into its timeout.
+
+cluster    sets up and operates a cluster
+shared     clusters that the tests of one file use one after another
+cases      the cluster layers and earlier releases as parameters, and which of them the gate runs
+witness    what really happened, and the rules that hold in every test
+services   the resources of most tests
+page       a web page on a floating address, and a client that counts its gaps
+pacemaker  a cluster that Debian's Pacemaker manages
 """

@@ -8,6 +8,7 @@ import json
 import shutil
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +25,17 @@ TIMEOUT_S = 120
 INSTALL = "apt-get install -y ./heartbeat-ha_*.deb"
 LAYER_OPTIONS = {"heartbeat": "--directive 'deadtime 5' --directive 'initdead 60'", "corosync": "--layer corosync"}
 """All machines share a few processors, so they need more than the default deadtime."""
+COROSYNC_CONF = "/etc/corosync/corosync.conf"
+TOKEN_ROUNDS = 3
+"""corosync's seqno_unchanged_const: how often the token goes round after a message before it pauses. With the default
+of 30, three idle nodes take a fifth of a processor."""
+JOINED_FILES = {
+    "heartbeat": ("/etc/ha.d/ha.cf", "/etc/ha.d/authkeys"),
+    "corosync": ("/etc/ha.d/ha.cf", COROSYNC_CONF, "/etc/corosync/authkey"),
+}
+"""What `ha cluster join` fetches."""
+SYSTEMCTL = "SYSTEMCTL_SKIP_SYSV=1 systemctl"
+"""Enables or disables a unit without its init script, for which systemd would load all units twice more."""
 
 
 class Cluster:
@@ -54,18 +66,28 @@ class Cluster:
                 pool.map(lambda name: self.run(name, command, timeout_s), self.nodes if names is None else names)
             )
 
-    def create(self, layer: str) -> None:
-        """Write the cluster's settings and keys on all nodes, and start nothing."""
-        first, *others = self.nodes
+    def init(self, layer: str) -> None:
+        """Write the cluster's settings and keys on the first node."""
         nodes = " ".join(f"--node {name}={self[name].address}" for name in self.nodes)
-        self.run(first, f"ha cluster init lab {LAYER_OPTIONS[layer]} {nodes}")
-        self.run_on_all(f"ha cluster join --from {first}", others)
+        self.run(self.nodes[0], f"ha cluster init lab {LAYER_OPTIONS[layer]} {nodes}")
+        if layer == "corosync":
+            self.run(self.nodes[0], f"sed -i '/^totem /a seqno_unchanged_const: {TOKEN_ROUNDS}' {COROSYNC_CONF}")
+
+    def create(self, layer: str) -> None:
+        """Write the cluster's settings and keys on all nodes, and start nothing.
+
+        The files are copied, which is much cheaper than `ha cluster join`. test_nodes.py and the tutorial run that.
+        """
+        self.init(layer)
+        first, *others = self.nodes
+        for name, file in product(others, JOINED_FILES[layer]):
+            shutil.copy(self[first].path(file), self[name].path(file))
 
     def start(self, layer: str, names: Iterable[str] | None = None) -> None:
-        """Start new nodes as the manual does, and enable them at boot."""
+        """Start new nodes, and enable them at boot."""
         if layer == "corosync":
-            self.run_on_all("systemctl enable corosync && systemctl restart corosync", names)
-        self.run_on_all("systemctl enable --now heartbeat", names)
+            self.run_on_all(f"{SYSTEMCTL} enable corosync && systemctl restart corosync", names)
+        self.run_on_all(f"{SYSTEMCTL} enable --now heartbeat", names)
 
     def add_services(self) -> None:
         """Configure the fence device and the services of services.py, once all nodes are online."""
@@ -103,7 +125,7 @@ class Cluster:
             is_clean = 'unclean="true"' not in status and '<current_dc present="true"' in status
             return is_clean and sorted(line.split('"')[1] for line in lines) == sorted(online)
 
-        wait_until(lambda: all(map(agrees, online)), TIMEOUT_S, every=0.5, what=f"just {online} are online")
+        wait_until(lambda: all(map(agrees, online)), TIMEOUT_S, every=0.2, what=f"just {online} are online")
 
     def settle(self, without: Iterable[str] = ()) -> None:
         """Wait until all other nodes are online and the cluster has nothing left to do."""

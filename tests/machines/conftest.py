@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Skips the tests of this folder where machines cannot run, and provides the cluster layers and earlier releases."""
+"""Skips the tests of this folder where machines cannot run, and provides the shared clusters."""
+
+import contextlib
 
 import pytest
 
-from tests.lab.machines import images, machine
+from tests.lab.machines import machine
+from tests.machines.shared import SharedClusters
 
 
 @pytest.fixture(autouse=True, scope="session")
@@ -12,11 +15,7 @@ def needs_machines():
         pytest.skip(reason)
 
 
-@pytest.fixture(params=["heartbeat", "corosync"])
-def layer(request):
-    return request.param
-
-
-@pytest.fixture(params=images.PACKAGED_RELEASES)
-def release(request):
-    return request.param
+@pytest.fixture(scope="module")
+def shared():
+    with contextlib.closing(SharedClusters()) as clusters:
+        yield clusters

@@ -7,7 +7,7 @@ import contextlib
 
 from tests.lab.hosts import wait_until
 from tests.lab.stacks import Pacemaker
-from tests.machines.cluster import TIMEOUT_S, booted
+from tests.machines.cluster import SYSTEMCTL, TIMEOUT_S, TOKEN_ROUNDS, booted
 
 ALPHA = "n1"
 REPLICA = """#!/bin/sh
@@ -44,11 +44,11 @@ def under_pacemaker(image, count=3, spare=0):
     """Yield a cluster in which Pacemaker runs the services and a promotable clone, beside `spare` machines."""
     with booted(image, count + spare) as cluster:
         del cluster.nodes[count:]
-        pacemaker = Pacemaker(cluster.machines, elects_early=True)
+        pacemaker = Pacemaker(cluster.machines, {"seqno_unchanged_const": TOKEN_ROUNDS}, elects_early=True)
         for machine in cluster.machines:
             pacemaker.install(machine, [cluster[name] for name in cluster.nodes])
             machine.write("/usr/lib/ocf/resource.d/lab/replicated", REPLICA, 0o755)
-        cluster.run_on_all("systemctl enable --now corosync pacemaker")
+        cluster.run_on_all(f"{SYSTEMCTL} enable --now corosync pacemaker")
         cluster.await_nodes(cluster.nodes)
         # All machines share one load average, so each would throttle itself for the work of the others.
         cluster.run(ALPHA, "crm_attribute --name load-threshold --update 10000%")

@@ -21,7 +21,7 @@ from tests.lab.hosts import now, wait_until
 from tests.lab.machines.layers import Image
 from tests.lab.machines.machine import NET, Machine
 from tests.machines import services
-from tests.machines.cluster import TIMEOUT_S, Cluster, booted, image_for
+from tests.machines.cluster import SYSTEMCTL, TIMEOUT_S, Cluster, booted, image_for
 
 ADDRESS = f"{NET}.100"
 FETCH_TIMEOUT_S = 1
@@ -103,10 +103,10 @@ def fetching(cluster: Cluster) -> Iterator[Client]:
 
 def install(machine: Machine) -> None:
     """Leave nginx to the cluster. Its page is the machine's name, and the witness sees its starts and stops."""
-    machine.run("systemctl disable --now nginx && mkdir /etc/systemd/system/nginx.service.d")
+    machine.run("systemctl stop nginx")
     machine.write("/var/www/html/index.html", f"{machine.name}\n")
     machine.write("/etc/systemd/system/nginx.service.d/lab.conf", services.RECORDING)
-    machine.run("systemctl daemon-reload")
+    machine.run(f"{SYSTEMCTL} disable nginx")  # It also loads the drop-in.
 
 
 @contextlib.contextmanager

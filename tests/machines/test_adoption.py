@@ -6,6 +6,8 @@ from __future__ import annotations
 import contextlib
 import json
 
+import pytest
+
 from tests.documents import REPOSITORY, steps
 from tests.lab.hosts import wait_until
 from tests.lab.machines import images
@@ -37,9 +39,9 @@ case $request in *\\"type\\":\\"$KILL_AFTER\\"*) kill -KILL $PPID ;; esac
 
 
 @contextlib.contextmanager
-def with_remote_node(debian, count):
+def with_remote_node(image, count):
     """Yield Pacemaker's cluster of `count` nodes and a remote node, which runs a unit and the promoted instance."""
-    with under_pacemaker(images.with_product(images.pacemaker_and_remote(debian)), count, spare=1) as cluster:
+    with under_pacemaker(image, count, spare=1) as cluster:
         everywhere, remote = [each.name for each in cluster.machines], cluster[f"n{count + 1}"]
         cluster.run_on_all(f"echo lab-key | install -D -m 640 -g haclient /dev/stdin {KEY_FILE}", everywhere)
         cluster.run_on_all(SECRET, everywhere)
@@ -83,17 +85,22 @@ def kill_adoption(cluster, after):
     failing(cluster, f"HA_SSH=/root/killing-shell KILL_AFTER={after} ha cluster adopt", 137)
 
 
+def check_with_a_warning(cluster):
+    cluster["n2"].write("/etc/default/pacemaker", "PCMK_fail_fast=yes\nPCMK_node_start_state=standby\n")
+    assert "warning: on n2: /etc/default/pacemaker:1: PCMK_fail_fast is ignored" in follow(cluster, "Check")
+
+
+@pytest.mark.release  # The gate adopts Pacemaker 3, and takes over from Pacemaker 2 by hand.
 def test_pacemaker_2_is_checked_adopted_in_spite_of_kills_and_handed_back():
-    with with_remote_node("12", 3) as cluster:
+    with with_remote_node(images.with_product(images.pacemaker_and_remote("12")), 3) as cluster:
         before = cluster.run(ALPHA, "cibadmin --query --no-children")
-        cluster["n2"].write("/etc/default/pacemaker", "PCMK_fail_fast=yes\nPCMK_node_start_state=standby\n")
         cluster["n3"].write("/etc/default/pacemaker", "PCMK_ca_file=/etc/ca.pem\n")
         cluster.run("n3", "sed -i.good 's/^version: 2/&\\ntoken: 5000 # long/' /etc/corosync/corosync.conf")
         answer = json.loads(failing(cluster, "ha cluster adopt --output-as json 2>/dev/null", 1))
         blockers = [(each["code"], each["nodes"]) for each in answer["findings"] if each["blocks"]]
         assert sorted(blockers) == [("files", ["n3"]), ("remote-certificates", ["n3"])]
         cluster.run("n3", "rm /etc/default/pacemaker && cd /etc/corosync && mv corosync.conf.good corosync.conf")
-        assert "warning: on n2: /etc/default/pacemaker:1: PCMK_fail_fast is ignored" in follow(cluster, "Check")
+        check_with_a_warning(cluster)
         assert cluster.run(ALPHA, "cibadmin --query --no-children") == before
 
         with moving_to(cluster, "Heartbeat"):
@@ -108,8 +115,9 @@ def test_pacemaker_2_is_checked_adopted_in_spite_of_kills_and_handed_back():
 
 
 def test_pacemaker_3_is_adopted_after_a_failed_step_and_handed_back_in_maintenance():
-    with with_remote_node("13", 2) as cluster:
+    with with_remote_node(images.beside_pacemaker_3(), 2) as cluster:
         cluster.run(ALPHA, "attrd_updater --utilization --name cores --update 8 --wait=cluster")
+        check_with_a_warning(cluster)
         with moving_to(cluster, "Heartbeat"):
             cluster.run_on_all(f"echo another-key >{KEY_FILE}")
             output = failing(cluster, "ha cluster adopt", 69)
@@ -118,16 +126,19 @@ def test_pacemaker_3_is_adopted_after_a_failed_step_and_handed_back_in_maintenan
             assert cluster.run(ALPHA, "crm_attribute --name maintenance-mode --query --quiet") == "true\n"
             cluster.run_on_all(f"echo lab-key >{KEY_FILE}")
             follow(cluster, "Adopt")
+        assert cluster.run(ALPHA, "cibsecret get volume passwd") == "hidden\n"
         cluster.run(ALPHA, "ha status --check && ha fencing drill && ha option set maintenance-mode=true")
         with moving_to(cluster, "Pacemaker", in_maintenance=True):
             assert "stays in maintenance mode" in follow(cluster, "Hand back")
         with moving_to(cluster, "Pacemaker"):
             cluster.run(ALPHA, "crm_attribute --name maintenance-mode --delete && crm_resource --wait")
         assert 'name="cores" value="8"' in cluster.run(ALPHA, "cibadmin --query --xpath //status//utilization")
+        cluster.run_on_all("! ls /run/systemd/system/*.service.d/*heartbeat.conf")
 
 
+@pytest.mark.release  # The gate hands back a cluster that it has adopted.
 def test_a_cluster_that_began_with_heartbeat_returns_from_a_failed_hand_back_and_then_goes_to_pacemaker_3():
-    with booted(images.with_product(images.pacemaker("13")), 2) as cluster:
+    with booted(images.beside_pacemaker_3(), 2) as cluster:
         cluster.run_on_all("ha commands switch")
         cluster.create("corosync")
         cluster.start("corosync")

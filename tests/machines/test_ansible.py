@@ -4,7 +4,10 @@
 The fourth machine is the tutorial's libvirt host and the control node. It takes the role from the package.
 """
 
+import contextlib
 import re
+
+import pytest
 
 from tests.documents import REPOSITORY, blocks, is_shown_by
 from tests.lab.machines import images
@@ -12,6 +15,7 @@ from tests.machines import test_tutorial as tutorial
 from tests.machines.cluster import booted, deliver_package
 
 PAGE = REPOSITORY / "docs" / "howto" / "ansible.md"
+BUILDING, CHECKING = (block for block in blocks(PAGE) if block.kind == "console")
 PLAY = "ansible-playbook -i inventory.ini site.yml"
 PLAY_TIMEOUT_S = 600
 PASSWORD = "planted-passphrase"
@@ -45,18 +49,31 @@ def changes(output):
     return [int(count) for count in re.findall(r"(?m)^n\d +: ok=\d+ +changed=(\d+)", output)]
 
 
-def test_the_role_builds_the_cluster_of_the_tutorial():
-    building, checking = (block for block in blocks(PAGE) if block.kind == "console")
+@contextlib.contextmanager
+def built_by_the_role(count):
+    """Yield the cluster that the page's first run builds on `count` nodes. That run must show no secret."""
     with booted(images.with_packages(images.debian(), "ansible-core", "python3-apt"), 4) as cluster:
-        cluster.nodes.remove("n4")
+        del cluster.nodes[count:]
         prepare(cluster)
-        output = follow(cluster, building, "-vvv --diff")
+        cluster.run("n4", f"sed -i '/^n[{count + 1}-9] /d' inventory.ini")
+        output = follow(cluster, BUILDING, "-vvv --diff")
         key = cluster["n1"].read("/etc/ha.d/authkeys").split()[-1]
         assert [secret for secret in (key, "ha-cluster-1.", PASSWORD) if secret in output] == []
+        yield cluster
 
+
+def test_the_role_builds_a_cluster_of_two_nodes():
+    with built_by_the_role(2) as cluster:
+        assert [name for name in cluster.nodes if cluster[name].processes("nginx")] == ["n1"]
+        cluster.run_on_all("systemctl is-enabled heartbeat && ! ls -d /var/cache/heartbeat-ansible.*")
+
+
+@pytest.mark.release  # The gate runs the role once, on two nodes.
+def test_the_role_builds_the_cluster_of_the_tutorial():
+    with built_by_the_role(3) as cluster:
         before = cluster.run_on_all(STATE)
         assert changes(cluster.run("n4", PLAY, PLAY_TIMEOUT_S)) == [0, 0, 0]
-        assert changes(follow(cluster, checking)) == [1, 0, 0]
+        assert changes(follow(cluster, CHECKING)) == [1, 0, 0]
         assert cluster.run_on_all(STATE) == before
 
         with cluster.disturbing():

@@ -3,6 +3,11 @@
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Iterator
+
+import pytest
+
 from tests.lab.machines import power_switch
 from tests.machines.cluster import Cluster, booted, image_for
 from tests.machines.page import fetching, install, serving
@@ -41,15 +46,41 @@ def confirm(cluster: Cluster, configuration: str) -> None:
         assert cluster.run("n1", CONFIGURATION) == configuration
 
 
-def test_a_backup_with_a_secret_restores_the_cluster_onto_empty_machines():
-    with serving("heartbeat") as cluster:
-        with cluster.disturbing(*cluster.nodes):
-            cluster.run("n1", "cibsecret stash power password")
-        rotate(cluster, "/etc/ha.d/authkeys", "cat /var/lib/heartbeat/ccm/* | sha256sum")
-        configuration = cluster.run("n1", CONFIGURATION)
-        cluster.run("n3", "ha cluster backup saved && test $(stat -c %a saved) = 600")
-        assert "on n2: a cluster is running" in refusal(cluster, "n3", "ha cluster restore saved")
+def save_with_a_secret(cluster: Cluster) -> str:
+    """Make a backup on the last node, and return the configuration that it holds."""
+    with cluster.disturbing(*cluster.nodes):
+        cluster.run("n1", "cibsecret stash power password")
+    rotate(cluster, "/etc/ha.d/authkeys", "cat /var/lib/heartbeat/ccm/* | sha256sum")
+    cluster.run(cluster.nodes[-1], "ha cluster backup saved && test $(stat -c %a saved) = 600")
+    assert "on n1: a cluster is running" in refusal(cluster, cluster.nodes[-1], "ha cluster restore saved")
+    return cluster.run("n1", CONFIGURATION)
 
+
+@contextlib.contextmanager
+def restored_onto_empty_machines(saved: str, count: int) -> Iterator[Cluster]:
+    with booted(image_for("heartbeat"), count) as cluster:
+        for machine in cluster.machines:
+            install(machine)
+        cluster[cluster.nodes[-1]].write("/root/saved", saved, 0o600)
+        cluster.run(cluster.nodes[-1], "ha cluster restore saved")
+        assert set(cluster.run_on_all("cibsecret get power password")) == {f"{power_switch.PASSWORD}\n"}
+        yield cluster
+
+
+def test_a_backup_with_a_secret_restores_the_cluster_onto_empty_machines():
+    with serving("heartbeat", count=2) as cluster:
+        configuration = save_with_a_secret(cluster)
+        destroy(cluster)
+        saved = cluster["n2"].read("/root/saved")
+
+    with restored_onto_empty_machines(saved, 2) as cluster:
+        confirm(cluster, configuration)
+
+
+@pytest.mark.release  # The gate has the test above, in which all nodes answer.
+def test_a_restore_is_refused_while_a_node_is_in_doubt():
+    with serving("heartbeat") as cluster:
+        configuration = save_with_a_secret(cluster)
         with cluster.disturbing("n3", without=["n3"]):
             cluster.run("n3", "ha cluster destroy --yes")
         assert "old key: n3" in refusal(cluster, "n1", "ha keys rotate")
@@ -66,12 +97,7 @@ def test_a_backup_with_a_secret_restores_the_cluster_onto_empty_machines():
         destroy(cluster)
         saved = cluster["n3"].read("/root/saved")
 
-    with booted(image_for("heartbeat")) as cluster:
-        for machine in cluster.machines:
-            install(machine)
-        cluster["n3"].write("/root/saved", saved, 0o600)
-        cluster.run("n3", "ha cluster restore saved")
-        assert set(cluster.run_on_all("cibsecret get power password")) == {f"{power_switch.PASSWORD}\n"}
+    with restored_onto_empty_machines(saved, 3) as cluster:
         cluster["n3"].power_off()
         cluster.run("n1", "until crm_mon -1 | grep UNCLEAN; do sleep 1; done; crm_resource --wait")
         assert "might be fenced: n3" in refusal(cluster, "n1", "ha cluster restore --confirm")
@@ -80,6 +106,7 @@ def test_a_backup_with_a_secret_restores_the_cluster_onto_empty_machines():
         confirm(cluster, configuration)
 
 
+@pytest.mark.release  # The gate has these commands on the built-in layer.
 def test_a_cluster_on_corosync_is_restored_from_the_backup_that_destroy_saves():
     with serving("corosync", count=2) as cluster:
         rotate(cluster, "/etc/corosync/authkey", "corosync-quorumtool | grep 'Ring ID'")

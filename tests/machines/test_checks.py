@@ -28,7 +28,7 @@ def starts(cluster, name):
 
 
 def test_a_check_holds_back_what_follows_a_slow_service_and_recovers_a_frozen_one():
-    with page.serving("heartbeat") as cluster, page.fetching(cluster) as client:
+    with page.serving("heartbeat", count=2) as cluster, page.fetching(cluster) as client:
         for machine in cluster.machines:
             machine.write("/etc/systemd/system/slow.service", SLOW + services.RECORDING)
             machine.write("/etc/systemd/system/user.service", USER + services.RECORDING)

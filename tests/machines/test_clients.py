@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A cluster's life through the pcs 0.12 and the crmsh 5 of Debian 13, on both cluster layers.
 
-Each client configures one of the two clusters and fences a node of it. Both clients operate both clusters.
+In the two long tests, each client configures one cluster and fences a node of it, and both clients operate both.
 """
 
 from dataclasses import dataclass
 
+import pytest
+
 from tests.lab.machines import images
 from tests.machines import services
-from tests.machines.cluster import booted
+from tests.machines.cluster import SYSTEMCTL, TOKEN_ROUNDS, booted
 
 DEVICE = " ".join(f"{name}='{value}'" for name, value in services.DEVICE.items())
 GROUP = services.GROUP[:2]
@@ -54,21 +56,25 @@ PCS = Client(
     fence="pcs stonith fence n2",
     delete="pcs resource delete store",
 )
+CRMSH_GROUP = """crm --wait configure <<END
+primitive volume ocf:lab:probe op monitor interval=10s
+primitive database systemd:database op monitor interval=10s
+group store volume database
+location store-on-n2 store 100: n2
+order exporter-first Optional: exporter-clone store
+commit
+END
+crm configure verify"""
 CRMSH = Client(
     configure=(
         f"crm configure primitive power stonith:fence_apc params {DEVICE}",
         """crm --wait configure <<END
 rsc_defaults resource-stickiness=10
-primitive volume ocf:lab:probe op monitor interval=10s
-primitive database systemd:database op monitor interval=10s
 primitive exporter systemd:exporter op monitor interval=10s
-group store volume database
 clone exporter-clone exporter meta interleave=true
-location store-on-n2 store 100: n2
-order exporter-first Optional: exporter-clone store
 commit
 END""",
-        "crm configure verify",
+        CRMSH_GROUP,
     ),
     show="crm configure show",
     move="crm resource move store n3",
@@ -104,7 +110,7 @@ def operate(cluster, client):
     step(cluster, f"{client.online} && {client.enable}", group_on=["n2"], stops_on=["n1", "n3"])
 
 
-def configure_operate_and_delete(cluster, client):
+def configure(cluster, client):
     for machine in cluster.machines:
         services.install(machine)
     cluster.await_nodes(cluster.nodes)
@@ -113,6 +119,9 @@ def configure_operate_and_delete(cluster, client):
             assert "ERROR" not in cluster.run("n1", command)
     assert cluster.group_node() == "n2" and cluster.hosts_of(services.CLONED) == cluster.nodes
 
+
+def configure_operate_and_delete(cluster, client):
+    configure(cluster, client)
     operate(cluster, PCS)
     operate(cluster, CRMSH)
 
@@ -134,14 +143,42 @@ def stop(cluster, command):
     cluster.run_on_all("! rmd --status && while systemctl is-active --quiet pacemaker; do sleep 0.2; done")
 
 
+def set_up_with_pcs(cluster):
+    cluster.run_on_all("ha commands switch && echo hacluster:for-this-lab | chpasswd")
+    cluster.run_on_all(f"{SYSTEMCTL} enable --now pcsd")
+    cluster.run_on_all("rm /etc/corosync/corosync.conf")  # Debian's example, which pcs takes for a cluster
+    cluster.run("n1", f"pcs host auth {' '.join(cluster.nodes)} -u hacluster -p for-this-lab")
+    nodes = " ".join(f"{name} addr={cluster[name].address}" for name in cluster.nodes)
+    cluster.run("n1", f"pcs cluster setup lab {nodes} totem seqno_unchanged_const={TOKEN_ROUNDS} --enable --start")
+
+
+def test_pcs_sets_up_a_cluster_that_both_clients_configure_and_operate():
+    with booted(images.beside_pacemaker_3(), 2) as cluster:
+        set_up_with_pcs(cluster)
+        configure(cluster, PCS)
+        status = cluster.run("n1", "pcs status && pcs quorum status")
+        assert all(text in status for text in ("heartbeat", "pacemaker: active/enabled", "Quorate:          Yes"))
+        step(cluster, PCS.standby, group_on=["n1"], stops_on=["n2"])
+        step(cluster, CRMSH.online, group_on=["n2"], stops_on=["n1"])
+        step(cluster, PCS.delete, group_on=[], stops_on=["n2"])
+
+        step(cluster, CRMSH_GROUP, group_on=["n2"])
+        shown = cluster.run("n1", CRMSH.show)
+        assert "fence_apc" in shown and "Optional" in shown and "not running" not in shown
+        step(cluster, "crm resource move store n1", group_on=["n1"], stops_on=["n2"])
+
+        stop(cluster, "pcs cluster stop --all")
+        cluster.run("n1", "pcs cluster destroy --all --force")
+        cluster.run("n1", f"pcs cluster setup lab n1 addr={cluster['n1'].address} --start")
+        cluster.await_nodes(["n1"])
+        assert "exporter" not in cluster.run("n1", "cibadmin --query --scope resources")
+        cluster.run("n1", "grep -rq exporter /var/lib/heartbeat/crm/destroyed-*")
+
+
+@pytest.mark.release  # The gate has the short form above.
 def test_on_corosync():
-    with booted(images.with_product(images.pacemaker("13"))) as cluster:
-        cluster.run_on_all("ha commands switch && echo hacluster:for-this-lab | chpasswd")
-        cluster.run_on_all("systemctl enable --now pcsd")
-        cluster.run_on_all("rm /etc/corosync/corosync.conf")  # Debian's example, which pcs takes for a cluster
-        cluster.run("n1", "pcs host auth n1 n2 n3 -u hacluster -p for-this-lab")
-        nodes = " ".join(f"{name} addr={cluster[name].address}" for name in cluster.nodes)
-        cluster.run("n1", f"pcs cluster setup lab {nodes} --enable --start")
+    with booted(images.beside_pacemaker_3()) as cluster:
+        set_up_with_pcs(cluster)
         configure_operate_and_delete(cluster, PCS)
 
         with cluster.disturbing("n3", without=["n3"]):
@@ -152,8 +189,9 @@ def test_on_corosync():
         stop(cluster, "pcs cluster stop --all")
 
 
+@pytest.mark.release  # The gate has both clients on corosync, and this layer's units in test_command_names.py.
 def test_on_the_built_in_layer():
-    with booted(images.with_product(images.pacemaker("13"))) as cluster:
+    with booted(images.beside_pacemaker_3()) as cluster:
         cluster.run_on_all("ha commands switch")
         cluster.create("heartbeat")
         cluster.start("heartbeat")

@@ -65,7 +65,11 @@ def test_beside_pacemaker_switched_upgraded_and_removed():
         assert host.read("/run/prefix") == "/usr\n", "agents get the system's Python"
         assert 'value="1"' in run("/usr/lib/ha/bin/attrd_updater --name by-path --query")
 
-        run("ha commands switch && ha commands switch")
+        run("ha commands switch && ha commands switch && systemctl is-active pacemaker")  # which crmsh asks
+        node_pid = run("rmd --status")
+        # Pacemaker's package does this at an upgrade or a removal.
+        run("systemctl stop pacemaker && until systemctl is-active -q pacemaker; do sleep 0.5; done")
+        assert run("rmd --status") == node_pid and cluster.hosts_of("corosync") == []
         assert "page" in run("pcs resource status")
         assert "stonith-enabled" in run("pcs property config --all")
         assert 'id="page"' in run(f"{HANDLER} cibadmin -Ql")
@@ -76,7 +80,7 @@ def test_beside_pacemaker_switched_upgraded_and_removed():
         with cluster.disturbing():
             run(f"dpkg-deb --build later && dpkg --install later.deb && {INSTALL} && systemctl reload heartbeat")
         assert json.loads(run("ha commands status --output-as json"))["switched"]
-        run(f"ha commands restore && ha commands restore && {INSTALL}")
+        run(f"ha commands restore && ha commands restore && {INSTALL} && ! systemctl is-active pacemaker")
         assert run("crm_mon") == "later\n" and not is_ours(run, "/usr/sbin/crm_node")
 
         with cluster.disturbing("n1", without=["n1"]):

@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Builds the service of docs/tutorial.md by the console's forms alone, restores it from the history, and fences.
 
-Chromium runs in the network namespace of n2, and reaches mgmtd on the loopback there. n4 plays the libvirt host.
+Chromium runs in the network namespace of a node, and reaches mgmtd on the loopback there. n4 plays the libvirt host.
 """
 
 from __future__ import annotations
 
+import contextlib
+
 import pytest
 
-from tests.machines.cluster import booted, image_for
+from tests.machines.cluster import SYSTEMCTL, booted, image_for
 from tests.machines.test_tutorial import VIRSH
 from tests.real.support import browser
 from tests.real.support.console_forms import confirm, press, submit
@@ -30,16 +32,34 @@ def open_view(page, name):
     press(page.get_by_role("navigation", name="Views"), name)
 
 
-def serving_node(cluster):
-    return cluster.run("n4", f"curl -sS --max-time 3 --retry 10 --retry-all-errors http://{ADDRESS}/").split()[-1]
+def serving_node(cluster, client="n4"):
+    return cluster.run(client, f"curl -sS --max-time 3 --retry 10 --retry-all-errors http://{ADDRESS}/").split()[-1]
+
+
+@contextlib.contextmanager
+def console_of_a_new_cluster(cluster, node):
+    """Start the cluster, and yield the node's console with an administrator logged in."""
+    cluster.run_on_all(f"{SYSTEMCTL} disable --now nginx && hostname > /var/www/html/index.html")
+    cluster.create("heartbeat")
+    cluster.start("heartbeat")
+    cluster.settle()
+    cluster.run(node, "ha web enable")
+    token = cluster[node].run("ha web token create tester --role admin").stdout.strip()
+    with cluster[node].network(), browser.chromium() as chromium, browser.watched_page(chromium, CONSOLE) as page:
+        page.goto(f"{CONSOLE}/#token={token}")
+        yield page
+
+
+def add_the_group(page):
+    open_view(page, "Cluster")
+    submit(page, "Add resource", VIP, "group web")
+    submit(page, "Add resource", NGINX, "vip -> vip, nginx")
 
 
 def build_the_service(cluster, page):
     open_view(page, "Fencing")
     submit(page, "Add fence device", POWER, "fence device power")
-    open_view(page, "Cluster")
-    submit(page, "Add resource", VIP, "group web")
-    submit(page, "Add resource", NGINX, "vip -> vip, nginx")
+    add_the_group(page)
     press(page, "Constraints")
     submit(page, "Add location", {"Resource": "web", "Node": "n1", "Score": "100"}, "location-web-n1")
     assert serving_node(cluster) == "n1"
@@ -63,23 +83,19 @@ def fence_the_serving_node(cluster, page):
     assert serving_node(cluster) in ("n2", "n3")
 
 
+def test_the_packaged_console_starts_a_service():
+    with booted(image_for("heartbeat"), 1) as cluster, console_of_a_new_cluster(cluster, "n1") as page:
+        cluster.run("n1", "crm_attribute --name stonith-enabled --update false")
+        add_the_group(page)
+        assert serving_node(cluster, client="n1") == "n1"
+
+
+@pytest.mark.release  # The gate has the test above, and the forms and the history on a playground.
 def test_forms_build_the_tutorials_service_and_the_history_restores_it():
     with booted(image_for("heartbeat"), 4) as cluster:
         cluster.nodes.remove("n4")
         cluster["n4"].write("/usr/bin/virsh", VIRSH, 0o755)
-        cluster.run_on_all("systemctl disable --now nginx && hostname > /var/www/html/index.html")
-        cluster.create("heartbeat")
-        cluster.start("heartbeat")
-        cluster.settle()
-        cluster.run("n2", "ha web enable")
-        token = cluster["n2"].run("ha web token create tester --role admin").stdout.strip()
-        with (
-            cluster["n2"].network(),
-            browser.chromium() as chromium,
-            browser.watched_page(chromium, CONSOLE) as page,
-            cluster.disturbing(*cluster.nodes, without=["n1"]),
-        ):
-            page.goto(f"{CONSOLE}/#token={token}")
+        with console_of_a_new_cluster(cluster, "n2") as page, cluster.disturbing(*cluster.nodes, without=["n1"]):
             build_the_service(cluster, page)
             undo_a_change(cluster, page)
             fence_the_serving_node(cluster, page)

@@ -19,7 +19,7 @@ SHOWN = """<configuration><resources><primitive id="shown" class="ocf" provider=
 
 
 def test_a_fenced_node_comes_back_in_standby_and_its_agents_have_the_variables():
-    with running("heartbeat") as cluster:
+    with running("heartbeat", count=2) as cluster:
         node = cluster["n2"]
         node.write("/etc/default/pacemaker", f"{PROXY}\nPCMK_node_start_state=standby\nregion=east\n", 0o600)
         node.write("/etc/default/heartbeat", "region=west\n", 0o600)

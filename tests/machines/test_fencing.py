@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Who may fence a node, with which device and from where, and what a node finds when it starts without a reboot."""
+"""Who may fence a node, with which device and from where."""
+
+import pytest
 
 from tests.lab.hosts import wait_until
 from tests.machines import services
+from tests.machines.cases import MAINLY_BUILT_IN
 from tests.machines.cluster import TIMEOUT_S, running
 
 CANNOT_STOP = """#!/bin/sh
@@ -32,6 +35,7 @@ esac
 """
 
 
+@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
 def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the_alert(layer):
     with running(layer) as cluster:
         dc = cluster.status("n1")["dc"]
@@ -74,6 +78,7 @@ def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the
         assert f"{dc} 0" in cluster.run(other, "cat /lab/pages").splitlines()
 
 
+@pytest.mark.release  # A rare race. In the gate, the other tests fence with fence_apc's declared parameter.
 def test_a_node_that_still_reads_a_new_agents_metadata_fences_with_the_declared_parameter():
     with running("heartbeat") as cluster:
         for machine in cluster.machines:
@@ -105,6 +110,7 @@ def reboot_n1_until_the_outlet_of_n2_is_off(cluster):
     cluster.switch.execute(["olOff", "2"])
 
 
+@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
 def test_the_last_node_starts_alone_only_with_proof_and_fences_itself_after_a_failed_stop(layer):
     with running(layer, count=2) as cluster:
         cluster.run("n1", "ha resource set power --meta detect-power-off=true && ha fencing drill")
@@ -124,14 +130,3 @@ def test_the_last_node_starts_alone_only_with_proof_and_fences_itself_after_a_fa
                 "n1", "crm_resource --resource stuck --meta --set-parameter target-role --parameter-value Stopped"
             )
             wait_until(lambda: not cluster["n1"].is_on, TIMEOUT_S, what="n1 switches itself off")
-
-
-def test_a_service_that_was_started_by_hand_is_found_when_the_node_starts_again(layer):
-    with running(layer) as cluster:
-        with cluster.disturbing(*cluster.nodes, without=["n3"]):
-            cluster.run("n1", "ha node standby n3")
-            cluster.run("n3", "systemctl stop heartbeat")
-        cluster.run("n3", f"systemctl start {services.CLONED}")
-        with cluster.disturbing("n3"):
-            cluster.run("n3", "systemctl start heartbeat")
-        cluster.check_services(without=["n3"])

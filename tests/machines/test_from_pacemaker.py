@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Follows docs/howto/from-pacemaker.md: three nodes of Pacemaker move to Heartbeat, and back, on each cluster layer.
+"""Follows docs/howto/from-pacemaker.md: the nodes of Pacemaker move to Heartbeat, and back, on each cluster layer.
 
 The page's commands run verbatim, and no service stops meanwhile.
 """
 
 from __future__ import annotations
+
+import pytest
 
 from tests.documents import REPOSITORY
 from tests.lab.machines import images
@@ -31,9 +33,11 @@ def follow(cluster, section, *, ends_with_heartbeat):
     return output
 
 
-def test_a_running_cluster_swaps_its_manager_and_back_without_stopping_resources():
-    rack = "crm_attribute --node n2 --name rack"
-    with under_pacemaker(images.pacemaker()) as cluster:
+# The gate swaps one node's manager, and adopts a cluster in test_adoption.py.
+@pytest.mark.parametrize("count", [1, pytest.param(3, marks=pytest.mark.release)])
+def test_a_running_cluster_swaps_its_manager_and_back_without_stopping_resources(count):
+    rack = "crm_attribute --node n1 --name rack"
+    with under_pacemaker(images.pacemaker(), count) as cluster:
         install(cluster)
         corosyncs = cluster.run_on_all("pidof corosync")
         output = follow(cluster, "By hand", ends_with_heartbeat=True)
@@ -53,6 +57,7 @@ def test_a_running_cluster_swaps_its_manager_and_back_without_stopping_resources
         cluster.check_services()
 
 
+@pytest.mark.release  # The gate swaps the manager above, and changes the layer in test_sbd_and_layers.py.
 def test_a_running_cluster_moves_to_the_built_in_layer_and_back_without_stopping_resources():
     with under_pacemaker(images.pacemaker()) as cluster:
         install(cluster)

@@ -3,10 +3,12 @@
 
 import re
 
-from tests.machines import services
-from tests.machines.cluster import INSTALL, deliver_package, running
+import pytest
 
-COROSYNC_CONF = "/etc/corosync/corosync.conf"
+from tests.machines import services
+from tests.machines.cases import MAINLY_BUILT_IN
+from tests.machines.cluster import COROSYNC_CONF, INSTALL, booted, deliver_package, image_for
+
 FOURTH_NODE = "    node {\n        name: n4\n        nodeid: 4\n        ring0_addr: 192.0.2.4\n    }\n"
 
 
@@ -14,6 +16,16 @@ def change_corosync_conf(cluster, change):
     for name in cluster.nodes:
         cluster[name].write(COROSYNC_CONF, change(cluster[name].read(COROSYNC_CONF)))
     cluster.run("n1", "corosync-cfgtool -R")
+
+
+def set_up_as_the_manual_does(cluster, layer):
+    cluster.init(layer)
+    cluster.run_on_all("ha cluster join --from n1", cluster.nodes[1:])
+    if layer == "corosync":
+        cluster.run_on_all("systemctl enable corosync && systemctl restart corosync")
+    cluster.run_on_all("systemctl enable --now heartbeat")
+    cluster.add_services()
+    cluster.check_services()
 
 
 def add_and_delete_a_node(cluster, layer):
@@ -82,8 +94,11 @@ def remove_reinstall_and_purge_the_package(cluster):
     assert cluster.run(node, f"{leftovers} ! -path '/usr/lib/heartbeat/*'; dpkg-divert --list heartbeat-ha") == ""
 
 
+@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
 def test_a_node_is_added_and_deleted_a_disk_fills_and_the_package_is_removed(layer):
-    with running(layer, spare=1) as cluster:
+    with booted(image_for(layer), 4) as cluster:
+        cluster.nodes.remove("n4")
+        set_up_as_the_manual_does(cluster, layer)
         add_and_delete_a_node(cluster, layer)
         fill_a_disk(cluster)
         remove_reinstall_and_purge_the_package(cluster)

@@ -4,6 +4,7 @@
 import re
 import subprocess
 
+import pytest
 from packaging.utils import canonicalize_name
 
 from tests.documents import REPOSITORY
@@ -13,11 +14,24 @@ from tests.machines.cluster import INSTALL, TIMEOUT_S, booted, deliver_package, 
 
 INSTALL_SUPERVISOR = f"apt-get install -y {images.SPARE_PACKAGES}/supervisor_*.deb"
 FOREIGN = "[program:foreign]\ncommand=/bin/sleep infinity\n"
+REMOVE_MODULES = """
+dpkg-deb --raw-extract /lab/ha.deb /tmp/tree
+cd /tmp/tree
+rm -r usr/lib/ha/lib/*/site-packages usr/share/doc/heartbeat-ha/html
+sed -i -e '\\| usr/lib/ha/lib/.*/site-packages/|d' -e '\\| usr/share/doc/heartbeat-ha/html/|d' DEBIAN/md5sums
+dpkg-deb -Zgzip -z1 --build . /lab/ha.deb
+"""
+"""Builds the package again without its Python modules and the manual's site."""
 
 
-def test_lintian_finds_no_error():
+@pytest.mark.parametrize(
+    "preparation",
+    # The gate leaves out the modules and the site, which take lintian two minutes.
+    [pytest.param(REMOVE_MODULES, id="without-modules"), pytest.param("", id="whole", marks=pytest.mark.release)],
+)
+def test_lintian_finds_no_error(preparation):
     """It is the lintian of the machines' Debian. It exits with 2 after an error, and with 1 if it fails itself."""
-    script = "lintian --allow-root /lab/ha.deb >/lab/report || [ $? = 2 ]"
+    script = f"{preparation}lintian --allow-root /lab/ha.deb >/lab/report || [ $? = 2 ]"
     with_lintian = images.with_packages(images.debian(), "lintian")
     checked = with_lintian.extended(f"report{images.DEBIAN}", script, {"ha.deb": images.package().read_bytes()})
     assert re.findall(r"^E: .*", (checked.results / "report").read_text(), re.MULTILINE) == []

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The README's cluster serves its page through a reboot of each node and a power cut."""
+"""The README's cluster serves its page through a reboot and a power cut of the node that serves it."""
 
 import urllib.request
 
 from tests.documents import REPOSITORY, blocks
 from tests.lab.hosts import wait_until
 from tests.lab.machines import power_switch
-from tests.machines import services
 from tests.machines.cluster import TIMEOUT_S, booted, image_for
+from tests.machines.page import install
 
 
 def page(cluster):
@@ -24,14 +24,12 @@ def await_page(cluster, but_not_from=""):
     return wait_until(lambda: (name := page(cluster)) != but_not_from and name, TIMEOUT_S, 0.1, "the page")
 
 
-def test_the_page_survives_reboots_and_a_power_cut():
+def test_the_page_survives_a_reboot_and_a_power_cut():
     (example,) = (block.text for block in blocks(REPOSITORY / "README.md") if block.kind == "yaml")
     assert f"ip: {power_switch.ADDRESS}," in example
-    with booted(image_for("heartbeat")) as cluster:
-        cluster.run_on_all("systemctl disable --now nginx && hostname >/var/www/html/index.html")
+    with booted(image_for("heartbeat"), 2) as cluster:
         for machine in cluster.machines:
-            machine.write("/etc/systemd/system/nginx.service.d/lab.conf", services.RECORDING)
-        cluster.run_on_all("systemctl daemon-reload")
+            install(machine)
         cluster.create("heartbeat")
         cluster.start("heartbeat")
         cluster.settle()
@@ -41,10 +39,9 @@ def test_the_page_survives_reboots_and_a_power_cut():
         cluster.run("n1", "ha apply cluster.yaml")
 
         # The example has no stickiness, so resources may also move to a node that returns.
-        for name in cluster.nodes:
-            with cluster.disturbing(*cluster.nodes):
-                cluster[name].reboot()
-            assert [await_page(cluster)] == cluster.hosts_of("nginx")
+        with cluster.disturbing(*cluster.nodes):
+            cluster[await_page(cluster)].reboot()
+        assert [await_page(cluster)] == cluster.hosts_of("nginx")
         with cluster.disturbing(*cluster.nodes):
             serving = await_page(cluster)
             cluster.cut_power(serving)

@@ -4,7 +4,7 @@
 from tests.lab.hosts import wait_until
 from tests.lab.machines import images
 from tests.lab.remoted import KEY_FILE
-from tests.machines.cluster import TIMEOUT_S, running
+from tests.machines.cluster import SYSTEMCTL, TIMEOUT_S, running
 
 INSTALL_KEY = f"install -D -m 640 -g haclient <(echo lab-key) {KEY_FILE}"
 
@@ -13,9 +13,9 @@ def test_a_remote_node_survives_a_failed_move_of_its_connection_and_is_fenced_wh
     image = images.with_product(images.pacemaker_remote())
     with running("heartbeat", image, count=2, spare=1) as cluster:
         remote = cluster["n3"]
-        cluster.run_on_all(f"systemctl disable --now pacemaker_remote && rm -f {KEY_FILE}")
+        cluster.run_on_all(f"{SYSTEMCTL} disable --now pacemaker_remote && rm -f {KEY_FILE}")
         cluster.run_on_all(f"bash -c '{INSTALL_KEY}'", ["n1", "n3"])
-        cluster.run("n3", "systemctl enable pacemaker_remote && systemctl restart pacemaker_remote")
+        cluster.run("n3", f"{SYSTEMCTL} enable pacemaker_remote && systemctl restart pacemaker_remote")
         with cluster.disturbing("n1", "n2"):
             cluster.run("n1", "crm_standby --node n2 --update on")
         cluster.run("n1", f"ha node add --remote n3 --address {remote.address} --reconnect-interval 1h")

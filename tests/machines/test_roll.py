@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha cluster roll` patches, reboots and upgrades three nodes while a client keeps fetching the page."""
+"""`ha cluster roll` patches, reboots and upgrades the nodes while a client keeps fetching the page."""
+
+import pytest
 
 import ha
 from tests.lab.hosts import wait_until
+from tests.lab.machines import images
+from tests.machines.cases import LAYERS
 from tests.machines.cluster import TIMEOUT_S, deliver_package, image_for
 from tests.machines.page import FETCH_TIMEOUT_S, fetching, serving
 
@@ -10,6 +14,7 @@ ROLL_TIMEOUT_S = 600
 NOTE_TIME = "date +%s.%N >>/lab/times"
 PATCH = f"hostname >>/lab/patched && test ! -e /root/broken && ! pgrep nginx && {NOTE_TIME} && apt-get --yes upgrade"
 READY = f"hostname >>/lab/ready && {NOTE_TIME}"
+ROLL = f"ha cluster roll --reboot --ready '{READY}' -- '{PATCH}'"
 
 
 def lines_of(cluster, name):
@@ -31,22 +36,42 @@ def assert_gaps_are_moves(cluster, client):
         assert not [at for at in map(float, lines_of(cluster, "times")) if gap.began < at < gap.ended]
 
 
+def test_two_nodes_reboot_after_a_failed_command():
+    with serving("heartbeat", count=2) as cluster:
+        cluster.run("n2", "touch /root/broken")
+        with fetching(cluster) as client, cluster.disturbing(*cluster.nodes):
+            output = cluster.run("n1", f"! {ROLL}", ROLL_TIMEOUT_S)
+            assert "stopped at n2: the command failed with exit code 1" in output
+            assert [each.boots for each in cluster.machines] == [1, 1]
+            assert [each["state"] for each in cluster.status("n1")["nodes"]] == ["online", "standby"]
+
+            cluster.run("n2", "rm /root/broken")
+            assert "n2 finishes the roll" in cluster.run("n1", ROLL, ROLL_TIMEOUT_S)
+            cluster["n1"].await_boot(after=1)
+            wait_until(lambda: has_finished(cluster, "n2"), TIMEOUT_S, every=1, what="the end of the roll")
+        assert [each.boots for each in cluster.machines] == [2, 2]
+        assert (lines_of(cluster, "patched"), lines_of(cluster, "ready")) == (["n2", "n2", "n1"], ["n2", "n1"])
+        assert cluster.status("n1")["problems"] == []
+        assert_gaps_are_moves(cluster, client)
+
+
+@pytest.mark.release  # The gate has the test above.
+@pytest.mark.parametrize("layer", LAYERS)
 def test_three_nodes_reboot_and_a_failed_command_stops_the_roll(layer):
-    roll = f"ha cluster roll --reboot --ready '{READY}' -- '{PATCH}'"
     with serving(layer) as cluster:
         cluster.run("n3", "touch /root/broken && systemctl disable heartbeat")
         cluster.run("n3", "systemctl stop ssh")
-        assert "on n3" in cluster.run("n1", f"{roll}; test $? = 69")
+        assert "on n3" in cluster.run("n1", f"{ROLL}; test $? = 69")
         cluster.run("n3", "systemctl start ssh")
         cluster.witness.check_stops()
         with fetching(cluster) as client, cluster.disturbing(*cluster.nodes):
-            output = cluster.run("n1", f"! {roll}", ROLL_TIMEOUT_S)
+            output = cluster.run("n1", f"! {ROLL}", ROLL_TIMEOUT_S)
             assert "stopped at n3: the command failed with exit code 1" in output
             assert [each.boots for each in cluster.machines] == [1, 2, 1]
             assert [each["state"] for each in cluster.status("n2")["nodes"]] == ["online", "online", "standby"]
 
             cluster.run("n3", "rm /root/broken")
-            assert "n2 finishes the roll" in cluster.run("n1", roll, ROLL_TIMEOUT_S)
+            assert "n2 finishes the roll" in cluster.run("n1", ROLL, ROLL_TIMEOUT_S)
             cluster["n1"].await_boot(after=1)
             wait_until(lambda: has_finished(cluster, "n3"), TIMEOUT_S, every=1, what="the end of the roll")
         assert [each.boots for each in cluster.machines] == [2, 2, 2]
@@ -56,9 +81,11 @@ def test_three_nodes_reboot_and_a_failed_command_stops_the_roll(layer):
         assert_gaps_are_moves(cluster, client)
 
 
+@pytest.mark.release  # The earlier release runs this roll. The gate installs and reloads in test_upgrades.py.
+@pytest.mark.parametrize("release", images.PACKAGED_RELEASES)
 def test_the_package_is_upgraded_in_place(release):
     install = "apt-get install --yes /root/heartbeat-ha.deb"
-    with serving("heartbeat", image_for("heartbeat", release)) as cluster:
+    with serving("heartbeat", image_for("heartbeat", release), count=2) as cluster:
         for machine in cluster.machines:
             deliver_package(machine)
         cluster.run_on_all("mv heartbeat-ha_*.deb heartbeat-ha.deb")
@@ -68,4 +95,4 @@ def test_the_package_is_upgraded_in_place(release):
             cluster.run("n1", f"ha cluster roll --in-place -- {install}", ROLL_TIMEOUT_S)
         assert client.gaps() == [] and len(client.servers()) == 1
         status = cluster.status("n1")
-        assert [each["release"] for each in status["nodes"]] == [ha.__version__] * 3 and status["problems"] == []
+        assert [each["release"] for each in status["nodes"]] == [ha.__version__] * 2 and status["problems"] == []

@@ -5,11 +5,14 @@ import contextlib
 import signal
 import time
 
+import pytest
+
 from ha.crm.model.self_fencing import least_wait_ms, proof_lifetime_ms
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
 from tests.lab.machines.watchdogs import watchdogs
 from tests.machines import services
+from tests.machines.cases import LAYERS
 from tests.machines.cluster import INSTALL, TIMEOUT_S, booted, deliver_package, image_for
 
 TIMES_S = {"heartbeat": (5, 5), "corosync": (9, 10)}
@@ -94,19 +97,37 @@ def mute_the_heartbeat_of_the_groups_node(cluster, devices):
     cluster.check_services(without=[machine.name])
 
 
-def test_a_mute_node_is_reset_and_no_healthy_one(layer):
+@contextlib.contextmanager
+def fencing_itself(layer, release=images.CURRENT):
+    """Yield a cluster whose only fencing is its watchdogs, and those."""
     deadtime_s, timeout_s = TIMES_S[layer]
-    wait_ms = least_wait_ms(deadtime_s * 1000, timeout_s * 1000)
-    with booted(image_for(layer, images.LAST_RELEASE)) as cluster, watchdogs(cluster.machines, timeout_s) as devices:
+    with booted(image_for(layer, release)) as cluster, watchdogs(cluster.machines, timeout_s) as devices:
         cluster.create(layer)
         cluster.start(layer)
         cluster.add_services()
-        replace_power_switch_by_watchdogs(cluster, wait_ms)
+        replace_power_switch_by_watchdogs(cluster, least_wait_ms(deadtime_s * 1000, timeout_s * 1000))
+        yield cluster, devices
 
+
+def check_that_only_a_mute_node_is_reset(cluster, devices):
+    kill_single_workers(cluster)
+    await_self_fencing(cluster)
+    assert devices.fired == []
+    mute_the_heartbeat_of_the_groups_node(cluster, devices)
+    assert len(devices.fired) == 1
+    assert [machine.boots for machine in cluster.machines] == [1, 1, 1]
+
+
+@pytest.mark.parametrize("layer", LAYERS)
+def test_a_mute_node_is_reset_and_no_healthy_one(layer):
+    with fencing_itself(layer) as (cluster, devices):
+        check_that_only_a_mute_node_is_reset(cluster, devices)
+
+
+@pytest.mark.release  # The gate has the test above, and upgrades a cluster that has a fence device.
+@pytest.mark.parametrize("layer", LAYERS)
+def test_an_upgrade_resets_no_node(layer):
+    deadtime_s, _ = TIMES_S[layer]
+    with fencing_itself(layer, images.LAST_RELEASE) as (cluster, devices):
         upgrade_one_at_a_time(cluster, devices, longest_lease_s=proof_lifetime_ms(deadtime_s * 1000) / 1000)
-        kill_single_workers(cluster)
-        await_self_fencing(cluster)
-        assert devices.fired == []
-        mute_the_heartbeat_of_the_groups_node(cluster, devices)
-        assert len(devices.fired) == 1
-        assert [machine.boots for machine in cluster.machines] == [1, 1, 1]
+        check_that_only_a_mute_node_is_reset(cluster, devices)

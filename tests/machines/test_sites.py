@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A site's ticket lasts through an upgrade and a rolling reboot, and not through a power cut or a revocation."""
 
+import pytest
+
 from tests.lab.hosts import wait_until
+from tests.lab.machines import images
 from tests.machines import services
 from tests.machines.cluster import INSTALL, TIMEOUT_S, deliver_package, image_for, running
 
@@ -21,6 +24,34 @@ def group_nodes(cluster):
     return cluster.hosts_of(services.GROUP[0])
 
 
+def check_that_a_power_cut_ends_the_grant(cluster):
+    cluster.check_services()
+    cluster.run("n1", "ha web token create watcher --role viewer")
+
+    events = len(cluster.machines.events())
+    for machine in cluster.machines:
+        machine.power_off()
+    for machine in cluster.machines:
+        machine.power_on()
+    cluster.settle()
+    assert {each.resource for each in cluster.machines.events()[events:]} == {services.CLONED}
+    assert cluster.run("n2", "crm_ticket --details").split() == ["main", "revoked"]
+    assert "watcher" in cluster.run("n2", "ha web token list")
+
+    with cluster.disturbing():
+        cluster.run("n2", GRANT)
+    cluster.check_services()
+
+
+def test_a_grant_does_not_survive_a_power_cut():
+    with running("heartbeat", count=2) as cluster:
+        make_a_site(cluster)
+        cluster.settle()
+        check_that_a_power_cut_ends_the_grant(cluster)
+
+
+@pytest.mark.release  # The gate has the test above, and a ticket in the upgrade of test_upgrades.py.
+@pytest.mark.parametrize("release", images.PACKAGED_RELEASES)
 def test_a_grant_survives_the_upgrade_and_not_a_power_cut(release):
     with running("heartbeat", image_for("heartbeat", release), count=2) as cluster:
         make_a_site(cluster)
@@ -30,24 +61,10 @@ def test_a_grant_survives_the_upgrade_and_not_a_power_cut(release):
         for name in cluster.nodes:
             with cluster.disturbing():
                 cluster.run(name, "systemctl reload heartbeat")
-        cluster.check_services()
-        cluster.run("n1", "ha web token create watcher --role viewer")
-
-        events = len(cluster.machines.events())
-        for machine in cluster.machines:
-            machine.power_off()
-        for machine in cluster.machines:
-            machine.power_on()
-        cluster.settle()
-        assert {each.resource for each in cluster.machines.events()[events:]} == {services.CLONED}
-        assert cluster.run("n2", "crm_ticket --details").split() == ["main", "revoked"]
-        assert "watcher" in cluster.run("n2", "ha web token list")
-
-        with cluster.disturbing():
-            cluster.run("n2", GRANT)
-        cluster.check_services()
+        check_that_a_power_cut_ends_the_grant(cluster)
 
 
+@pytest.mark.release  # In the gate, a ticket survives one node's reboot in test_upgrades.py.
 def test_a_ticket_survives_a_rolling_reboot_and_is_revoked_without_quorum():
     with running("corosync") as cluster:
         make_a_site(cluster)

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Every orderly way to stop a node stops its resources in order, and fences nobody. A crash gets the node fenced."""
 
+import contextlib
 from concurrent.futures import ThreadPoolExecutor
+
+import pytest
 
 from tests.lab.machines import images
 from tests.machines import services
-from tests.machines.cluster import running
+from tests.machines.cases import LAYERS, MAINLY_BUILT_IN
 
 LATE_IN_THE_BOOT = "[Unit]\nAfter=multi-user.target\n"
 """Common in units that administrators write. It must not form a cycle with the ordering before the node's unit."""
@@ -21,51 +24,95 @@ SLOW_STEPS = "[Service]\nExecStartPre=sleep 2\nExecStop=sleep 2\n"
 REEXECUTING = "touch /run/reexec; while [ -e /run/reexec ]; do systemctl daemon-reexec; sleep 0.3; done >/dev/null &"
 """What an upgrade of systemd or libc6 does once."""
 SLOW_GENERATOR = "#!/bin/sh\n[ ! -e /run/reexec ] || sleep 0.5\n"
+UPGRADE_COROSYNC = f"dpkg --install {images.SPARE_PACKAGES}/corosync_*.deb"
 
 
 def crmd_pids(cluster, names):
     return cluster.run_on_all("pgrep -f '^ha-crmd'", names)
 
 
-def test_one_node_stops_restarts_reloads_reboots_and_crashes(layer):
-    with running(layer) as cluster:
+@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+def test_a_node_stops_and_finds_a_service_that_was_started_by_hand(shared, layer):
+    with shared.running(layer) as cluster:
         node = cluster.group_node()
         with cluster.disturbing(node, without=[node]):
             cluster.run(node, "systemctl stop heartbeat")
             assert node not in cluster.hosts_of(services.CLONED)
         cluster.check_services(without=[node])
-        with cluster.disturbing():
-            cluster.run(node, "systemctl start heartbeat")
 
+        other = cluster.group_node()
+        cluster.run(other, f"crm_standby --node {node} --update on")
+        cluster.run(node, f"systemctl start {services.CLONED}")
+        with cluster.disturbing(node):
+            cluster.run(node, "systemctl start heartbeat")
+        cluster.check_services(without=[node])
+        with cluster.disturbing():
+            cluster.run(other, f"crm_standby --node {node} --delete")
+
+
+@pytest.mark.parametrize("layer", LAYERS)
+def test_a_node_reloads(shared, layer):
+    with shared.running(layer) as cluster:
         node = cluster.group_node()
         before = crmd_pids(cluster, [node])
         with cluster.disturbing():
             cluster.run(node, "systemctl reload heartbeat")
             assert crmd_pids(cluster, [node]) != before
 
-        for step in (
-            lambda name: cluster.run(name, "systemctl restart heartbeat"),
-            lambda name: cluster[name].reboot(),
-        ):
-            node = cluster.group_node()
-            with cluster.disturbing(node):
-                step(node)
-            cluster.check_services()
-            assert cluster.group_node() != node
 
+@contextlib.contextmanager
+def moving_the_group(cluster):
+    """Yield the group's node. At the end all nodes must be online, and the group on another."""
+    node = cluster.group_node()
+    with cluster.disturbing(node):
+        yield node
+    assert cluster.group_node() != node
+
+
+@pytest.mark.release  # In the gate, a node stops and starts, and corosync restarts it.
+@pytest.mark.parametrize("layer", LAYERS)
+def test_a_node_restarts(shared, layer):
+    with shared.running(layer) as cluster, moving_the_group(cluster) as node:
+        cluster.run(node, "systemctl restart heartbeat")
+
+
+@pytest.mark.parametrize("layer", LAYERS)
+def test_a_node_reboots(shared, layer):
+    with shared.running(layer) as cluster, moving_the_group(cluster) as node:
+        cluster[node].reboot()
+
+
+@pytest.mark.parametrize("layer", LAYERS)
+def test_a_node_crashes(shared, layer):
+    with shared.running(layer) as cluster:
         node = cluster.group_node()
         with cluster.disturbing():
             cluster.cut_power(node)
-        cluster.check_services()
         assert cluster.group_node() != node
 
 
-def test_a_unit_stops_and_starts_while_systemd_executes_itself_again():
-    with running("heartbeat", count=2) as cluster:
+@pytest.mark.parametrize(
+    "command",
+    # The gate has the upgrade, which also restarts corosync.
+    [
+        pytest.param(UPGRADE_COROSYNC, id="upgrade"),
+        pytest.param("systemctl restart corosync", id="restart", marks=pytest.mark.release),
+    ],
+)
+def test_corosync_restarts(shared, command):
+    with shared.running("corosync") as cluster, moving_the_group(cluster) as node:
+        before = cluster.run(node, "pidof corosync")
+        cluster.run(node, command)
+        assert cluster.run(node, "pidof corosync") != before
+
+
+@pytest.mark.release  # A rare coincidence. The gate stops and starts units in every other test.
+def test_a_unit_stops_and_starts_while_systemd_executes_itself_again(shared):
+    drop_in, generator = "/etc/systemd/system/shop.service.d/slow.conf", "/etc/systemd/system-generators/slow"
+    with shared.running("heartbeat") as cluster:
         node = cluster.group_node()
-        cluster.run(node, "mkdir -p /etc/systemd/system-generators /etc/systemd/system/shop.service.d")
-        cluster[node].write("/etc/systemd/system/shop.service.d/slow.conf", SLOW_STEPS)
-        cluster[node].write("/etc/systemd/system-generators/slow", SLOW_GENERATOR, 0o755)
+        cluster[node].write(drop_in, SLOW_STEPS)
+        cluster[node].write(generator, SLOW_GENERATOR, 0o755)
         events = len(cluster.machines.events())
         with cluster.disturbing(node):
             restart = "ha resource stop shop && ha resource start shop; code=$?"
@@ -73,67 +120,82 @@ def test_a_unit_stops_and_starts_while_systemd_executes_itself_again():
         seen = [(each.host, each.action, each.resource) for each in cluster.machines.events()[events:]]
         assert seen == [(node, "stop", "shop"), (node, "start", "shop")]
         assert "fail-count" not in cluster.run(node, "cibadmin --query --scope status")
+        cluster.run(node, f"rm {drop_in} {generator} && systemctl daemon-reload")
 
 
-def test_a_node_stops_while_it_probes_a_stopped_service():
-    with running("heartbeat", count=2) as cluster:
+@pytest.mark.release  # The gate reloads one node above, and all of them in an upgrade.
+@pytest.mark.parametrize("layer", LAYERS)
+def test_all_nodes_reload(shared, layer):
+    with shared.running(layer) as cluster:
+        before = crmd_pids(cluster, cluster.nodes)
+        with cluster.disturbing():
+            for node in cluster.nodes:
+                cluster.run(node, "systemctl reload heartbeat")
+        assert all(old != new for old, new in zip(before, crmd_pids(cluster, cluster.nodes), strict=True))
+
+
+def stop_and_start(cluster, stop, start):
+    with cluster.disturbing(*cluster.nodes, without=cluster.nodes):
+        stop()
+    assert not any(cluster.hosts_of(name) for name in (*services.GROUP, services.CLONED))
+    with cluster.disturbing(*cluster.nodes):  # The first nodes with quorum may take more than their share.
+        start()
+
+
+@pytest.mark.release  # In the gate, `ha cluster` stops and starts all nodes, and all nodes reboot.
+@pytest.mark.parametrize("layer", LAYERS)
+def test_all_nodes_stop_and_start(shared, layer):
+    with shared.running(layer) as cluster:
+        stop_and_start(
+            cluster,
+            lambda: cluster.run_on_all("systemctl stop heartbeat"),
+            lambda: cluster.run_on_all("service heartbeat start"),
+        )
+
+
+@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+def test_one_command_stops_and_starts_all_nodes(shared, layer):
+    with shared.running(layer) as cluster:
+        not_the_dc = max(set(cluster.nodes) - {cluster.status("n1")["dc"]})
+        stop_and_start(
+            cluster,
+            lambda: cluster.run(not_the_dc, "ha cluster stop --all"),
+            lambda: cluster.run("n2", "ha cluster start --all"),
+        )
+
+
+@pytest.mark.release  # In the gate, `ha cluster` stops and starts all nodes, and all nodes reboot.
+@pytest.mark.parametrize("layer", LAYERS)
+def test_all_nodes_restart(shared, layer):
+    with shared.running(layer) as cluster, cluster.disturbing(*cluster.nodes):
+        cluster.run_on_all("systemctl restart heartbeat")
+
+
+@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+def test_all_nodes_reboot(shared, layer):
+    drop_in = "/etc/systemd/system/database.service.d/late.conf"
+    with shared.running(layer) as cluster, ThreadPoolExecutor() as pool:
         for machine in cluster.machines:
-            machine.write("/usr/lib/ocf/resource.d/lab/slow", SLOW_PROBE)
-            machine.run("chmod +x /usr/lib/ocf/resource.d/lab/slow")
-        (node,) = set(cluster.nodes) - {cluster.group_node()}
+            machine.write(drop_in, LATE_IN_THE_BOOT)
+        cluster.run_on_all("systemctl daemon-reload")
+        with cluster.disturbing(*cluster.nodes):
+            list(pool.map(lambda name: cluster[name].reboot(), cluster.nodes))
+        cluster.run_on_all(f"rm {drop_in} && systemctl daemon-reload")
+
+
+def test_a_node_stops_while_it_probes_a_stopped_service(shared):
+    with shared.running("heartbeat", is_spoiled_after=True) as cluster:
+        for machine in cluster.machines:
+            machine.write("/usr/lib/ocf/resource.d/lab/slow", SLOW_PROBE, 0o755)
+        node = max(set(cluster.nodes) - {cluster.group_node()})
         with cluster.disturbing(node, without=[node]):
             create = f"cibadmin --create --scope resources --xml-text '{STOPPED_SERVICE}'"
             cluster.run(node, f"{create} && systemctl stop heartbeat", timeout_s=60)
         cluster.check_services(without=[node])
 
 
-def test_all_nodes_reload_stop_restart_and_reboot(layer):
-    with running(layer) as cluster, ThreadPoolExecutor() as pool:
-        for machine in cluster.machines:
-            machine.write("/etc/systemd/system/database.service.d/late.conf", LATE_IN_THE_BOOT)
-        nodes, before = cluster.nodes, crmd_pids(cluster, cluster.nodes)
-        with cluster.disturbing():
-            for node in nodes:
-                cluster.run(node, "systemctl reload heartbeat")
-        assert all(old != new for old, new in zip(before, crmd_pids(cluster, nodes), strict=True))
-
-        for stop, start in (
-            (
-                lambda: cluster.run_on_all("systemctl stop heartbeat"),
-                lambda: cluster.run_on_all("service heartbeat start"),
-            ),
-            (
-                lambda: cluster.run(max(set(nodes) - {cluster.status("n1")["dc"]}), "ha cluster stop --all"),
-                lambda: cluster.run("n2", "ha cluster start --all"),
-            ),
-        ):
-            with cluster.disturbing(*nodes, without=nodes):
-                stop()
-            assert not any(cluster.hosts_of(name) for name in (*services.GROUP, services.CLONED))
-            with cluster.disturbing(*nodes):  # The first nodes with quorum may take more than their share.
-                start()
-            cluster.check_services()
-
-        with cluster.disturbing(*nodes):
-            cluster.run_on_all("systemctl restart heartbeat")
-        cluster.check_services()
-        with cluster.disturbing(*nodes):
-            list(pool.map(lambda name: cluster[name].reboot(), nodes))
-        cluster.check_services()
-
-
-def test_corosync_restarts_is_upgraded_and_stops():
-    upgrade = f"dpkg --install {images.SPARE_PACKAGES}/corosync_*.deb"
-    with running("corosync") as cluster:
-        for command in ("systemctl restart corosync", upgrade):
-            node = cluster.group_node()
-            before = cluster.run(node, "pidof corosync")
-            with cluster.disturbing(node):
-                cluster.run(node, command)
-            assert cluster.run(node, "pidof corosync") != before
-            cluster.check_services()
-            assert cluster.group_node() != node
-
+def test_a_node_stops_with_its_corosync(shared):
+    with shared.running("corosync", is_spoiled_after=True) as cluster:
         node = cluster.group_node()
         with cluster.disturbing(node, without=[node]):
             cluster.run(node, "systemctl stop corosync && ! systemctl is-active heartbeat")

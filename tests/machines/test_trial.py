@@ -9,7 +9,7 @@ from tests.real.support.failing_agent import AGENT, PATH
 
 
 def test_a_resource_that_cannot_stop_is_blocked_and_the_way_out_fences_nobody():
-    with running("corosync") as cluster:
+    with running("corosync", count=2) as cluster:
 
         def refused(line, code):
             done = cluster["n1"].run(f"ha resource {line}", check=False, timeout=TIMEOUT_S)
@@ -25,7 +25,7 @@ def test_a_resource_that_cannot_stop_is_blocked_and_the_way_out_fences_nobody():
             report = refused("try new --node n2", 1)
             assert "output of stop" in report
             assert "new is blocked on n2" in report
-            assert "blocked" in cluster.run("n3", "ha resource list --node n2")
+            assert "blocked" in cluster.run("n1", "ha resource list --node n2")
             assert "would be fenced" in refused("start new", 107)
             cluster.run("n1", re.findall("run: (.*)", report)[0])
             assert cluster.run("n1", "ha config export") == before

@@ -14,10 +14,13 @@ import shlex
 from concurrent.futures import ThreadPoolExecutor
 from itertools import repeat
 
+import pytest
+
 from tests.documents import REPOSITORY, blocks, is_shown_by, rewrite
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images, power_switch
 from tests.machines import services
+from tests.machines.cases import MAINLY_BUILT_IN
 from tests.machines.cluster import TIMEOUT_S, booted, deliver_package
 
 PAGE = REPOSITORY / "docs" / "tutorial.md"
@@ -111,6 +114,7 @@ def check_power_off_detection(cluster):
         cluster.machines.link("n3", True)
 
 
+@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
 def test_from_the_package_to_a_failover(layer):
     outdated, served = [], []
     with booted(images.corosync() if layer == "corosync" else images.debian(), 4) as cluster:

@@ -6,6 +6,7 @@ import pytest
 from ha.log_events import FencingFailed
 from tests.lab.hosts import wait_until
 from tests.machines import services
+from tests.machines.cases import LAYERS
 from tests.machines.cluster import INSTALL, TIMEOUT_S, booted, deliver_package, image_for, running
 from tests.machines.witness import logged_events
 
@@ -35,6 +36,7 @@ def events_since(cluster, count):
     return [(each.host, each.action, each.resource) for each in cluster.machines.events()[count:]]
 
 
+@pytest.mark.parametrize("layer", LAYERS)
 def test_the_survivor_keeps_and_restarts_its_services_while_it_cannot_fence(layer):
     with running(layer, count=2) as cluster:
         survivor = cluster.group_node()
@@ -67,6 +69,10 @@ def start_mixed_pair(cluster, layer):
     cluster.create(layer)
     cluster.start(layer)
     cluster.add_services()
+    place_one_on_each(cluster)
+
+
+def place_one_on_each(cluster):
     with cluster.disturbing(*cluster.nodes):
         cluster.run(OLD, f"cibadmin --modify --allow-create --xml-text '{ONE_ON_EACH}'")
 
@@ -81,6 +87,17 @@ def split_with_working_fencing(cluster, dc, other):
     cluster.machines.partition([dc])
     wait_until(lambda: places(cluster) == ([dc], [dc]), TIMEOUT_S, every=0.5, what=f"{dc} takes over")
     cluster[other].await_boot(after=boots)
+
+
+def test_in_a_split_the_dc_fences_its_peer_and_takes_over():
+    with running("heartbeat", count=2) as cluster:
+        place_one_on_each(cluster)
+        dc = cluster.status(OLD)["dc"]
+        (other,) = set(cluster.nodes) - {dc}
+        with cluster.disturbing(*cluster.nodes):
+            split_with_working_fencing(cluster, dc, other)
+            cluster.machines.heal()
+        assert places(cluster) == ([OLD], [NEW])
 
 
 def split_with_failing_fencing(cluster, dc, other):
@@ -108,6 +125,8 @@ SPLITS = {
 }
 
 
+@pytest.mark.release  # The gate splits a pair of one release, and runs two releases side by side in an upgrade.
+@pytest.mark.parametrize("layer", LAYERS)
 @pytest.mark.parametrize("fencing", SPLITS)
 def test_a_split_with_an_earlier_release_runs_nothing_twice(layer, fencing):
     """Each release is the DC before one split. On the built-in layer it is also the DC after the healing.

@@ -1,10 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Each earlier release is upgraded one node at a time, as docs/howto/upgrading.md says, and no resource stops."""
 
+import contextlib
+
+import pytest
+
 import ha
 from tests.lab.hosts import wait_until
 from tests.lab.machines import images
+from tests.machines.cases import MAINLY_BUILT_IN, MAINLY_LAST_RELEASE
 from tests.machines.cluster import INSTALL, TIMEOUT_S, deliver_package, image_for, running
+from tests.machines.services import CLONED, GROUP
+from tests.machines.test_sites import make_a_site
 
 FILES_THAT_BOB_READS = "runuser -u bob -- grep -rlsa -D skip power /var/lib/heartbeat /var/log/heartbeat || true"
 WITHOUT_POWER_DETECTION = ("0.1.0", "0.2.0")
@@ -16,23 +23,34 @@ def await_fencing_status(cluster, text):
     )
 
 
+def reload(cluster, name):
+    before = cluster.run(name, "pgrep -f '^ha-crmd'")
+    with cluster.disturbing():
+        cluster.run(name, "systemctl reload heartbeat")
+        assert cluster.run(name, "pgrep -f '^ha-crmd'") != before
+
+
+def assert_is_upgraded(cluster):
+    assert f"heartbeat{ha.__version__}" in cluster.run("n1", "crm_attribute --name dc-version --query")
+    cluster.check_services()
+
+
 def reload_one_at_a_time(cluster, release, layer="heartbeat"):
     cluster.run("n1", "crm_resource -r power --meta --set-parameter detect-power-off --parameter-value true")
     for name in cluster.nodes:
         if layer == "heartbeat" and release in WITHOUT_POWER_DETECTION and name == cluster.nodes[-1]:
             await_fencing_status(cluster, f"{name} has an earlier release")
-        before = cluster.run(name, "pgrep -f '^ha-crmd'")
-        with cluster.disturbing():
-            cluster.run(name, "systemctl reload heartbeat")
-            assert cluster.run(name, "pgrep -f '^ha-crmd'") != before
-    assert f"heartbeat{ha.__version__}" in cluster.run("n1", "crm_attribute --name dc-version --query")
+        reload(cluster, name)
+    assert_is_upgraded(cluster)
     await_fencing_status(cluster, "detection is active" if layer == "heartbeat" else "corosync decides")
-    cluster.check_services()
 
 
+@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.parametrize("release", MAINLY_LAST_RELEASE)
 def test_from_the_package(release, layer):
-    with running(layer, image_for(layer, release)) as cluster:
+    with running(layer, image_for(layer, release), count=2) as cluster:
         assert release in cluster.run("n1", "ha --version")
+        make_a_site(cluster)  # The group stops if the upgrade loses the ticket.
         cluster.run_on_all("useradd -G haclient bob")
         cluster.run("n1", "crm_attribute --name enable-acl --update true")
         if release == "0.2.0":
@@ -56,27 +74,46 @@ def test_from_the_package(release, layer):
         cluster.check_services()
 
 
-def test_from_the_make_install_of_0_1_0():
-    """That release has only the built-in layer. Two nodes are enough, and each `make install` takes a processor."""
-    with running("heartbeat", images.with_source(images.first_release()), count=2) as cluster:
+@contextlib.contextmanager
+def installed_over_0_1_0(count):
+    """Yield a cluster that still runs 0.1.0, after `make install`. That release has only the built-in layer."""
+    with running("heartbeat", images.with_source(images.first_release()), count) as cluster:
         assert "0.1.0" in cluster.run("n1", "ha --version")
         with cluster.disturbing():
             cluster.run_on_all(images.MAKE_INSTALL, timeout_s=600)
-        reload_one_at_a_time(cluster, "0.1.0")
-        node = cluster.group_node()
-        with cluster.disturbing(node):
-            cluster[node].reboot()
-        cluster.check_services()
+        yield cluster
 
-        # One node changes to the package, by the steps that the package prints.
-        node = cluster.group_node()
-        deliver_package(cluster[node])
-        assert "make uninstall PREFIX=/usr/local" in cluster.run(node, f"! {INSTALL}")
-        with cluster.disturbing(node, without=[node]):
-            cluster.run(node, f"systemctl stop heartbeat && make -C {images.SOURCE} uninstall")
-        cluster.check_services(without=[node])
-        assert cluster.run(node, "find /usr/local /etc/systemd /etc/init.d ! -type d -name '*heartbeat*'") == ""
-        cluster.run(node, "! systemctl is-active heartbeat-resources && ! command -v ha && test -e /etc/ha.d/authkeys")
-        with cluster.disturbing():
-            cluster.run(node, f"{INSTALL} && systemctl enable --now heartbeat")
-        cluster.check_services()
+
+def reboot_and_change_to_the_package(cluster):
+    node = cluster.group_node()
+    with cluster.disturbing(node):
+        cluster[node].reboot()
+    cluster.check_services()
+
+    # One node changes to the package, by the steps that the package prints.
+    node = cluster.group_node()
+    deliver_package(cluster[node])
+    assert "make uninstall PREFIX=/usr/local" in cluster.run(node, f"! {INSTALL}")
+    others = [name for name in cluster.nodes if name != node]
+    with cluster.disturbing(node, without=[node]):
+        cluster.run(node, f"systemctl stop heartbeat && make -C {images.SOURCE} uninstall")
+    assert [cluster.hosts_of(name) for name in (*GROUP, CLONED)] == [others] * (len(GROUP) + 1)
+    assert cluster.run(node, "find /usr/local /etc/systemd /etc/init.d ! -type d -name '*heartbeat*'") == ""
+    cluster.run(node, "! systemctl is-active heartbeat-resources && ! command -v ha && test -e /etc/ha.d/authkeys")
+    with cluster.disturbing():
+        cluster.run(node, f"{INSTALL} && systemctl enable --now heartbeat")
+    cluster.check_services()
+
+
+def test_one_node_from_the_make_install_of_0_1_0():
+    with installed_over_0_1_0(count=1) as cluster:
+        reload(cluster, "n1")
+        assert_is_upgraded(cluster)
+        reboot_and_change_to_the_package(cluster)
+
+
+@pytest.mark.release  # The gate upgrades one node of that release, and two of the last.
+def test_from_the_make_install_of_0_1_0():
+    with installed_over_0_1_0(count=2) as cluster:
+        reload_one_at_a_time(cluster, "0.1.0")
+        reboot_and_change_to_the_package(cluster)
