@@ -4,11 +4,12 @@
 A ```console block shows commands, each after `$ ` or, where root types it, `# `. Other lines are the output of the
 command above them. Comments on the lines directly above a block say how it is tested:
 
-    <!-- not run: REASON -->    tests/real/manual/test_examples.py does not run it
+    <!-- not run: REASON -->    tests/real/manual/examples.py does not run it
     <!-- file: NAME -->         the block is saved under that name for the commands that follow
     <!-- before: COMMAND -->    the test first runs this command, for example to plant a fault; may be repeated
     <!-- wait for: COMMAND -->  the test first repeats this command until it succeeds; may be repeated
     <!-- exit status: 1 0 -->   the exit status of each of the block's commands, if not all are 0
+    <!-- release check: WHY --> the gate leaves the whole page to `make release-check`; say what it runs instead
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ DOCUMENTS = [
     *(REPOSITORY / name for name in ("README.md", "CONTRIBUTING.md", "SECURITY.md")),
     *sorted((REPOSITORY / "docs").rglob("*.md")),
 ]
-COMMENT = re.compile(r"\s*<!-- (not run|file|before|wait for|exit status): (.+) -->")
+COMMENT = re.compile(r"\s*<!-- (not run|file|before|wait for|exit status|release check): (.+) -->")
 FENCE = re.compile(r"(\s*)```(\S*)\s*$")
 PROMPT = re.compile(r"\s*[$#] (.*)")
 VARYING = re.compile(
@@ -49,6 +50,7 @@ class Block:
     preparations: tuple[tuple[str, str], ...] = ()
     """The key and the command of each `before` and `wait for` comment, in order."""
     statuses: tuple[int, ...] = ()
+    is_left_to_release: bool = False
 
     @property
     def session(self) -> list[tuple[str, str]]:
@@ -117,6 +119,7 @@ def blocks(document: Path) -> Iterator[Block]:
             document, at + 1, opened[2], text, comment.get("not run", ""), comment.get("file", ""),
             preparations=tuple(each for each in comments if each[0] in ("before", "wait for")),
             statuses=tuple(map(int, comment.get("exit status", "").split())),
+            is_left_to_release="release check" in comment,
         )  # fmt: skip
         at = end + 1
 
