@@ -13,13 +13,11 @@ import pytest
 from ha.client.exit_codes import Exit
 from ha.playground import layout
 from ha.runner import secrets
-from tests.real.support import cluster
-
-pytestmark = pytest.mark.heavy
+from tests.real.support import cluster, forked_ha
 
 
 def test_a_group_is_applied_deleted_and_restored() -> None:
-    with cluster.running(2) as c:
+    with forked_ha.running(2) as c:
         file, secret = c.folder / "cluster.yaml", c.folder / "secret"
 
         def apply(text, *options):
@@ -46,6 +44,7 @@ def test_a_group_is_applied_deleted_and_restored() -> None:
         assert c.where("a") == c.where("b") != []
 
 
+@pytest.mark.heavy
 def test_a_playground_starts_from_yaml_that_names_its_node() -> None:
     with cluster.folder_for_nodes() as folder:
         file = folder / "cluster.yaml"
@@ -58,8 +57,9 @@ def test_a_playground_starts_from_yaml_that_names_its_node() -> None:
     assert "power-switch" in cib
 
 
+@pytest.mark.heavy
 def test_a_file_is_prepared_without_ssh_and_before_its_node_is_added() -> None:
-    with cluster.running(2) as c:
+    with forked_ha.running(2) as c:
         file, secret = c.folder / "cluster.yaml", c.folder / "secret"
         secret.write_text("hunter22\n")
         file.write_text(

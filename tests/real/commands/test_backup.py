@@ -5,9 +5,9 @@ import json
 
 import pytest
 
-from tests.real.support.cluster import running
+from tests.real.support.forked_ha import running
 
-pytestmark = pytest.mark.heavy
+pytestmark = pytest.mark.release  # The gate does this on hosts, in tests/machines/test_backup.py.
 
 
 def test_a_cluster_is_destroyed_and_rebuilt_from_its_backup():

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import pytest
 
 from ha.client.source.report_archive import read_archive
-from tests.real.support import cluster
+from tests.real.support import forked_ha
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 
@@ -30,7 +30,7 @@ class Incident:
 
 @pytest.fixture(scope="module")
 def incident() -> Iterator[Incident]:
-    with cluster.running(3) as c:
+    with forked_ha.running(3) as c:
         c.load(
             '<configuration><crm_config><cluster_property_set id="cib-bootstrap-options">'
             f'<nvpair id="secret" name="password" value="{SECRET}"/></cluster_property_set></crm_config>'
@@ -77,6 +77,9 @@ def test_an_unavailable_logd_does_not_block_collection(incident: Incident) -> No
     running, (asked, other) = incident.cluster, incident.rest
     supervisor = str(running.layout.root(other).run_dir / "supervisorctl.conf")
     running.run(other, "supervisorctl", "-c", supervisor, "stop", "logd")
-    wait_for(lambda: not running.pid_of(other, "logd"), "logd is stopped")
-    done = running.run(asked, "ha", "timeline", "--last")
+    try:
+        wait_for(lambda: not running.pid_of(other, "logd"), "logd is stopped")
+        done = running.run(asked, "ha", "timeline", "--last")
+    finally:
+        running.run(other, "supervisorctl", "-c", supervisor, "start", "logd")
     assert f"{other}: no answer within" in done.stdout and "recovered" in done.stdout

@@ -20,9 +20,19 @@ pytestmark = pytest.mark.heavy
 BIN = Path(sys.executable).parent
 QUIET = (0, 1, 128 + signal.SIGPIPE)
 """The exit codes of a quiet exit. click exits with 1 when it cannot write its output."""
+PARSERS = ("ha", "crm_mon", "cl_status", "pacemaker-based")
+"""The gate closes the pipe of one command of each kind. All commands have the same entry point."""
 
 
-@pytest.mark.parametrize("name", commands())
+@pytest.fixture(autouse=True)
+def no_node(monkeypatch: pytest.MonkeyPatch, short_path: Path) -> None:
+    """Keep the commands from a cluster that runs on this machine."""
+    monkeypatch.setenv("HA_ROOT", str(short_path))
+
+
+@pytest.mark.parametrize(
+    "name", [name if name in PARSERS else pytest.param(name, marks=pytest.mark.release) for name in commands()]
+)
 def test_help_to_a_closed_pipe_exits_quietly(name: str) -> None:
     reading, writing = os.pipe()
     os.close(reading)  # like `| head -0`, but certainly before the command writes
@@ -60,7 +70,7 @@ def test_crm_mon_keeps_a_file_up_to_date_in_the_background(tmp_path: Path) -> No
     """The ClusterMon agent runs crm_mon this way."""
     cib, page, pid = tmp_path / "cib.xml", tmp_path / "page.html", tmp_path / "pid"
     cib.write_text(CIB)
-    environment = {**os.environ, "CIB_file": str(cib), "HA_ROOT": "/tmp/ha-none"}
+    environment = {**os.environ, "CIB_file": str(cib)}
     command = [BIN / "crm_mon", "-d", "-i", "1", "-p", pid, "-h", page]
     done = subprocess.run(command, timeout=60, check=True, env=environment, capture_output=True)
     assert not done.stderr, done

@@ -18,7 +18,7 @@ from ha.client.roles import Role
 from ha.client.tokens import create_token
 from ha.playground import control
 from tests.real.programs import edits
-from tests.real.support import cluster
+from tests.real.support import forked_ha
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for
 
@@ -27,7 +27,7 @@ pytestmark = pytest.mark.heavy
 
 @pytest.fixture(scope="module")
 def c():
-    with cluster.running(2, "vm") as running:
+    with forked_ha.running(2, "vm") as running:
         edits.install_agents(running)
         yield running
 
@@ -125,6 +125,7 @@ def steady_writer(c):
         writer.result()
 
 
+@pytest.mark.release  # The gate has one concurrent write above, and a stale ETag in tests/real/web.
 def test_beside_a_steady_writer_only_a_reviewed_change_is_refused(c):
     c.run("n1", "ha", "apply", "--yes", yaml(c, a="y"))
     token, saved = create_token(c.layout.root("n1"), "alice", Role.ADMIN), str(c.folder / "saved.json")

@@ -8,7 +8,7 @@ import signal
 
 import pytest
 
-from tests.real.support import cluster
+from tests.real.support import forked_ha
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 from tests.unit.cli.openmetrics_checker import Read, check, value_of
@@ -43,7 +43,7 @@ def replaced(c: TestCluster) -> bool:
 
 
 def test_metrics_answer_through_a_failure_a_dead_crmd_and_a_frozen_node() -> None:
-    with cluster.running(1) as c:
+    with forked_ha.running(1) as c:
         c.add_recorder(SERVICE)
         c.settle()
         families = wait_for(lambda: well(c), "every worker answers")

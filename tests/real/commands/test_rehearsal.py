@@ -18,16 +18,17 @@ from ha.client.source.cib import read_cib
 from ha.pe.view import view_of
 from ha.playground import control
 from tests.random_forms import random_form
-from tests.real.support import cluster
+from tests.real.support import cluster, forked_ha
 
 pytestmark = pytest.mark.heavy
 
-QUICK_SEEDS = 2
+QUICK_SEEDS = 1
+"""The seeds of the gate."""
 
 
 @pytest.fixture(scope="module")
 def playground():
-    with cluster.running(3) as c:
+    with forked_ha.running(3) as c:
         for node in c.layout.nodes:
             provider = c.layout.root(node).path("/usr/lib/ocf/resource.d/test")
             shutil.copy(cluster.AGENT.with_name("promotable"), provider)

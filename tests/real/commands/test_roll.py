@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from ha.playground import control
-from tests.real.support.cluster import running
+from tests.real.support.forked_ha import running
 from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.heavy
@@ -63,6 +63,7 @@ def test_a_roll_asks_on_a_terminal_unless_a_program_calls_it():
         assert on_terminal("--yes") == on_terminal("--output-as", "json") == (False, True)
 
 
+@pytest.mark.release  # The gate tests the locks in tests/unit/roll.
 def test_no_roll_begins_beside_another_or_beside_its_command():
     with running(2, "vm") as cluster:
         gate, begun = cluster.folder / "gate", cluster.folder / "begun"
@@ -81,6 +82,7 @@ def test_no_roll_begins_beside_another_or_beside_its_command():
 
 
 @pytest.mark.skipif(not STATEFUL.exists(), reason="Debian's resource-agents are not installed")
+@pytest.mark.release  # The gate moves a plain resource above, and tests the wait in tests/unit/roll.
 def test_a_database_is_promoted_on_the_other_node_before_the_command_runs():
     with running(2, "vm") as cluster:
         file = cluster.folder / "db.yaml"

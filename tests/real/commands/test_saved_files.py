@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Commands accept a node's files as editors save them, and the checks agree with the workers."""
 
+import os
 import shutil
 import subprocess
 import sys
@@ -9,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from ha.root import Root, shipped
+from tests.real.support.forked_ha import run_ha
 
 pytestmark = pytest.mark.heavy
 
@@ -30,6 +32,8 @@ SAVERS = {
 
 
 def run(command, *arguments):
+    if command == "ha":
+        return run_ha(arguments, os.environ)
     return subprocess.run(
         [BIN / command, *map(str, arguments)], capture_output=True, text=True, timeout=60, check=False
     )

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from tests.real.support import cluster
+from tests.real.support.restoring import left_as_found
 from tests.real.support.waiting import wait_for
 
 
@@ -38,6 +39,22 @@ def test_a_misspelt_agent_of_a_disabled_resource_is_reported(c):
     assert "error" in [problem["severity"] for problem in problems(c, "did you mean 'ocf:heartbeat:Dummy'")]
     c.run("n1", "cibadmin", "-D", "-X", '<primitive id="t"/>')
     assert not problems(c, "did you mean")
+
+
+def test_a_resource_whose_parameter_keeps_changing_is_named(c):
+    with left_as_found(c):
+        c.add_recorder("restless")
+        c.add_recorder("calm")
+        for number in range(3):
+            c.run("n1", "crm_resource", "--wait")
+            assert "keeps restarting" not in c.run("n1", "ha", "status").stdout
+            c.run("n1", "crm_resource", "-r", "restless", "-p", "note", "-v", str(number))
+        c.run("n1", "crm_resource", "--wait")
+        (home,) = c.where("restless")
+        for node in c.layout.nodes:
+            assert f"restless keeps restarting on {home}: 3 times" in c.run(node, "ha", "status").stdout
+            (loop,) = json.loads(c.run(node, "ha", "status", "--output-as", "json").stdout)["restarting"]
+            assert (loop["resource"], loop["node"], loop["restarts"]) == ("restless", home, 3)
 
 
 def test_a_pause_of_most_of_the_deadtime_is_reported(c):

@@ -11,7 +11,7 @@ from ha.playground import control
 from tests.lab.hosts import wait_until
 from tests.real.commands.test_verbs import ha
 from tests.real.support import failing_agent
-from tests.real.support.cluster import running
+from tests.real.support.forked_ha import running
 
 pytestmark = pytest.mark.heavy
 

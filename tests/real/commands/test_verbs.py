@@ -5,7 +5,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.real.support.cluster import TestCluster, running
+from tests.real.support.cluster import TestCluster
+from tests.real.support.forked_ha import running
 
 
 @pytest.fixture
@@ -56,7 +57,7 @@ def test_repeated_fencing_failures_end_the_wait_and_report_the_cause(cluster):
     assert "web started on" in ha(cluster, "fencing confirm n2")
 
 
-@pytest.mark.heavy
+@pytest.mark.release  # The gate stops all of three nodes once, in the first test.
 def test_all_nodes_stop_when_the_dc_leaves_first():
     """The next DC cancels the requests that the first has not carried out."""
     with running(4, "vm") as cluster:

@@ -58,6 +58,7 @@ def ssh_to(folder: Path, name: str, root: Root) -> Iterator[str]:
     (folder / "ssh_config").write_text(
         f"Host {name}\n  HostName 127.0.0.1\n  Port {port}\n  User {pwd.getpwuid(os.getuid()).pw_name}\n"
         f"  IdentityFile {folder}/user\n  IdentitiesOnly yes\n  UserKnownHostsFile {folder}/known_hosts\n"
+        f"Host * !{name}\n  ProxyCommand false\n"  # any other host is unreachable, without a lookup of its name
     )
     client = folder / "bin" / "ssh"
     client.parent.mkdir()

@@ -11,7 +11,7 @@ from ha.client.source.report_archive import read_archive
 from tests.real.support.machines import Machines, bare_machines
 from tests.real.support.ssh_server import needs_sshd, ssh_to
 
-pytestmark = [pytest.mark.heavy, needs_sshd]
+pytestmark = needs_sshd
 
 
 @pytest.fixture
