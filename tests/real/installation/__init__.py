@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Tests of the package, the systemd unit, the init script, reloads and upgrades."""
+"""Tests of the init script, reloads and upgrades."""

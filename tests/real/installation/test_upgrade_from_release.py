@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A cluster of an earlier release, from the repository's history, is upgraded node by node under its resources."""
+"""A cluster of an earlier release, from the history, is upgraded under its resources, and what it has stored opens."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ import subprocess
 import pytest
 from lxml import etree
 
+import ha
 from ha.cib.language.digests import operation_digest
-from tests.lab.machines.images import RELEASES
+from tests.lab.machines.images import LAST_RELEASE, RELEASES
 from tests.real.installation.test_upgrade import PARTS, SOURCE, Installation, leader
 from tests.real.support import cluster
 
@@ -99,8 +100,15 @@ def recorded_digests(c, name):
     return set(status.xpath(f"//lrm_rsc_op[@id='{name}_last_0']/@op-digest"))
 
 
-@pytest.mark.parametrize("dc_first", [True, False], ids=["dc-first", "dc-last"])
-@pytest.mark.parametrize("release", RELEASES)
+def case(release, order):
+    """The gate upgrades from the last release, whose DC then leads new nodes until the end."""
+    marks = () if (release, order) == (LAST_RELEASE, "dc-last") else pytest.mark.release
+    return pytest.param(release, order == "dc-first", id=f"{release}-{order}", marks=marks)
+
+
+@pytest.mark.parametrize(
+    ("release", "dc_first"), [case(release, order) for release in RELEASES for order in ("dc-first", "dc-last")]
+)
 def test_no_resource_is_restarted(installation, monkeypatch, release, dc_first):
     must_unmanage = release == "0.1.0" and not dc_first
     resources = ORDINARY | RESTARTED_BY_0_1_0
@@ -138,3 +146,31 @@ def test_no_resource_is_restarted(installation, monkeypatch, release, dc_first):
             ["newline", "stop"],
             ["newline", "start"],
         ]
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_what_a_release_has_stored_opens_after_a_power_cut(installation, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(installation.current))
+    with cluster.running(1) as c:
+        monkeypatch.delenv("PYTHONPATH")
+        resources = ORDINARY | RESTARTED_BY_0_1_0
+        xml = "".join(primitive(name, own, monitor) for name, (own, monitor) in resources.items())
+        c.load(f"<configuration><resources>{xml}</resources></configuration>")
+        c.run("n1", "crm_attribute", "--node", "n1", "--name", "rack", "--update", "ü")
+        c.run("n1", "crm_resource", "--wait")
+        stored = stored_configuration(c)
+
+        c.order("off n1")
+        installation.switch_to(SOURCE)
+        c.order("on n1")
+        c.settle()
+        assert stored_configuration(c) == stored
+        status = json.loads(c.run("n1", "ha", "status", "--check", "--output-as", "json").stdout)
+        assert [each["release"] for each in status["nodes"]] == [ha.__version__]
+        assert {each["id"] for each in status["resources"] if each["state"] == "started"} >= set(resources)
+
+
+def stored_configuration(c):
+    """Return each element of the configuration as (tag, attributes), except the DC's version."""
+    configuration = etree.fromstring(c.run("n1", "cibadmin", "-Q", "-o", "configuration").stdout)
+    return [(each.tag, dict(each.attrib)) for each in configuration.iter() if each.get("name") != "dc-version"]

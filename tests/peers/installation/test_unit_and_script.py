@@ -15,8 +15,6 @@ import pytest
 from tests.real.support.rmd_node import REPOSITORY, Node, alive
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.heavy
-
 SYSTEMD = "/lib/systemd/systemd"
 BOOT = f"""
 mount -t tmpfs tmpfs /run && mkdir -p /run/systemd/system && mount -t cgroup2 cgroup2 /sys/fs/cgroup &&
