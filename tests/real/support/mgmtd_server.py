@@ -28,6 +28,8 @@ class Mgmtd:
 
     def client(self, token: str = "", **options) -> httpx.Client:
         headers = {"Authorization": f"Bearer {token}"} if token else {}
+        if self.url.startswith("http:"):
+            options["verify"] = False  # or each client would load all trusted certificates
         return httpx.Client(base_url=self.url, headers=headers, timeout=60, trust_env=False, **options)
 
 

@@ -8,6 +8,8 @@ import re
 import shutil
 from pathlib import Path
 
+from ha.playground import control
+from tests.real.support.forked_ha import run_line
 from tests.real.support.waiting import wait_for
 
 MARK = re.compile(r"Xq7[a-z]*")
@@ -104,7 +106,7 @@ def plant(cluster):
     folder, printed = cluster.folder, {}
 
     def run(line, check=True):
-        done = cluster.run("n1", "sh", "-c", f"exec 2>&1; {line}", check=False, timeout_s=300)
+        done = run_line(line, control.environment(cluster.layout, "n1"), timeout_s=300)
         assert done.returncode == 0 or not check, f"{line}\n{done.stdout}"
         printed[line] = done.stdout
         return done.stdout

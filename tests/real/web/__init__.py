@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""mgmtd and its console against real nodes."""
+"""mgmtd against real nodes."""

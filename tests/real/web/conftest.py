@@ -3,9 +3,9 @@
 
 import pytest
 
-from tests.real.support import browser as browsing
-from tests.real.support.cluster import running
+from tests.real.support.forked_ha import running
 from tests.real.support.mgmtd_server import serving
+from tests.real.support.restoring import left_as_found
 
 
 @pytest.fixture(scope="module")
@@ -20,23 +20,8 @@ def mgmtd(cluster):
         yield server
 
 
-@pytest.fixture(scope="module")
-def browser():
-    if not browsing.CHROMIUM:
-        pytest.skip(browsing.NO_CHROMIUM)
-    with browsing.chromium() as chromium:
-        yield chromium
-
-
-@pytest.fixture(scope="module")
-def console(browser, cluster, mgmtd):
-    """The console of a playground with `browsing.CONFIGURATION`. `browser` is first, so a skip starts no node."""
-    console = browsing.Console(cluster, mgmtd)
-    console.apply(browsing.CONFIGURATION)
-    return console
-
-
 @pytest.fixture
-def page(browser, console):
-    with browsing.watched_page(browser, console.url) as page:
-        yield page
+def restored(cluster):
+    """Undo the test's changes to the configuration and to the nodes' power."""
+    with left_as_found(cluster):
+        yield

@@ -16,7 +16,7 @@ from ha.client.tokens import create_token
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.heavy
+pytestmark = [pytest.mark.heavy, pytest.mark.usefixtures("restored")]
 
 PASSWORD = "correct-horse"
 CONFIGURATION = f"""\
@@ -130,6 +130,15 @@ def test_the_configuration_is_edited_through_its_masks(api, cluster):
     assert PASSWORD in stored(cluster)
     answer(put(api, shown.text, etag), 412)
     assert 'score="60"' in stored(cluster)
+
+
+def test_a_node_is_fenced_in_the_tokens_name_and_confirmed_only_once_it_is_lost(api, cluster):
+    refused = api.post("/v1/nodes/n2/confirm?dry_run=true")
+    assert refused.is_client_error and "n2 is a member" in refused.text
+    assert answer(api.post("/v1/nodes/n2/fence", json={"action": "off"}))["outcome"] == "done"
+    assert cluster.order("status n2") == "off"
+    assert "token alice" in cluster.run("n1", "ha", "fencing", "history", "--output-as", "json").stdout
+    assert "run twice" in str(answer(api.post("/v1/nodes/n2/confirm?dry_run=true")))
 
 
 def test_a_mistake_names_its_line_and_key(api):

@@ -144,6 +144,7 @@ def test_a_thawed_primary_never_gets_200(cluster, n1):
     set_score(cluster, "n1", 100)
 
 
+@pytest.mark.usefixtures("restored")
 def test_a_node_whose_workers_are_gone_gets_503_although_its_cib_remains(cluster, n1):
     cluster.order("freeze n1")
     for pid in cluster.order("pids n1").split():
@@ -152,7 +153,6 @@ def test_a_node_whose_workers_are_gone_gets_503_although_its_cib_remains(cluster
     assert Path("/dev/shm" + cluster.layout.root("n1").shared_memory("cib")).exists()
 
 
-@pytest.mark.release
 def test_haresources_groups_are_checked(pair, tmp_path_factory):  # noqa: F811
     pair.runs(alpha="alpha", beta="beta")
     log = tmp_path_factory.mktemp("log") / "mgmtd.log"

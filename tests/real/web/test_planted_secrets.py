@@ -6,15 +6,15 @@ import gzip
 import itertools
 import re
 import stat
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from ha.client.roles import Role
 from ha.client.tokens import create_token
+from ha.playground import control
 from tests.real.support import planted_secrets
-from tests.real.support.cluster import running
+from tests.real.support.forked_ha import run_line, running
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.planted_secrets import ALL, MARK, OUTSIDE_THE_CIB
 from tests.real.support.waiting import wait_for
@@ -134,12 +134,11 @@ def assert_clean(cluster, token):
 
 def outputs(cluster, lines):
     def output(line):
-        done = cluster.run("n1", "sh", "-c", f"exec 2>&1; {line}", check=False, timeout_s=300)
+        done = run_line(line, control.environment(cluster.layout, "n1"))
         assert done.returncode not in (2, 64, 127), f"{line} did not run: {done.stdout}"
         return done.stdout
 
-    with ThreadPoolExecutor(2) as pool:
-        return dict(zip(lines, pool.map(output, lines), strict=True))
+    return {line: output(line) for line in lines}
 
 
 def files_in(*folders, mode=stat.S_IRUSR):

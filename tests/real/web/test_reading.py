@@ -11,7 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from ha.client import node_details
+from ha.client.log_search import Filter, search_logs
+from ha.client.source.member_reports import MemberReport
 from ha.client.tokens import create_token
+from tests.real.support.cluster import running
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for
 
@@ -144,6 +148,19 @@ def test_a_frozen_or_killed_mgmtd_does_nothing_to_the_cluster(cluster, token):
     assert cluster.workers("n1") == workers
 
 
+def test_the_serving_node_shows_its_workers_and_links_without_its_crmd(cluster, monkeypatch):
+    monkeypatch.setattr(node_details, "member_reports", lambda *_, **__: {"n1": MemberReport("n1", gap="crmd silent")})
+    found = node_details.node_details(cluster.layout.root("n1"), "n1")
+    assert [each.name for each in found.workers if each.is_down] == ["crmd"]
+    assert [each.node for each in found.links.peers] == ["n2", "n3"]
+
+
+@pytest.mark.parametrize(("node", "expected"), [("", {"n1", "n2", "n3"}), ("N3", {"n3"}), ("n1", {"n1"})])
+def test_outside_a_playground_the_members_send_their_logs(cluster, node, expected):
+    found = search_logs([cluster.layout.root("n1")], Filter(node=node, module="lrmd"), ())
+    assert ({line.node for line in found.lines}, found.gaps) == (expected, [])
+
+
 def test_a_port_in_use_is_one_sentence(cluster, mgmtd):
     options = ["--root", cluster.folder / "p/n1", "--listen", f"127.0.0.1:{mgmtd.port}"]
     command = [sys.executable, "-m", "ha.mgmtd", *options]
@@ -152,14 +169,15 @@ def test_a_port_in_use_is_one_sentence(cluster, mgmtd):
     assert "the port is in use" in result.stderr
 
 
-def test_a_stream_reports_that_its_node_is_gone_and_ends_with_mgmtd(cluster, token):
-    with serving(cluster.folder / "n3.log", "--root", cluster.folder / "p/n3") as server:
+def test_a_stream_reports_that_its_node_is_gone_and_ends_with_mgmtd():
+    with running(1) as alone, serving(alone.folder / "n1.log", "--root", alone.folder / "p/n1") as server:
+        token = create_token(alone.layout.root("n1"), "reader", "viewer")
         with server.client(token) as client, events(client) as stream:
             assert next(stream)[0] == "status"
-            cluster.order("off n3")
+            alone.order("off n1")
             assert next(data for name, data, _ in stream if name == "unavailable")["error"] == "unavailable"
             assert client.get("/v1/status").status_code == 503
             server.process.terminate()
             assert "status" not in [name for name, _, _ in stream]
         assert server.process.wait(20) == 0
-    assert "Traceback" not in server.log.read_text()
+        assert "Traceback" not in server.log.read_text()

@@ -107,14 +107,14 @@ def test_the_document_names_each_route_with_its_role(mgmtd):
     assert described == {route: security for route, security in wanted.items() if route not in NOT_IN_THE_DOCUMENT}
 
 
-@pytest.mark.parametrize("examples", [2, pytest.param(60, marks=pytest.mark.release)])
-def test_schemathesis_finds_no_server_error(mgmtd, tokens, tmp_path, examples):
+@pytest.mark.release  # The gate calls every route with invalid names above, and with valid ones in the other files.
+def test_schemathesis_finds_no_server_error(mgmtd, tokens, tmp_path):
     """/health answers 503 by design, /v1/events never ends, and fencing and the playground's routes stop nodes."""
     checks = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
     run = subprocess.run(
         [
             sys.executable, "-m", "schemathesis.cli", "run", f"{mgmtd.url}/openapi.json", "--seed=1",
-            f"--max-examples={examples}", "--phases=fuzzing" if examples < 10 else "--phases=examples,coverage,fuzzing",
+            "--max-examples=60", "--phases=examples,coverage,fuzzing",
             f"--checks={checks}", f"--header=Authorization: Bearer {tokens['admin']}", "--rate-limit=40/s",
             "--exclude-path-regex=^/(health/|v1/events|v1/playground/|v1/nodes/.*/fence)", "--request-timeout=120",
             "--no-color",

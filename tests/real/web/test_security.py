@@ -177,7 +177,6 @@ def test_a_new_certificate_takes_effect_without_a_restart(cluster, secret):
             path.unlink()
 
 
-@pytest.mark.release
 def test_erasing_and_replacing_the_cib_keeps_tokens_as_they_are(cluster, root, secret, name):
     old = cluster.folder / "old.xml"
     old.write_text(cluster.run("n1", "cibadmin", "--query").stdout.replace('admin_epoch="0"', 'admin_epoch="9"'))
@@ -201,7 +200,6 @@ def test_tokens_work_while_the_cib_hangs(cluster, mgmtd, secret):
             os.kill(pid, signal.SIGCONT)
 
 
-@pytest.mark.release
 def test_tokens_reach_an_absent_node_and_survive_a_power_cut(cluster, root, secret, name):
     cluster.order("off n3")
     cluster.settle("n1", "n2")

@@ -13,7 +13,7 @@ import httpx
 import pytest
 
 from ha.playground import control
-from tests.real.support.cluster import running
+from tests.real.support.forked_ha import running
 from tests.real.support.rmd_node import alive
 from tests.real.support.waiting import wait_for
 
@@ -138,7 +138,7 @@ def test_a_shutdown_does_not_wait_for_a_frozen_mgmtd_and_a_boot_starts_it(node, 
     assert serves(enabled)
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate replaces a killed mgmtd, and hung workers in tests/real/supervision.
 def test_a_hung_mgmtd_is_replaced_and_a_reload_keeps_it(node, enabled):
     pid = status(node)["pid"]
     os.kill(pid, signal.SIGSTOP)

@@ -11,13 +11,10 @@ import subprocess
 from pathlib import Path
 
 import httpx
-import pytest
 
 from ha.ipc.credentials import CLUSTER_USER
 from tests.real.support.real_root import run_on_real_root
 from tests.real.support.waiting import wait_for
-
-pytestmark = pytest.mark.heavy
 
 CONFIGURATION = """
 fencing:

@@ -16,12 +16,10 @@ import httpx
 import pytest
 
 from tests.monitoring_kit import KIT, needs, panel_queries, rules
-from tests.real.support.cluster import running
+from tests.real.support.forked_ha import running
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for
 from tests.unit.cli.openmetrics_checker import check, value_of
-
-pytestmark = pytest.mark.heavy
 
 PROMOTABLE_AGENT = """#!/bin/sh
 state=$HA_RSCTMP/promotable.state
@@ -224,6 +222,7 @@ def reached(listener):
 
 
 @needs("haproxy")
+@pytest.mark.release  # The gate checks the same answers without HAProxy, in tests/real/web/test_health.py.
 def test_haproxy_follows_a_failover_and_a_promotion(cluster, servers, trusted, tmp_path):
     with contextlib.ExitStack() as stack:
         web, db = (stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(2))

@@ -8,14 +8,11 @@ import pytest
 from playwright.sync_api import expect
 
 import ha
-from ha.client import node_details
 from ha.client.audit import AuditLog
-from ha.client.log_search import Filter, search_logs
-from ha.client.source.member_reports import MemberReport
 from tests.real.support.browser import scrolls_sideways
-from tests.real.support.console_history import open_history, plan_restore, restore_configuration
+from tests.real.support.console_history import open_history
 
-pytestmark = pytest.mark.heavy
+pytestmark = pytest.mark.release  # The gate opens each page, in test_console.py.
 
 MARKUP = "<img src=x onerror=alert(1)> & ü"
 CONFIGURATION = f"""
@@ -81,13 +78,6 @@ def test_a_node_that_does_not_serve_the_console_shows_its_own_details(console, p
     expect(page.get_by_role("button", name="Standby")).to_have_count(0)
 
 
-def test_the_serving_node_shows_its_workers_and_links_without_its_crmd(cluster, monkeypatch):
-    monkeypatch.setattr(node_details, "member_reports", lambda *_, **__: {"n1": MemberReport("n1", gap="crmd silent")})
-    found = node_details.node_details(cluster.layout.root("n1"), "n1")
-    assert [each.name for each in found.workers if each.is_down] == ["crmd"]
-    assert [each.node for each in found.links.peers] == ["n2", "n3"]
-
-
 def test_the_log_is_filtered_and_followed(console, page):
     console.log_in(page, "operator", "#/nodes/n3")
     page.get_by_role("link", name="Show its log").click()
@@ -110,12 +100,6 @@ def test_the_log_is_filtered_and_followed(console, page):
     assert_fits_a_phone_without_secrets(page)
 
 
-@pytest.mark.parametrize(("node", "expected"), [("", {"n1", "n2", "n3"}), ("N3", {"n3"}), ("n1", {"n1"})])
-def test_outside_a_playground_the_members_send_their_logs(cluster, node, expected):
-    found = search_logs([cluster.layout.root("n1")], Filter(node=node, module="lrmd"), ())
-    assert ({line.node for line in found.lines}, found.gaps) == (expected, [])
-
-
 def test_a_viewer_compares_configurations_but_neither_restores_nor_reads_the_log(console, page):
     console.ha("node", "attribute", "n2", "ipmi_password=hunter44", "rack=7")
     console.log_in(page, "viewer", "#/log")
@@ -126,25 +110,6 @@ def test_a_viewer_compares_configurations_but_neither_restores_nor_reads_the_log
     entries.nth(1).get_by_role("button", name="Compare").press("Enter")
     expect(page.get_by_role("dialog")).to_contain_text(f"rack: {MARKUP} -> 7")
     assert_fits_a_phone_without_secrets(page)
-
-
-def test_an_earlier_configuration_is_restored_but_never_over_an_unseen_change(console, mgmtd, page):
-    before = console.ha("config", "export")
-    console.ha("resource", "set", "shop", "fake=other")
-    console.log_in(page)
-    with mgmtd.client(console.token("admin")) as client:
-        assert client.post("/v1/config/history/1/restore").status_code == 428
-    dialog = plan_restore(page)
-    expect(dialog).to_contain_text("fake: other -> postgres://******@db/shop")
-    console.ha("resource", "create", "meanwhile", "Dummy")
-    dialog.get_by_role("button", name="Confirm").click()
-    expect(dialog).to_contain_text(re.compile("changed in the meantime.*deleteresource meanwhile.*stopmeanwhile"))
-    assert "meanwhile" in console.ha("config", "export")
-    page.keyboard.press("Escape")
-
-    restore_configuration(page, changes_back=2)
-    assert console.ha("config", "export") == before
-    expect(page.get_by_role("listitem").filter(has_text="current")).to_contain_text("By token console-admin")
 
 
 def test_an_admin_fences_a_node_from_its_page(console, page):

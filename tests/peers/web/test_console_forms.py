@@ -7,11 +7,11 @@ import re
 import pytest
 from playwright.sync_api import expect
 
+from tests.peers.web.test_console import PHONE, button, choose, link, node
 from tests.real.support.browser import DESCRIPTION, scrolls_sideways
 from tests.real.support.console_forms import confirm, enter, field, press, submit
-from tests.real.web.test_console import PHONE, button, choose, link, node
 
-pytestmark = pytest.mark.heavy
+pytestmark = pytest.mark.release  # The gate edits a resource in test_console.py, and fences through the API.
 
 
 def test_a_mistake_stands_at_its_field_and_nothing_typed_is_lost(console, page):
@@ -62,31 +62,6 @@ def test_an_agents_text_stays_text(cluster, console, page):
     expect(page.get_by_role("main").locator("script, b")).to_have_count(0)
 
 
-def test_an_edit_keeps_a_password_and_does_not_overwrite_a_concurrent_change(console, page):
-    console.ha("resource", "set", "vip", "--meta", "password=hush-hush")
-    console.log_in(page, at="#/resources/vip")
-    with page.expect_response("**/v1/forms/edit/**") as form:
-        press(page, "Edit")
-    assert "hush" not in form.value.text()
-    expect(field(page, "Description")).to_have_value(DESCRIPTION)
-    enter(page, {"priority": "1"})
-    press(page, "Review")
-    expect(button(page, "Confirm")).to_be_enabled()
-    console.ha("resource", "set", "vip", "--meta", "priority=2", "--meta", "failure-timeout=77s")
-    press(page, "Confirm")
-    expect(page.get_by_role("main").get_by_role("alert")).to_contain_text("priority was not set, and is now 2.")
-    expect(field(page, "failure-timeout")).to_have_value("77s")
-    press(page, "Review")
-    confirm(page, "priority: 2 -> 1")
-    assert all(kept in console.ha("config", "export") for kept in ("hush-hush", "77s"))
-
-    press(page, "Edit")
-    field(page, "Remove the stored password").check()
-    press(page, "Review")
-    confirm(page, "(not set)")
-    assert "hush" not in console.ha("config", "export")
-
-
 def test_a_constraint_is_added_edited_and_deleted(console, page):
     console.log_in(page, at="#/resources/backup")
     submit(page, "Add order", {"Then": "web", "Kind": "Optional"}, "order-backup-web")
@@ -108,7 +83,8 @@ def test_an_operator_bans_but_gets_no_form(console, page):
 
 def test_a_node_is_fenced_during_a_hanging_restart_and_confirmed_only_once_it_is_lost(cluster, console, mgmtd, page):
     cluster.run("n1", "cibadmin", "-C", "-o", "resources", "-X", cluster.recorder("slow"))
-    console.ha("constraint", "location", "slow", "n2")
+    for other in ("n1", "n3"):
+        console.ha("resource", "ban", "slow", other)
     with mgmtd.client(console.token("admin")) as client:
         hanging = {"values": {"params.stop_delay": "500", "op.stop.timeout": "10min"}}
         console.ha("resource", "stop", "slow")

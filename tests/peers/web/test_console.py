@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The console's frame and cluster view, in Chromium against a playground."""
+"""The console's frame, its cluster view and a sample of the rest, in Chromium against a playground."""
 
 import json
 import re
@@ -13,9 +13,9 @@ from ha.client.status.from_cib import status_of
 from ha.pe.view import view_of
 from ha.root import Root
 from tests.real.support.browser import DESCRIPTION, scrolls_sideways
+from tests.real.support.console_forms import confirm, enter, field, press
+from tests.real.support.console_history import plan_restore, restore_configuration
 from tests.unit.cli.test_remote_nodes import NOW_S, settled
-
-pytestmark = pytest.mark.heavy
 
 PHONE = {"width": 375, "height": 700}
 
@@ -96,6 +96,7 @@ def test_a_viewer_from_a_link_sees_users_text_as_text_and_no_actions(console, pa
     expect(page.get_by_role("main").get_by_role("button")).to_have_count(0)
 
 
+@pytest.mark.release  # The gate revokes a session through the API, in tests/real/web/test_security.py.
 def test_a_revoked_token_ends_the_session(console, page):
     console.log_in(page, "viewer", name="leaver")
     console.ha("web", "token", "revoke", "leaver")
@@ -132,6 +133,7 @@ def test_the_console_is_not_healthy_while_a_stop_hangs(cluster, console, page):
     cluster.settle()
 
 
+@pytest.mark.release  # The gate shows cluster nodes, and tests/unit/cli has the status of the others.
 def test_remote_nodes_show_their_connection_and_replicas_stand_on_their_hosts(console, page, short_path):
     cib = settled(Root.choose(str(short_path))).cib
     console.log_in(page)
@@ -144,6 +146,7 @@ def test_remote_nodes_show_their_connection_and_replicas_stand_on_their_hosts(co
     expect(page.get_by_role("region", name="Not running")).to_have_count(0)
 
 
+@pytest.mark.release  # The gate shows a cluster of three nodes.
 def test_a_large_cluster_shows_trouble_first_and_updates_keep_the_users_place(console, page):
     console.log_in(page)
     status = large_status()
@@ -172,6 +175,7 @@ def test_a_large_cluster_shows_trouble_first_and_updates_keep_the_users_place(co
     assert not scrolls_sideways(page)
 
 
+@pytest.mark.release  # The gate changes the configuration under a form and under a restore, below.
 def test_a_plan_is_made_again_if_the_configuration_changes_before_it_is_confirmed(console, page):
     console.log_in(page, "operator")
     dialog = choose(page, "backup", "Start")
@@ -182,6 +186,72 @@ def test_a_plan_is_made_again_if_the_configuration_changes_before_it_is_confirme
     expect(button(dialog, "Confirm")).to_be_enabled()
     page.keyboard.press("Escape")
     expect(button(page.get_by_role("region", name="Not running"), "Actions for backup")).to_be_focused()
+
+
+def test_every_view_shows_the_cluster(console, page):
+    """test_console_pages.py and test_console_views.py go through each view in detail."""
+    console.log_in(page, at="#/resources/vip")
+    expect(page.get_by_label("Scores on n1")).to_contain_text(re.compile(r"\+100.*location"))
+    expect(page.get_by_role("region", name="Past operations", exact=True)).to_contain_text("start")
+    page.goto(f"{console.url}/#/nodes/N2")
+    lrmd = page.get_by_role("region", name="Workers", exact=True).get_by_role("row").filter(has_text="lrmd")
+    expect(lrmd).to_contain_text(str(console.cluster.pid_of("n2", "lrmd")))
+    page.get_by_role("link", name="Show its log").click()
+    lines = page.get_by_role("list", name="Log entries").get_by_role("listitem")
+    expect(lines.last).to_be_in_viewport()
+    assert set(lines.get_by_role("link").all_inner_texts()) == {"n2"}
+    page.goto(f"{console.url}/#/fencing")
+    expect(page.get_by_role("region", name="Readiness of each node")).to_contain_text("power-switch")
+    page.goto(f"{console.url}/#/config")
+    expect(page.get_by_label("Configuration as YAML")).to_have_value(re.compile(re.escape(DESCRIPTION)))
+    page.goto(f"{console.url}/#/rehearsal")
+    press(page, "Run rehearsal")
+    expect(page.get_by_role("table", name="Failures against resources")).to_contain_text("lose n1")
+
+
+def test_an_edit_keeps_a_password_and_does_not_overwrite_a_concurrent_change(console, page):
+    console.ha("resource", "set", "vip", "--meta", "password=hush-hush")
+    console.log_in(page, at="#/resources/vip")
+    with page.expect_response("**/v1/forms/edit/**") as form:
+        press(page, "Edit")
+    assert "hush" not in form.value.text()
+    expect(field(page, "Description")).to_have_value(DESCRIPTION)
+    enter(page, {"priority": "1"})
+    press(page, "Review")
+    expect(button(page, "Confirm")).to_be_enabled()
+    console.ha("resource", "set", "vip", "--meta", "priority=2", "--meta", "failure-timeout=77s")
+    press(page, "Confirm")
+    expect(page.get_by_role("main").get_by_role("alert")).to_contain_text("priority was not set, and is now 2.")
+    expect(field(page, "failure-timeout")).to_have_value("77s")
+    press(page, "Review")
+    confirm(page, "priority: 2 -> 1")
+    assert all(kept in console.ha("config", "export") for kept in ("hush-hush", "77s"))
+
+    press(page, "Edit")
+    field(page, "Remove the stored password").check()
+    press(page, "Review")
+    confirm(page, "(not set)")
+    assert "hush" not in console.ha("config", "export")
+
+
+def test_an_earlier_configuration_is_restored_but_never_over_an_unseen_change(console, mgmtd, page):
+    console.ha("resource", "set", "site", "fake=postgres://shop:hunter33@db/shop")
+    before = console.ha("config", "export")
+    console.ha("resource", "set", "site", "fake=other")
+    console.log_in(page)
+    with mgmtd.client(console.token("admin")) as client:
+        assert client.post("/v1/config/history/1/restore").status_code == 428
+    dialog = plan_restore(page)
+    expect(dialog).to_contain_text("fake: other -> postgres://******@db/shop")
+    console.ha("resource", "create", "meanwhile", "Dummy")
+    dialog.get_by_role("button", name="Confirm").click()
+    expect(dialog).to_contain_text(re.compile("changed in the meantime.*deleteresource meanwhile.*stopmeanwhile"))
+    assert "meanwhile" in console.ha("config", "export")
+    page.keyboard.press("Escape")
+
+    restore_configuration(page, changes_back=2)
+    assert console.ha("config", "export") == before
+    expect(page.get_by_role("listitem").filter(has_text="current")).to_contain_text("By token console-admin")
 
 
 def test_a_failover_is_watched_and_undone_by_a_confirmed_plan(console, page):
@@ -211,7 +281,7 @@ def test_a_failover_is_watched_and_undone_by_a_confirmed_plan(console, page):
     expect(button(page, "Actions for web")).to_be_focused()
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate shows stale data while mgmtd is frozen, and a stream that loses its node.
 def test_stale_state_is_shown_until_a_node_answers_again(console, page):
     console.log_in(page, "operator")
     banner = page.get_by_role("banner")

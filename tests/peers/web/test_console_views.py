@@ -12,7 +12,7 @@ from playwright.sync_api import expect
 from ha.client.rehearsal.model import Case, Outcome, Placement, Reason, Report
 from tests.real.support.browser import DESCRIPTION, scrolls_sideways
 
-pytestmark = pytest.mark.heavy
+pytestmark = pytest.mark.release  # The gate opens each view, in test_console.py.
 
 CONFIGURATION = f"""
 resources:
@@ -214,12 +214,14 @@ def test_a_view_that_cannot_load_gives_the_cause_and_retries(console, page):
     expect(page.get_by_role("main").get_by_role("alert").filter(has_text="stonithd does not answer")).to_be_visible()
     page.unroute("**/v1/fencing")
     press(page, "Refresh")
-    expect(page.get_by_text("No node has been fenced")).to_be_visible()
+    expect(page.get_by_role("region", name="Readiness of each node")).to_be_visible()
     expect(page.get_by_text("stonithd does not answer")).to_have_count(0)
 
 
 def test_a_lost_node_appears_as_an_incident_and_in_the_fencing_history(console, page):
-    console.log_in(page, "viewer", "#/incidents")
+    console.log_in(page, "viewer", "#/fencing")
+    expect(page.get_by_text("No node has been fenced")).to_be_visible()
+    page.get_by_role("link", name="Incidents").click()
     expect(page.get_by_text("No incidents")).to_be_visible()
     console.ha("fencing", "drill")
     console.cluster.order("off n1")
