@@ -6,10 +6,8 @@ from __future__ import annotations
 import pytest
 
 from tests.documents import REPOSITORY, steps
-from tests.real.support import legacy_lab
 from tests.real.support.migration_lab import ALPHA, BETA, Move, started_pair
 
-pytestmark = [pytest.mark.release, pytest.mark.skipif(bool(legacy_lab.why_not()), reason=legacy_lab.why_not() or "-")]
 HOSTS = {"alpha": ALPHA, "beta": BETA}
 
 
@@ -22,7 +20,8 @@ def follow(move: Move, section: str) -> None:
         move.await_page()  # or the next step may move it on before its server has started
 
 
-@pytest.mark.parametrize("auto_failback", ["off", "on"])
+# The gate follows the same steps without auto_failback.
+@pytest.mark.parametrize("auto_failback", ["off", pytest.param("on", marks=pytest.mark.release)])
 def test_nodes_migrate_one_at_a_time_and_back(auto_failback: str) -> None:
     with started_pair(auto_failback) as move:
         follow(move, "The steps")

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A real Heartbeat 3.0.6 on one host of the lab and our heartbeat on the other, with the same ha.cf and authkeys.
 
-Needs root, Debian's package heartbeat, and the lab of network namespaces.
+Needs root and the lab of network namespaces. Debian's package heartbeat is unpacked onto the hosts that need it. On
+this machine, its commands and its init script would be in the way of other tests.
 """
 
 from __future__ import annotations
@@ -12,27 +13,41 @@ import re
 import shutil
 import signal
 import sys
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
-from pathlib import Path
+from collections.abc import Mapping
 from typing import Any
 
+import pytest
+
 from tests.bench.lab_stack import HOUSE
-from tests.lab.hosts import Lab
+from tests.lab import packages
+from tests.lab.hosts import Host, LabError
 from tests.real.support.waiting import wait_for
 
 OLD_DAEMON = "/usr/libexec/heartbeat/heartbeat"
+PACKAGES = ("heartbeat", "libheartbeat2")
+AS_AFTER_INSTALLATION = """chgrp haclient /usr/bin/cl_status && chmod 2555 /usr/bin/cl_status &&
+cd /var/lib/heartbeat && install -d -m 750 -o hacluster -g haclient ccm crm pengine"""
 TOOLS = ("ip", "nft", "nsenter", "unshare")
 OLD, OURS = "n1", "n2"
 PATIENCE_S = 30
 FAST = {"keepalive": "100ms", "warntime": "1", "deadtime": "2", "initdead": "10"}
 
 
-def why_not() -> str:
-    """Return why these tests cannot run here, or "" if they can."""
-    if not Path(OLD_DAEMON).exists():
-        return f"Debian's package heartbeat is not installed ({OLD_DAEMON})"
-    return why_no_lab()
+def skip_without_heartbeat_3() -> None:
+    """Skip the test if lab hosts cannot run Heartbeat 3.0.6. The first call may download its packages."""
+    if reason := why_no_lab():
+        pytest.skip(reason)
+    try:
+        for package in PACKAGES:
+            packages.unpacked(package)
+    except LabError as error:
+        pytest.skip(f"needs Debian's package heartbeat: {error}")
+
+
+def install_heartbeat_3(host: Host) -> None:
+    folders = [str(each) for name in PACKAGES for each in packages.unpacked(name).iterdir() if each.name != "lib"]
+    packages.run("cp", "-RP", "--remove-destination", *folders, str(host.path("/")))  # /lib has only the unit
+    host.run(AS_AFTER_INSTALLATION)
 
 
 def why_no_lab() -> str:
@@ -188,9 +203,3 @@ class MixedPair:
         """Return how many packets the switch has dropped since `count_drops`."""
         text = self.lab._in_switch(["nft", "list", "chain", "bridge", "lab", "forward"])
         return sum(int(number) for number in re.findall(r"counter packets (\d+) bytes \d+ drop", text))
-
-
-@contextmanager
-def mixed_pair(**settings: Any) -> Iterator[MixedPair]:
-    with Lab(2, no_ipv6=False) as lab:
-        yield MixedPair(lab, **settings)

@@ -15,6 +15,7 @@ from typing import Any
 
 from tests.bench.lab_stack import COMMANDS, HOUSE
 from tests.lab.hosts import Lab
+from tests.real.support.legacy_lab import install_heartbeat_3, skip_without_heartbeat_3
 from tests.real.support.waiting import wait_for
 
 ALPHA, BETA = NODES = ("n1", "n2")
@@ -66,12 +67,13 @@ class Move:
         self.lab = lab
         self.nodes = [lab[name] for name in NODES]
         self.client = lab["n3"]
-        self.old_script = self.nodes[0].read("/etc/init.d/heartbeat")
         for host in self.nodes:
+            install_heartbeat_3(host)
             host.write("/etc/ha.d/ha.cf", f"{HA_CF}auto_failback {auto_failback}\n{extra}")
             host.write("/etc/ha.d/authkeys", "auth 1\n1 sha1 a-secret-of-the-lab\n", 0o600)
             host.write("/etc/ha.d/haresources", HARESOURCES)
             host.write("/etc/ha.d/resource.d/page", PAGE, 0o755)
+        self.old_script = self.nodes[0].read("/etc/init.d/heartbeat")
 
     def type(self, name: str, command: str) -> None:
         """Run the command as root on the node, then wait until both nodes converge."""
@@ -176,6 +178,7 @@ class Move:
 @contextmanager
 def started_pair(auto_failback: str, ours: tuple[str, ...] = (), extra: str = "") -> Iterator[Move]:
     """Start a pair in which each node holds its own resources. Nodes not in `ours` run Heartbeat 3.0.6."""
+    skip_without_heartbeat_3()
     with Lab(3) as lab:
         move = Move(lab, auto_failback, extra)
         try:
