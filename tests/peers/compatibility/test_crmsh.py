@@ -13,7 +13,7 @@ import pytest
 
 from tests.real.support.client_host import EFFECT_TIMEOUT_S, skip_unless
 from tests.real.support.cluster import TestCluster
-from tests.real.support.lab_cluster import PLACES, host_of, running_in
+from tests.real.support.lab_cluster import LAB, PLACES, host_of, running_in
 from tests.real.support.waiting import wait_for
 
 pytestmark = skip_unless("crm")
@@ -55,7 +55,7 @@ class Crm:
         return f"params log={self.running.agent_log} state={self.running.folder}"
 
 
-@pytest.fixture(params=PLACES)
+@pytest.fixture
 def crm(request: pytest.FixtureRequest) -> Iterator[Crm]:
     with running_in(request.param) as running:
         running.settle()
@@ -298,6 +298,17 @@ LIFE = (
 """Steps that run in order on one cluster. Each depends on the results of the earlier ones."""
 
 
+@pytest.mark.parametrize("crm", [LAB], indirect=True)
+def test_crmsh_configures_a_cluster_and_tries_changes(crm: Crm) -> None:
+    a_cluster_is_configured(crm)
+    failures_are_counted_and_forgotten(crm)
+    agents_are_described(crm)
+    configurations_are_edited_saved_loaded_and_tried(crm)
+    a_node_is_fenced(crm)
+
+
+@pytest.mark.release  # The gate has the test above, and a move and `node online` in tests/machines/test_clients.py.
+@pytest.mark.parametrize("crm", PLACES, indirect=True)
 def test_crmsh_configures_and_operates_a_cluster(crm: Crm) -> None:
     for chapter in LIFE:
         print(chapter.__name__)  # identifies the step that failed

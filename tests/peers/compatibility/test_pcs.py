@@ -12,7 +12,7 @@ import pytest
 
 from tests.real.support.client_host import EFFECT_TIMEOUT_S, skip_unless
 from tests.real.support.cluster import TestCluster
-from tests.real.support.lab_cluster import PLACES, host_of, running_in
+from tests.real.support.lab_cluster import LAB, PLACES, host_of, running_in
 from tests.real.support.waiting import wait_for
 
 pytestmark = skip_unless("pcs")
@@ -37,7 +37,7 @@ class Pcs:
         return f"ocf:test:recorder log={log} state={folder} op monitor interval={monitor} timeout=20s"
 
 
-@pytest.fixture(params=PLACES)
+@pytest.fixture
 def pcs(request: pytest.FixtureRequest) -> Iterator[Pcs]:
     with running_in(request.param) as running:
         running.settle()
@@ -90,13 +90,16 @@ def constraints_are_made_and_removed(pcs: Pcs) -> None:
     pcs("constraint remove home")
 
 
+def a_group_is_moved(pcs: Pcs) -> None:
+    pcs.running.settle()
+    target = next(node for node in pcs.running.layout.nodes if node not in pcs.running.where("a"))
+    pcs(f"resource move g {target}")
+    pcs.host.await_places("a", target)
+    assert not pcs.host.cib("//rsc_location"), "pcs removed its constraint"
+
+
 def resources_are_looked_after(pcs: Pcs) -> None:
-    host, (first, second, _) = pcs.host, pcs.running.layout.nodes
-    host.await_places("a", first)
-    host.await_places("b", first)
-    pcs(f"resource move g {second}")
-    host.await_places("a", second)
-    assert not host.cib("//rsc_location"), "pcs removed its constraint"
+    host, first = pcs.host, pcs.running.layout.nodes[0]
     pcs(f"resource move-with-constraint g {first}")
     host.await_places("a", first)
     assert host.cib("//rsc_location[@id='cli-prefer-g']")
@@ -237,7 +240,8 @@ RARER = (
 """Less common commands, each with a condition that the configuration must meet afterwards."""
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate has the everyday commands, which call the same tools.
+@pytest.mark.parametrize("pcs", PLACES, indirect=True)
 def test_less_common_commands_change_the_configuration(pcs: Pcs) -> None:
     pcs("property set no-quorum-policy=stop")
     for name in "xy":
@@ -266,6 +270,7 @@ def everything_is_deleted(pcs: Pcs) -> None:
 LIFE = (
     a_cluster_is_configured,
     constraints_are_made_and_removed,
+    a_group_is_moved,
     resources_are_looked_after,
     failures_are_counted_and_forgotten,
     nodes_are_looked_after,
@@ -276,6 +281,17 @@ LIFE = (
 """Steps that run in order on one cluster. Each depends on the results of the earlier ones."""
 
 
+@pytest.mark.parametrize("pcs", [LAB], indirect=True)
+def test_pcs_configures_a_cluster_and_pushes_changes(pcs: Pcs) -> None:
+    a_cluster_is_configured(pcs)
+    a_group_is_moved(pcs)
+    failures_are_counted_and_forgotten(pcs)
+    configurations_are_taken_and_pushed(pcs)
+    fence_devices_are_made_and_levelled(pcs)
+
+
+@pytest.mark.release  # The gate has the test above, and standby and deletion in tests/machines/test_clients.py.
+@pytest.mark.parametrize("pcs", PLACES, indirect=True)
 def test_pcs_configures_and_operates_a_cluster(pcs: Pcs) -> None:
     for chapter in LIFE:
         print(chapter.__name__)  # identifies the step that failed

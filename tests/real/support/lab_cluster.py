@@ -125,7 +125,8 @@ def lab_running(hosts: int = 3) -> Iterator[LabCluster]:
         yield LabCluster(lab, stack)
 
 
-PLACES = ("playground", pytest.param("lab", marks=pytest.mark.skipif(bool(why_no_lab()), reason=why_no_lab())))
+LAB = pytest.param("lab", marks=pytest.mark.skipif(bool(why_no_lab()), reason=why_no_lab()))
+PLACES = ("playground", LAB)
 """Where the life cycle tests run: on a playground, and on lab hosts."""
 
 
