@@ -14,8 +14,6 @@ from tests.lab import remoted
 from tests.lab.hosts import HERE, now
 from tests.real.support import remote_lab
 
-pytestmark = pytest.mark.release
-
 IMAGE = "localhost/lab:latest"
 PROGRAMS = ("/bin/bash", "/bin/cat", "/bin/rm", "/bin/sleep", "/bin/true", "/usr/sbin/crm_attribute")
 STORAGE = '[storage]\ndriver="vfs"\nrunroot="/run/containers/storage"\ngraphroot="/var/lib/containers/storage"\n'
@@ -58,11 +56,11 @@ def write_image(path):
         image.addfile(wrapper, io.BytesIO(ON_HOST))
 
 
-@pytest.fixture(scope="module")
-def formed():
+@pytest.fixture
+def cluster():
     if not all(map(shutil.which, ("podman", "crun"))):
         pytest.skip("needs podman and crun")
-    with remote_lab.running(hosts=2, remotes=0) as cluster:
+    with remote_lab.running(hosts=2, remotes=0) as cluster, cluster.logs_on_failure():
         write_image(cluster.lab.shared / "image.tar")
         for host in cluster.lab:
             host.write("/etc/containers/storage.conf", STORAGE)
@@ -70,12 +68,6 @@ def formed():
             host.run("mount -t cgroup2 -o ro none /sys/fs/cgroup")  # crun needs one, even with cgroups disabled
             host.run(["podman", "import", "/lab/image.tar", IMAGE])
         yield cluster
-
-
-@pytest.fixture
-def cluster(formed):
-    with formed.logs_on_failure():
-        yield formed
 
 
 def containers(cluster):
@@ -114,6 +106,7 @@ def test_a_bundle_runs_recovers_its_container_and_stops(cluster):
     assert containers(cluster) == {} and "box-0" not in cluster.online()
 
 
+@pytest.mark.release  # The gate has the bundle with one container.
 def test_a_promotable_bundle_on_the_host_s_network_keeps_its_scores_on_the_hosts(cluster):
     def promoted(changes):
         (change,) = (each for each in changes if each.startswith("start db-promoted"))

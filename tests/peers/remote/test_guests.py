@@ -11,8 +11,6 @@ from tests.lab import remoted
 from tests.lab.hosts import Process, now, wait_until
 from tests.real.support import remote_lab
 
-pytestmark = pytest.mark.release
-
 RECOVERY_S = 120
 """A silent guest is noticed only after the 30 s interval and the 30 s timeout of its monitor."""
 AGENT = Path(__file__).parents[2] / "real/support/agents/machine"
@@ -40,6 +38,8 @@ def formed():
 @pytest.fixture
 def cluster(formed):
     with formed.logs_on_failure():
+        formed.rack.switch_on()
+        formed.stack.wait_ready()
         formed.wait(lambda: formed.location("web") == "g1", "web runs in the guest")
         formed.settle()
         yield formed
@@ -71,6 +71,7 @@ def test_a_crashed_guest_is_recovered_by_restarting_its_resource(cluster):
     assert not cluster.powered_off(began)
 
 
+@pytest.mark.release  # It waits out a monitor for a minute. The gate has a crashed guest.
 def test_a_hung_guest_is_recovered_by_restarting_its_resource(cluster):
     host, began = cluster.location("vm"), now()
     daemon_on(cluster.lab[host]).signal(signal.SIGSTOP)

@@ -12,7 +12,7 @@ from tests.lab.machines.images import RELEASES
 from tests.real.installation.test_upgrade_from_release import unpack_release
 from tests.real.support import remote_lab
 
-pytestmark = pytest.mark.release
+pytestmark = pytest.mark.release  # The gate reloads a connection host, and upgrades clusters in tests/machines.
 
 INSTALLED = "/opt/ha"
 PRIMITIVE = """<primitive id="{0}" class="ocf" provider="lab" type="probe">

@@ -8,8 +8,6 @@ import pytest
 from tests.lab import remoted
 from tests.real.support import remote_lab
 
-pytestmark = pytest.mark.release
-
 NODE = "Web1"
 SERVICE = '<primitive id="service" class="ocf" provider="lab" type="probe"/>'
 PREFERENCE = f'<rsc_location id="preference" rsc="service" node="{NODE}" score="INFINITY"/>'

@@ -103,17 +103,25 @@ def test_a_primitive_and_a_promotable_clone_run_on_remote_nodes(c):
     assert_undisturbed(c)
 
 
-@pytest.mark.release
 def test_migration_of_the_connection_restarts_nothing(c):
     for name in (*c.lab.hosts, "n1"):
         c.move("r1", name)
     assert_undisturbed(c)
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=lambda number: number.name)
+# The gate kills connectd here, and lrmd and crmd in test_guests.py.
 @pytest.mark.parametrize(
-    ("worker", "place"), [("connectd", "other"), ("lrmd", "other"), ("crmd", "other"), ("crmd", "dc"), ("rmd", "other")]
+    "number", [signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.release)], ids=lambda number: number.name
+)
+@pytest.mark.parametrize(
+    ("worker", "place"),
+    [
+        ("connectd", "other"),
+        pytest.param("lrmd", "other", marks=pytest.mark.release),
+        pytest.param("crmd", "other", marks=pytest.mark.release),
+        pytest.param("crmd", "dc", marks=pytest.mark.release),
+        pytest.param("rmd", "other", marks=pytest.mark.release),
+    ],
 )
 def test_the_death_of_a_worker_restarts_nothing(c, worker, place, number):
     host = connection_host(c, place)
@@ -126,7 +134,6 @@ def test_the_death_of_a_worker_restarts_nothing(c, worker, place, number):
     assert c.location("r1") == host.name
 
 
-@pytest.mark.release
 def test_a_changed_parameter_reloads_a_resource_on_a_remote_node(c):
     def operation():
         query = "//node_state[@uname='r1']//lrm_rsc_op[@id='tuned_last_0']"
@@ -156,7 +163,8 @@ def test_a_reload_restarts_nothing(c):
     assert_undisturbed(c)
 
 
-@pytest.mark.parametrize("place", ["other", "dc"])
+# The gate loses the DC, which also needs an election.
+@pytest.mark.parametrize("place", [pytest.param("other", marks=pytest.mark.release), "dc"])
 def test_power_loss_of_the_connection_host_restarts_nothing(c, place):
     host = connection_host(c, place)
     host.power_off()
@@ -164,7 +172,7 @@ def test_power_loss_of_the_connection_host_restarts_nothing(c, place):
     assert_undisturbed(c, [host.name])
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate migrates the connection.
 def test_shutdown_of_the_connection_host_restarts_nothing(c):
     host = connection_host(c)
     observe_from_another(c, host)
@@ -174,7 +182,7 @@ def test_shutdown_of_the_connection_host_restarts_nothing(c):
     assert_undisturbed(c, [host.name])
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate has the probe that waits for a start, in test_protocol.py.
 def test_power_loss_of_the_connection_host_during_a_start_gives_one_instance(c):
     """The start goes on in pacemaker-remoted, while the cluster comes to prefer the other remote node."""
     c.move("r2", connection_host(c, "dc").name)
@@ -195,7 +203,7 @@ def test_power_loss_of_the_connection_host_during_a_start_gives_one_instance(c):
     assert c.powered_off(c.since) == {host.name}
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate cuts the power of the connection host.
 def test_power_loss_of_all_cluster_nodes_restarts_nothing(c):
     for host in c.lab:
         host.power_off()
@@ -204,7 +212,7 @@ def test_power_loss_of_all_cluster_nodes_restarts_nothing(c):
     assert [change for change in c.changes(c.since) if "promoted" not in change] == []
 
 
-@pytest.mark.release
+@pytest.mark.release  # It waits out connectd's idle time. The gate migrates the connection.
 def test_connectd_exits_when_it_is_unused(c):
     host = connection_host(c)
     other = next(name for name in c.lab.hosts if name != host.name)
@@ -225,14 +233,14 @@ def test_a_remote_host_without_power_is_fenced_before_its_resources_move(c):
     assert "r1" not in c.online()
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate cuts the power of the remote host.
 def test_a_remote_host_that_is_partitioned_from_all_is_fenced(c):
     c.lab.partition(["r1"])
     wait_for_services(c, "r2")
     assert c.powered_off(c.since) == {"r1"}
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate cuts the power of the connection host.
 @pytest.mark.parametrize("place", ["other", "dc"])
 def test_a_connection_host_that_is_partitioned_from_the_cluster_only_is_fenced(c, place):
     """Without quorum, the host may stop the resources on r1 before it is fenced."""
@@ -248,7 +256,7 @@ def test_a_connection_host_that_is_partitioned_from_the_cluster_only_is_fenced(c
     assert c.powered_off(c.since) == {host.name}
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate cuts the power of the remote host.
 def test_a_remote_host_that_is_partitioned_from_its_connection_host_only_is_fenced(c):
     host = connection_host(c)
     c.lab.cut([host.name], ["r1"])
@@ -257,14 +265,13 @@ def test_a_remote_host_that_is_partitioned_from_its_connection_host_only_is_fenc
     assert c.powered_off(c.since) == {"r1"}
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate has the same crash in tests/machines/test_remote_node.py.
 def test_a_crash_of_the_daemon_gets_its_host_fenced(c):
     remoted.stop(c.lab["r1"], signal.SIGKILL)
     wait_for_services(c, "r2")
     assert c.powered_off(c.since) == {"r1"}
 
 
-@pytest.mark.release
 def test_standby_moves_the_resources(c):
     c.run("crm_standby --node r1 --update on")
     try:
@@ -276,7 +283,6 @@ def test_standby_moves_the_resources(c):
     assert not c.powered_off(c.since)
 
 
-@pytest.mark.release
 def test_maintenance_leaves_a_failed_resource_alone(c):
     c.run("crm_attribute --node r1 --name maintenance --update true")
     try:
@@ -290,7 +296,7 @@ def test_maintenance_leaves_a_failed_resource_alone(c):
     assert not c.powered_off(c.since)
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate has a remote node in maintenance.
 def test_the_daemon_may_be_restarted_in_maintenance_mode(c):
     c.run("crm_attribute --name maintenance-mode --update true")
     try:
@@ -327,7 +333,6 @@ def stopped(c):
         set_connection_role(c, "Started")
 
 
-@pytest.mark.release
 def test_stopping_the_connection_shuts_the_node_down(stopped):
     assert role(stopped.lab["r1"]) is None and "r1" not in stopped.online()
     assert stopped.run("crm_attribute -N r1 -n master-db -l reboot --query", check=False).returncode != 0
@@ -343,7 +348,7 @@ def assert_start_fails(c, cause):
     assert c.lab.running("service") == ["r2"]
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate has this cause in test_protocol.py and test_operating.py.
 def test_the_status_names_a_wrong_key(stopped):
     remoted.stop(stopped.lab["r1"])
     remoted.install_key(stopped.lab["r1"], b"another key")
@@ -351,20 +356,19 @@ def test_the_status_names_a_wrong_key(stopped):
     assert_start_fails(stopped, "the key (authkey) differs")
 
 
-@pytest.mark.release
 def test_the_status_names_a_key_that_only_root_can_read(stopped):
     for host in stopped.lab:
         host.run(["chmod", "600", remoted.KEY_FILE])
     assert_start_fails(stopped, "give the group haclient read access")
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate has this cause in test_protocol.py and test_operating.py.
 def test_the_status_names_a_closed_port(stopped):
     remoted.stop(stopped.lab["r1"])
     assert_start_fails(stopped, "pacemaker-remoted is not running")
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate has a key that only root can read.
 def test_the_status_names_another_service(stopped):
     def greet():
         while True:

@@ -10,8 +10,6 @@ from tests.lab.hosts import now
 from tests.lab.machines import images
 from tests.real.support import remote_lab
 
-pytestmark = pytest.mark.release
-
 SERVICE = """<primitive id="service" class="ocf" provider="lab" type="probe">
 <operations><op id="service-monitor" name="monitor" interval="1s" timeout="20s"/></operations></primitive>"""
 ON_R1 = '<rsc_location id="service-r1" rsc="service" node="r1" score="INFINITY"/>'

@@ -200,8 +200,11 @@ def test_acls_apply_to_the_user_that_is_named_like_the_node(cluster, tool):
         cluster.run("crm_attribute -n enable-acl -D")
 
 
-def test_the_daemons_request_to_shut_down_arrives(cluster, tool):
-    """This test is the last, because the daemon exits. Version 2.1.5 does not wait for the answer."""
-    connection_host = cluster.lab[cluster.location("r1")]
-    remoted.stop(cluster.lab["r1"])
-    cluster.wait(lambda: "r1 requests to shut down" in connection_host.read(cluster.stack.log), "the request is logged")
+def test_the_daemons_request_to_shut_down_arrives():
+    """Version 2.1.5 does not wait for the answer. Its host is then fenced, so the test has its own cluster."""
+    with remote_lab.running(hosts=2, remotes=1) as c, c.logs_on_failure():
+        c.connect()
+        c.settle()
+        connection_host = c.lab[c.location("r1")]
+        remoted.stop(c.lab["r1"])
+        c.wait(lambda: "r1 requests to shut down" in connection_host.read(c.stack.log), "the request is logged")
