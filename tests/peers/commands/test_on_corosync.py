@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The commands on three lab hosts with Debian's corosync and no ha.cf, before and after the loss of a node.
 
-The tests share one cluster, and each continues where the one before ended. The node ids are not the hosts' numbers, and
-not in the order of the names.
+The node ids are not the hosts' numbers, and not in the order of the names.
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
 import shutil
@@ -38,8 +38,8 @@ class Renumbered(OursOnCorosync):
         host.run(["chmod", "o+x", *map(str, Path(sys.executable).resolve().parents)])
 
 
-@pytest.fixture(scope="module")
-def stack():
+@contextlib.contextmanager
+def running():
     with Lab(3) as lab:
         made = Renumbered(lab, fencing="yes", totem={"token": 2000}, crypto=True, ha_cf="no")
         made.start_all()
@@ -52,9 +52,11 @@ def stack():
         yield made
 
 
-@pytest.fixture
-def n1(stack):
-    return stack.lab["n1"]
+@pytest.fixture(scope="module")
+def n1():
+    """The first host of a healthy cluster, for the tests that change nothing."""
+    with running() as stack:
+        yield stack.lab["n1"]
 
 
 def out(host, command):
@@ -134,7 +136,7 @@ def test_the_web_server_follows_the_layer(n1):
     assert "ha_cluster_corosync_member_votes" in n1.run([str(COMMANDS / "python"), "-c", get, "/metrics"]).stdout
 
 
-def test_after_the_loss_of_a_node(stack, n1):
+def the_commands_report_a_lost_node(stack, n1):
     assert metrics(n1)['ha_cluster_corosync_quorum_votes{type="total_votes"}'] == "3"
     stack.lab["n3"].power_off()
     wait_for(lambda: "n3 is offline; last fenced" in problems(n1), "n3 is fenced", 60)
@@ -150,7 +152,7 @@ def test_after_the_loss_of_a_node(stack, n1):
     assert found["ha_cluster_corosync_quorate"] == "1" and found["ha_cluster_corosync_ring_errors"] == "0"
 
 
-def test_status_names_a_node_where_only_corosync_runs(stack, n1):
+def status_names_a_node_where_only_corosync_runs(stack, n1):
     n2 = stack.lab["n2"]
     out(n2, "ha cluster stop")
     wait_for(lambda: "the cluster manager does not run on n2" in problems(n1), "status misses n2's manager")
@@ -160,7 +162,7 @@ def test_status_names_a_node_where_only_corosync_runs(stack, n1):
     assert document(n1, "ha status")["quorum"]
 
 
-def test_a_node_that_corosync_no_longer_lists_is_removed_by_its_id(stack, n1):
+def a_node_that_corosync_no_longer_lists_is_removed_by_its_id(stack, n1):
     before = n1.read(CONF)
     for host in stack.lab.on():
         host.write(CONF, re.sub(r"node \{\n name: n3\n[^}]*\}\n", "", before))
@@ -172,7 +174,7 @@ def test_a_node_that_corosync_no_longer_lists_is_removed_by_its_id(stack, n1):
     wait_for(lambda: "n3" not in out(n1, "crmadmin -N"), "n3 leaves the CIB")
 
 
-def test_the_steps_for_forcing_quorum_work(stack, n1):
+def the_steps_for_forcing_quorum_work(stack, n1):
     stack.lab["n2"].power_off()
     wait_for(lambda: "corosync has 1 of 2 votes and needs 2" in problems(n1), "status counts the votes")
     assert "corosync-quorumtool -e 1, then: ha membership go-on-without n2" in problems(n1)
@@ -183,8 +185,18 @@ def test_the_steps_for_forcing_quorum_work(stack, n1):
     wait_for(lambda: document(n1, "ha status")["quorum"], "n1 has quorum")
 
 
-def test_status_reports_a_stopped_corosync(stack, n1):
+def status_reports_a_stopped_corosync(stack, n1):
     stack.stop_corosync(n1)
     wait_for(lambda: "systemctl start corosync" in problems(n1), "status misses corosync")
     assert not document(n1, "ha status")["quorum"]
     assert metrics(n1)['ha_up{module="corosync"}'] == "0"
+
+
+def test_the_commands_while_a_cluster_loses_one_node_after_another():
+    with running() as stack:
+        n1 = stack.lab["n1"]
+        the_commands_report_a_lost_node(stack, n1)
+        status_names_a_node_where_only_corosync_runs(stack, n1)
+        a_node_that_corosync_no_longer_lists_is_removed_by_its_id(stack, n1)
+        the_steps_for_forcing_quorum_work(stack, n1)
+        status_reports_a_stopped_corosync(stack, n1)

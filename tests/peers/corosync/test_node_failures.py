@@ -177,7 +177,7 @@ def with_device():
         yield cluster
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate cuts a host's power in commands/test_on_corosync.py.
 @pytest.mark.parametrize("victim", ["dc", "other"])
 def test_the_resource_of_a_host_that_loses_power_fails_over(three_nodes, victim):
     with three_nodes.scenario(fencing=True) as cluster:
@@ -190,7 +190,6 @@ def test_the_resource_of_a_host_that_loses_power_fails_over(three_nodes, victim)
         assert "corosync" in cluster.lab.on()[0].run(["ha", "membership", "why", home.name]).stdout
 
 
-@pytest.mark.release
 def test_acknowledged_writes_survive_a_power_loss_of_all_hosts(three_nodes):
     with three_nodes.scenario(fencing=True) as cluster:
         cluster.move_to("n1")
@@ -198,8 +197,10 @@ def test_acknowledged_writes_survive_a_power_loss_of_all_hosts(three_nodes):
             host.power_off()
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("fencing", [True, False], ids=["fencing", "no-fencing"])
+# The gate fences a partitioned DC in the tests of two nodes.
+@pytest.mark.parametrize(
+    "fencing", [pytest.param(True, marks=pytest.mark.release), False], ids=["fencing", "no-fencing"]
+)
 def test_the_majority_takes_over_from_a_partitioned_dc(three_nodes, fencing):
     with three_nodes.scenario(fencing=fencing) as cluster:
         home = cluster.move_to(cluster.stack.dc())
@@ -229,8 +230,11 @@ def corosync_is_quorate_alone(host):
     return status[status.index("Nodes:") + 1] == "1" and status[status.index("Quorate:") + 1] == "Yes"
 
 
+# The gate has a partition of three nodes without fencing.
 @needs_qdevice
-@pytest.mark.parametrize("fencing", [True, False], ids=["fencing", "no-fencing"])
+@pytest.mark.parametrize(
+    "fencing", [True, pytest.param(False, marks=pytest.mark.release)], ids=["fencing", "no-fencing"]
+)
 def test_the_node_that_reaches_qnetd_takes_over_from_an_isolated_one(with_device, fencing):
     """The isolated node learns seconds after the other one that it has no quorum."""
     with with_device.scenario(fencing=fencing) as cluster:
@@ -241,7 +245,7 @@ def test_the_node_that_reaches_qnetd_takes_over_from_an_isolated_one(with_device
         assert cluster.powered_off() == ([home.name] if fencing else [])
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate has the split in which one node reaches qnetd.
 @needs_qdevice
 @pytest.mark.parametrize("fencing", [True, False], ids=["fencing", "no-fencing"])
 def test_the_choice_of_qnetd_decides_a_split_in_which_both_nodes_reach_it(with_device, fencing):
@@ -255,7 +259,7 @@ def test_the_choice_of_qnetd_decides_a_split_in_which_both_nodes_reach_it(with_d
         assert cluster.powered_off() == (["n2"] if fencing else [])
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate has a partitioned DC that returns.
 def test_a_thawed_dc_starts_nothing_and_loses_no_write(three_nodes):
     """After the thaw, its corosync claims quorum with all nodes for a while."""
     with three_nodes.scenario(fencing=False) as cluster:
@@ -271,7 +275,7 @@ def test_a_thawed_dc_starts_nothing_and_loses_no_write(three_nodes):
         assert cluster.lab.events(since) == []
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate fences a partitioned DC.
 def test_the_resource_of_a_frozen_host_moves_only_after_its_fence(three_nodes):
     with three_nodes.scenario(fencing=True) as cluster:
         home = cluster.move_to(cluster.stack.dc())
@@ -280,7 +284,7 @@ def test_the_resource_of_a_frozen_host_moves_only_after_its_fence(three_nodes):
         assert cluster.powered_off() == [home.name]
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate sends long messages in test_adapter.py.
 def test_a_cib_of_5_mb_reaches_all_members_and_a_host_that_returns(three_nodes):
     chance = random.Random(1)
     pairs = "".join(f'<nvpair id="p{i}" name="p{i}" value="{chance.randbytes(500).hex()}"/>' for i in range(5_000))

@@ -14,6 +14,9 @@ from tests.real.support.waiting import wait_for
 pytestmark = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync() or "-")
 
 RESOURCE = "service"
+# The gate kills processes on the DC, which has all workers. test_adapter.py freezes corosync.
+PLACES = ("dc", pytest.param("other", marks=pytest.mark.release))
+SIGNALS = (signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.release))
 VIEW = '"name":"view-agreed"'
 WORKERS = (
     "heartbeat",
@@ -75,8 +78,8 @@ def cluster():
         yield Cluster(lab, ha_cf="no")
 
 
-@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP])
-@pytest.mark.parametrize("place", ["dc", "other"])
+@pytest.mark.parametrize("number", SIGNALS)
+@pytest.mark.parametrize("place", PLACES)
 def test_a_failed_worker_changes_no_membership_and_restarts_no_resource(cluster, place, number):
     home = cluster.settle(place)
     since, views = now(), cluster.views()
@@ -107,7 +110,6 @@ def test_corosync_does_not_shut_down_under_a_running_resource(cluster):
     assert cluster.lab.events(since) == []
 
 
-@pytest.mark.release
 def test_corosync_shuts_down_after_the_node_has_stopped_and_no_node_is_fenced(cluster):
     home = cluster.settle("dc")
     since = now()
@@ -120,8 +122,8 @@ def test_corosync_shuts_down_after_the_node_has_stopped_and_no_node_is_fenced(cl
     assert [death for death in cluster.power.deaths if death[0] > since] == []
 
 
-@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM])
-@pytest.mark.parametrize("place", ["dc", "other"])
+@pytest.mark.parametrize("number", [*SIGNALS, pytest.param(signal.SIGTERM, marks=pytest.mark.release)])
+@pytest.mark.parametrize("place", PLACES)
 def test_a_node_without_corosync_is_fenced_and_its_resource_fails_over(cluster, place, number):
     home = cluster.settle(place)
     since = now()
@@ -131,7 +133,7 @@ def test_a_node_without_corosync_is_fenced_and_its_resource_fails_over(cluster, 
     assert [name for at, name in cluster.power.deaths if at > since] == [home.name]
 
 
-@pytest.mark.release
+@pytest.mark.release  # The gate kills corosync without restarting it.
 @pytest.mark.parametrize("place", ["dc", "other"])
 def test_a_restart_of_corosync_leaves_one_instance(cluster, place):
     home = cluster.settle(place)
@@ -143,7 +145,6 @@ def test_a_restart_of_corosync_leaves_one_instance(cluster, place):
     assert {name for at, name in cluster.power.deaths if at > since} <= {home.name}
 
 
-@pytest.mark.release
 def test_workers_log_the_warnings_of_ha_cf_and_restart_while_corosync_conf_is_invalid():
     with Lab(1) as lab:
         stack, host = OursOnCorosync(lab, directives=["deadtime 5"]), lab[1]

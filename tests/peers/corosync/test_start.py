@@ -13,7 +13,7 @@ from tests.real.support.corosync_host import signal_all, why_no_corosync
 from tests.real.support.waiting import wait_for
 from tests.unit.corosync.test_configuration import EXAMPLE
 
-pytestmark = [pytest.mark.release, pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync() or "-")]
+pytestmark = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync() or "-")
 
 CONF, HA_CF = "/etc/corosync/corosync.conf", "/etc/ha.d/ha.cf"
 SUPERVISORCTL = f"{COMMANDS}/supervisorctl -c /run/heartbeat/supervisorctl.conf"
