@@ -10,7 +10,7 @@ import pytest
 from tests.real.programs.replicated_databases import Faults, replicated
 from tests.real.support.database_servers import SERVERS, Server
 
-pytestmark = pytest.mark.release
+pytestmark = pytest.mark.release  # The gate fails PostgreSQL over in test_postgresql_pair.py.
 
 
 def _or_skipped(name: str, server: Server) -> object:

@@ -18,8 +18,6 @@ from tests.real.support.database_servers import PAF, PostgreSQL
 from tests.real.support.lab_pair import LAYERS, TIMEOUT_S, Pair, running_pair
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.release
-
 MONITOR_TIMEOUT_S = 20
 FENCINGS = ("slow", "failed")
 
@@ -125,6 +123,7 @@ def running_database(server: PostgreSQL, layer: str = "heartbeat") -> Iterator[D
             replicated.client.end()
 
 
+@pytest.mark.release  # The gate loses the primary, and has a waiting change in test_drbd_handlers.py.
 @pytest.mark.parametrize("layer", LAYERS)
 @pytest.mark.parametrize("fencing", FENCINGS)
 def test_pgsql_continues_without_its_replica_once_that_is_fenced(fencing: str, layer: str) -> None:
@@ -139,6 +138,7 @@ def test_pgsql_continues_without_its_replica_once_that_is_fenced(fencing: str, l
         database.assert_primary_is_undisturbed()
 
 
+@pytest.mark.release  # The gate loses the primary under pgsql.
 @pytest.mark.parametrize("policy", ["stop", "ignore"])
 def test_without_fencing_pgsql_continues_once_the_operator_confirms(policy: str) -> None:
     with running_database(PgsqlOnPair()) as database:
@@ -153,6 +153,7 @@ def test_without_fencing_pgsql_continues_once_the_operator_confirms(policy: str)
         database.assert_primary_is_undisturbed()
 
 
+@pytest.mark.release  # The gate loses the primary under pgsql.
 @pytest.mark.parametrize("fencing", FENCINGS)
 def test_pgsqlms_keeps_its_primary_until_the_replica_returns(fencing: str) -> None:
     with running_database(PafOnPair()) as database:
@@ -164,8 +165,11 @@ def test_pgsqlms_keeps_its_primary_until_the_replica_returns(fencing: str) -> No
         database.assert_primary_is_undisturbed()
 
 
-@pytest.mark.parametrize("fencing", FENCINGS)
-@pytest.mark.parametrize("server", [PgsqlOnPair(), PafOnPair()], ids=lambda server: server.agent)
+# The gate has the recipe's agent and a slow fencing.
+@pytest.mark.parametrize("fencing", ["slow", pytest.param("failed", marks=pytest.mark.release)])
+@pytest.mark.parametrize(
+    "server", [PgsqlOnPair(), pytest.param(PafOnPair(), marks=pytest.mark.release)], ids=lambda server: server.agent
+)
 def test_the_replica_is_promoted_only_after_the_primary_is_fenced(server: PostgreSQL, fencing: str) -> None:
     with running_database(server) as database:
         database.lose(database.primary, fencing)
@@ -176,6 +180,7 @@ def test_the_replica_is_promoted_only_after_the_primary_is_fenced(server: Postgr
             database.replicated.power_on(database.primary, was_promoted=database.primary)
 
 
+@pytest.mark.release  # The gate loses the primary under pgsql.
 @pytest.mark.parametrize("server", [PgsqlOnPair(), PafOnPair()], ids=lambda server: server.agent)
 def test_a_split_in_which_both_fencings_fail_makes_no_second_primary(server: PostgreSQL) -> None:
     with running_database(server) as database:

@@ -15,6 +15,7 @@ from tests.machines.cluster import TIMEOUT_S, Cluster, booted
 from tests.machines.services import DEVICE
 from tests.real.support.recipes import Reader, section
 
+# The gate sets up PostgreSQL, Apache, vsftpd and corosync on lab hosts, which need no image with these servers.
 pytestmark = pytest.mark.release
 
 PACKAGES = (

@@ -11,6 +11,7 @@ import pytest
 from tests.real.programs.virtual_machines import MACHINES, PAGE, virtual_machines, why_not
 from tests.real.support.recipes import Reader, section
 
+# These need libvirt and QEMU. The gate has a guest without them in remote/test_guests.py.
 pytestmark = [pytest.mark.release, pytest.mark.skipif(bool(why_not()), reason=why_not())]
 
 

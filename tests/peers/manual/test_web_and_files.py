@@ -7,11 +7,17 @@ import pytest
 
 from tests.real.programs.web_and_files import web_and_files, why_not
 
-pytestmark = [pytest.mark.release, pytest.mark.skipif(bool(why_not()), reason=why_not())]
+pytestmark = pytest.mark.skipif(bool(why_not()), reason=why_not())
 
 
-def test_two_nodes_recover_from_each_fault() -> None:
+# The gate has the partition of two nodes, and the loss of one, in tests/machines.
+@pytest.mark.parametrize(
+    "names",
+    [("misspell", "standby"), pytest.param(("cut", "lose_one_for_good"), marks=pytest.mark.release)],
+    ids=["services", "nodes"],
+)
+def test_two_nodes_recover_from_each_fault(names: tuple[str, ...]) -> None:
     with web_and_files() as faults:
-        for fault in ("misspell", "cut", "lose_one_for_good"):
+        for fault in names:
             faults.strike(fault)
             assert faults.services.say("crm_mon", "--simple-status").startswith("CLUSTER OK: 2 nodes online"), fault

@@ -12,8 +12,6 @@ import pytest
 
 from tests.real.programs.debian_agents import OCF_ROOT
 
-pytestmark = pytest.mark.release
-
 AGENTS = ("heartbeat-Dummy", "heartbeat-Stateful", "heartbeat-anything", "heartbeat-symlink", "heartbeat-Filesystem",
           "heartbeat-IPaddr2", "heartbeat-Route", "pacemaker-Dummy")  # fmt: skip
 NEEDED = {"heartbeat-Filesystem": "modprobe"}

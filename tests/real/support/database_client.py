@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import math
 import signal
 import subprocess
 import threading
@@ -12,6 +13,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from tests.polling import attempts
 from tests.real.support.waiting import wait_for
 
 ATTEMPT_TIMEOUT_S = 1.0
@@ -36,8 +38,8 @@ class Client(threading.Thread):
         """Number -> monotonic seconds."""
 
     def run(self) -> None:
-        for number in itertools.count(1):
-            if self._ended.wait(PAUSE_S):
+        for number, _ in enumerate(attempts(math.inf, PAUSE_S), 1):
+            if self._ended.is_set():
                 return
             if self._write(number):
                 self.acknowledged[number] = time.monotonic()

@@ -17,9 +17,10 @@ from tests.real.support.lab_cluster import LabCluster
 from tests.real.support.waiting import wait_for
 
 TIMEOUT_S = 120
+NEEDS_COROSYNC = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync())
 LAYERS = (
     "heartbeat",
-    pytest.param("corosync", marks=pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync())),
+    pytest.param("corosync", marks=[pytest.mark.release, NEEDS_COROSYNC]),  # The gate has the built-in layer.
 )
 
 
