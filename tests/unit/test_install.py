@@ -72,6 +72,12 @@ def test_uninstall_restores_the_previous_files(place: Path, times: int) -> None:
     assert (place / SCRIPT).read_text() == "of a package\n"
 
 
+def test_the_init_script_and_the_generator_are_executable(place: Path) -> None:
+    run("install", place)
+    executable = {name for name in files(place / "etc") if os.access(place / "etc" / name, os.X_OK)}
+    assert executable == {"init.d/heartbeat", "systemd/system-generators/heartbeat-sbd-generator"}
+
+
 def test_nothing_of_an_earlier_build_is_installed(place: Path) -> None:
     (place.parent / "build" / "lib").mkdir(parents=True)
     run("install", place)

@@ -120,6 +120,21 @@ def test_a_saved_plan_survives_a_change_of_the_status_but_not_of_the_configurati
     ha("apply", "plan.json", code=Exit.OLD)
 
 
+@pytest.mark.parametrize(("when_saved", "when_applied", "code"), [("", "", Exit.OK), ("A", "AB", Exit.UNSAFE)])
+def test_a_saved_plan_needs_yes_only_for_a_stop_that_it_did_not_show(file, when_saved, when_applied, code):
+    def let_run(names):
+        history = [running(name, "n1") if name in names else absent(name, ["n1"]) for name in "AB"]
+        history += [absent(name, ["n2"]) for name in "AB"]
+        file.write_bytes(cib(resources=primitive("A") + primitive("B"), history=history))
+
+    let_run(when_saved)
+    Path("f.yaml").write_text(f"resources:\n{A.replace('A', 'C')}")
+    ha("plan", "--file", "f.yaml", "--save", "plan.json")
+    let_run(when_applied)
+    ha("apply", "plan.json", code=code)
+    assert resources(file) == (["A", "B"] if code else ["C"])
+
+
 def test_a_plan_of_the_first_release_needs_its_exact_revision(file):
     patch = (
         '<diff format="2"><version><source admin_epoch="0" epoch="0" num_updates="0"/><target admin_epoch="0" '

@@ -6,6 +6,7 @@ from __future__ import annotations
 import os
 import socket
 import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -74,3 +75,18 @@ def test_groups_are_not_taken_from_a_reused_pid() -> None:
     finally:
         other.kill()
         other.wait()
+
+
+ADOPT = """
+import os, sys
+from ha.toolsd import caller
+caller._adopt_identity(caller.Peer(int(sys.argv[1]), 1, 1), caller.ProcessProfile(os.getpid()))
+print(os.getuid(), os.getgid(), os.getgroups())
+"""
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to be somebody else")
+def test_a_call_has_the_groups_of_its_caller_and_none_of_toolsd() -> None:
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd="/", user=1, group=1, extra_groups=[6]) as other:
+        identity = subprocess.check_output([sys.executable, "-c", ADOPT, str(other.pid)], extra_groups=[4], text=True)
+    assert identity == "1 1 [6]\n"
