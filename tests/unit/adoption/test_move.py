@@ -23,6 +23,7 @@ def state_of(cluster):
     )
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("then", ["Heartbeat", "Pacemaker"])
 @pytest.mark.parametrize("options", [{}, {"maintenance_mode": "true"}, {"maintenance_mode": "no"}], ids=str)
 def test_a_move_that_is_killed_after_any_change_goes_on_or_back_from_another_node(tmp_path, options, then):
