@@ -55,7 +55,8 @@ def test_a_read_only_disk_is_reported_and_stops_no_service(layer):
             disk.turn_read_only()
             cluster.run("n1", "crm_attribute --name note --update written")
         problems = wait_until(lambda: disk_problems(cluster, "n1"), TIMEOUT_S, every=0.5, what="n1 reports the disk")
-        assert f"n3 cannot write {STATE}: Read-only file system" in json.dumps(problems)
+        causes = ("Read-only file system", "Input/output error")  # the second if the abort has interrupted a write
+        assert any(f"n3 cannot write {STATE}: {cause}" in json.dumps(problems) for cause in causes)
 
         with cluster.disturbing("n2", without=["n2"]):
             cluster.run("n2", "systemctl stop heartbeat")
