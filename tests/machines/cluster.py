@@ -83,6 +83,10 @@ class Cluster:
         for name, file in product(others, JOINED_FILES[layer]):
             shutil.copy(self[first].path(file), self[name].path(file))
 
+    def remove_token_rounds(self) -> None:
+        """Remove the lab's own setting from corosync.conf, because `ha config convert` would report it as lost."""
+        self.run_on_all(f"sed -i /seqno_unchanged_const/d {COROSYNC_CONF}")
+
     def start(self, layer: str, names: Iterable[str] | None = None) -> None:
         """Start new nodes, and enable them at boot."""
         if layer == "corosync":

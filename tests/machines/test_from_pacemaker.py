@@ -61,6 +61,7 @@ def test_a_running_cluster_swaps_its_manager_and_back_without_stopping_resources
 def test_a_running_cluster_moves_to_the_built_in_layer_and_back_without_stopping_resources():
     with under_pacemaker(images.pacemaker()) as cluster:
         install(cluster)
+        cluster.remove_token_rounds()
         follow(cluster, "To the built-in layer instead", ends_with_heartbeat=True)
         events = cluster.machines.events()
         cluster.run(ALPHA, "crm_attribute --name maintenance-mode --update true && crm_resource --wait")

@@ -76,6 +76,7 @@ def test_a_cluster_on_corosync_moves_to_the_built_in_layer_without_stopping_reso
     rack = "crm_attribute --node n2 --name rack"
     with running("corosync") as cluster:
         cluster.run(ALPHA, f"{rack} --update seven && echo 'initdead 77' >>/etc/ha.d/ha.cf")
+        cluster.remove_token_rounds()
         events = cluster.machines.events()
         cluster.follow(REPOSITORY / "docs/howto/change-layer.md", "The steps")
         cluster.check_services()
