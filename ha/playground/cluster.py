@@ -59,16 +59,21 @@ def up(folder: Path, count: int, profile: Profile, report: Callable[[str], None]
     if running:
         raise PlaygroundError(f"a playground runs in {folder} already: end it with 'ha playground down --dir {folder}'")
     place = layout.create(folder, count, profile)
+    start(place, report)
+    return place
+
+
+def start(place: Layout, report: Callable[[str], None]) -> None:
+    """Power on the nodes of a new playground, wait for their cluster and configure fencing. Raises PlaygroundError."""
     control.start_hub(place)
     began = time.monotonic()
     for node in place.nodes:
         control.order(place, f"on {node}")
-    report(f"{count} nodes have power (profile {profile})")
+    report(f"{len(place.nodes)} nodes have power (profile {place.profile})")
     await_cluster(place, place.nodes)
     report(f"they form a cluster after {time.monotonic() - began:.1f} s; the DC is {dc(place)}")
     base = BASE_CONFIGURATION.format(socket=quoteattr(str(place.hub_socket)), hosts=" ".join(place.nodes))
     load_configuration(place, base.encode(), "the playground's own configuration")
-    return place
 
 
 def await_cluster(place: Layout, nodes: tuple[str, ...], timeout_s: float = FORM_TIMEOUT_S) -> None:

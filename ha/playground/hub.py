@@ -27,7 +27,7 @@ from ha.playground.layout import Layout, PlaygroundError
 from ha.playground.node import become_subreaper
 from ha.playground.power import PowerSupply
 from ha.playground.switch import Switch
-from ha.playground.web import WebServer
+from ha.playground.web_server import WebServer
 
 MAX_COMMAND_BYTES = 256
 MAX_CONNECTIONS = 64
