@@ -6,6 +6,7 @@ The host is healthy and fencing is disabled. The agents' own log is the evidence
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import shutil
@@ -17,7 +18,7 @@ from functools import partial
 import pytest
 
 from ha.rmd.io.pidfile import holder
-from ha.root import shipped
+from ha.root import Root, shipped
 from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
@@ -40,23 +41,29 @@ CONFIGURATION = """\
 """
 
 
-@pytest.fixture
-def c() -> Iterator[TestCluster]:
-    with cluster.running(3) as running:
-        for node in running.layout.nodes:
-            running.order(f"off {node}")
-            allow_few_deaths(running, node)
-        for node in running.layout.nodes:
-            running.order(f"on {node}")
-        running.settle()
+@contextlib.contextmanager
+def with_a_group(nodes: int) -> Iterator[TestCluster]:
+    with cluster.running(nodes, prepare=allow_few_deaths) as running:
         recorders = [running.recorder(name, stop_delay=STOP_DELAY_S) for name in ("first", "second")]
         running.load(CONFIGURATION.format(grace=GRACE_S, first=recorders[0], second=recorders[1]))
         running.settle()
         yield running
 
 
-def allow_few_deaths(c: TestCluster, node: str) -> None:
-    root = c.layout.root(node)
+@pytest.fixture
+def c() -> Iterator[TestCluster]:
+    """One node, for the tests that need no failover."""
+    with with_a_group(1) as running:
+        yield running
+
+
+@pytest.fixture
+def three() -> Iterator[TestCluster]:
+    with with_a_group(3) as running:
+        yield running
+
+
+def allow_few_deaths(root: Root) -> None:
     shutil.copytree(shipped("supervisor.d"), root.supervisor_dir)
     for path in root.supervisor_dir.glob("*.conf"):
         text, limit = path.read_text(), f'HA_RESTARTS="{MAX_DEATHS}/600"'
@@ -81,7 +88,8 @@ def has_ended(c: TestCluster, node: str, worker: str, pid: int) -> bool:
     return c.pid_of(node, worker) != pid
 
 
-@pytest.mark.parametrize("worker", ["heartbeat", "ccm", "cib"])
+# The gate has heartbeat's limit in the next test.
+@pytest.mark.parametrize("worker", [pytest.param("heartbeat", marks=pytest.mark.release), "ccm", "cib"])
 def test_unordered_resources_stop_in_parallel(c: TestCluster, worker: str) -> None:
     """The takeover grace covers the longest chain of stops, not their sum."""
     (node,) = wait_for(lambda: c.where("second"), "the group runs")
@@ -101,7 +109,8 @@ def test_unordered_resources_stop_in_parallel(c: TestCluster, worker: str) -> No
 
 
 @pytest.mark.parametrize("worker", ["crmd", "heartbeat"])
-def test_a_node_at_the_restart_limit_stops_its_resources_before_failover(c: TestCluster, worker: str) -> None:
+def test_a_node_at_the_restart_limit_stops_its_resources_before_failover(three: TestCluster, worker: str) -> None:
+    c = three
     (node,) = wait_for(lambda: c.where("second"), "the group runs")
     c.settle()
     before = len(c.events())

@@ -10,13 +10,14 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from ha.ipc.links import WORKERS
 from ha.playground import cluster, control
-from ha.playground.layout import Layout, PlaygroundError, Profile, load
+from ha.playground.layout import Layout, PlaygroundError, Profile, create, load
+from ha.root import Root
 
 AGENT = Path(__file__).parent / "agents" / "recorder"
 
@@ -118,25 +119,38 @@ class TestCluster:
 
     def pid_of(self, node: str, worker: str) -> int:
         """Return the worker's pid, or 0 if it does not run. It is found by its title in `ps`, such as "ha-crmd n1"."""
-        wanted = f"ha-{worker} {node}"
-        for text in self.order(f"pids {node}").split():
-            with contextlib.suppress(OSError):
-                title = Path(f"/proc/{text}/cmdline").read_bytes().replace(b"\0", b" ").decode().strip()
-                state = Path(f"/proc/{text}/stat").read_text().rpartition(")")[2].split()[0]
-                if title == wanted and state not in "ZX":
-                    return int(text)
-        return 0
+        return self._pids_by_title(node).get(f"ha-{worker} {node}", 0)
 
     def workers(self, node: str) -> dict[str, int]:
         """Return every running worker of the node, with its pid."""
-        return {worker: pid for worker in WORKERS if (pid := self.pid_of(node, worker))}
+        pids = self._pids_by_title(node)
+        return {worker: pid for worker in WORKERS if (pid := pids.get(f"ha-{worker} {node}"))}
+
+    def _pids_by_title(self, node: str) -> dict[str, int]:
+        """Return the node's living processes. Of a process and its fork with the same title, the parent counts."""
+        found: dict[str, int] = {}
+        for text in self.order(f"pids {node}").split():
+            with contextlib.suppress(OSError):
+                title = Path(f"/proc/{text}/cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
+                if Path(f"/proc/{text}/stat").read_text().rpartition(")")[2].split()[0] not in "ZX":
+                    found.setdefault(title, int(text))
+        return found
 
 
 @contextlib.contextmanager
-def running(nodes: int = 3, profile: Profile = "default") -> Iterator[TestCluster]:
-    """Yield a formed cluster that fences through the playground's power switch."""
+def running(
+    nodes: int = 3, profile: Profile = "default", prepare: Callable[[Root], None] = lambda root: None
+) -> Iterator[TestCluster]:
+    """Yield a formed cluster that fences through the playground's power switch.
+
+    `prepare` may change the files of each node before it starts.
+    """
     with folder_for_nodes() as folder:
-        yield TestCluster(cluster.up(folder / "p", nodes, profile, lambda text: None), folder)
+        layout = create(folder / "p", nodes, profile)
+        for node in layout.nodes:
+            prepare(layout.root(node))
+        cluster.start(layout, lambda text: None)
+        yield TestCluster(layout, folder)
 
 
 @contextlib.contextmanager

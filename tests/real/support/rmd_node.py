@@ -115,7 +115,10 @@ class Node:
         An apphbd that is about to take over from rmd holds no lock yet, so it is identified by its environment.
         """
         while known := self._processes():
-            pids = [pid for ancestor in sorted(known) for pid in stop_process_tree(ancestor)]
+            pids: list[int] = []
+            for ancestor in sorted(known):
+                if ancestor not in pids:
+                    pids += stop_process_tree(ancestor)
             signal_all(pids, signal.SIGKILL)
             wait_for(lambda pids=pids: not any(map(alive, pids)), f"{pids} end")
         if self.process is not None:
