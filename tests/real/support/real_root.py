@@ -2,6 +2,7 @@
 """Runs a node on the machine's own paths and with its real users, in namespaces with overlays on what it changes."""
 
 import os
+import pwd
 import shutil
 import subprocess
 import sys
@@ -10,7 +11,6 @@ from pathlib import Path
 import pytest
 
 from ha.ipc.credentials import CLUSTER_USER
-from tests.real.supervision.test_privileges import exists, may_overlay
 from tests.real.support.rmd_node import REPOSITORY
 
 FENCE_AGENT = "/usr/sbin/fence_dummy"
@@ -29,6 +29,23 @@ mount -t tmpfs -o mode=1777 tmpfs /dev/shm
 rm -rf /etc/ha.d /var/lib/heartbeat /var/log/heartbeat /run/heartbeat
 "$python" -m "$module"
 """
+
+
+def exists(user: str) -> bool:
+    try:
+        pwd.getpwnam(user)
+    except KeyError:
+        return False
+    return True
+
+
+def may_overlay(folder: Path) -> bool:
+    script = (
+        'mount -t tmpfs t "$1" && mkdir "$1/u" "$1/w" && '
+        'mount -t overlay o -o "lowerdir=/etc,upperdir=$1/u,workdir=$1/w" /etc'
+    )
+    command = ["unshare", "-m", "sh", "-c", script, "sh", str(folder)]
+    return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
 def run_on_real_root(module, tmp_path):

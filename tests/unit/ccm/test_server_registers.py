@@ -7,6 +7,7 @@ import pytest
 
 from ha.ccm.io.credentials import read_credentials
 from ha.ccm.io.race import claim_trouble
+from ha.ccm.io.s3 import KEY_ID, SECRET_KEY, signed_headers
 from ha.cli.report.settings_files import masked_ha_cf
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig, parse
 from tests.real.support.tie_breaker_servers import protected, register
@@ -106,3 +107,15 @@ def test_s3_sends_nothing_without_its_credentials_file(request, tmp_path, monkey
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "s3cret")
     assert "cannot read" in claim_trouble(register(f"s3 {server.url} credentials={tmp_path}/absent"))
     assert server.requests == []
+
+
+def test_s3_signs_as_amazons_documentation_shows():
+    """The example "GET Object" for Signature Version 4 in the S3 API reference, with its made-up keys."""
+    keys = {KEY_ID: "AKIAIOSFODNN7EXAMPLE", SECRET_KEY: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"}
+    url = "https://examplebucket.s3.amazonaws.com/test.txt"
+    headers = signed_headers("GET", url, {"Range": "bytes=0-9"}, b"", keys=keys, region="us-east-1", now_s=1369353600)
+    assert headers["authorization"] == (
+        "AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request, "
+        "SignedHeaders=host;range;x-amz-content-sha256;x-amz-date, "
+        "Signature=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"
+    )

@@ -18,10 +18,9 @@ from pathlib import Path
 import pytest
 
 from ha.ipc.credentials import CLUSTER_USER
+from tests.real.support.real_root import exists, may_overlay
 from tests.real.support.rmd_node import REPOSITORY, alive, children_of, title_of
 from tests.real.support.waiting import wait_for
-
-pytestmark = pytest.mark.heavy
 
 SCRIPT = """
 set -e
@@ -42,23 +41,6 @@ for name in apphbd one two; do
 done
 exec "$3" -m ha.rmd --foreground
 """
-
-
-def exists(user: str) -> bool:
-    try:
-        pwd.getpwnam(user)
-    except KeyError:
-        return False
-    return True
-
-
-def may_overlay(folder: Path) -> bool:
-    script = (
-        'mount -t tmpfs t "$1" && mkdir "$1/u" "$1/w" && '
-        'mount -t overlay o -o "lowerdir=/etc,upperdir=$1/u,workdir=$1/w" /etc'
-    )
-    command = ["unshare", "-m", "sh", "-c", script, "sh", str(folder)]
-    return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
 @pytest.fixture

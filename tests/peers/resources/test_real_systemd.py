@@ -17,8 +17,6 @@ from tests.real.support.lrm_node import lrm_node
 from tests.real.support.user_systemd import user_systemd
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.heavy
-
 SLEEP = "ExecStart=/bin/sleep 1000"
 
 
@@ -259,8 +257,22 @@ def test_pacemaker_can_undo_the_ordering_before_its_unit_after_a_move_back(node,
     assert "pacemaker.service" not in systemd.get("web.service", "Before", "Unit")
 
 
-@pytest.mark.parametrize("moment", ["never", "before", "during", "reboot"])
-@pytest.mark.parametrize("dependency", ["Requires", "BindsTo", "PartOf"])
+MOMENTS = ("never", "before", "during", "reboot")
+
+
+@pytest.mark.parametrize(
+    ("dependency", "moment"),
+    [
+        *(("Requires", moment) for moment in MOMENTS),
+        *((dependency, "reboot") for dependency in ("BindsTo", "PartOf")),
+        # The gate has every moment and every dependency, but not every pair.
+        *(
+            pytest.param(dependency, moment, marks=pytest.mark.release)
+            for dependency in ("BindsTo", "PartOf")
+            for moment in MOMENTS[:-1]
+        ),
+    ],
+)
 def test_dependants_stop_first_whenever_the_node_stops(node, systemd, dependency, moment):
     """`app` is a resource too, so systemd holds its stop back as well."""
     run_node_unit(systemd)
@@ -306,7 +318,7 @@ def test_podmans_containers_outlive_the_node_at_shutdown(systemd, scope):
         assert "heartbeat.service" in systemd.get(scope, "Before", "Unit")
 
 
-@pytest.mark.release
+@pytest.mark.release  # the gate has 150 stops at once in test_systemd_units.py
 def test_64_units_stop_within_the_default_timeout_among_300(node, systemd, drop_ins):
     names = [f"web{number}" for number in range(64)]
     for name in names:

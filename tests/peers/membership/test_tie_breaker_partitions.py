@@ -20,8 +20,6 @@ from tests.real.support import tie_breaker_servers as servers
 from tests.real.support.heartbeat_node import HeartbeatNode, free_ports
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.heavy
-
 
 class Cable(threading.Thread):
     """Relays the packets between two nodes. A cut drops both directions at once, so both nodes claim together."""
@@ -98,8 +96,9 @@ def etcd(folder):
         yield f"etcd {','.join(urls)} 5 key=/ha/test"
 
 
+# The gate has two partitions, and only etcd: Debian has no SeaweedFS.
 @pytest.mark.parametrize("partitions", [2, pytest.param(50, marks=pytest.mark.release)])
-@pytest.mark.parametrize("server", [etcd, servers.seaweedfs])
+@pytest.mark.parametrize("server", [etcd, pytest.param(servers.seaweedfs, marks=pytest.mark.release)])
 def test_each_partition_has_exactly_one_survivor(short_path, server, partitions):
     with server(short_path / "server") as directive, cluster(short_path, directive) as (nodes, cable):
         wait_for(lambda: verdicts(nodes) == ["proven"] * 2, "both nodes have proven the server", 180)

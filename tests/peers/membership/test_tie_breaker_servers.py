@@ -21,8 +21,6 @@ from tests.real.support import tie_breaker_servers as servers
 from tests.real.support.tie_breaker_servers import protected, register
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.heavy
-
 
 def check_compare_and_swap(tested):
     assert tested.read() == Contents("", b"")
@@ -111,7 +109,7 @@ def test_etcd_with_tls_and_client_certificates(short_path):
         assert "chmod 600" in claim_trouble(tested)
 
 
-@pytest.mark.release
+@pytest.mark.release  # Debian has no SeaweedFS. The gate checks a published signature in tests/unit/ccm.
 def test_s3_checks_the_signature(short_path):
     with servers.seaweedfs(short_path / "s3") as directive:
         check_compare_and_swap(register(directive.replace("/claim", "/a%20b/c+d=e")))

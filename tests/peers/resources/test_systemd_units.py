@@ -22,8 +22,6 @@ from tests.real.support.fake_systemd import Manager, Unit, bus
 from tests.real.support.lrm_node import LrmNode, lrm_node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.heavy
-
 
 @pytest.fixture
 def daemon(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[str, subprocess.Popen[bytes]]]:
