@@ -58,7 +58,8 @@ def node_with(work_ms, rivals):
 
 def test_a_starved_worker_finishes_its_step():
     with node_with(DEADLINE_MS // 2, RIVALS).start() as node:
-        wait_for(lambda: "done in" in node.log("ccm") or "is hung" in node.log(), "the step ends")
+        # The step takes 3 s on an idle machine, and many times as long on a busy one.
+        wait_for(lambda: "done in" in node.log("ccm") or "is hung" in node.log(), "the step ends", 120)
         assert "is hung" not in node.log()
         assert node.log().count("writing its stack traces") == 1
         assert int(node.log("ccm").split("done in ")[1].split()[0]) > MAX_DEADLINES * DEADLINE_MS
