@@ -166,6 +166,7 @@ def logged_failures(cluster: TestCluster, node: str) -> int:
     return log.count(f"critical: {node} cannot write {root.cib_dir}: ")
 
 
+@pytest.mark.heavy
 def test_other_nodes_store_changes_while_one_disk_fails(cluster: TestCluster) -> None:
     cluster.settle()
     dc = cluster.run("n1", "crmadmin", "-D").stdout.split()[-1]

@@ -21,7 +21,8 @@ from tests.real.programs.cib_kills import kill_many
 from tests.real.support.cib_writer import content
 from tests.real.support.waiting import wait_for
 
-KILLS = 25
+KILLS = 6
+"""Each costs a new interpreter. The test of kills at any instruction forks its writers, and has more."""
 CHECKOUT = Path(__file__).parents[3]
 
 pytestmark = pytest.mark.heavy

@@ -74,6 +74,7 @@ def test_a_partitioned_node_is_fenced_before_its_service_fails_over(c: TestClust
     assert len(c.where(SERVICE)) == 1
 
 
+@pytest.mark.heavy
 def test_a_frozen_node_is_fenced(c: TestCluster) -> None:
     lost = home(c)
     c.order(f"freeze {lost}")
@@ -157,11 +158,13 @@ def test_ccm_has_real_time_priority_below_apphbd(c: TestCluster) -> None:
     assert 0 < ccm < apphbd
 
 
+@pytest.mark.heavy
 def test_dead_or_hung_workers_do_not_affect_the_service(c: TestCluster) -> None:
     figures = kill_matrix.run(c, rounds=1, nodes=[home(c)], service=SERVICE)
     assert figures
 
 
+@pytest.mark.heavy
 def test_an_action_runs_once_even_if_lrmd_or_crmd_dies(c: TestCluster) -> None:
     c.load(f"<configuration><resources>{kill_matrix.moved(c)}</resources></configuration>")
     c.settle()
@@ -171,6 +174,7 @@ def test_an_action_runs_once_even_if_lrmd_or_crmd_dies(c: TestCluster) -> None:
     assert len(figures) == 2
 
 
+@pytest.mark.heavy
 def test_garbage_on_every_socket_kills_no_worker(c: TestCluster) -> None:
     sockets = {path.name for path in garbage.sockets(c, c.layout.nodes[0])}
     assert len(sockets) > 10

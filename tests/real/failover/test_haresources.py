@@ -12,10 +12,12 @@ from pathlib import Path
 
 import pytest
 
+from ha.cli.compat import cl_status
 from ha.client.metrics.exposition import render
 from ha.client.metrics.reading import read_metrics
 from ha.client.status.reading import read_status
 from tests.real.support.heartbeat_node import free_ports
+from tests.real.support.in_process import run_tool
 from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for
 
@@ -73,7 +75,7 @@ class Pair:
                 wait_for(lambda: self.hold(name) != "transition", f"{name} is at rest", 30)  # noqa: B023
 
     def hold(self, name: str) -> str:
-        return self.command(name, "cl_status", "rscstatus").stdout.strip()
+        return run_tool(cl_status, self.nodes[name].root, "rscstatus").stdout.strip()
 
     def command(self, name: str, module: str, *arguments: str) -> subprocess.CompletedProcess[str]:
         code = f"import sys; from ha.cli.compat.{module} import main; sys.exit(main())"

@@ -6,15 +6,18 @@ from __future__ import annotations
 import json
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner, Result
 from lxml import etree
 
+from ha.cli.compat import stonith_admin
+from ha.cli.ha.root_group import main
 from tests.real.support.cluster import running
+from tests.real.support.in_process import run_tool
 from tests.real.support.stonith_node import StonithNode
 from tests.real.support.waiting import wait_for
 
@@ -57,26 +60,17 @@ def alone(base: Path, agent: str = "fence_strip", **parameters: str) -> Iterator
         node.stop()
 
 
-def fencing(prefix: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-    command = [
-        sys.executable,
-        "-c",
-        "from ha.cli.ha.root_group import main; main()",
-        "fencing",
-        *arguments,
-        "--root",
-        prefix,
-    ]
-    return subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
+def fencing(prefix: str, *arguments: str) -> Result:
+    return CliRunner().invoke(main, ["fencing", *arguments, "--root", prefix], catch_exceptions=False)
 
 
 def test_a_working_device_passes_its_test(short_path: Path) -> None:
     with alone(short_path, **SOUND) as node:
         before = fencing(node.root.prefix, "status")
-        assert (before.returncode, "power was not tried yet from n1" in before.stdout) == (1, True)
+        assert (before.exit_code, "power was not tried yet from n1" in before.stdout) == (1, True)
         drilled = fencing(node.root.prefix, "drill", "power")
         assert "n3 " in drilled.stdout and "FAILED" not in drilled.stdout, drilled.stdout
-        assert drilled.returncode == 0, drilled.stdout
+        assert drilled.exit_code == 0, drilled.stdout
         after = fencing(node.root.prefix, "status", "--output-as", "xml")
         root = etree.fromstring(after.stdout)
         checks = [(c.get("action"), c.get("target", ""), c.get("ok")) for c in root.iter("check")]
@@ -85,7 +79,7 @@ def test_a_working_device_passes_its_test(short_path: Path) -> None:
         assert [int(level.get("proved-at", "0")) > 0 for level in root.iter("level")] == [False, True, True]
         node.kill()
         node.start()
-        wait_for(lambda: fencing(node.root.prefix, "status").returncode == 0, "the proof outlives the worker")
+        wait_for(lambda: fencing(node.root.prefix, "status").exit_code == 0, "the proof outlives the worker")
         told = json.loads(fencing(node.root.prefix, "status", "--output-as", "json").stdout)
         assert [drill["device"] for drill in told["drills"]] == ["power"]
 
@@ -108,17 +102,17 @@ def test_a_misconfigured_device_is_flagged_with_a_remedy(
 ) -> None:
     with alone(short_path, **{**SOUND, **changes}) as node:
         drilled = fencing(node.root.prefix, "drill")
-        assert drilled.returncode == 1
+        assert drilled.exit_code == 1
         assert what in drilled.stdout
         assert remedy in drilled.stdout
 
 
 def test_a_dead_device_is_flagged(short_path: Path) -> None:
     with alone(short_path, agent="fence_playground") as node:
-        assert fencing(node.root.prefix, "drill").returncode == 0
+        assert fencing(node.root.prefix, "drill").exit_code == 0
         node.switch.path.unlink()
         drilled = fencing(node.root.prefix, "drill")
-        assert drilled.returncode == 1
+        assert drilled.exit_code == 1
         assert "connection lost (exit code 4)" in drilled.stdout
         assert "check the address of power, its network and its own power" in drilled.stdout
 
@@ -129,7 +123,7 @@ def test_debians_dummy_agent(short_path: Path) -> None:
     state = short_path / "state"
     state.write_text("on")
     with alone(short_path, agent="fence_dummy", status_file=str(state), pcmk_host_list="n1") as node:
-        assert fencing(node.root.prefix, "drill").returncode == 1, "no device can fence n2"
+        assert fencing(node.root.prefix, "drill").exit_code == 1, "no device can fence n2"
         assert "is off, but n1 is a member" not in fencing(node.root.prefix, "status").stdout
         state.write_text("off")
         drilled = fencing(node.root.prefix, "drill")
@@ -137,8 +131,7 @@ def test_debians_dummy_agent(short_path: Path) -> None:
 
 
 def admin(node: StonithNode, *arguments: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "ha.cli.compat.stonith_admin", "--root", node.root.prefix, *arguments]
-    return subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
+    return run_tool(stonith_admin, node.root, *arguments)
 
 
 def test_stonith_admin_lists_a_devices_targets_and_tests_it(short_path: Path) -> None:
@@ -159,11 +152,11 @@ def test_stonith_admin_reports_a_devices_problem(short_path: Path) -> None:
 
 
 def test_exit_codes_for_bad_usage_and_a_missing_node_or_device(short_path: Path) -> None:
-    assert fencing(str(short_path), "status").returncode == 102
-    assert fencing(str(short_path), "disarm", "--for", "soon").returncode == 64
-    assert fencing(str(short_path), "disarm", "--for", "2d").returncode == 64
+    assert fencing(str(short_path), "status").exit_code == 102
+    assert fencing(str(short_path), "disarm", "--for", "soon").exit_code == 64
+    assert fencing(str(short_path), "disarm", "--for", "2d").exit_code == 64
     with alone(short_path, **SOUND) as node:
-        assert fencing(node.root.prefix, "drill", "nothing").returncode == 105
+        assert fencing(node.root.prefix, "drill", "nothing").exit_code == 105
 
 
 def test_a_lost_nodes_resources_are_not_recovered_while_fencing_is_disarmed() -> None:

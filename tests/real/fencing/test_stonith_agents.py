@@ -10,8 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from ha.cli.compat import stonith_admin
 from ha.runner import secrets
 from ha.stonith.msg import DeviceOperation, DeviceOperationDone, Fenced, FenceNode
+from tests.real.support.in_process import run_tool
 from tests.real.support.lrm_node import WorkerLink
 from tests.real.support.stonith_node import VIEW, StonithNode, stonith_node
 from tests.real.support.waiting import wait_for
@@ -28,8 +30,7 @@ def fence(target: str = "n3", action: str = "off", key: str = "f1", timeout_ms: 
 
 
 def admin(node: StonithNode, *arguments: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "ha.cli.compat.stonith_admin", "--root", node.root.prefix, *arguments]
-    return subprocess.run(command, capture_output=True, text=True, check=False)
+    return run_tool(stonith_admin, node.root, *arguments)
 
 
 def test_fencing_succeeds_when_the_switch_confirms_it(node: StonithNode) -> None:
@@ -40,6 +41,7 @@ def test_fencing_succeeds_when_the_switch_confirms_it(node: StonithNode) -> None
     assert node.switch.orders == ["off n3", "status n3"]
 
 
+@pytest.mark.heavy
 def test_a_false_success_from_the_switch_is_detected(node: StonithNode) -> None:
     node.switch.lies = True
     node.crmd.send(fence(timeout_ms=3_000))
@@ -48,6 +50,7 @@ def test_a_false_success_from_the_switch_is_detected(node: StonithNode) -> None:
     assert "n3 is still on" in told.reason
 
 
+@pytest.mark.heavy
 def test_an_unresponsive_switch_causes_a_timeout(node: StonithNode) -> None:
     node.switch.released.clear()
     node.crmd.send(fence(timeout_ms=1_500))

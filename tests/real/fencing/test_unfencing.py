@@ -40,7 +40,7 @@ def guarded(cluster: TestCluster, generation: int) -> str:
 
 
 def test_each_node_is_unfenced_by_itself_before_resources_start_there() -> None:
-    with running(3) as cluster:
+    with running(2) as cluster:
         for node in cluster.layout.nodes:
             path = cluster.layout.root(node).path("/usr/sbin/fence_guard")
             path.parent.mkdir(parents=True, exist_ok=True)

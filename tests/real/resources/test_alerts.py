@@ -69,8 +69,8 @@ def alerts() -> Iterator[Alerts]:
 
 def test_operation_alerts_come_from_the_node_that_ran_the_operation(alerts: Alerts) -> None:
     (home,) = wait_for(lambda: alerts.c.where(SERVICE), "the service runs")
-    start = alerts.await_one(kind="resource", rsc=SERVICE, task="start")
-    assert (start["by"], start["CRM_alert_node"]) == (home, home)
+    start = alerts.await_one(kind="resource", rsc=SERVICE, task="start", node=home)
+    assert start["by"] == home
     wanted = {
         "rc": "0",
         "target_rc": "0",

@@ -6,6 +6,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -29,6 +30,16 @@ from tests.real.support.waiting import wait_for
 @pytest.fixture
 def node(short_path: Path) -> Iterator[LrmNode]:
     with lrm_node(short_path) as node:
+        yield node
+
+
+@pytest.fixture(scope="module")
+def shared() -> Iterator[LrmNode]:
+    """One lrmd for the cases that leave no operation behind."""
+    with (
+        tempfile.TemporaryDirectory(prefix="ha-", dir="/tmp", ignore_cleanup_errors=True) as path,
+        lrm_node(Path(path)) as node,
+    ):
         yield node
 
 
@@ -69,8 +80,8 @@ def test_lsb_and_heartbeat_scripts(node: LrmNode) -> None:
         ("any", "nagios", 5, "not installed"),
     ],
 )
-def test_missing_agents(node: LrmNode, agent: str, kind: str, rc: int, status: str) -> None:
-    result = node.run("start", agent, kind)
+def test_missing_agents(shared: LrmNode, agent: str, kind: str, rc: int, status: str) -> None:
+    result = shared.run("start", agent, kind)
     assert (result.rc, result.status) == (rc, status)
     assert result.exit_reason
 
@@ -200,13 +211,14 @@ def test_the_crmd_is_notified_when_an_agent_changes(node: LrmNode) -> None:
     ],
 )  # fmt: skip
 def test_the_environment_of_each_action(
-    node: LrmNode, operation: str, meta: dict[str, str], expected: dict[str, str]
+    shared: LrmNode, operation: str, meta: dict[str, str], expected: dict[str, str]
 ) -> None:
-    dump = node.log.parent / "environment"
-    node.agent("Test", 'env >>"$OCF_RESKEY_to"; say $1; exit 0')
+    dump = shared.log.parent / operation
+    shared.log.write_text("")
+    shared.agent("Test", 'env >>"$OCF_RESKEY_to"; say $1; exit 0')
     parameters = {"to": str(dump), "OCF_CHECK_LEVEL": "10"}
-    assert node.run(operation, parameters=parameters, meta={**meta, "op_target_rc": "0"}).rc == 0
-    assert node.logged() == [operation]
+    assert shared.run(operation, parameters=parameters, meta={**meta, "op_target_rc": "0"}).rc == 0
+    assert shared.logged() == [operation]
     environment = dict(line.split("=", 1) for line in dump.read_text().splitlines())
     assert expected.items() <= environment.items()
     assert "OCF_RESKEY_CRM_meta_op_target_rc" not in environment

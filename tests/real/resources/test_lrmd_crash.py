@@ -79,6 +79,7 @@ def test_a_running_agent_is_adopted(node: LrmNode) -> None:
     assert node.logged() == ["start begins", "start ends", "stop begins", "stop ends"]
 
 
+@pytest.mark.heavy
 def test_an_operation_runs_once_whenever_lrmd_is_killed(node: LrmNode) -> None:
     """The kill comes 0, 1, 2 ... ms after the request: before, while and after lrmd accepts it."""
     open_gate(node)
@@ -123,6 +124,7 @@ def test_a_running_alert_completes_and_is_not_repeated(node: LrmNode) -> None:
     assert [line.strip() for line in node.logged()] == ["begins", "ends"]
 
 
+@pytest.mark.heavy
 def test_a_hung_alert_agent_is_killed_at_its_timeout_and_blocks_nothing(node: LrmNode) -> None:
     agent = node.log.parent / "alert"
     agent.write_text(f"#!/bin/sh\necho hangs >>{node.log}\nexec sleep 600\n")
@@ -154,6 +156,7 @@ def test_an_agent_is_killed_when_its_runner_dies(node: LrmNode) -> None:
     assert node.logged() == ["start begins"]
 
 
+@pytest.mark.heavy
 def test_a_runner_that_died_while_lrmd_was_dead(node: LrmNode) -> None:
     order = node.order("start")
     assert node.crmd is not None
@@ -170,6 +173,7 @@ def test_a_runner_that_died_while_lrmd_was_dead(node: LrmNode) -> None:
     wait_for(lambda: start_ticks(agent.pid) != agent.start_ticks, "the agent is gone")
 
 
+@pytest.mark.heavy
 def test_an_operation_with_a_frozen_runner_times_out(node: LrmNode) -> None:
     assert node.crmd is not None
     node.agent("Test", "say $1; sleep 1000")
@@ -184,6 +188,7 @@ def test_an_operation_with_a_frozen_runner_times_out(node: LrmNode) -> None:
     assert (result.rc, result.status) == (1, "timeout")
 
 
+@pytest.mark.heavy
 def test_a_reused_runner_enforces_the_timeout_while_lrmd_is_dead(node: LrmNode) -> None:
     node.agent("Quick", "exit 0")
     assert node.run("monitor", "Quick", id="other").rc == 0

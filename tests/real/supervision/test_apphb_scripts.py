@@ -35,6 +35,13 @@ def node() -> Iterator[Node]:
         yield started
 
 
+@pytest.fixture(scope="module")
+def shared() -> Iterator[Node]:
+    """One node for the tests that read the last event of their application, and so leave nothing behind."""
+    with Node({}).start() as started:
+        yield started
+
+
 @contextlib.contextmanager
 def apphb(node: Node, *arguments: str) -> Iterator[subprocess.Popen[bytes]]:
     pipe = subprocess.PIPE
@@ -94,9 +101,9 @@ def test_a_line_is_a_heartbeat_and_silence_is_a_failure(node: Node, command: str
     ids=["end", "end without a line feed", "crash", "crash at once", "lines that only look so"],
 )
 def test_end_of_input_is_a_clean_exit_only_after_the_last_line(
-    node: Node, lines: bytes, event: str, status: int
+    shared: Node, lines: bytes, event: str, status: int
 ) -> None:
-    with events_of(node) as events, apphb(node, "beat", "backup", *LONG) as process:
+    with events_of(shared) as events, apphb(shared, "beat", "backup", *LONG) as process:
         process.communicate(lines, 20)
         assert (next(events), process.returncode) == (event, status)
 
@@ -110,15 +117,15 @@ def test_end_of_input_is_a_clean_exit_only_after_the_last_line(
         (["/nonexistent"], "HBUNREG", 5),
     ],
 )
-def test_a_command_is_judged_by_its_exit_status(node: Node, command: list[str], event: str, status: int) -> None:
-    with events_of(node) as events, apphb(node, "run", "backup", *LONG, "--", *command) as process:
+def test_a_command_is_judged_by_its_exit_status(shared: Node, command: list[str], event: str, status: int) -> None:
+    with events_of(shared) as events, apphb(shared, "run", "backup", *LONG, "--", *command) as process:
         assert (next(events), process.wait(20)) == (event, status)
 
 
 @pytest.mark.parametrize(("command", "script", "status"), [("beat", (), 0), ("run", ECHOING, 143)])
-def test_a_requested_stop_is_not_a_failure(node: Node, command: str, script: tuple[str, ...], status: int) -> None:
-    with events_of(node) as events, apphb(node, command, "backup", *LONG, *script) as process:
-        wait_for(lambda: NAME in watched(node), "it is watched")
+def test_a_requested_stop_is_not_a_failure(shared: Node, command: str, script: tuple[str, ...], status: int) -> None:
+    with events_of(shared) as events, apphb(shared, command, "backup", *LONG, *script) as process:
+        wait_for(lambda: NAME in watched(shared), "it is watched")
         process.terminate()
         assert (next(events), process.wait(20)) == ("HBUNREG", status)
 

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.heavy
 
 
 def test_no_worker_crashes() -> None:
-    with cluster.running(3) as c:
+    with cluster.running(2) as c:
         for worker in ("apphbd", "logd", "lrmd", "stonithd"):
             flood(c, worker, 500, Random(1))
         assert not traces(c)

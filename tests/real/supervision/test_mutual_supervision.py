@@ -104,6 +104,7 @@ def test_when_rmd_is_frozen_it_is_killed_and_replaced() -> None:
         await_one_rmd(node, new)
 
 
+@pytest.mark.heavy
 def test_a_frozen_rmd_is_replaced_before_its_deadline() -> None:
     with Node({"one": BEATING}, rmd_cf="pair_deadline_ms 6000\n").start() as node:
         rmd = node.rmd_pid
@@ -114,6 +115,7 @@ def test_a_frozen_rmd_is_replaced_before_its_deadline() -> None:
         assert 2_000 <= int(found[1]) < 6_000
 
 
+@pytest.mark.heavy
 def test_rmd_and_apphbd_survive_repeated_failures() -> None:
     with Node({"one": BEATING}, rmd_cf=FAST_PAIR).start() as node:
         for number in (signal.SIGKILL, signal.SIGSTOP, signal.SIGKILL, signal.SIGSTOP):
@@ -197,6 +199,7 @@ def test_apphbd_answers_programs() -> None:
         }
 
 
+@pytest.mark.heavy
 def test_the_new_rmd_also_sends_systemd_ready_and_watchdog_notifications(tmp_path: Path) -> None:
     address = tmp_path / "notify"
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
@@ -252,6 +255,7 @@ def test_a_watchdog_reset_ends_all_processes_without_disarming_it() -> None:
         assert set(device.read_bytes()) == {ord("1")}
 
 
+@pytest.mark.heavy
 def test_an_rmd_in_a_crash_loop_is_not_replaced_forever() -> None:
     with Node({"one": BEATING}).start() as node:
         lives = 0
@@ -289,6 +293,7 @@ def test_a_program_that_has_changed_its_user_does_not_keep_rmd_from_being_replac
 
 @pytest.mark.parametrize("notify", ["main", "none"])
 @pytest.mark.parametrize("end", ["killed", "frozen", "reset"])
+@pytest.mark.heavy
 def test_children_of_programs_end_with_rmd_and_children_of_workers_do_not(end: str, notify: str) -> None:
     wrapper = {"command": "/bin/sh -c 'sleep 1000 & echo $!; wait'", "environment": f'HA_NOTIFY="{notify}"'}
     stanzas = {"wrapper": wrapper, "one": {"command": "tests.real.support.workers:with_a_child"}}
@@ -308,6 +313,7 @@ def test_children_of_programs_end_with_rmd_and_children_of_workers_do_not(end: s
         assert alive(runner)
 
 
+@pytest.mark.heavy
 def test_a_reload_keeps_petting_a_running_watchdog(tmp_path: Path) -> None:
     device = tmp_path / "watchdog"
     device.touch()

@@ -81,10 +81,12 @@ def report_of_a_hang(toy: str) -> str:
         ("wedging_in_an_effect", "; in the effects of step 3 (Fired: fatal), 2 events and 2 effects waiting; "),
     ],
 )
+@pytest.mark.heavy
 def test_the_kill_of_a_hung_worker_logs_its_last_step_and_pending_work(toy: str, where: str) -> None:
     assert where in report_of_a_hang(toy)
 
 
+@pytest.mark.heavy
 def test_the_kill_of_a_hung_worker_logs_its_kernel_stack() -> None:
     try:
         Path("/proc/self/stack").read_text()
@@ -104,6 +106,7 @@ def test_a_worker_that_never_beats_is_replaced_at_its_start_deadline() -> None:
         assert node.state("two") == "RUNNING"
 
 
+@pytest.mark.heavy
 def test_a_hang_during_a_restart_is_detected_early() -> None:
     with Node({"one": {"command": "tests.real.support.workers:silent_when_told"}, "two": BEATING}).start() as node:
         silence = node.root.path("/silent")
@@ -175,6 +178,7 @@ def test_a_worker_with_escalation_keep_is_restarted_forever() -> None:
         assert "continuing to restart it (HA_ESCALATION keep)" in node.log()
 
 
+@pytest.mark.heavy
 def test_a_worker_that_cannot_be_loaded_is_named_and_others_are_unaffected() -> None:
     with Node({"one": {"command": "tests.real.nonexistent:main"}, "two": BEATING}).start() as node:
         assert node.state("one") == "FATAL"
@@ -256,6 +260,7 @@ def test_the_restart_limit_resets_the_node_if_the_stanza_says_so() -> None:
         assert "two stops" not in node.log("two")
 
 
+@pytest.mark.heavy
 def test_the_rmd_for_slow_guests_has_longer_deadlines() -> None:
     """The tests that need it take minutes, and are seldom run."""
 

@@ -103,30 +103,30 @@ def raw(root: Root) -> socket.socket:
     return stream
 
 
-@pytest.mark.parametrize(
-    "said",
-    [
-        b"GET / HTTP/1.1\r\n\r\n",
-        b"\xff" * 64,
-        frame(os.urandom(2000), 4096),
-        frame(codec.encode(Hello(protocol=PROTOCOL, kind="worker", name="cib")), 4096),
-        frame(codec.encode(Hello(protocol=PROTOCOL + 1, kind="program", name="newer")), 4096),
-        frame(codec.encode(GetState(request_id="no hello before")), 4096),
-        (MAX_FRAME_BYTES).to_bytes(4, "big") + b"x" * 100_000,
-    ],
-    ids=["http", "ff", "noise", "not in the table of links", "protocol", "no hello", "a giant"],
-)
-def test_an_unknown_peer_is_disconnected_and_the_worker_survives(root: Root, said: bytes) -> None:
+UNKNOWN_PEERS = {
+    "http": b"GET / HTTP/1.1\r\n\r\n",
+    "ff": b"\xff" * 64,
+    "noise": frame(os.urandom(2000), 4096),
+    "not in the table of links": frame(codec.encode(Hello(protocol=PROTOCOL, kind="worker", name="cib")), 4096),
+    "protocol": frame(codec.encode(Hello(protocol=PROTOCOL + 1, kind="program", name="newer")), 4096),
+    "no hello": frame(codec.encode(GetState(request_id="no hello before")), 4096),
+    "a giant": (MAX_FRAME_BYTES).to_bytes(4, "big") + b"x" * 100_000,
+}
+
+
+def test_an_unknown_peer_is_disconnected_and_the_worker_survives(root: Root) -> None:
     with running(root, "crmd") as process, running(root, "pengine"):
         ask(root)
-        with raw(root) as stream:
-            with contextlib.suppress(BrokenPipeError, ConnectionResetError):
-                stream.sendall(said)
-            with contextlib.suppress(ConnectionResetError):
-                while stream.recv(4096):
-                    pass
-        assert ask(root).fsm
-        assert process.poll() is None
+        for name, said in UNKNOWN_PEERS.items():
+            print("sending:", name)
+            with raw(root) as stream:
+                with contextlib.suppress(BrokenPipeError, ConnectionResetError):
+                    stream.sendall(said)
+                with contextlib.suppress(ConnectionResetError):
+                    while stream.recv(4096):
+                        pass
+            assert ask(root).fsm
+            assert process.poll() is None
 
 
 def test_programs_that_disconnect_right_after_their_hello_do_no_harm(root: Root) -> None:
