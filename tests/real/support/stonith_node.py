@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ha.ccm.msg import GetViewProof, Member, MembershipEvent, View, ViewId, ViewProof
-from ha.cib.msg import Changed, Subscribe, Version
+from ha.cib.msg import Answer, Changed, Query, Subscribe, Version
 from ha.ipc import codec
 from ha.ipc.frames import FrameReader, frame
 from ha.ipc.hello import PROTOCOL, Hello, Welcome
@@ -75,6 +75,9 @@ class Stand:
             if isinstance(message, GetViewProof):
                 proof = ViewProof(view=VIEW, quorate=True, since=message.since)
                 stream.sendall(frame(codec.encode(proof), MAX_FRAME_BYTES))
+            if isinstance(message, Query) and isinstance(self.greeting, Changed):  # `ha fencing status` reads the CIB
+                answer = Answer(request_id=message.request_id, xml=self.greeting.whole)
+                stream.sendall(frame(codec.encode(answer), MAX_FRAME_BYTES))
             if self.greeting is not None and isinstance(message, self.after or Hello):
                 stream.sendall(frame(codec.encode(self.greeting), MAX_FRAME_BYTES))
 
