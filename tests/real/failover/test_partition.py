@@ -59,6 +59,32 @@ def test_maintenance_seen_only_by_a_partitioned_node_leaves_nothing_running() ->
     assert told[2:5] == [(True, "stop"), (True, "stopped"), (False, "start")]
 
 
+def test_a_dc_that_wakes_up_decides_nothing_beside_its_successor() -> None:
+    """The guarantee "single DC". The former DC still has a configuration in which the service must run."""
+    with cluster.running(3) as c:
+        former = dc_seen_by(c, "n1")
+        home, other = (node for node in c.layout.nodes if node != former)
+        c.load(CONFIGURATION.format(grace=0, slow=c.recorder("slow")))
+        c.run(home, "crm_resource", "--resource", "slow", "--move", "--node", home)
+        wait_for(lambda: c.where("slow") == [home], "the service runs beside the DC")
+        c.settle()
+        c.order(f"freeze {former}")
+        wait_for(lambda: dc_seen_by(c, home) == dc_seen_by(c, other) in (home, other), "the others elect a DC", 60)
+        c.settle(home, other)
+        c.run(other, "crm_resource", "--resource", "slow", "--meta", "--set-parameter", "target-role", "-v", "Stopped")
+        wait_for(lambda: c.events()[-1].action == "stopped", "the new DC stops the service")
+        before = c.events()
+        c.order(f"thaw {former}")
+        wait_for(lambda: len({dc_seen_by(c, node) for node in c.layout.nodes}) == 1, "all nodes name one DC")
+        c.settle()
+        assert len({dc_seen_by(c, node) for node in c.layout.nodes} - {""}) == 1
+        assert (c.events(), c.where("slow")) == (before, [])
+
+
+def dc_seen_by(c: cluster.TestCluster, node: str) -> str:
+    return c.run(node, "crmadmin", "--dc_lookup", "--quiet", check=False).stdout.strip()
+
+
 def displayed(c: cluster.TestCluster, node: str) -> str:
     text = c.run(node, "crm_mon", "-1").stdout
     return text if "slow" in text.partition("Active Resources")[2] else ""
