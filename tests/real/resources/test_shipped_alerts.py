@@ -80,6 +80,16 @@ def test_a_quick_recovery_reaches_a_receiver_that_was_down_for_a_moment(c, hook)
     assert SECRET.encode() not in gzip.decompress((c.folder / "report.tar.gz").read_bytes())
 
 
+@pytest.fixture
+def powers_on(c):
+    """Bring all nodes back after the test."""
+    yield
+    for node in c.layout.nodes:
+        c.order(f"on {node}")
+    c.settle()
+
+
+@pytest.mark.usefixtures("powers_on")
 def test_the_last_node_reports_the_loss_of_quorum_and_the_return_of_one_ends_it(c, hook):
     dc = json.loads(ha(c, "status --output-as json"))["dc"]
     other, last = (node for node in c.layout.nodes if node != dc)
