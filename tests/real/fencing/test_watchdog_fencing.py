@@ -66,6 +66,6 @@ def test_a_lost_node_is_fenced_by_watchdog_and_a_member_resets_itself(
     with ThreadPoolExecutor(1) as pool:
         shot = pool.submit(c.run, other, "stonith_admin", "--reboot", lost, "--timeout", "60", check=False)
         wait_for(lambda: not c.workers(lost), "its rmd has ended everything")
-        assert not device.read_bytes().endswith(b"V"), "the watchdog stays armed"
+        assert b"V" not in device.read_bytes(), "the watchdog stays armed"
         c.order(f"off {lost}")
         assert shot.result().returncode == 0, shot.result().stderr
