@@ -3,12 +3,9 @@
 
 from __future__ import annotations
 
-import pytest
-
 from tests.real.support.migration_lab import ALPHA, BETA, NODES, PATIENCE_S, started_pair
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.release  # The gate runs haresources beside Heartbeat 3.0.6 in manual/test_from_heartbeat.py.
 IPFAIL = "ping 10.77.0.3\ndeadping 5\nrespawn hacluster /usr/libexec/heartbeat/ipfail\n"
 
 

@@ -106,7 +106,6 @@ def test_a_bundle_runs_recovers_its_container_and_stops(cluster):
     assert containers(cluster) == {} and "box-0" not in cluster.online()
 
 
-@pytest.mark.release  # The gate has the bundle with one container.
 def test_a_promotable_bundle_on_the_host_s_network_keeps_its_scores_on_the_hosts(cluster):
     def promoted(changes):
         (change,) = (each for each in changes if each.startswith("start db-promoted"))
