@@ -79,6 +79,7 @@ class Watchdog:
             busy = f"{_holders(device)}: {ONE_OWNER}" if error.errno == errno.EBUSY else ""
             raise WatchdogError(f"watchdog {device}: {error.strerror}{busy}") from error
         if stat.S_ISREG(status.st_mode):
+            os.lseek(self._descriptor, 0, os.SEEK_END)  # keep what an earlier apphbd has written
             self.driver = _fake_driver(settings)
         else:
             self.driver = self._configure(settings, sysfs.read_driver(status))

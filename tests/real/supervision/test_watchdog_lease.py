@@ -88,7 +88,7 @@ def test_an_expired_lease_stops_the_petting_even_after_a_takeover() -> None:
         wait_for(lambda: lease_file.load(node.root) is None, "it is given back")
         crmd.close()
         assert node.run("--stop").returncode == 0
-        assert device.read_bytes().count(b"V") == 1  # Each apphbd writes from the file's beginning.
+        assert device.read_bytes().endswith(b"V")
 
 
 def test_a_node_that_stops_with_an_active_lease_leaves_the_watchdog_running() -> None:

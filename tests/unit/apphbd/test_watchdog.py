@@ -100,6 +100,10 @@ def test_a_file_serves_as_a_fake(tmp_path):
     assert device.read_bytes() == b"11"
     watchdog.close()
     assert device.read_bytes() == b"11V"
+    successor = Watchdog(Settings(watchdog_device=str(device)), fakes_allowed=True)
+    successor.feed()
+    successor.close()
+    assert device.read_bytes() == b"11V1V"
 
 
 @pytest.mark.parametrize(
