@@ -3,11 +3,11 @@
 
 import pytest
 
-from tests.real.support.corosync_host import why_no_corosync
+from tests.real.support.corosync_host import NEEDS_COROSYNC
 from tests.twins import scenario as scenarios
 from tests.twins.player import play
 
-pytestmark = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync())
+pytestmark = NEEDS_COROSYNC
 
 RUNS = [
     pytest.param(each, layer, id=f"{each.name}-{layer}", marks=() if layer == each.gate else pytest.mark.release)

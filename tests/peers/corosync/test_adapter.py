@@ -32,10 +32,10 @@ from ha.root import Root
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.bench.lab_stack import COMMANDS
 from tests.lab.hosts import Lab
-from tests.real.support.corosync_host import Client, signal_all, why_no_corosync
+from tests.real.support.corosync_host import NEEDS_COROSYNC, Client, signal_all
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync() or "-")
+pytestmark = NEEDS_COROSYNC
 
 CONF = "/etc/corosync/corosync.conf"
 CHECK = """

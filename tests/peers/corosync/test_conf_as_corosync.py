@@ -9,14 +9,12 @@ import os
 import random
 import signal
 
-import pytest
-
 from tests.bench.lab_stack import COMMANDS, HOUSE
 from tests.lab.hosts import Lab, wait_until
 from tests.real.support.corosync_confs import HOSTS
-from tests.real.support.corosync_host import signal_all, why_no_corosync
+from tests.real.support.corosync_host import NEEDS_COROSYNC, signal_all
 
-pytestmark = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync() or "-")
+pytestmark = NEEDS_COROSYNC
 
 NO_CLUSTER = ("corosync does not count votes", "is listed twice", "corosync ignores the node list")
 """Our errors for files that pass `corosync -t`, and that cannot make a cluster."""

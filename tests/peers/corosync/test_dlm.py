@@ -10,10 +10,10 @@ from lxml import etree
 from ha.root import shipped
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.lab.hosts import Lab
-from tests.real.support.corosync_host import why_no_corosync
+from tests.real.support.corosync_host import NEEDS_COROSYNC
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync() or "-")
+pytestmark = NEEDS_COROSYNC
 
 LOG = "/var/log/dlm-fence"
 

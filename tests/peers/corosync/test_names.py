@@ -4,14 +4,12 @@
 import re
 import signal
 
-import pytest
-
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.lab.hosts import Lab, wait_until
 from tests.peers.corosync.test_node_failures import TOTEM, running
-from tests.real.support.corosync_host import signal_all, why_no_corosync
+from tests.real.support.corosync_host import NEEDS_COROSYNC, signal_all
 
-pytestmark = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync() or "-")
+pytestmark = NEEDS_COROSYNC
 
 CONF = "/etc/corosync/corosync.conf"
 

@@ -16,9 +16,9 @@ import pytest
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.lab.hosts import Lab, now, wait_until
 from tests.real.programs.lab_chaos import ACKNOWLEDGED, Judge, Rack
-from tests.real.support.corosync_host import why_no_corosync
+from tests.real.support.corosync_host import NEEDS_COROSYNC
 
-pytestmark = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync() or "-")
+pytestmark = NEEDS_COROSYNC
 needs_qdevice = pytest.mark.skipif(
     not (shutil.which("corosync-qdevice") and shutil.which("corosync-qnetd")),
     reason="needs Debian's packages corosync-qdevice and corosync-qnetd",

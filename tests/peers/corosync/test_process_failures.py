@@ -8,10 +8,10 @@ import pytest
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.bench.lab_stack import Power
 from tests.lab.hosts import Lab, now
-from tests.real.support.corosync_host import signal_all, why_no_corosync
+from tests.real.support.corosync_host import NEEDS_COROSYNC, signal_all
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync() or "-")
+pytestmark = NEEDS_COROSYNC
 
 RESOURCE = "service"
 # The gate kills processes on the DC, which has all workers. test_adapter.py freezes corosync.

@@ -3,17 +3,15 @@
 
 import signal
 
-import pytest
-
 from ha.corosync.io.libraries import CPG
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.bench.lab_stack import COMMANDS
 from tests.lab.hosts import Lab
-from tests.real.support.corosync_host import signal_all, why_no_corosync
+from tests.real.support.corosync_host import NEEDS_COROSYNC, signal_all
 from tests.real.support.waiting import wait_for
 from tests.unit.corosync.test_configuration import EXAMPLE
 
-pytestmark = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync() or "-")
+pytestmark = NEEDS_COROSYNC
 
 CONF, HA_CF = "/etc/corosync/corosync.conf", "/etc/ha.d/ha.cf"
 SUPERVISORCTL = f"{COMMANDS}/supervisorctl -c /run/heartbeat/supervisorctl.conf"

@@ -8,10 +8,10 @@ import shutil
 import signal
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
+from tests.lab.cgroups import own_group
 from tests.real.support.rmd_node import REPOSITORY, Node, alive
 from tests.real.support.waiting import wait_for
 
@@ -72,11 +72,10 @@ class Manager:
 
 @pytest.fixture
 def manager(short_path):
-    mounts = [line.split() for line in Path("/proc/mounts").read_text().splitlines()]
-    hierarchies = [Path(place) for _, place, kind, *_ in mounts if kind == "cgroup2" and os.access(place, os.W_OK)]
-    if os.geteuid() != 0 or not hierarchies or not os.path.exists(SYSTEMD):
+    own = own_group()
+    if os.geteuid() != 0 or not (own and os.access(own, os.W_OK)) or not os.path.exists(SYSTEMD):
         pytest.skip("needs root, systemd and a writable cgroup2 hierarchy")
-    cgroup = hierarchies[0] / short_path.name
+    cgroup = own / short_path.name
     cgroup.mkdir()
     with Node({"one": {"command": "tests.real.support.workers:beating"}}) as node:
         manager = Manager(short_path, node, cgroup)

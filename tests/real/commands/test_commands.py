@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from ha.cli.manuals.content import DAEMON_METADATA, commands
+from tests.marking import marked
 from tests.real.support.waiting import wait_for
 from tests.unit.cli.contract import CIB
 
@@ -30,9 +31,7 @@ def no_node(monkeypatch: pytest.MonkeyPatch, short_path: Path) -> None:
     monkeypatch.setenv("HA_ROOT", str(short_path))
 
 
-@pytest.mark.parametrize(
-    "name", [name if name in PARSERS else pytest.param(name, marks=pytest.mark.release) for name in commands()]
-)
+@pytest.mark.parametrize("name", marked(pytest.mark.release, commands(), but=PARSERS))
 def test_help_to_a_closed_pipe_exits_quietly(name: str) -> None:
     reading, writing = os.pipe()
     os.close(reading)  # like `| head -0`, but certainly before the command writes

@@ -17,13 +17,11 @@ from ha.client.rehearsal.source import read_source
 from ha.client.source.cib import read_cib
 from ha.pe.view import view_of
 from ha.playground import control
+from tests.marking import marked
 from tests.random_forms import random_form
 from tests.real.support import cluster, forked_ha
 
 pytestmark = pytest.mark.heavy
-
-QUICK_SEEDS = 1
-"""The seeds of the gate."""
 
 
 @pytest.fixture(scope="module")
@@ -43,9 +41,7 @@ def placements(c, node):
     return {name: (each.nodes, each.promoted) for name, each in census(view(c, node)).placements.items()}
 
 
-@pytest.mark.parametrize(
-    "seed", [n if n < QUICK_SEEDS else pytest.param(n, marks=pytest.mark.release) for n in range(20)]
-)
+@pytest.mark.parametrize("seed", marked(pytest.mark.release, range(20), but=[0]))  # The gate has the first seed.
 def test_the_prediction_for_a_lost_node_is_correct(playground, seed):
     c, file = playground, playground.folder / "cluster.yaml"
     file.write_text(json.dumps(random_form(seed, c.layout.nodes)))

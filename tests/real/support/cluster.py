@@ -139,7 +139,10 @@ class TestCluster:
 
 @contextlib.contextmanager
 def running(
-    nodes: int = 3, profile: Profile = "default", prepare: Callable[[Root], None] = lambda root: None
+    nodes: int = 3,
+    profile: Profile = "default",
+    prepare: Callable[[Root], None] = lambda root: None,
+    kind: type[TestCluster] = TestCluster,
 ) -> Iterator[TestCluster]:
     """Yield a formed cluster that fences through the playground's power switch.
 
@@ -150,7 +153,7 @@ def running(
         for node in layout.nodes:
             prepare(layout.root(node))
         cluster.start(layout, lambda text: None)
-        yield TestCluster(layout, folder)
+        yield kind(layout, folder)
 
 
 @contextlib.contextmanager

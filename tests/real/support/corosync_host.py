@@ -6,6 +6,8 @@ import shutil
 import subprocess
 from multiprocessing.connection import Connection
 
+import pytest
+
 from ha.corosync.model.api import Attached, Connect, GroupChanged, Listen
 from tests.bench.lab_stack import COMMANDS, HOUSE
 from tests.real.support.legacy_lab import why_no_lab
@@ -16,6 +18,9 @@ TIMEOUT_S = 30
 def why_no_corosync():
     """Return why corosync cannot run on lab hosts here, or "" if it can."""
     return why_no_lab() or ("" if shutil.which("corosync", path="/usr/sbin") else "corosync is not installed")
+
+
+NEEDS_COROSYNC = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync())
 
 
 def signal_all(host, name, number):

@@ -7,22 +7,21 @@ installed command. A test of how `ha` starts, or of its signals and its terminal
 
 from __future__ import annotations
 
-import contextlib
+import functools
 import multiprocessing
 import os
 import re
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from ha.cli import entry
 from ha.cli.ha.root_group import LazyGroup
-from ha.playground import cluster, control
-from ha.playground.layout import Profile
+from ha.playground import control
 from ha.toolsd.calls import is_served
-from tests.real.support.cluster import TestCluster, folder_for_nodes
+from tests.real.support import cluster
 
 PLAIN_CALL = re.compile(r"ha((?: [\w=:/.,@%+-]+)+)(?: +#.*)?")
 """A command line of `ha` in which a shell would only split the words and drop the comment."""
@@ -76,7 +75,7 @@ def run_line(
     )  # fmt: skip
 
 
-class ForkingCluster(TestCluster):
+class ForkingCluster(cluster.TestCluster):
     """A playground whose `run` forks the calls of `ha` that toolsd does not serve."""
 
     def run(
@@ -89,8 +88,4 @@ class ForkingCluster(TestCluster):
         return done
 
 
-@contextlib.contextmanager
-def running(nodes: int = 3, profile: Profile = "default") -> Iterator[ForkingCluster]:
-    """Yield a formed cluster that fences through the playground's power switch."""
-    with folder_for_nodes() as folder:
-        yield ForkingCluster(cluster.up(folder / "p", nodes, profile, lambda text: None), folder)
+running = functools.partial(cluster.running, kind=ForkingCluster)

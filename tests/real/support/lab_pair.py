@@ -12,12 +12,11 @@ from lxml import etree
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.bench.lab_stack import Ours
 from tests.lab.hosts import Lab
-from tests.real.support.corosync_host import why_no_corosync
+from tests.real.support.corosync_host import NEEDS_COROSYNC
 from tests.real.support.lab_cluster import LabCluster
 from tests.real.support.waiting import wait_for
 
 TIMEOUT_S = 120
-NEEDS_COROSYNC = pytest.mark.skipif(bool(why_no_corosync()), reason=why_no_corosync())
 LAYERS = (
     "heartbeat",
     pytest.param("corosync", marks=[pytest.mark.release, NEEDS_COROSYNC]),  # The gate has the built-in layer.

@@ -15,6 +15,7 @@ from jeepney.bus_messages import MatchRule, message_bus
 from jeepney.io.blocking import open_dbus_connection
 from jeepney.wrappers import unwrap_msg
 
+from tests.lab.cgroups import own_group
 from tests.real.support.fake_systemd import MANAGER, SYSTEMD, unit_path
 from tests.real.support.waiting import wait_for
 
@@ -101,12 +102,9 @@ def user_systemd(directory: Path, address: str, drop_ins: Path) -> Iterator[User
 @contextlib.contextmanager
 def _control_group(name: str) -> Iterator[Path]:
     """Create a control group below the test's own, and kill everything in it at the end."""
-    mounts = [line.split() for line in Path("/proc/mounts").read_text().splitlines()]
-    top = next((fields[1] for fields in mounts if fields[2] == "cgroup2"), None)
-    if top is None:
+    if not (own := own_group()):
         pytest.skip("cgroup v2 is not mounted")
-    own = Path("/proc/self/cgroup").read_text().rpartition("0::")[2].strip()
-    group = Path(f"{top}{own}") / name
+    group = own / name
     try:
         group.mkdir()
     except OSError as error:
