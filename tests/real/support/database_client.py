@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-import math
 import signal
 import subprocess
 import threading
@@ -13,7 +12,6 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from tests.polling import attempts
 from tests.real.support.waiting import wait_for
 
 ATTEMPT_TIMEOUT_S = 1.0
@@ -38,8 +36,8 @@ class Client(threading.Thread):
         """Number -> monotonic seconds."""
 
     def run(self) -> None:
-        for number, _ in enumerate(attempts(math.inf, PAUSE_S), 1):
-            if self._ended.is_set():
+        for number in itertools.count(1):
+            if self._ended.wait(PAUSE_S):
                 return
             if self._write(number):
                 self.acknowledged[number] = time.monotonic()
