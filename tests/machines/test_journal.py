@@ -31,6 +31,12 @@ def await_event(machine, name, priority, *words):
     wait_until(lambda: any(map(matches, journal(machine))), TIMEOUT_S, every=0.5, what=f"{machine} logs {name} {words}")
 
 
+def await_monitors(machine):
+    """Wait until the chatty agent has run six more monitors."""
+    machine.run("rm /run/chatty")
+    wait_until(lambda: machine.run("cat /run/chatty", check=False).stdout.count("monitor") > 5, TIMEOUT_S, every=0.5)
+
+
 def test_the_journal_has_the_clusters_events_and_nothing_from_an_idle_node():
     with running("heartbeat", count=2) as cluster:
         for machine in cluster.machines:
@@ -38,10 +44,10 @@ def test_the_journal_has_the_clusters_events_and_nothing_from_an_idle_node():
             machine.run("chmod +x /usr/lib/ocf/resource.d/lab/chatty")
         cluster.run("n1", "ha resource create chatty ocf:lab:chatty --monitor 500ms")
         cluster.settle()
-        before = [len(journal(machine)) for machine in cluster.machines]
         host = next(each for each in cluster.machines if "start" in each.run("cat /run/chatty").stdout)
-        host.run("rm /run/chatty")
-        wait_until(lambda: host.run("cat /run/chatty", check=False).stdout.count("monitor") > 5, TIMEOUT_S, every=0.5)
+        await_monitors(host)  # Meanwhile, the lines about the start reach the journals.
+        before = [len(journal(machine)) for machine in cluster.machines]
+        await_monitors(host)
         assert [journal(machine, count) for machine, count in zip(cluster.machines, before, strict=True)] == [[], []]
 
         old = cluster.group_node()

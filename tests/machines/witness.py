@@ -3,11 +3,12 @@
 
 from __future__ import annotations
 
+import time
 from collections import Counter
 from collections.abc import Collection
 from itertools import pairwise
 
-from ha.client.timeline.log_lines import parse
+from ha.client.timeline.log_lines import LogLine, parse
 from ha.log_events import FencingFailed, LogEvent, OperationFinished
 from tests.lab.hosts import Event
 from tests.lab.machines.machine import Machine, Machines
@@ -18,11 +19,15 @@ TROUBLE = r"Failed with result '(timeout|watchdog)'|timed out\. |ordering cycle|
 """How systemd reports a unit's timeout or an ordering cycle in the journal, and Python an exception."""
 
 
-def logged_events(machine: Machine) -> list[LogEvent]:
-    """Return the events in the machine's ha-log, also while the machine is off."""
+def logged_lines(machine: Machine) -> list[LogLine]:
+    """Return the lines of the machine's ha-log that have an event, also while the machine is off."""
     log = machine.disk / LOG
     lines = map(parse, log.read_bytes().splitlines() if log.exists() else [])
-    return [line.event for line in lines if line and line.event]
+    return [line for line in lines if line and line.event]
+
+
+def logged_events(machine: Machine) -> list[LogEvent]:
+    return [line.event for line in logged_lines(machine)]
 
 
 class Witness:
@@ -30,19 +35,22 @@ class Witness:
         self.machines = machines
         self.unfenceable: set[str] = set()
         """The nodes whose fencing the test has made fail."""
-        self._explained: Counter[tuple[str, str, str]] = Counter()
+        self._explained: Counter[tuple[str, str]] = Counter()
+        self._allowed_until_ms: dict[str, float] = {}
+        """For each node, the Unix time until which stops were last allowed. logd may write such a stop later."""
 
     def check_stops(self, allowed_on: Collection[str] = ()) -> None:
         """Assert that since the last call resources have stopped only on these nodes."""
-        stops = Counter(
-            ("service", each.host, each.resource) for each in self.machines.events() if each.action == "stop"
-        )
-        for machine in self.machines:
-            operations = (each for each in logged_events(machine) if isinstance(each, OperationFinished))
-            stops.update(("lrmd", machine.name, each.resource) for each in operations if each.operation == "stop")
-        without_cause = [stop for stop in stops - self._explained if stop[1] not in allowed_on]
+        stops = Counter((each.host, each.resource) for each in self.machines.events() if each.action == "stop")
+        without_cause = [stop for stop in stops - self._explained if stop[0] not in allowed_on]
         assert not without_cause, f"stopped without a cause: {without_cause}"
         self._explained = stops
+        self._allowed_until_ms |= dict.fromkeys(allowed_on, time.time() * 1000)
+        for machine in (each for each in self.machines if each.name not in allowed_on):
+            until_ms = self._allowed_until_ms.get(machine.name, 0)
+            for event in (line.event for line in logged_lines(machine) if line.at_ms > until_ms):
+                is_stop = isinstance(event, OperationFinished) and event.operation == "stop"
+                assert not is_stop, f"{machine} has logged a stop without a cause: {event}"
 
     def check_order(self) -> None:
         """Assert that no service ran on two nodes, and that each member of the group ran only beside the one before."""

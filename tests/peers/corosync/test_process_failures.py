@@ -158,6 +158,7 @@ def test_workers_log_the_warnings_of_ha_cf_and_restart_while_corosync_conf_is_in
         signal_all(host, "ha-ccm *", signal.SIGKILL)
         signal_all(host, "ha-heartbeat *", signal.SIGKILL)
         wait_for(lambda: host.read(stack.log).count("is connected to corosync") == 2, "heartbeat reconnects")
-        assert "using the settings of the running corosync instead of its file" in host.read(stack.log)
+        warning = "using the settings of the running corosync instead of its file"
+        wait_for(lambda: warning in host.read(stack.log), "the invalid file is reported")
         host.run(["crm_attribute", "-n", "still", "-v", "writable"])
         assert lab.events(since) == []

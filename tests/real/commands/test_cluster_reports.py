@@ -28,6 +28,10 @@ class Incident:
     rest: tuple[str, str]
 
 
+def timeline(running: TestCluster, node: str, which: str = "--last") -> dict:
+    return json.loads(running.run(node, "ha", "timeline", which, "--output-as", "json").stdout)
+
+
 @pytest.fixture(scope="module")
 def incident() -> Iterator[Incident]:
     with forked_ha.running(3) as c:
@@ -42,21 +46,25 @@ def incident() -> Iterator[Incident]:
         first, second = (node for node in c.layout.nodes if node != home)
         wait_for(lambda: [node for node in c.where("service") if node != home], "it runs elsewhere", 60)
         c.settle(first, second)
+        # logd writes in batches, so the log can be behind the cluster.
+        wait_for(lambda: any("done" in each["phases"] for each in timeline(c, first)["incidents"]), "the end is logged")
         yield Incident(c, home, (first, second))
 
 
 def test_every_node_reports_the_whole_incident(incident: Incident) -> None:
     running, lost, rest = incident.cluster, incident.lost, incident.rest
-    accounts = []
-    for node in rest:
-        told = json.loads(running.run(node, "ha", "timeline", "--last", "--output-as", "json").stdout)
+
+    def agreed_timelines() -> list[dict]:
+        first, second = (timeline(running, node) for node in rest)
+        return [first, second] if first["incidents"] == second["incidents"] else []
+
+    timelines = wait_for(agreed_timelines, "the timeline is the same on every node")
+    for told in timelines:
         assert {name for log in told["logs"] for name in log["nodes"]} == set(rest)
         assert told["unasked"] == [f"{lost}: not asked: it is dead"]
-        accounts.append(told["incidents"])
-    assert accounts[0] == accounts[1], "the timeline is the same on every node"
-    (told,) = accounts[0]
+    (told,) = timelines[0]["incidents"]
     assert {"loss-seen", "view-agreed", "decided", "fencing", "fenced", "started", "done"} <= set(told["phases"])
-    alone = json.loads(running.run(rest[0], "ha", "timeline", "--here", "--output-as", "json").stdout)
+    alone = timeline(running, rest[0], "--here")
     assert {name for log in alone["logs"] for name in log["nodes"]} == {rest[0]}
 
 

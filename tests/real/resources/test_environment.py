@@ -87,5 +87,8 @@ def test_an_alert_agent_gets_the_variables_of_pacemaker_2(node: TestCluster) -> 
 
 
 def test_the_log_names_a_mistake_and_no_value(node: TestCluster) -> None:
-    logs = b"".join(path.read_bytes() for path in node.layout.root("n1").log_dir.rglob("*") if path.is_file())
-    assert (b"heartbeat:2: the line is ignored" in logs, b"swordfish" in logs) == (True, False)
+    def logs() -> bytes:
+        return b"".join(path.read_bytes() for path in node.layout.root("n1").log_dir.rglob("*") if path.is_file())
+
+    wait_for(lambda: b"heartbeat:2: the line is ignored" in logs(), "the mistake is logged")
+    assert b"swordfish" not in logs()
