@@ -122,6 +122,7 @@ def test_corosync_shuts_down_after_the_node_has_stopped_and_no_node_is_fenced(cl
     assert [death for death in cluster.power.deaths if death[0] > since] == []
 
 
+# The gate kills corosync, and shuts it down cleanly in the test above.
 @pytest.mark.parametrize("number", [*SIGNALS, pytest.param(signal.SIGTERM, marks=pytest.mark.release)])
 @pytest.mark.parametrize("place", PLACES)
 def test_a_node_without_corosync_is_fenced_and_its_resource_fails_over(cluster, place, number):

@@ -10,18 +10,20 @@ import pytest
 from tests.real.programs.replicated_databases import Faults, replicated
 from tests.real.support.database_servers import SERVERS, Server
 
-pytestmark = pytest.mark.release  # The gate fails PostgreSQL over in test_postgresql_pair.py.
+RELEASE_ONLY = "pgsql"
+"""The gate fails this server over in test_postgresql_pair.py."""
 
 
-def _or_skipped(name: str, server: Server) -> object:
+def _case(name: str, server: Server) -> object:
     reason = server.why_not()
-    return pytest.param(server, id=name, marks=pytest.mark.skipif(bool(reason), reason=reason))
+    marks = [pytest.mark.release] if name == RELEASE_ONLY else []
+    return pytest.param(server, id=name, marks=[*marks, pytest.mark.skipif(bool(reason), reason=reason)])
 
 
-@pytest.mark.parametrize("server", [_or_skipped(name, server) for name, server in SERVERS.items()])
-def test_no_acknowledged_write_is_lost(server: Server) -> None:
+# The gate has the loss of the primary's host.
+@pytest.mark.parametrize("fault", ["power_off", pytest.param("kill_server", marks=pytest.mark.release)])
+@pytest.mark.parametrize("server", [_case(name, server) for name, server in SERVERS.items()])
+def test_no_acknowledged_write_is_lost(server: Server, fault: str) -> None:
     with replicated(server) as database:
-        faults = Faults(database)
-        for fault in ("kill_server", "power_off"):
-            faults.strike(fault)
+        Faults(database).strike(fault)
         assert database.judge_writes() > 0

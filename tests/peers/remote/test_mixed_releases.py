@@ -8,11 +8,9 @@ import pytest
 from tests.bench import lab_stack
 from tests.lab import remoted
 from tests.lab.hosts import Lab, now
-from tests.lab.machines.images import RELEASES
+from tests.machines.cases import MAINLY_LAST_RELEASE
 from tests.real.installation.test_upgrade_from_release import unpack_release
 from tests.real.support import remote_lab
-
-pytestmark = pytest.mark.release  # The gate reloads a connection host, and upgrades clusters in tests/machines.
 
 INSTALLED = "/opt/ha"
 PRIMITIVE = """<primitive id="{0}" class="ocf" provider="lab" type="probe">
@@ -73,6 +71,7 @@ def repair(c):
     c.settle()
 
 
+@pytest.mark.release  # The gate upgrades from the last release, below.
 def test_the_rest_of_the_upgrade_does_not_disturb_a_remote_node(c):
     add_remote_node(c)
     since = now()
@@ -87,6 +86,7 @@ def test_the_rest_of_the_upgrade_does_not_disturb_a_remote_node(c):
     assert (c.changes(since), c.powered_off(since)) == ([], set())
 
 
+@pytest.mark.release  # The gate upgrades from the last release, below.
 def test_a_remote_node_recovers_from_a_dc_of_the_old_release(c):
     add_remote_node(c)
     c.lab["n2"].power_off()
@@ -100,7 +100,7 @@ def test_a_remote_node_recovers_from_a_dc_of_the_old_release(c):
     assert c.run("cibadmin --query --scope status").stdout.count('uname="r1"') == 1
 
 
-@pytest.mark.parametrize("release", tuple(RELEASES)[1:])
+@pytest.mark.parametrize("release", MAINLY_LAST_RELEASE)
 def test_a_remote_node_of_an_earlier_release_is_not_disturbed(release):
     remote_lab.skip_without_remoted()
     with Lab(3, remotes=1) as lab:

@@ -30,7 +30,7 @@ SERVERS_OWN = {
     "galera.cnf", "libvirtd.conf", "machine.xml", "my.cnf", "paf.conf", "pg_hba.conf", "postgresql.conf",
     "redis.conf", "sql", "vsftpd.conf",
 }  # fmt: skip
-"""Written to lab hosts by test_databases.py, test_virtual_machines.py and test_web_and_files.py in tests/real."""
+"""Written to lab hosts by test_databases.py, test_virtual_machines.py and test_web_and_files.py in tests/peers."""
 ANSIBLES_OWN = {"ini", "yml"}
 """An inventory and a playbook, which tests/machines/test_ansible.py runs."""
 PARSED = {"xml", "yaml", "ha.cf", "authkeys"}
