@@ -138,6 +138,7 @@ def test_a_node_is_fenced_in_the_tokens_name_and_confirmed_only_once_it_is_lost(
     assert answer(api.post("/v1/nodes/n2/fence", json={"action": "off"}))["outcome"] == "done"
     assert cluster.order("status n2") == "off"
     assert "token alice" in cluster.run("n1", "ha", "fencing", "history", "--output-as", "json").stdout
+    wait_for(lambda: "n2" not in cluster.run("n1", "crm_node", "--partition").stdout, "n2 has left the membership")
     assert "run twice" in str(answer(api.post("/v1/nodes/n2/confirm?dry_run=true")))
 
 
