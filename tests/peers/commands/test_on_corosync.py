@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import json
 import re
-import shutil
 import sys
 import tarfile
 from pathlib import Path
@@ -20,11 +19,10 @@ from lxml import etree
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.bench.lab_stack import COMMANDS
 from tests.lab.hosts import Lab
-from tests.real.support.legacy_lab import why_no_lab
+from tests.real.support.corosync_host import NEEDS_COROSYNC
 from tests.real.support.waiting import wait_for
 
-WHY_NOT = why_no_lab() or ("" if shutil.which("corosync", path="/usr/sbin") else "needs Debian's package corosync")
-pytestmark = pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT or "-")
+pytestmark = NEEDS_COROSYNC
 
 CONF = "/etc/corosync/corosync.conf"
 
