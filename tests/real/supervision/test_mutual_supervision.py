@@ -169,7 +169,7 @@ def test_the_fake_watchdog_is_petted_and_only_a_clean_stop_disarms_it() -> None:
         await_new_rmd(node, rmd)
         assert b"V" not in device.read_bytes()
         assert node.run("--stop").returncode == 0
-        assert device.read_bytes().endswith(b"V")
+        assert device.read_bytes().lstrip(b"1") == b"V", "it is disarmed once, at the end"
 
 
 def test_the_device_is_given_the_configured_times_and_its_boot_status_is_reported() -> None:

@@ -88,7 +88,7 @@ def test_an_expired_lease_stops_the_petting_even_after_a_takeover() -> None:
         wait_for(lambda: lease_file.load(node.root) is None, "it is given back")
         crmd.close()
         assert node.run("--stop").returncode == 0
-        assert device.read_bytes().endswith(b"V")
+        assert device.read_bytes().lstrip(b"1") == b"V", "it is disarmed once, at the end"
 
 
 def test_a_node_that_stops_with_an_active_lease_leaves_the_watchdog_running() -> None:
