@@ -21,9 +21,13 @@ def _case(name: str, server: Server) -> object:
 
 
 # The gate has the loss of the primary's host.
-@pytest.mark.parametrize("fault", ["power_off", pytest.param("kill_server", marks=pytest.mark.release)])
+@pytest.mark.parametrize(
+    "names", [("power_off",), pytest.param(("kill_server", "power_off"), marks=pytest.mark.release)], ids="-".join
+)
 @pytest.mark.parametrize("server", [_case(name, server) for name, server in SERVERS.items()])
-def test_no_acknowledged_write_is_lost(server: Server, fault: str) -> None:
+def test_no_acknowledged_write_is_lost(server: Server, names: tuple[str, ...]) -> None:
     with replicated(server) as database:
-        Faults(database).strike(fault)
+        faults = Faults(database)
+        for fault in names:
+            faults.strike(fault)
         assert database.judge_writes() > 0
