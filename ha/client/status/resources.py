@@ -135,17 +135,22 @@ def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
 
 def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
     """Yield a problem for each failed operation. The same failure on several nodes is reported once."""
-    alike: dict[tuple[str, str, str], list[str]] = {}
+    alike: dict[tuple[str, str, str], set[Node]] = {}
     for failure in (each for each in cluster.failed if each.resource_id not in skipped):
         resource = cluster.find(failure.resource_id)
         name = failure.resource_id if resource is None else resource.xml_id
         key = (name, str(failure.element.get("operation")), reason_of(failure))
-        alike.setdefault(key, []).append(failure.node.name)
+        alike.setdefault(key, set()).add(failure.node)
     for (name, task, reason), nodes in alike.items():
         yield warning(
-            f"{task} of {name} failed on {', '.join(dict.fromkeys(nodes))}: {reason}",
+            f"{task} of {name} failed on {_listed(cluster, nodes)}: {reason}",
             f"fix the cause, then: ha resource cleanup {name}",
         )
+
+
+def _listed(cluster: Cluster, nodes: Collection[Node]) -> str:
+    """Return the nodes' names in the order of the configuration. The status has the order in which they joined."""
+    return ", ".join(node.name for node in cluster.nodes if node in nodes)
 
 
 def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Iterator[Problem]:
@@ -159,7 +164,7 @@ def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Ite
     if not instance.managed and not is_in_maintenance and not instance.blocked:
         yield _unmanaged(instance)
     if len(instance.active) > 1 and instance.migration_target is None:  # an instance of a clone is on one node, too
-        places = ", ".join(node.name for node in instance.active)
+        places = _listed(instance.cluster, instance.active)
         yield error(f"{name} is active on several nodes: {places}", f"to see what the cluster does: ha explain {name}")
     threshold = instance.ban_after_failures
     if banned := [node.name for node in failing_nodes if 0 < threshold <= fail_count(node, instance)[0]]:

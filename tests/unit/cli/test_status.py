@@ -103,6 +103,13 @@ def test_the_same_failure_on_several_nodes_is_one_line(reason: str, told: str) -
     assert lines == [f"monitor of web failed on n1, n2: {told} | fix the cause, then: ha resource cleanup web"]
 
 
+@pytest.mark.parametrize(("rc", "words"), [(1, "failed on n1, n2:"), (0, "active on several nodes: n1, n2 ")])
+def test_a_problem_lists_its_nodes_in_the_same_order_whichever_joined_first(rc, words):
+    history = FAILED.format(rc=rc, status=0, reason="")
+    lines = said(n1=NODE.format("n2", history), n2=NODE.format("n1", history))
+    assert [line for line in lines if words in line], lines
+
+
 GROUP, CLONE = ("<group id='webs'>", "</group>"), ("<clone id='webs'>", "</clone>")
 NOWHERE = '<rsc_location id="never" rsc="webs" score="-INFINITY"><rule id="r" score="-INFINITY" boolean-op="or">' \
           '<expression id="e" attribute="#uname" operation="defined"/></rule></rsc_location>'  # fmt: skip
