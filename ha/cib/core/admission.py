@@ -29,7 +29,7 @@ from ha.cib.model.acl import PRIVILEGED_NAMES, Permissions, User, acls_apply_to
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import stamp
 from ha.cib.model.schema import Schema
-from ha.cib.model.ticket_writes import TicketWrite
+from ha.cib.model.ticket_writes import TicketWrite, may_concern_tickets
 from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import OPENING, ChangeRefused, Forward, Written
 from ha.machine import Local
@@ -59,6 +59,18 @@ class Admission:
         self._replies = replies
         self._callers = callers
         self._peer_wait = peer_wait
+
+    def is_for_next_ballot(self, requester: Requester, forward: Forward) -> bool:
+        """Return True for a program's write while ccm's view has quorum, but is not the view of this ballot.
+
+        That lasts from a change of membership until the DC is elected, and the write would be refused for lack of
+        quorum. A write of a ticket does not wait, because it may be a revocation.
+        """
+        view, write = self._context.membership, forward.write
+        if view is None or not view.quorate or view.id == self._followers.ballot.view:
+            return False
+        is_of_program = not forward.module and write.view is None
+        return is_of_program and not may_concern_tickets(write) and not self._can_hold(requester, forward)
 
     def admit(self, requester: Requester, forward: Forward) -> AppliedWrite | None:
         """Apply a write to the document, and return the change.

@@ -274,10 +274,10 @@ class Writer:
     # Writing ---------------------------------------------------------------------------------------------------------
 
     def write(self, node: str, forward: Forward) -> bool:
-        """Apply and replicate a write that was requested on `node`. Return False if this node is not leading."""
-        if self.phase is not Phase.LEADING:
-            return False
+        """Apply and replicate a write that was requested on `node`. Return False if it must be sent again later."""
         requester = Requester(node, forward.write.request_id)
+        if self.phase is not Phase.LEADING or self._admission.is_for_next_ballot(requester, forward):
+            return False
         applied = self._admission.admit(requester, forward)
         if applied is not None:
             seq = self._append_entry(applied.transaction, forward.write, applied.changes_configuration, applied.durable)

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from ha.ccm.msg import ERA, MembershipEvent
 from ha.cib.core.writer import Phase
 from ha.cib.language.refusal import Rc
@@ -147,6 +149,30 @@ def test_repeating_a_write_that_only_a_minority_has_is_refused() -> None:
     written = world.nodes["n1"].written(again)
     assert written is not None
     assert (written.outcome, written.rc) == ("refused", Rc.QUORUM)
+
+
+@pytest.mark.parametrize("writer", ["n1", "n3"])
+@pytest.mark.parametrize("node", ["n1", "n3"])
+def test_a_write_between_a_new_view_with_quorum_and_its_dc_waits_for_that_dc(node, writer):
+    world = three()
+    world.view("n1", "n3", writer=writer, has_dc=False)
+    request = world.option(node, "a", "b")
+    world.settle()
+    assert world.nodes[node].written(request) is None
+    for name in ("n1", "n3"):
+        world.introduce(name)
+    world.settle(0)
+    assert world.nodes[node].written(request).outcome == "committed"
+
+
+@pytest.mark.parametrize(("members", "wait_s", "reason"), [("n1", 0, "no quorum"), ("n1 n3", 21, "no DC was elected")])
+def test_a_write_in_a_new_view_that_gets_no_dc_is_refused_with_the_cause(members, wait_s, reason):
+    world = three()
+    world.view(*members.split(), has_dc=False)
+    request = world.option("n1", "a", "b")
+    world.settle(wait_s)
+    written = world.nodes["n1"].written(request)
+    assert (written.outcome, written.rc) == ("refused", Rc.QUORUM) and reason in written.reason
 
 
 def test_without_quorum_only_status_writes_by_daemons_are_accepted() -> None:

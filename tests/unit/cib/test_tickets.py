@@ -124,6 +124,12 @@ def test_any_other_write_of_tickets_needs_quorum(write):
     assert (written.outcome, written.rc) == ("refused", Rc.QUORUM) and world.digests("c") == before
 
 
+def test_a_revocation_does_not_wait_for_the_dc_of_a_new_view():
+    world = site()
+    world.view(*NODES, has_dc=False)
+    assert carry_out(world, "c", modify(state('granted="false"'))).outcome == "committed"
+
+
 def test_a_revocation_waits_for_a_cib_primary():
     world = split(site())
     view, node = world.views["c"][0], world.nodes["c"]

@@ -178,8 +178,13 @@ class World(Simulation):
 
     # Membership ------------------------------------------------------------------------------------------------------
 
-    def view(self, *names: str, writer: str = "", quorate: bool | None = None, is_survivor: bool = False) -> ViewId:
-        """Form a view of these nodes with `writer` (default: the first) as DC. By default a majority is quorate."""
+    def view(
+        self, *names: str, writer: str = "", quorate: bool | None = None, is_survivor: bool = False, has_dc: bool = True
+    ) -> ViewId:
+        """Form a view of these nodes with `writer` (default: the first) as DC. By default a majority is quorate.
+
+        Without `has_dc`, only ccm reports the view, and `introduce` ends the election.
+        """
         self.instance += 1
         writer = writer or names[0]
         quorum = len(names) * 2 > len(self.nodes) if quorate is None else quorate
@@ -190,10 +195,10 @@ class World(Simulation):
         )  # fmt: skip
         for name in names:
             self.views[name] = (view, writer)
-            self.introduce(name)
+            self.introduce(name, has_dc)
         return view.id
 
-    def introduce(self, name: str) -> None:
+    def introduce(self, name: str, has_dc: bool = True) -> None:
         """Send a cib the messages that ccm and crmd send after a change of view or a reconnection."""
         known = self.views.get(name)
         if known is None:
@@ -202,9 +207,9 @@ class World(Simulation):
         node = self.nodes[name]
         event = "NEW_MEMBERSHIP" if view.quorate else "INVALID"
         node.receive(Local("ccm"), MembershipEvent(event=event, view=view))
-        if name == writer:
+        if has_dc and name == writer:
             node.receive(Local("crmd"), Lead(view=view.id, members=view.names()))
-        else:
+        elif has_dc:
             node.receive(Local("crmd"), Follow(view=view.id, writer=writer))
 
     def restart(self, name: str, power: bool = False) -> None:
