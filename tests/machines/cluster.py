@@ -135,7 +135,8 @@ class Cluster:
         """Wait until all other nodes are online and the cluster has nothing left to do."""
         online = [name for name in self.nodes if name not in without]
         self.await_nodes(online)
-        self.run(online[0], "crm_resource --wait")
+        for name in online:  # each node publishes the last results in its own time
+            self.run(name, "crm_resource --wait")
 
     def check_services(self, without: Iterable[str] = ()) -> None:
         """Assert, from the machines' processes, that the group runs on one node and the clone on all but `without`."""

@@ -245,6 +245,7 @@ def apply_and_check(c, old, new, node):
     """Apply the model `new`, and return its plan."""
     file, saved = c.folder / "cluster.yaml", c.folder / "plan.json"
     file.write_text(json.dumps(new.document()))
+    c.await_replication()
     made = c.run(node, "ha", "plan", "--file", str(file), "--save", str(saved), check=False)
     assert made.returncode == 0, made.stderr
     plan, running, known = load(saved), services(c), len(calls(c))

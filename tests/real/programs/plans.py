@@ -138,6 +138,7 @@ class Trial:
         """Plan one change, perhaps interrupt it, apply it, and compare. Raises AssertionError on a mismatch."""
         node = self.chance.choice(self.c.layout.nodes)
         command = self.changes.draw()
+        self.c.await_replication()
         made = self.c.run(node, "ha", "plan", "--save", str(self.file), "--", *command, check=False)
         assert made.returncode == 0, (command, made.stdout, made.stderr)
         plan = load(self.file)
@@ -148,7 +149,7 @@ class Trial:
         interrupted = self.chance.random() < INTERRUPTED
         if interrupted:
             self.c.run(node, *self.changes.interruption())
-            self.c.run(node, "crm_resource", "--wait")
+            self.c.settle()
         before = len(self.c.events())
         applied = self.c.run(self.chance.choice(self.c.layout.nodes), "ha", "apply", str(self.file), check=False)
         seen = [event for event in self.c.events()[before:] if event.action in {"start", "stop"}]

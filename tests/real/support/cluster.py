@@ -14,10 +14,13 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from ha.cib.io.reader import CibReader
+from ha.cib.msg import CibCopy, Version
 from ha.ipc.links import WORKERS
 from ha.playground import cluster, control
 from ha.playground.layout import Layout, PlaygroundError, Profile, create, load
 from ha.root import Root
+from tests.real.support.waiting import wait_for
 
 AGENT = Path(__file__).parent / "agents" / "recorder"
 
@@ -55,7 +58,9 @@ class TestCluster:
     # Configuration ---------------------------------------------------------------------------------------------------
 
     def load(self, xml: str) -> None:
+        """Merge `xml` into the CIB, and wait until a command finds it on any node."""
         cluster.load_configuration(self.layout, xml.encode(), "the test's configuration")
+        self.await_replication()
 
     def recorder(
         self, name: str, *, start_delay: float = 0, stop_delay: float = 0, monitor: str = "1s", named: bool = False
@@ -98,7 +103,26 @@ class TestCluster:
         )
 
     def settle(self, *nodes: str, timeout_s: float = 60) -> None:
+        """Wait until the nodes form an idle cluster, and each of them has the results in its copy of the CIB."""
         cluster.await_cluster(self.layout, nodes or self.layout.nodes, timeout_s)
+        self.await_replication(*nodes)
+
+    def await_replication(self, *nodes: str) -> None:
+        """Wait until each running node has published the CIB that the most advanced of them has now.
+
+        A write returns when its own node has published it. The other nodes have stored it by then, but publish it a
+        moment later, and a command can be quicker than that.
+        """
+        nodes = nodes or self.layout.nodes
+        newest = max(self._cib_versions(nodes))
+        wait_for(lambda: min(self._cib_versions(nodes)) >= newest, f"{' '.join(nodes)} have the CIB {newest}")
+
+    def _cib_versions(self, nodes: tuple[str, ...]) -> Iterator[Version]:
+        for node in nodes:
+            if cluster.state(self.layout, node) is not None:
+                with contextlib.closing(CibReader(self.layout.root(node))) as reader:
+                    if isinstance(copy := reader.read(), CibCopy):
+                        yield copy.version
 
     def events(self) -> list[AgentEvent]:
         found = []
@@ -153,7 +177,9 @@ def running(
         for node in layout.nodes:
             prepare(layout.root(node))
         cluster.start(layout, lambda text: None)
-        yield kind(layout, folder)
+        made = kind(layout, folder)
+        made.await_replication()
+        yield made
 
 
 @contextlib.contextmanager

@@ -78,8 +78,10 @@ class LabCluster(TestCluster):
         return done
 
     def settle(self, *nodes: str, timeout_s: float = 60) -> None:
-        self.stack.wait_ready([self.lab[name] for name in nodes or self.layout.nodes], timeout_s)
-        self.run(self.layout.nodes[0], "crm_resource", "--wait", "--timeout", f"{timeout_s:g}s")
+        nodes = nodes or self.layout.nodes
+        self.stack.wait_ready([self.lab[name] for name in nodes], timeout_s)
+        for name in nodes:
+            self.run(name, "crm_resource", "--wait", "--timeout", f"{timeout_s:g}s")
 
     def where(self, resource: str) -> list[str]:
         found = []

@@ -185,6 +185,7 @@ def test_erasing_and_replacing_the_cib_keeps_tokens_as_they_are(cluster, root, s
     expected = tokens.list_tokens(root)
     for arguments in (("--erase", "--force"), ("--replace", "--xml-file", str(old))):
         cluster.run("n2", "cibadmin", *arguments)
+        cluster.await_replication()
         assert [tokens.list_tokens(cluster.layout.root(node)) for node in cluster.layout.nodes] == [expected] * 3
     cluster.settle()
 
