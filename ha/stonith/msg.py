@@ -12,6 +12,7 @@ import msgspec
 
 import ha.machine
 from ha.ccm.msg import ViewId
+from ha.cib.msg import Version
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"stonith.{name}"):
@@ -51,6 +52,8 @@ class FenceNode(Message, frozen=True, kw_only=True):
     """Why the node must be fenced, as text for the log and the history."""
     remote: RemoteTarget | None = None
     """Set by the DC for a remote node. For an operator's request, stonithd reads it from the CIB."""
+    cib_version: Version | None = None
+    """Set by the DC for an unfencing: the configuration whose device definitions it will record as applied."""
 
 
 class FenceIfOff(Message, frozen=True, kw_only=True):
@@ -205,6 +208,8 @@ class RunDevice(Message, frozen=True, kw_only=True):
     remote: RemoteTarget | None = None
     skips_delays: bool = False
     skips_random_delay: bool = False
+    cib_version: Version | None = None
+    """As in FenceNode."""
 
 
 class DeviceRan(Message, frozen=True, kw_only=True):

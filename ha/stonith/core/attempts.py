@@ -195,6 +195,7 @@ class Attempts:
             remote=request.remote,
             skips_delays=request.skips_delays,
             skips_random_delay=request.skips_random_delay,
+            cib_version=request.cib_version,
         )
         request.attempt = step
         limit_ms = attempt_limit_ms(self._registry, device, step.target, action, step.timeout_ms)

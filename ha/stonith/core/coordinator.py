@@ -158,6 +158,7 @@ class Coordinator:
             remote=message.remote,
             skips_delays=message.skips_delays,
             skips_random_delay=message.wins_race and is_even,
+            cib_version=message.cib_version,
         )
         self._requests[request.key] = request
         because = f": {request.cause}" if request.cause else ""
@@ -232,10 +233,10 @@ class Coordinator:
             return  # the timer fired just before it was disarmed
         request.state = "held"
         request.rate_limited = False
-        busy = any(r.target == request.target and r.state == "trying" for r in self._requests.values())
-        if busy or not self._registry.known:
+        if self._is_target_busy(request) or not self._registry.known:
             return
         wait_until = request.due_ms + METADATA_WAIT_MS if self._registry.is_reading else 0
+        wait_until = max(wait_until, self._registry.await_version(request.cib_version))
         lacks_session = request.remote is None and request.target in self._registry.configuration.remote_nodes
         if lacks_session:
             wait_until = max(wait_until, self._remote_targets.look_up(request))
@@ -248,6 +249,15 @@ class Coordinator:
         if lacks_session:
             request.remote = RemoteTarget()
         self.attempts.start(request)
+
+    def _is_target_busy(self, request: Request) -> bool:
+        """Return True if another request for the target is being tried, or an earlier unfencing of it is held.
+
+        A fencing must not overtake that unfencing, which would then undo it.
+        """
+        of_target = [each for each in self._requests.values() if each.target == request.target]
+        earlier = of_target[: of_target.index(request)]
+        return any(each.state == "trying" for each in of_target) or any(each.cib_version for each in earlier)
 
     def on_target_state(self, message: Answer) -> None:
         """Start the request that has waited for the state of its remote node."""

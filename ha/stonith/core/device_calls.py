@@ -5,7 +5,7 @@ A RunDevice message is answered from an earlier result, joined to an equal pendi
 device. A result is sent, then saved, and only then is its job dropped, so a restart never repeats the call.
 
 A step is held briefly while this node reads its agent's metadata, which decides the host check and the parameter that
-names the target.
+names the target. An unfencing is also held until this node has the DC's configuration (`registry`).
 
 If the coordinator is the target or has left the cluster, it cannot announce the fencing. This node then does so.
 """
@@ -64,7 +64,7 @@ class DeviceCalls:
         self._adopted: dict[str, RunDevice | None] = {}
         """The keys of the previous stonithd's running jobs, each with its request if that was received again."""
         self._held: dict[str, tuple[RunDevice, str]] = {}
-        """The steps that wait for their agent's metadata, by key, each with its coordinator."""
+        """The steps that wait for the configuration or their agent's metadata, by key, each with its coordinator."""
         self._joined: dict[tuple[str, str, str, str, bool], dict[str, str]] = {}
         """The requests (key and coordinator) that a pending call also answers, since a new DC repeats its
         predecessor's.
@@ -120,6 +120,10 @@ class DeviceCalls:
             pending.requester = requester
             if step.key in self._adopted:
                 self._adopted[step.key] = step
+            return
+        if (wait_until := self._registry.await_version(step.cib_version)) > self._outbox.now:
+            self._held[step.key] = (step, requester)
+            self._outbox.arm_at("held", wait_until)
             return
         refusal = self._refusal(step)
         if refusal:

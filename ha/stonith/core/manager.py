@@ -455,7 +455,7 @@ class FenceManager:
                 self._coordinator.on_deadline(name)
             case "repeat":
                 self._coordinator.attempts.repeat(name)
-            case "metadata":
+            case "metadata" | "held":
                 self._device_calls.run_held()
             case "delay":
                 self._executor.on_delay_passed(timer)
@@ -475,7 +475,7 @@ class FenceManager:
                 self._sbd_monitor.check()
             case "armed":
                 self._watch_disarming()
-            case "options":
+            case "options" | "version":
                 self._registry.query()
             case "query":
                 self._registry.on_query_timeout()

@@ -3,13 +3,18 @@
 
 The configuration is queried again whenever the cib reports a change that may affect fencing. Only one query is pending
 at a time. Changes that arrive meanwhile cause one more.
+
+Problem. The DC unfences a node when a device's definition has changed, and records the new definition as applied. Its
+request can reach a stonithd before that change does.
+
+Rule. The request names the DC's configuration, and waits until this node has read it, for at most VERSION_WAIT_MS.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from ha.cib.msg import Answer, Changed, Query
+from ha.cib.msg import Answer, Changed, Query, Version
 from ha.machine import Execute, Instant, Local, Outbox
 from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.watchdogs import Watchdogs
@@ -27,6 +32,10 @@ LIST_VALID_MS = 60_000
 """An older list of targets is read again before a fencing, because a virtual machine may have moved."""
 METADATA_WAIT_MS = 2_000
 """How long a request waits for agent metadata that is still being read. An agent may never deliver it."""
+VERSION_WAIT_MS = 2_000
+"""After this time an unfencing uses the devices that this node knows, because a slow cib must not keep it out."""
+VERSION_POLL_MS = 25
+"""The cib does not report the new epoch of an election, which changes no section, so it is asked."""
 UNREADABLE = AgentCapabilities(known=False)
 NO_REMOTE_WATCHDOG = "stonith-watchdog-timeout does not apply to a remote node, which needs a fence device"
 """pacemaker-remoted does not report whether a watchdog would reset its host."""
@@ -59,6 +68,9 @@ class Registry:
         """A change arrived while the query was pending."""
         self._is_current = False
         """True if `configuration` includes every relevant change that the cib has reported."""
+        self._version = self._awaited = Version(0, 0, 0)
+        """The version of the CIB that was last read, and the newest one that a request has named."""
+        self._awaited_until: Instant = 0
 
     # The CIB ---------------------------------------------------------------------------------------------------------
 
@@ -66,6 +78,7 @@ class Registry:
         """Handle a CIB change: read the configuration if it is included, or query it if fencing may be affected."""
         if message.whole:
             self._asked = ""  # a pending query may have been lost in a restart of the cib, and is no longer needed
+            self._version = message.version
             self.read(message.whole)
             return
         if message.sections and set(message.sections) <= {"status", "cib"}:
@@ -105,9 +118,21 @@ class Registry:
             return  # the timer repeats the query
         self._asked = ""
         self._outbox.disarm("query")
+        self._version = message.version or self._version
         self.read(message.xml)
         if self._stale:
             self.query()
+        elif self._version < self._awaited and self._outbox.now < self._awaited_until:
+            self._outbox.arm_in("version", VERSION_POLL_MS)
+
+    def await_version(self, version: Version | None) -> Instant:
+        """Return the time until which a request that names this version should wait, or 0. Query the cib if so."""
+        if version is None or version <= self._version:
+            return 0
+        if version > self._awaited:
+            self._awaited, self._awaited_until = version, self._outbox.now + VERSION_WAIT_MS
+            self.query()
+        return self._awaited_until
 
     def on_query_timeout(self) -> None:
         """Repeat a query that has failed or was not answered. It keeps its id, so that a late answer still counts."""

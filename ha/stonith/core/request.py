@@ -8,6 +8,7 @@ from typing import Literal
 from msgspec import Struct
 
 from ha.ccm.msg import ViewId
+from ha.cib.msg import Version
 from ha.machine import Client, Instant, Local, Outbox
 from ha.stonith.core.plan import Plan
 from ha.stonith.msg import FenceAction, Fenced, FenceEvent, RemoteTarget, RunDevice
@@ -71,6 +72,8 @@ class Request(Struct, eq=False):
     """The target's latest known incarnation when the request arrived."""
     remote: RemoteTarget | None = None
     """Set if the target is a remote node, at the latest when the first step is tried."""
+    cib_version: Version | None = None
+    """As in FenceNode."""
 
     @property
     def life(self) -> str:

@@ -7,6 +7,7 @@ import pytest
 
 from ha.attrd.msg import UpdateAttribute
 from ha.ccm.msg import ArbiterChoice
+from ha.cib.msg import Changed, Version
 from ha.crm.core.dc.triggers import Demand
 from ha.remote.msg import SessionBegun
 from ha.stonith.msg import Fenced, FenceNode
@@ -74,6 +75,14 @@ def test_only_unfencing_marks_a_node_as_unfenced(action):
     dc.request_event("stonith", "n3", stonith_action=action)
     fence(dc, "n3", action=action, request_id=dc.take(FenceNode)[0].request_id)
     assert ("#node-unfenced" in [each.name for each in dc.take(UpdateAttribute)]) == (action == "on")
+
+
+@pytest.mark.parametrize(("action", "version"), [("on", Version(1, 7, 0)), ("off", None), ("reboot", None)])
+def test_only_unfencing_names_a_configuration_to_wait_for(action, version):
+    dc = LoneDc(options=FENCING)
+    dc.give("cib", Changed(generation=9, version=Version(1, 7, 3), digest="", sections=("status",)))
+    dc.request_event("stonith", "n3", stonith_action=action)
+    assert [each.cib_version for each in dc.take(FenceNode)] == [version]
 
 
 @pytest.mark.parametrize(("ok", "demand"), [(True, Demand.DUE), (False, Demand.NONE)])

@@ -6,6 +6,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from ha.cib.msg import Version
+from ha.stonith.core.registry import VERSION_POLL_MS, VERSION_WAIT_MS
 from ha.stonith.model.agent_metadata import parse_metadata
 from ha.stonith.model.execution import FenceMetadata, RunFenceAgent
 from tests.unit.stonith.world import FAILS, METADATA, OK, Behaviour, World, primitive
@@ -33,6 +35,61 @@ def test_on_target_unfencing_runs_on_the_target() -> None:
     world.advance(1_000)
     assert world.called() == ["n2: keys on n2", "n2: port on n2"]
     assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
+
+
+def changed_but_on(node, before):
+    """Return a world whose device has a new definition, which this node's cib has not published yet."""
+    world = World("")
+    world.metadata = ON_TARGET
+    world.configure(before)
+    world.nodes[node].old_cib, world.version = (world.configuration, world.version), Version(0, 2, 0)
+    world.configure(primitive("keys", pcmk_host_list="n1 n2 n3", disks="a,b"))
+    return world
+
+
+def disks(world):
+    return [call.request.options["disks"] for call in world.calls if call.request.action == "on"]
+
+
+ONE_DISK = primitive("keys", pcmk_host_list="n1 n2 n3", disks="a")
+
+
+@pytest.mark.parametrize(("node", "target"), [("n1", "n1"), ("n1", "n2"), ("n2", "n2")])
+@pytest.mark.parametrize("before", ["", ONE_DISK])
+def test_unfencing_waits_for_the_definition_that_the_dc_has(before, node, target):
+    world = changed_but_on(node, before)
+    world.nodes["n1"].fences(target, "on", cib_version=world.version)
+    world.advance(500)
+    assert (disks(world), world.nodes["n1"].fenced()) == ([], [])
+    world.nodes[node].old_cib = None
+    world.advance(VERSION_POLL_MS + OK.duration_ms)
+    assert disks(world) == ["a,b"]
+    assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
+
+
+@pytest.mark.parametrize("node", ["n1", "n2"])
+def test_a_cib_that_stays_behind_only_delays_the_unfencing(node):
+    world = changed_but_on(node, ONE_DISK)
+    world.nodes["n1"].fences(node, "on", cib_version=world.version, timeout_ms=1_000)
+    world.advance(VERSION_WAIT_MS + OK.duration_ms)
+    assert disks(world) == ["a"]
+    assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
+
+
+def test_a_fencing_does_not_overtake_an_unfencing_that_waits():
+    world = changed_but_on("n1", ONE_DISK)
+    world.nodes["n1"].fences("n2", "on", cib_version=world.version)
+    world.nodes["n1"].fences("n2", "off", key="f2")
+    world.advance(VERSION_WAIT_MS + 1_000)
+    assert world.called() == ["n2: keys on n2", "n1: keys off n2"]
+
+
+def test_unfencing_does_not_wait_after_an_election_has_raised_the_epoch():
+    world = world_of(ON_TARGET)
+    world.version = Version(0, 2, 0)
+    world.nodes["n1"].fences("n2", "on", cib_version=world.version)
+    world.advance(0)
+    assert world.called() == ["n2: keys on n2"]
 
 
 def test_unfencing_fails_if_any_device_fails() -> None:

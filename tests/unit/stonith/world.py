@@ -92,6 +92,8 @@ class Node(Worker):
         self.lrmd: list[DeviceOperationDone] = []
         self.sbd = Daemon()
         self.msgwait_s: int | OSError = 10
+        self.old_cib: tuple[str, Version] | None = None
+        """The configuration and version with which this node's cib answers while it is behind."""
         self.start()
 
     def start(self) -> None:
@@ -140,8 +142,8 @@ class Node(Worker):
                 if self.world.node_states is not None:
                     self.give(Received(Local("cib"), Answer(request_id=query.request_id, xml=self.world.node_states)))
             case Send(Local("cib"), Query() as query):
-                answer = Answer(request_id=query.request_id, xml=self.world.configuration)
-                self.give(Received(Local("cib"), answer))
+                xml, version = self.old_cib or (self.world.configuration, self.world.version)
+                self.give(Received(Local("cib"), Answer(request_id=query.request_id, xml=xml, version=version)))
             case Send(Remote(node, "stonithd"), message):
                 self.world.mail.append((self.name, node, message))
             case Send(Everyone("stonithd"), message):
@@ -255,6 +257,7 @@ class World(Simulation):
         """The nodes that answer after their fencing. No agent stops a node here, but the others are silent then."""
         self.calls: list[Call] = []
         self.generation = 0
+        self.version = Version(0, 1, 0)
         self.nodes = {name: Node(self, name) for name in names}
         self.settle()
 
@@ -270,7 +273,7 @@ class World(Simulation):
     def changed(self, *, whole: bool, sections: tuple[str, ...] = ()) -> Changed:
         self.generation += 1
         text = f"<cib>{self.configuration}</cib>" if whole else ""
-        return Changed(generation=self.generation, version=Version(0, 1, 0), digest="", whole=text, sections=sections)
+        return Changed(generation=self.generation, version=self.version, digest="", whole=text, sections=sections)
 
     def configure(self, resources: str) -> None:
         """Replace the resources section and notify all nodes of the change."""

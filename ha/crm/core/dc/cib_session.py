@@ -81,6 +81,12 @@ class CibSession:
         """True if this node is the DC of the current view and has loaded the CIB, so that it may write."""
         return self._role.is_dc and self.is_loaded
 
+    @property
+    def configuration_version(self) -> Version | None:
+        """The first version with the newest configuration that the scheduler can have read."""
+        published = self._subscription.version
+        return None if published is None else Version(published.admin_epoch, published.epoch, 0)
+
     def all_writes_published(self) -> bool:
         """Return True if the CIB in shared memory, which the scheduler reads, contains all of the DC's writes."""
         published = self._subscription.version

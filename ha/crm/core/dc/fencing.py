@@ -51,7 +51,7 @@ class Fencing:
         self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
         self._timeline = local.timeline
         self._status, self._fail_counts, self._triggers = shared.status, shared.fail_counts, shared.triggers
-        self._transition = shared.transition
+        self._cib, self._transition = shared.cib, shared.transition
         self._losses, self._confirmations = losses, confirmations
         self.requests: dict[str, FencingRequest] = {}
         self.failed_attempts: dict[str, int] = {}
@@ -108,6 +108,7 @@ class Fencing:
             request_id=self._context.new_request_id(), target=target, action=kind,
             timeout_ms=timeout_ms, delay_ms=delay_ms, race_delay_ms=race_delay_ms, wins_race=wins_race,
             view=self._membership.view_id, cause=cause, remote=self._remote_target(target),
+            cib_version=self._cib.configuration_version if kind == "on" else None,
         )  # fmt: skip
         self.requests[message.request_id] = FencingRequest(message, action, target not in self._membership.members)
         self._timeline.on_fencing(target, kind)
