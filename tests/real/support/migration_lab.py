@@ -156,13 +156,14 @@ class Move:
         wait_for(lambda: self.answers()[-1:] == self.holders("web"), "the client sees the page's node", PATIENCE_S)
 
     def page_moves(self) -> list[str]:
-        """Return the nodes that served the page. Outages are allowed only during a move."""
+        """Return the nodes that served the page. Outages are allowed only during a move.
+
+        A move need not show as an outage: TCP repeats the client's unanswered request, and the new node may answer it.
+        """
         self.await_page()
         answers = self.answers()
-        for before, after in zip(answers, answers[2:], strict=False):
-            assert before != after or before == "nobody", f"the page was away without moving: {answers}"
         served = [answer for answer in answers if answer != "nobody"]
-        assert all(one != next_one for one, next_one in pairwise(served))
+        assert all(one != next_one for one, next_one in pairwise(served)), f"an outage without a move: {answers}"
         starts = [event.host for event in self.lab.events() if event.resource == "web" and event.action == "start"]
         assert served == starts, "nothing was restarted"
         return served
