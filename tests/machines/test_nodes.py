@@ -49,6 +49,7 @@ def add_and_delete_a_node(cluster, layer):
         if layer == "corosync":
             cluster.run("n4", "systemctl disable --now corosync")
             change_corosync_conf(cluster, lambda text: text.replace(FOURTH_NODE, ""))
+        cluster.run_on_all("while crm_node --partition | grep -qw n4; do sleep 0.2; done")  # A member is not deleted.
         cluster.run("n1", "ha node delete n4")
     cluster.check_services()
     assert [node["name"] for node in cluster.status("n2")["nodes"]] == ["n1", "n2", "n3"]
