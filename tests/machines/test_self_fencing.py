@@ -65,13 +65,20 @@ def kill_worker(machine, worker):
     return processes
 
 
+def kill_and_await_replacement(machine, worker):
+    """A killed process is listed until it has exited, so only another pid shows that the worker is back."""
+    killed = {process.pid for process in kill_worker(machine, worker)}
+    assert killed
+    name = f"ha-{worker} {machine.name}"
+    wait_until(lambda: {process.pid for process in machine.processes(name)} - killed, TIMEOUT_S, what=worker)
+
+
 def kill_single_workers(cluster):
     """The node runs only the clone, so it must keep its lease while the next step takes the group's node away."""
     machine = next(each for each in cluster.machines if each.name != cluster.group_node())
     for worker in ("heartbeat", "ccm", "crmd", "lrmd", "stonithd", "apphbd", "rmd"):
         with cluster.disturbing():
-            assert kill_worker(machine, worker)
-            wait_until(lambda name=f"ha-{worker} {machine.name}": machine.processes(name), TIMEOUT_S, what=worker)
+            kill_and_await_replacement(machine, worker)
 
 
 def mute_the_heartbeat_of_the_groups_node(cluster, devices):
