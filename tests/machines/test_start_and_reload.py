@@ -13,7 +13,9 @@ IDLE_EMERGENCY_SHELL = "[Unit]\nDefaultDependencies=no\n[Service]\nExecStart=/bi
 
 
 def assert_fails(cluster, verb, cause):
-    status = cluster.run("n1", f"! systemctl {verb} heartbeat && {{ systemctl status --full heartbeat; true; }}")
+    cluster.run("n1", f"! systemctl {verb} heartbeat")
+    # The status takes the cause from the journal, and journald may not have read rmd's last output yet.
+    status = cluster.run("n1", "journalctl --sync; systemctl status --full heartbeat; true")
     assert cause in status
     assert ("Active: failed" if verb == "start" else "Active: active") in status
 
