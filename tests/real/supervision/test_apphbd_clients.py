@@ -56,6 +56,15 @@ def dial(node: Node) -> socket.socket:
     return link
 
 
+def next_event(watcher: Connection, module: str) -> str:
+    """Return the next event of `module`. A subscriber also gets those of rmd and the workers, which may be late."""
+    while True:
+        message = watcher.receive(20_000)
+        assert isinstance(message, ClientEvent)
+        if message.module == module:
+            return message.event
+
+
 def test_an_application_is_watched_and_its_events_are_reported() -> None:
     with Node({"one": BEATING}).start() as node, Connection.open(node.root, "apphbd", program="test") as watcher:
         watcher.ask(Subscribe(), 5000)
@@ -64,16 +73,12 @@ def test_an_application_is_watched_and_its_events_are_reported() -> None:
             assert ask(link, registration(b"demo")) == 0
             assert ask(link, registration(b"demo")) == errno.EEXIST
             assert ask(link, request(b"setint", struct.pack("@L", 50))) == 0
-            silent = watcher.receive(20_000)
-            assert isinstance(silent, ClientEvent) and silent.event == "NOHB" and silent.module == "demo/one"
-            link.sendall(request(b"hb"))
-            back = watcher.receive(20_000)
-            assert isinstance(back, ClientEvent) and back.event == "HBAGAIN"
-            assert ask(link, request(b"setint", struct.pack("@L", 0))) == 0
-            shown = watcher.ask(GetClients(), 5000)
-            assert isinstance(shown, Clients) and "demo/one" in {line.module for line in shown.clients}
-        gone = watcher.receive(20_000)
-        assert isinstance(gone, ClientEvent) and gone.event == "HUP"
+            assert next_event(watcher, "demo/one") == "NOHB"
+            # One write, so that the 50 ms cannot pass again between the two requests.
+            assert ask(link, request(b"hb") + request(b"setint", struct.pack("@L", 0))) == 0
+            assert next_event(watcher, "demo/one") == "HBAGAIN"
+            assert "demo/one" in watched(node)
+        assert next_event(watcher, "demo/one") == "HUP"
         wait_for(lambda: "demo/one" in node.log() and "HUP" in node.log(), "rmd wrote it down")
 
 
@@ -146,15 +151,13 @@ def test_a_python_program_is_watched_until_it_exits_cleanly() -> None:
         watcher.ask(Subscribe(), 5000)
         with Application.register(node.root, "backup", "nightly", interval_ms=60_000, warntime_ms=30_000) as backup:
             backup.beat()
-        left = watcher.receive(20_000)
-        assert isinstance(left, ClientEvent) and (left.module, left.event) == ("backup/nightly", "HBUNREG")
+        assert next_event(watcher, "backup/nightly") == "HBUNREG"
         with (
             pytest.raises(ZeroDivisionError),
             Application.register(node.root, "backup", "nightly", interval_ms=60_000),
         ):
             raise ZeroDivisionError
-        failed = watcher.receive(20_000)
-        assert isinstance(failed, ClientEvent) and (failed.module, failed.event) == ("backup/nightly", "HUP")
+        assert next_event(watcher, "backup/nightly") == "HUP"
         with pytest.raises(Refused, match="Register: Invalid argument"):
             Application.register(node.root, "backup", "n" * 300, interval_ms=60_000)
 
