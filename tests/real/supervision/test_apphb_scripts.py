@@ -139,7 +139,8 @@ def test_the_command_ends_with_the_process_that_a_recovery_kills(node: Node) -> 
 
 def test_a_hung_script_is_detected_by_the_next_apphbd(node: Node) -> None:
     with apphb(node, "beat", "backup", "--interval-ms", "1000") as process:
-        wait_for((node.root.run_dir / "applications").exists, "the registration is kept")
+        kept = node.root.run_dir / "applications"
+        wait_for(lambda: kept.exists() and json.loads(kept.read_text())[0]["interval_ms"] == 1000, "it has registered")
         process.send_signal(signal.SIGSTOP)  # so that no event is sent before the test subscribes
         kill_and_await(node, "apphbd")
         with events_of(node) as events:
