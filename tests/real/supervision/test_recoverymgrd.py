@@ -108,7 +108,7 @@ def test_a_hung_client_is_killed_and_its_script_runs_as_its_user_in_isolation() 
 
 def test_a_failing_script_is_reported_and_the_next_run_is_delayed() -> None:
     with Node({}) as node:
-        out = prepare(node, whom(), status=3, settings="kill = no interval_ms = 700")
+        out = prepare(node, whom(), status=3, settings="kill = no interval_ms = 3000")
         node.start()
         with start_application(node) as first:
             wait_for((out / f"said.{first.pid}").exists, "the script runs")
