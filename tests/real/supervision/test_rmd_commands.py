@@ -57,7 +57,7 @@ def test_update_adds_removes_and_changes_programs() -> None:
         answer = node.supervisorctl("update")
         assert "two: removed process group" in answer
         assert "three: added process group" in answer
-        assert node.state("three") == "RUNNING"
+        wait_for(lambda: node.state("three") == "RUNNING", "the added worker runs")
         assert node.pid("one") == one
 
 

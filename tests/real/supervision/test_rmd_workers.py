@@ -234,7 +234,7 @@ def test_a_misconfigured_worker_aborts_the_start_with_its_own_message() -> None:
         done = node.run()
         assert done.returncode == 1
         assert done.stderr == "rmd: one cannot start: test.cf:1: this is a mistake\n"
-        assert node.rmd_pid is None
+        wait_for(lambda: node.rmd_pid is None, "rmd has ended")
         assert node.log("one").count("mistake") == 1
 
 
