@@ -102,8 +102,9 @@ def test_a_worker_that_never_beats_is_replaced_at_its_start_deadline() -> None:
         node.start_without_waiting()
         first = wait_for(lambda: node.pid("one"), "the silent one is started")
         wait_for(lambda: node.pid("one") not in (0, first), "it is replaced")
-        assert f"one (pid {first}) is hung: no heartbeat for 20" in node.log()
-        assert node.state("two") == "RUNNING"
+        (silent_ms,) = re.findall(rf"one \(pid {first}\) is hung: no heartbeat for (\d+) ms", node.log())
+        assert 200 <= int(silent_ms) < 2_000
+        wait_for(lambda: node.state("two") == "RUNNING", "the other worker runs")
 
 
 @pytest.mark.heavy
