@@ -18,6 +18,7 @@ from pathlib import Path
 import pytest
 
 from ha.rmd.io.notify import PLACE
+from tests.real.supervision import test_apphbd_clients
 from tests.real.support.rmd_node import FAST_PAIR, Node, alive, children_of
 from tests.real.support.waiting import wait_for
 
@@ -97,7 +98,8 @@ def test_mainpid_survives_an_apphbd_restart_and_ends_with_the_program() -> None:
     watched = stanza("ready", "main", "beat", environment="HA_WATCHDOG_MS=1000")
     with Node({"wrapper": watched}, rmd_cf=FAST_PAIR).start() as node:
         pid = node.pid("wrapper")
-        [main] = wait_for(lambda: children_of(pid), "it has forked")
+        wait_for(lambda: test_apphbd_clients.watched(node).get("wrapper") == "forked", "apphbd has read MAINPID")
+        [main] = children_of(pid)
         former = node.pid("apphbd")
         os.kill(former, signal.SIGKILL)
         node.await_replacement("apphbd", former)

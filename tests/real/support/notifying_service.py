@@ -49,7 +49,7 @@ def name_a_main_process() -> None:
     read, write = os.pipe()
     pid = os.fork()
     if pid != 0:
-        say(f"MAINPID={pid}")
+        say(f"MAINPID={pid}\nSTATUS=forked")
         os.write(write, b"x")
         signal.pause()
     os.read(read, 1)
