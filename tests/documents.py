@@ -9,6 +9,7 @@ command above them. Comments on the lines directly above a block say how it is t
     <!-- before: COMMAND -->    the test first runs this command, for example to plant a fault; may be repeated
     <!-- wait for: COMMAND -->  the test first repeats this command until it succeeds; may be repeated
     <!-- exit status: 1 0 -->   the exit status of each of the block's commands, if not all are 0
+    <!-- any node: WHY -->      the output may name other nodes than the block shows
     <!-- release check: WHY --> the gate leaves the whole page to `make release-check`; say what it runs instead
 """
 
@@ -26,7 +27,7 @@ DOCUMENTS = [
     *(REPOSITORY / name for name in ("README.md", "CONTRIBUTING.md", "SECURITY.md")),
     *sorted((REPOSITORY / "docs").rglob("*.md")),
 ]
-COMMENT = re.compile(r"\s*<!-- (not run|file|before|wait for|exit status|release check): (.+) -->")
+COMMENT = re.compile(r"\s*<!-- (not run|file|before|wait for|exit status|any node|release check): (.+) -->")
 FENCE = re.compile(r"(\s*)```(\S*)\s*$")
 PROMPT = re.compile(r"\s*[$#] (.*)")
 VARYING = re.compile(
@@ -51,6 +52,7 @@ class Block:
     """The key and the command of each `before` and `wait for` comment, in order."""
     statuses: tuple[int, ...] = ()
     is_left_to_release: bool = False
+    allows_any_node: bool = False
 
     @property
     def session(self) -> list[tuple[str, str]]:
@@ -78,10 +80,11 @@ class Block:
         return f"{self.document.name}:{self.line}"
 
 
-def is_shown_by(shown: str, printed: str) -> bool:
+def is_shown_by(shown: str, printed: str, *, any_node: bool = False) -> bool:
     """Return True if `shown` is a true sample of `printed`. A line `...` stands for any number of lines."""
 
     def lines(text: str) -> list[str]:
+        text = re.sub(r"\bn\d\b", "#", text) if any_node else text
         return [" ".join(VARYING.sub("#", line).split()) for line in text.splitlines() if line.strip()]
 
     pattern = "".join(r"(?:.*\n)*?" if line == "..." else re.escape(f"{line}\n") for line in lines(shown))
@@ -119,7 +122,7 @@ def blocks(document: Path) -> Iterator[Block]:
             document, at + 1, opened[2], text, comment.get("not run", ""), comment.get("file", ""),
             preparations=tuple(each for each in comments if each[0] in ("before", "wait for")),
             statuses=tuple(map(int, comment.get("exit status", "").split())),
-            is_left_to_release="release check" in comment,
+            is_left_to_release="release check" in comment, allows_any_node="any node" in comment,
         )  # fmt: skip
         at = end + 1
 

@@ -94,7 +94,7 @@ class Terminal:
         done = self._run(command)
         assert done.returncode == status and "Traceback" not in done.stdout, f"{block}: {command}\n{done.stdout}"
         printed = done.stdout.replace(f"{self.folder}/p", "PLAYGROUND")
-        return shown if not shown or is_shown_by(shown, printed) else printed
+        return shown if not shown or is_shown_by(shown, printed, any_node=block.allows_any_node) else printed
 
     def _run(self, command: str):
         return run_line(command, self._environment, cwd=self.folder, may_fork=self._may_fork)

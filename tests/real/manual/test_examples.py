@@ -18,5 +18,6 @@ def test_sample_output_must_match_except_for_variable_parts() -> None:
     printed = "DC n2, with quorum\n  web   n1\ndone after 0.4 s\n"
     assert is_shown_by("DC n1, with quorum\n...\ndone after 12.0 s\n", printed)
     assert not is_shown_by("...\n  web   n3\n...\n", printed)
+    assert is_shown_by("...\n  web   n3\n...\n", printed, any_node=True)
     assert not is_shown_by("DC n2, with quorum\n", printed)
     assert "README.md" in [page.id for page in PAGES]
