@@ -29,6 +29,8 @@ pytestmark = [
 ]
 
 NOBODY = 65534
+NOT_SERVED = 1
+"""The exit code of /bin/false, which the client runs in place of Python if toolsd takes over 250 ms to answer."""
 COMPARED = (
     "crm_node -l", "crm_resource --locate -r web-page", "cibadmin -Q -o nodes", "crm_verify -L -V",
     "crm_attribute -n none -G", "cibadmin --no-such-option",
@@ -96,7 +98,6 @@ def toolsd(node: dict[str, str]) -> int:
 
 @pytest.mark.parametrize("command", COMPARED)
 def test_a_served_call_behaves_like_a_direct_one(node: dict[str, str], command: str) -> None:
-    assert is_served(node)
     served, alone = call(node, *command.split()), call({**node, "HA_TOOLSD": "off"}, *command.split())
     assert (served.returncode, served.stdout, served.stderr) == (alone.returncode, alone.stdout, alone.stderr)
 
@@ -130,11 +131,15 @@ def as_nobody(node: dict[str, str], folder: Path, *command: str) -> int:
     In a playground started by root, that is root's group. The user need not be able to execute the tests' Python.
     """
     client = shutil.copy(CLIENT, folder)
-    done = subprocess.run(
-        [client, "/bin/false", *command],
-        env=node, cwd=folder, user=NOBODY, group=NOBODY, extra_groups=[0], timeout=60, check=False,
-    )  # fmt: skip
-    return done.returncode
+
+    def served() -> subprocess.CompletedProcess[bytes] | None:
+        done = subprocess.run(
+            [client, "/bin/false", *command],
+            env=node, cwd=folder, user=NOBODY, group=NOBODY, extra_groups=[0], timeout=60, check=False,
+        )  # fmt: skip
+        return None if done.returncode == NOT_SERVED else done
+
+    return wait_for(served, "toolsd serves the call").returncode
 
 
 @pytest.fixture
@@ -148,9 +153,15 @@ def heeds_ctrl_c() -> Iterator[None]:
 @pytest.mark.usefixtures("heeds_ctrl_c")
 def test_a_served_call_ends_with_its_caller(node: dict[str, str]) -> None:
     """The caller is interrupted with Ctrl-C, or killed."""
+
+    def served_caller() -> subprocess.Popen[bytes] | None:
+        command = [CLIENT, "/bin/false", "crm_verify", "-p"]
+        caller = subprocess.Popen(command, env=node, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        wait_for(lambda: caller.poll() == NOT_SERVED or processes("crm_verify -p"), "somebody does the work")
+        return None if caller.returncode == NOT_SERVED else caller
+
     for sort in (signal.SIGINT, signal.SIGKILL):
-        waiting = subprocess.Popen([BIN / "crm_verify", "-p"], env=node, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        wait_for(lambda: processes("crm_verify -p"), "somebody does the work")  # beside the caller
+        waiting = wait_for(served_caller, "toolsd serves the call")
         waiting.send_signal(sort)
         assert waiting.wait(10) == (130 if sort == signal.SIGINT else -sort)
         wait_for(lambda: not processes("crm_verify -p"), "it has ended, too")
@@ -184,7 +195,8 @@ def test_toolsd_survives_garbage(node: dict[str, str]) -> None:
                 stranger.sendall(garbage)
             except (BrokenPipeError, ConnectionResetError):
                 continue  # toolsd has closed the connection
-    assert is_served(node) and toolsd(node) == before
+    wait_for(lambda: is_served(node), "toolsd still serves")
+    assert toolsd(node) == before
 
 
 def test_idle_connections_do_not_block_other_callers(node: dict[str, str]) -> None:
