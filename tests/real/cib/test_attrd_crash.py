@@ -13,6 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from ha.client.exit_codes import Exit
+from ha.client.source.attributes import query
+from ha.ipc.client import Connection
 from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
@@ -26,15 +28,22 @@ def alone() -> Iterator[TestCluster]:
 
 
 def asked_of_a_dying_attrd(alone: TestCluster, *command: str) -> subprocess.CompletedProcess[str]:
-    """Kill attrd while a request is pending. The request stays pending because the cib does not write."""
-    cib = alone.pid_of("n1", "cib")
+    """Kill attrd while a request is pending. The request stays pending because the cib does not write.
+
+    rmd replaces the frozen cib within a second, so this function starts no other command meanwhile.
+    """
+    cib, attrd = alone.pid_of("n1", "cib"), alone.pid_of("n1", "attrd")
+
+    def is_known() -> bool:
+        with Connection.open(alone.layout.root("n1"), "attrd", program="test") as link:
+            return bool(query(link, "n1", command[-3], 10_000))
+
     os.kill(cib, signal.SIGSTOP)
     with ThreadPoolExecutor(1) as pool:
         asking = pool.submit(alone.run, "n1", *command, check=False)
         try:
-            known = ("attrd_updater", "-Q", "-n", command[-3])
-            wait_for(lambda: "value=" in alone.run("n1", *known, check=False).stdout, "attrd has heard of it")
-            os.kill(alone.pid_of("n1", "attrd"), signal.SIGKILL)
+            wait_for(is_known, "attrd has received the request")
+            os.kill(attrd, signal.SIGKILL)
         finally:
             with contextlib.suppress(ProcessLookupError):  # rmd may have killed it as hung already
                 os.kill(cib, signal.SIGCONT)
