@@ -11,6 +11,7 @@ import pytest
 
 from tests.real.failover.test_haresources import pair  # noqa: F401 (a fixture)
 from tests.real.support.mgmtd_server import serving
+from tests.real.support.rmd_node import alive
 from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.heavy
@@ -111,8 +112,18 @@ def test_a_resource_gets_no_requests_once_its_stop_has_begun(cluster, n1):
 
 @pytest.mark.parametrize("worker", ["crmd", "cib"])
 def test_a_frozen_worker_is_named(cluster, n1, worker):
-    os.kill(cluster.pid_of("n1", worker), signal.SIGSTOP)
-    await_status(n1, PRIMARY, 503, f"{worker} on this node does not answer")
+    """The worker can be replaced 600 ms later, before a late check has timed out. Its successor is then frozen."""
+    frozen = None
+
+    def is_named():
+        nonlocal frozen
+        if not (frozen and alive(frozen)):
+            frozen = wait_for(lambda: cluster.pid_of("n1", worker), f"{worker} runs")
+            os.kill(frozen, signal.SIGSTOP)
+        answer = n1.get(PRIMARY)
+        return answer.status_code == 503 and f"{worker} on this node does not answer" in answer.text
+
+    wait_for(is_named, f"the frozen {worker} is named", 40)
 
 
 def test_a_partitioned_primary_that_keeps_its_role_gets_503(cluster, n1):
