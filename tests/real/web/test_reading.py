@@ -116,7 +116,8 @@ def test_a_stream_follows_changes_and_resumes(cluster, client):
         last_id = next(id for name, data, id in stream if name == "status" and state_of_site(data) == "stopped")
     set_role(cluster, "Started")
     with events(client, last_id) as stream:
-        (name, change, _), (following, status, _) = next(stream), next(stream)
+        lasting = (event for event in stream if event[1].get("state") != "starting")  # shown if it takes 500 ms
+        (name, change, _), (following, status, _) = next(lasting), next(lasting)
     assert (name, change["subject"], change["state"]) == ("change", "site", "started")
     assert (following, state_of_site(status)) == ("status", "started")
 
