@@ -154,7 +154,9 @@ def test_a_restart_outlives_mgmtd_and_a_deletion_its_request(api, cluster, token
         with second.client(token) as client:
             assert answer(client.post("/v1/resources/slow/restart?timeout=1"), 202)["outcome"] == "pending"
         os.kill(second.process.pid, signal.SIGKILL)
-    wait_for(lambda: "Stopped" not in stored(cluster) and cluster.where("slow"), "the end of the restart")
+    wait_for(lambda: [each.action for each in cluster.events()].count("started") == 2, "the end of the restart")
+    cluster.settle()
+    assert "Stopped" not in stored(cluster) and cluster.where("slow")
 
     assert answer(put(api, CONFIGURATION, timeout=1), 202)["outcome"] == "pending"
     wait_for(lambda: '"slow"' not in stored(cluster), "the deletion")
