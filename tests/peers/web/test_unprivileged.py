@@ -63,7 +63,8 @@ def exercise(client):
         return answer
 
     wait_for(lambda: client.get("/health/resources/app").is_success, "mgmtd sees the resource")
-    for path in ("/", "/health", "/openapi.json", "/v1/links", "/v1/resources/app/explain"):
+    wait_for(lambda: client.get("/health").is_success, "the node is healthy")
+    for path in ("/", "/openapi.json", "/v1/links", "/v1/resources/app/explain"):
         ask("GET", path)
     assert ask("GET", "/v1/status").json()["problems"] == printed("status")["problems"]
     assert "app" in ask("GET", "/v1/timeline").text

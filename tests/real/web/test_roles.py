@@ -4,6 +4,7 @@
 import re
 import subprocess
 import sys
+from functools import partial
 
 import pytest
 
@@ -82,10 +83,13 @@ def test_the_table_lists_every_route(cluster):
 def test_a_route_admits_its_role_and_the_higher_ones(mgmtd, tokens, route):
     least, admitted = ROUTES[route]
     method, path = re.sub(r"\{\w+\}", "nosuch", route).split()
-    found = []
-    for caller in CALLERS:
+
+    def status_for(caller):
+        """Return None for a health check that has failed, as it does while any worker stalls for 500 ms."""
         with mgmtd.client(tokens.get(caller, "")) as client, client.stream(method, f"{path}?nosuch") as response:
-            found.append(response.status_code)
+            return None if path.startswith("/health") and response.status_code == 503 else response.status_code
+
+    found = [wait_for(partial(status_for, caller), "the node is healthy") for caller in CALLERS]
     refused = CALLERS.index(least)
     assert found == [401, 403, 403][:refused] + [admitted] * (len(CALLERS) - refused)
 

@@ -31,8 +31,10 @@ def name(request):
 
 
 @pytest.fixture
-def secret(root, name):
-    return tokens.create_token(root, name, "admin")
+def secret(cluster, root, name):
+    made = tokens.create_token(root, name, "admin")
+    cluster.await_replication()  # mgmtd reads from another node once n1 has been slow to answer
+    return made
 
 
 def status_of(server, token, path="/v1/session", **options):
@@ -110,8 +112,9 @@ def test_revocation_ends_sessions_and_streams(root, mgmtd, secret, name):
     assert status_of(mgmtd, secret) == 401
 
 
-def test_a_token_expires(root, mgmtd):
+def test_a_token_expires(cluster, root, mgmtd):
     with mgmtd.client(tokens.create_token(root, "brief", "viewer", expires_in_s=1)) as client:
+        cluster.await_replication()
         wait_for(lambda: client.get("/v1/session").status_code == 401, "the expiry")
         assert "expired" in client.get("/v1/session").json()["cause"]
 
@@ -151,7 +154,8 @@ def test_too_many_requests_keep_out_neither_health_checks_nor_a_right_token(clus
         address = ("127.0.0.1", server.port)
         idle = [stack.enter_context(socket.create_connection(address, 5)) for _ in range(limits.MAX_CONNECTIONS + 9)]
         assert idle[0].recv(1) == b""
-        assert status_of(server, "", "/health") == status_of(server, secret) == 200
+        assert wait_for(lambda: {status_of(server, "", "/health")} - {503}, "no worker stalls", 5) == {200}
+        assert status_of(server, secret) == 200
         with server.client() as browser:
             assert browser.post("/v1/session", json={"token": secret}).status_code == 200
 
