@@ -265,7 +265,7 @@ def test_a_job_killed_before_its_runner_starts_does_not_complete(bench: Bench, t
 def is_dead(pid: int) -> bool:
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] in "ZX"
-    except FileNotFoundError:
+    except (FileNotFoundError, ProcessLookupError):
         return True
 
 
