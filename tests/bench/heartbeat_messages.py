@@ -25,7 +25,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ha.heartbeat.msg import NodeStatus
-from tests.real.support.heartbeat_node import HeartbeatNode, Module, all_active, free_ports
+from tests.real.support.heartbeat_node import HeartbeatNode, Module, all_active
+from tests.real.support.ports import free_ports
 
 SMALL_BYTES = 300
 BURST = 3_000

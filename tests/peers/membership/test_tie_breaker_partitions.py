@@ -17,7 +17,8 @@ from ha.shell import durable
 from tests.real.membership.test_ccm_attrd import CONFIG, ClusterNode, agreed
 from tests.real.membership.test_ccm_tie_breaker import NAMES, start
 from tests.real.support import tie_breaker_servers as servers
-from tests.real.support.heartbeat_node import HeartbeatNode, free_ports
+from tests.real.support.heartbeat_node import HeartbeatNode
+from tests.real.support.ports import free_ports
 from tests.real.support.waiting import wait_for
 
 

@@ -16,8 +16,8 @@ from ha.cli.compat import cl_status
 from ha.client.metrics.exposition import render
 from ha.client.metrics.reading import read_metrics
 from ha.client.status.reading import read_status
-from tests.real.support.heartbeat_node import free_ports
 from tests.real.support.in_process import run_tool
+from tests.real.support.ports import free_ports
 from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for
 

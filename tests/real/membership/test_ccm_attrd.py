@@ -15,7 +15,8 @@ from ha.ccm.msg import GetMembership, MembershipEvent, View
 from ha.cli.compat import attrd_updater
 from ha.client.exit_codes import Exit
 from ha.ipc.client import Connection, NotConnected
-from tests.real.support.heartbeat_node import HeartbeatNode, free_ports
+from tests.real.support.heartbeat_node import HeartbeatNode
+from tests.real.support.ports import free_ports
 from tests.real.support.waiting import wait_for
 
 CONFIG = "keepalive 100ms\ndeadtime 600ms\ninitdead 10"

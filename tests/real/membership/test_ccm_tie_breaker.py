@@ -13,7 +13,8 @@ from ha.ccm.model import load
 from ha.ccm.model.register import decode
 from ha.shell import durable
 from tests.real.membership.test_ccm_attrd import CONFIG, ClusterNode, agreed, wait_for_view
-from tests.real.support.heartbeat_node import HeartbeatNode, free_ports
+from tests.real.support.heartbeat_node import HeartbeatNode
+from tests.real.support.ports import free_ports
 from tests.real.support.waiting import wait_for
 from tests.unit.ccm.test_register import Store
 

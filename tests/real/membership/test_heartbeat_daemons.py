@@ -22,7 +22,8 @@ from ha.cli.compat import cl_status
 from ha.cli.ha.root_group import main
 from ha.heartbeat.io.api_client import ApiClient
 from ha.heartbeat.model.api import HEADER, MAGIC
-from tests.real.support.heartbeat_node import HeartbeatNode, Module, all_active, free_ports
+from tests.real.support.heartbeat_node import HeartbeatNode, Module, all_active
+from tests.real.support.ports import free_ports
 from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.heavy

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -14,12 +15,15 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+import msgspec
+
 from ha.cib.io.reader import CibReader
 from ha.cib.msg import CibCopy, Version
 from ha.ipc.links import WORKERS
 from ha.playground import cluster, control
 from ha.playground.layout import Layout, PlaygroundError, Profile, create, load
 from ha.root import Root
+from tests.real.support.ports import free_ports
 from tests.real.support.waiting import wait_for
 
 AGENT = Path(__file__).parent / "agents" / "recorder"
@@ -173,13 +177,29 @@ def running(
     `prepare` may change the files of each node before it starts.
     """
     with folder_for_nodes() as folder:
-        layout = create(folder / "p", nodes, profile)
+        layout = _move_ports(create(folder / "p", nodes, profile))
         for node in layout.nodes:
             prepare(layout.root(node))
         cluster.start(layout, lambda text: None)
         made = kind(layout, folder)
         made.await_replication()
         yield made
+
+
+def _move_ports(layout: Layout) -> Layout:
+    """Give a new playground ports that no parallel test can take, and return its changed layout."""
+    former = [port for ports in (layout.ports, *layout.uplinks.values()) for port in ports.values()]
+    new = dict(zip(former, free_ports(len(former)), strict=True))
+    moved = msgspec.structs.replace(
+        layout,
+        ports={node: new[port] for node, port in layout.ports.items()},
+        uplinks={node: {peer: new[port] for peer, port in ports.items()} for node, ports in layout.uplinks.items()},
+    )
+    Path(layout.folder, "playground.json").write_bytes(msgspec.json.encode(moved))
+    for node in layout.nodes:
+        ha_cf = layout.root(node).ha_cf
+        ha_cf.write_text(re.sub(r"(?<=:)\d+", lambda port: str(new.get(int(port[0]), port[0])), ha_cf.read_text()))
+    return moved
 
 
 @contextlib.contextmanager

@@ -25,17 +25,6 @@ from tests.real.support.waiting import wait_for
 AUTHKEYS = "auth 1\n1 hmac-sha256 a-secret-of-the-tests\n"
 
 
-def free_ports(count: int) -> list[int]:
-    """Return UDP ports that are currently unused."""
-    sockets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(count)]
-    for udp in sockets:
-        udp.bind(("127.0.0.1", 0))
-    ports = [udp.getsockname()[1] for udp in sockets]
-    for udp in sockets:
-        udp.close()
-    return ports
-
-
 class HeartbeatNode:
     """One heartbeat process that the test starts and stops. `media` holds the media lines of its ha.cf."""
 

@@ -14,10 +14,10 @@ import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
-from ha.playground.layout import free_udp_ports
 from ha.playground.power import clear_volatile_state, family, signal_all
 from ha.root import Root
 from tests.real.support.cluster import AGENT
+from tests.real.support.ports import free_ports
 
 NAMES = ("alpha", "beta", "gamma")
 LATER = "delta"
@@ -30,7 +30,7 @@ class Machines:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         names = (*NAMES, LATER)
-        self.ports = dict(zip(names, free_udp_ports(len(names)), strict=True))
+        self.ports = dict(zip(names, free_ports(len(names)), strict=True))
         self.path = os.environ.get("PATH", "/usr/bin:/bin")
         self._inits: dict[str, subprocess.Popen[bytes]] = {}
 
