@@ -26,7 +26,7 @@ INTERVAL_MS = 600_000
 AGENT = """case $1 in
 start) sleep 100000 </dev/null >/dev/null 2>&1 & echo $! >{pidfile} ;;
 stop) kill -9 $(cat {pidfile}) ;;
-monitor) say monitor; [ -d /proc/$(cat {pidfile}) ] && ! grep -q '(sleep) Z' /proc/$(cat {pidfile})/stat || exit 7 ;;
+monitor) say monitor; grep -qsv ') [ZX]' /proc/$(cat {pidfile})/stat || exit 7 ;;
 esac
 exit 0"""
 

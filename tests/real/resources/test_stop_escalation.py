@@ -19,7 +19,7 @@ from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.heavy
 
-STUBBORN = """lives() {{ kill -0 $1 2>/dev/null && ! grep -q ') Z' /proc/$1/stat; }}
+STUBBORN = """lives() {{ grep -qsv ') [ZX]' /proc/$1/stat; }}
 case $1 in
 start) setsid sleep 100000 </dev/null >/dev/null 2>&1 & echo $! >>{pids}; {more} ;;
 stop) for pid in $(cat {pids}); do lives $pid && exit 1; done ;;
