@@ -55,7 +55,8 @@ def test_the_wait_ends_if_stonithd_dies_or_hangs(
     node, result = fencing
     assert node.process is not None
     node.process.send_signal(number)
-    monkeypatch.setattr(workers, "ASK_TIMEOUT_MS", 100)
+    if number == signal.SIGSTOP:  # a killed process can take longer than this to close its sockets
+        monkeypatch.setattr(workers, "ASK_TIMEOUT_MS", 100)
     try:
         with pytest.raises(ClientError, match="n3 may still be fenced") as raised:
             result.result(timeout=30)

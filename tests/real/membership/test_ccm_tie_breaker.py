@@ -81,7 +81,7 @@ def _alone(node: ClusterNode) -> list[bool]:
 def test_a_shared_folder_grants_quorum_to_one_of_two_partitions(short_path: Path, tmp_path: Path) -> None:
     """Both nodes run, but they have different keys and so reject each other's packets."""
     (tmp_path / "tie-breaker").touch()
-    nodes = two_nodes(short_path, f"tie_breaker lease {tmp_path} 1")
+    nodes = two_nodes(short_path, f"tie_breaker lease {tmp_path} 10")
     try:
         start(nodes)
         for number, node in enumerate(nodes):

@@ -177,7 +177,7 @@ def test_a_runner_that_died_while_lrmd_was_dead(node: LrmNode) -> None:
 def test_an_operation_with_a_frozen_runner_times_out(node: LrmNode) -> None:
     assert node.crmd is not None
     node.agent("Test", "say $1; sleep 1000")
-    order = node.order("start", timeout_ms=600)
+    order = node.order("start", timeout_ms=2_000)
     node.crmd.send(order)
     wait_for(node.logged, "the agent has begun")
     (job,) = spool(node).jobs()

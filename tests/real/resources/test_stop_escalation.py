@@ -58,8 +58,9 @@ def evidence(node: LrmNode) -> str:
 def test_a_failed_stop_without_escalation_reports_the_process(node: LrmNode) -> None:
     stubborn(node)
     node.run("start")
-    assert node.run("stop", parameters={"password": "geheim"}).rc == 1
     (pid,) = pids(node)
+    wait_for(lambda: Path(f"/proc/{pid}/cmdline").read_text().startswith("sleep"), "the child has executed sleep")
+    assert node.run("stop", parameters={"password": "geheim"}).rc == 1
     assert is_alive(pid)
     text = evidence(node)
     assert f"--- process {pid}: sleep 100000" in text
@@ -87,7 +88,7 @@ def test_a_stop_that_hangs(node: LrmNode) -> None:
     path = node.log.parent / "pids"
     node.agent("Test", STUBBORN.format(pids=path, more=":").replace("&& exit 1", "&& sleep 1000"))
     node.run("start")
-    result = node.run("stop", meta=ALLOWED, timeout_ms=500)
+    result = node.run("stop", meta=ALLOWED, timeout_ms=2_000)  # also for the second stop and the monitor
     assert (result.rc, result.status) == (0, "done")
 
 
