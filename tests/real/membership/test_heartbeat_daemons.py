@@ -338,8 +338,8 @@ def test_sighup_applies_reloadable_settings_and_names_the_others(pair: list[Hear
     changed = text.replace("keepalive 100ms", "keepalive 50ms")
     path.write_text(f"{changed}bcast lo\n")
     node.signal(signal.SIGHUP)
-    wait_for(lambda: "reloaded ha.cf: keepalive 50 ms" in node.said(), "the times are applied")
-    assert "take effect only after a restart of heartbeat: media" in node.said()
+    wait_for(lambda: "take effect only after a restart of heartbeat: media" in node.said(), "the reload is logged")
+    assert "reloaded ha.cf: keepalive 50 ms" in node.said()
     with ApiClient(node.root) as heartbeat:
         assert heartbeat.signon.text("keepalive") == f"{50:x}"
     path.write_text("keepalive never\n")

@@ -117,7 +117,7 @@ def test_the_dc_alerts_on_a_lost_node_and_its_fencing(alerts: Alerts) -> None:
     assert fencing["by"] == told["by"] != lost
     assert f"Operation {fencing['CRM_alert_task']} of {lost} by n" in fencing["CRM_alert_desc"]
     assert fencing["CRM_alert_desc"].partition(":")[2].startswith(" OK")
-    moved = wait_for(lambda: [a for a in alerts.like(kind="resource", task="start") if a["by"] != lost], "a new start")
+    moved = wait_for(lambda: [a for a in alerts.like(rsc=SERVICE, task="start") if a["by"] != lost], "a new start")
     assert len(moved) == 1
     for by in {alert["by"] for alert in alerts.all()}:
         numbers = sorted(int(alert["CRM_alert_node_sequence"]) for alert in alerts.all() if alert["by"] == by)

@@ -137,6 +137,7 @@ def test_a_hung_alert_agent_is_killed_at_its_timeout_and_blocks_nothing(node: Lr
     wait_for(lambda: len(node.logged()) >= 4, "four agents hang")
     open_gate(node)
     assert node.run("start").rc == 0
+    wait_for(lambda: node.logged().count("hangs") >= 8, "the queued agents have run")
     wait_for(lambda: node.files() == [], "all jobs are dropped")
     assert node.logged().count("hangs") == 8
 
