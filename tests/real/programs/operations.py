@@ -18,6 +18,7 @@ from typing import Any
 
 from tests.bench.lab_stack import BOOT_ANEW, COMMANDS, HOUSE
 from tests.documents import REPOSITORY, blocks_below
+from tests.lab.hosts import Process
 from tests.real.support.database_client import PATIENCE_S, WRITTEN, Client
 from tests.real.support.fault_command import strike_named
 from tests.real.support.lab_cluster import LabCluster, LabHost, lab_running
@@ -79,6 +80,13 @@ def _notes_of_keys(host: Any) -> int:
     return int(host.read("/var/log/heartbeat/ha-log").count("authkeys has changed"))
 
 
+def _serves(process: Process) -> bool:
+    """Return True for HAProxy itself. Each monitor runs its init script, whose processes have the same name."""
+    with contextlib.suppress(OSError):  # it has just exited
+        return process.command[:1] == ["/usr/sbin/haproxy"]
+    return False
+
+
 class Works:
     NAMES = (
         "replace_a_machine", "change_an_address", "move_to_another_network", "change_the_keys", "update", "stop_all",
@@ -109,7 +117,7 @@ class Works:
         return f"{self.client.longest_gap(began):.1f} s"
 
     def serving(self) -> set[tuple[str, int]]:
-        return {(host.name, process.pid) for host in self.lab.on() for process in host.processes("haproxy")}
+        return {(host.name, each.pid) for host in self.lab.on() for each in host.processes("haproxy") if _serves(each)}
 
     def await_all(self, count: int = 3) -> None:
         """Wait until that many nodes are online, and the cluster is idle and reports no problem."""
