@@ -19,6 +19,7 @@ from tests.real.support.legacy_lab import install_heartbeat_3, skip_without_hear
 from tests.real.support.waiting import wait_for
 
 ALPHA, BETA = NODES = ("n1", "n2")
+HOMES = {"web": ALPHA, "data": BETA}
 ADDRESS = "10.77.0.100"
 PATIENCE_S = 240  # the machine may be busy
 HA_CF = f"""logfile /var/log/ha-log
@@ -46,13 +47,13 @@ status) if alive; then echo running; else echo stopped; fi ;;
 esac
 """
 CLIENT = f"""
-import select, urllib.request
+import http.client, select, urllib.request
 said = None
 while True:
     try:
         with urllib.request.urlopen("http://{ADDRESS}/", timeout=5) as page:
             heard = page.read().decode().strip()
-    except OSError:
+    except (OSError, http.client.HTTPException):  # a server may be killed between its headers and the page
         heard = "nobody"
     if heard != said:
         said = heard
@@ -86,7 +87,18 @@ class Move:
         else:
             said = host.run(command, timeout=PATIENCE_S)
             print(said.stdout, said.stderr, sep="", end="")
+            self._await_handover(name, command)
         self.at_rest()
+
+    def _await_handover(self, name: str, command: str) -> None:
+        """Wait for the move that a command has requested. Both nodes are still at rest until its request arrives."""
+        if command.endswith("hb_standby all"):
+            wanted = {resource: [node for node in NODES if node != name] for resource in HOMES}
+        elif command.endswith("hb_takeover local"):
+            wanted = {resource: [name] for resource, home in HOMES.items() if home == name}
+        else:
+            return
+        wait_for(lambda: all(self.holders(each) == wanted[each] for each in wanted), f"{command} ends", PATIENCE_S)
 
     def install(self, host: Any) -> None:
         host.run(["mkdir", "-p", "/usr/local/sbin"])
@@ -130,13 +142,12 @@ class Move:
         wait_for(self._at_rest, f"both nodes are at rest: {[self.hold(host) for host in self.nodes]}", PATIENCE_S)
 
     def _at_rest(self) -> bool:
-        homes = {"web": ALPHA, "data": BETA}
-        expected: dict[str, list[str]] = {resource: [] for resource in homes}
+        expected: dict[str, list[str]] = {resource: [] for resource in HOMES}
         for host in self.nodes:
             hold = self.hold(host)
             if hold == "transition":
                 return False
-            for resource, home in homes.items():
+            for resource, home in HOMES.items():
                 if hold == "all" or hold == ("local" if home == host.name else "foreign"):
                     expected[resource].append(host.name)
         return all(there == self.holders(resource) != [] for resource, there in expected.items())
