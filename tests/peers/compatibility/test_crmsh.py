@@ -258,7 +258,7 @@ def tickets_alerts_roles_and_levels_are_configured(crm: Crm) -> None:
 def a_node_is_fenced(crm: Crm) -> None:
     host, third = crm.host, crm.running.layout.nodes[2]
     crm(f"-F node fence {third}")
-    host.await_monitored(f"//nodes/node[@name='{third}'][@online='false']")
+    host.await_monitored(f"//nodes/node[@name='{third}'][@online='false'][@unclean='false']")  # the fencing has ended
     crm.running.order(f"on {third}")
     crm.running.settle()
     crm(f"-F node clearstate {third}")
