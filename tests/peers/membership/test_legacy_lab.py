@@ -213,6 +213,8 @@ def test_client_messages_survive_500_lost_packets(pair: MixedPair) -> None:
     pair.count_drops(LOSS_PERCENT)
     pair.start_chat()
     wait_for(lambda: pair.dropped() >= PACKETS_TO_DROP, f"{PACKETS_TO_DROP} packets are lost", 180)
+    # Keepalives are lost too, so that count can be reached before the clients have sent much.
+    wait_for(lambda: pair.heard_in_chat() >= MESSAGES_AT_LEAST, "enough messages have come on both sides", 180)
     pair.lab.heal()
     said = pair.end_chat()
     for host, other in ((OLD, OURS), (OURS, OLD)):
