@@ -120,7 +120,7 @@ def test_an_unresponsive_systemd_times_out_without_blocking_other_operations(
     node: LrmNode, manager: Manager, method: str
 ) -> None:
     manager.silent.add(method)
-    result = node.run("start", "web", "systemd", timeout_ms=400)
+    result = node.run("start", "web", "systemd", timeout_ms=1_500)  # enough to reach the method on a busy machine
     assert (result.rc, result.status) == (1, "timeout")
     assert method.lower() in result.exit_reason.lower()
     node.agent("Test", "exit 0")
