@@ -13,7 +13,7 @@ import pytest
 
 from tests.real.support.client_host import EFFECT_TIMEOUT_S, skip_unless
 from tests.real.support.cluster import TestCluster
-from tests.real.support.lab_cluster import LAB, PLACES, host_of, running_in
+from tests.real.support.lab_cluster import LAB, PLACES, LabCluster, host_of, running_in
 from tests.real.support.waiting import wait_for
 
 pytestmark = skip_unless("crm")
@@ -258,7 +258,9 @@ def tickets_alerts_roles_and_levels_are_configured(crm: Crm) -> None:
 def a_node_is_fenced(crm: Crm) -> None:
     host, third = crm.host, crm.running.layout.nodes[2]
     crm(f"-F node fence {third}")
-    host.await_monitored(f"//nodes/node[@name='{third}'][@online='false'][@unclean='false']")  # the fencing has ended
+    host.await_monitored(f"//nodes/node[@name='{third}'][@online='false']")
+    if isinstance(crm.running, LabCluster):  # the node is offline once its link is cut, before its host has died
+        wait_for((crm.running.folder / f"fence-done-{third}").exists, "the host is off", EFFECT_TIMEOUT_S)
     crm.running.order(f"on {third}")
     crm.running.settle()
     crm(f"-F node clearstate {third}")
