@@ -18,7 +18,10 @@ RESOURCE = "service"
 PLACES = ("dc", pytest.param("other", marks=pytest.mark.release))
 SIGNALS = (signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.release))
 VIEW = '"name":"view-agreed"'
+# The engines come first. They run only on the DC, and another node may win the election after a restart of crmd.
 WORKERS = (
+    "pengine",
+    "tengine",
     "heartbeat",
     "ccm",
     "cib",
@@ -26,8 +29,6 @@ WORKERS = (
     "lrmd",
     "attrd",
     "crmd",
-    "pengine",
-    "tengine",
     "logd",
     "apphbd",
     "rmd",
