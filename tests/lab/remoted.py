@@ -19,7 +19,7 @@ import signal
 from pathlib import Path
 
 from tests.lab import packages
-from tests.lab.hosts import Host, Lab, LabError, wait_until
+from tests.lab.hosts import Host, Lab, LabError, Process, wait_until
 
 PACKAGE = "pacemaker-remote"
 PACKAGE_VARIABLE = "PACEMAKER_REMOTE_DEB"
@@ -115,10 +115,18 @@ def wait_listening(host: Host, port: int = PORT) -> None:
 
 def stop(host: Host, number: int = signal.SIGTERM) -> None:
     """Send the daemon a signal, and wait until it has exited. The cluster may fence the host in the meantime."""
-    processes = host.processes("pacemaker-remoted")
+    processes = [process for process in host.processes("pacemaker-remoted") if _is_daemon(host, process)]
     for process in processes:
         process.signal(number)
     wait_until(lambda: not any(p.alive() for p in processes), 60, every=0.05, what="pacemaker-remoted exits")
+
+
+def _is_daemon(host: Host, process: Process) -> bool:
+    """Return False for a fork of the daemon, which has the same name until it executes an agent."""
+    try:
+        return f"\nPPid:\t{host.init}\n" in Path(f"/proc/{process.pid}/status").read_text()
+    except OSError:  # it has exited
+        return False
 
 
 def start_all(lab: Lab) -> None:
