@@ -83,7 +83,8 @@ def test_a_resource_that_fails_in_the_guest_restarts_alone(cluster):
     host, began = cluster.lab[cluster.location("vm")], now()
     inside = ["nsenter", "--target", str(daemon_on(host).pid), "--mount", "--pid"]
     subprocess.run([*inside, "sh", "-c", "kill $(cat /run/probe/web.pid)"], check=True)
-    assert wait_for_restart(cluster, began) == ["failed web g1", "start web g1"]
+    *failures, last = wait_for_restart(cluster, began)  # the monitor fails every second until the recovery cancels it
+    assert (set(failures), last) == ({"failed web g1"}, "start web g1")
 
 
 def test_the_death_of_a_worker_restarts_nothing(cluster):
