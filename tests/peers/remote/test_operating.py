@@ -60,6 +60,7 @@ def test_a_remote_node_from_its_first_key_to_its_deletion(cluster):
 
     assert "still names r1" in ha(cluster, "node delete r1")
     assert cluster.location("app") in ("n1", "n2")
+    cluster.settle()  # the DC answers before the removal of the history is committed
     assert not cluster.run("cibadmin --query --xpath \"//node_state[@uname='r1']\"", check=False).stdout
 
 
@@ -76,4 +77,5 @@ def test_pcs_adds_and_removes_a_remote_node(cluster):
     cluster.run(f"pcs cluster node add-remote r1 {address} --skip-offline --wait=90", timeout=180)
     assert "r1" in cluster.online()
     cluster.run("pcs cluster node remove-remote r1 --skip-offline", timeout=180)
+    cluster.settle()
     assert 'uname="r1"' not in cluster.run("cibadmin --query").stdout
