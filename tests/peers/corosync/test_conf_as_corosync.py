@@ -8,11 +8,12 @@ import json
 import os
 import random
 import signal
+from pathlib import Path
 
 from tests.bench.lab_stack import COMMANDS, HOUSE
 from tests.lab.hosts import Lab, wait_until
 from tests.real.support.corosync_confs import HOSTS
-from tests.real.support.corosync_host import NEEDS_COROSYNC, signal_all
+from tests.real.support.corosync_host import NEEDS_COROSYNC
 
 pytestmark = NEEDS_COROSYNC
 
@@ -76,5 +77,7 @@ def test_the_file_gives_the_settings_and_the_name_that_the_running_corosync_give
             wait_until(lambda: host.run("corosync-cmapctl -g totem.version", check=False).returncode == 0, 30)
             from_file, from_corosync = python(host, "-c", COMPARE).splitlines()
             assert (from_file, from_file.split()[-1]) == (from_corosync, name), text
-            signal_all(host, "corosync", signal.SIGKILL)
-            wait_until(lambda: not host.processes("corosync"), 30)
+            (daemon,) = host.processes("corosync")
+            daemon.signal(signal.SIGKILL)
+            # Its lock and sockets last until all threads have ended, which can be after it has become a zombie.
+            wait_until(lambda daemon=daemon: not Path(f"/proc/{daemon.pid}").exists(), 30)
