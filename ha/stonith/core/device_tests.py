@@ -76,6 +76,8 @@ class DeviceTests:
         self.answered: list[tuple[str, str, str]] = []
         """The (request id, device, node) of each requested test that has finished."""
         self._running: dict[str, RunningTest] = {}
+        self._held: list[tuple[str, str]] = []
+        """The (device, request id) of each test that waits for its agent's metadata."""
         self._due: dict[str, Instant] = {}
         self._definitions: dict[str, str] = {}
         """The digest of each device's definition at the time that its test was scheduled."""
@@ -194,10 +196,23 @@ class DeviceTests:
 
     # Running one test ------------------------------------------------------------------------------------------------
 
+    def begin_held(self) -> None:
+        """Start the tests that have waited for their agent's metadata, unless they must wait longer."""
+        held, self._held = self._held, []
+        for name, request_id in held:
+            self._begin(name, request_id)
+
     def _begin(self, name: str, request_id: str) -> None:
-        """Start a test of the device. If one is running, that one also answers the request."""
+        """Start a test of the device. If one is running, that one also answers the request.
+
+        The test first waits briefly for the agent's metadata, because it leaves out list and status without it.
+        """
         device = self._registry.device(name)
         if device is None:
+            return
+        if wait_ms := self._registry.metadata_wait_ms(device.agent):
+            self._held.append((name, request_id))
+            self._outbox.arm_in(f"metadata {device.agent}", wait_ms)
             return
         test = self._running.get(name)
         if test is not None:

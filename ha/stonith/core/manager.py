@@ -395,6 +395,7 @@ class FenceManager:
         self._watch_disarming()
         self._device_calls.run_held()
         self._coordinator.begin_held()
+        self._device_tests.begin_held()
 
     def _send_watchdog_option(self) -> None:
         """Send stonith-watchdog-timeout, fence-reaction and whether any node can fence itself, if one has changed."""
@@ -457,6 +458,7 @@ class FenceManager:
                 self._coordinator.attempts.repeat(name)
             case "metadata" | "held":
                 self._device_calls.run_held()
+                self._device_tests.begin_held()
             case "delay":
                 self._executor.on_delay_passed(timer)
             case "operation":

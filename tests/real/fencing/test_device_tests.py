@@ -55,7 +55,7 @@ def alone(base: Path, agent: str = "fence_strip", **parameters: str) -> Iterator
     node.start()
     try:
         wait_for(lambda: "power" in fencing(node.root.prefix, "status").stdout, "the device is registered")
-        # Until then, a device test runs only the monitor.
+        # A device test waits only 2 s for the metadata, and runs only the monitor without it.
         wait_for(lambda: not any((node.root.run_dir / "stonith").glob("metadata-*")), "the agent's metadata is read")
         yield node
     finally:

@@ -4,6 +4,7 @@
 from ha.machine import Finished
 from ha.stonith.core.registry import METADATA_WAIT_MS
 from ha.stonith.model.execution import FenceMetadata
+from ha.stonith.msg import DrillDevices
 from tests.unit.stonith.world import METADATA, World, primitive
 
 
@@ -59,3 +60,25 @@ def test_a_device_that_is_deleted_meanwhile_is_not_used():
     world.advance(10_000)
     assert world.called() == []
     assert [each.ok for each in world.nodes["n1"].fenced()] == [False]
+
+
+def world_with_a_requested_device_test():
+    world = World("", names=("n1",))
+    world.answers_metadata = False
+    world.configure(primitive("power", agent="fence_slow", pcmk_host_list="n1"))
+    world.nodes["n1"].program(DrillDevices(request_id="d"))
+    world.advance(METADATA_WAIT_MS - 1)
+    return world
+
+
+def test_a_device_test_waits_for_the_actions_that_the_agent_offers():
+    world = world_with_a_requested_device_test()
+    deliver_metadata(world, "n1")
+    world.advance(10_000)
+    assert list(map(str, world.calls)) == ["n1: power monitor", "n1: power list", "n1: power status n1"]
+
+
+def test_the_wait_of_a_device_test_is_limited():
+    world = world_with_a_requested_device_test()
+    world.advance(10_000)
+    assert list(map(str, world.calls)) == ["n1: power monitor"]
