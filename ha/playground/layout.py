@@ -6,6 +6,7 @@ from __future__ import annotations
 import os
 import shutil
 import socket
+from collections.abc import Callable
 from pathlib import Path
 
 import msgspec
@@ -69,7 +70,21 @@ def node_names(count: int) -> tuple[str, ...]:
     return tuple(f"n{i + 1}" for i in range(count))
 
 
-def create(folder: Path, count: int, profile: Profile) -> Layout:
+def free_udp_ports(count: int) -> list[int]:
+    """Return `count` loopback UDP ports that are free at this moment."""
+    sockets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(count)]
+    try:
+        for s in sockets:
+            s.bind(("127.0.0.1", 0))
+        return [int(s.getsockname()[1]) for s in sockets]
+    finally:
+        for s in sockets:
+            s.close()
+
+
+def create(
+    folder: Path, count: int, profile: Profile, choose_ports: Callable[[int], list[int]] = free_udp_ports
+) -> Layout:
     """Make the directories and configuration of a new playground. Raises PlaygroundError."""
     nodes = node_names(count)
     folder = folder.absolute()
@@ -82,7 +97,7 @@ def create(folder: Path, count: int, profile: Profile) -> Layout:
     except DirectoryError as error:
         raise PlaygroundError(f"{error}: choose another --dir") from error
     _prepare_folder(folder)
-    ports = free_udp_ports(count + count * (count - 1))
+    ports = choose_ports(count + count * (count - 1))
     uplinks: dict[str, dict[str, int]] = {}
     taken = iter(ports[count:])
     for a in nodes:
@@ -108,18 +123,6 @@ def load(folder: Path) -> Layout:
         raise PlaygroundError(f"{path} is damaged ({error}): remove {folder} and start again") from error
     except (OSError, RootError) as error:
         raise PlaygroundError(f"{path}: {error}") from error
-
-
-def free_udp_ports(count: int) -> list[int]:
-    """Return `count` loopback UDP ports that are free at this moment."""
-    sockets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(count)]
-    try:
-        for s in sockets:
-            s.bind(("127.0.0.1", 0))
-        return [int(s.getsockname()[1]) for s in sockets]
-    finally:
-        for s in sockets:
-            s.close()
 
 
 def _prepare_folder(folder: Path) -> None:

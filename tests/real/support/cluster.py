@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -14,8 +13,6 @@ import tempfile
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-
-import msgspec
 
 from ha.cib.io.reader import CibReader
 from ha.cib.msg import CibCopy, Version
@@ -177,29 +174,13 @@ def running(
     `prepare` may change the files of each node before it starts.
     """
     with folder_for_nodes() as folder:
-        layout = _move_ports(create(folder / "p", nodes, profile))
+        layout = create(folder / "p", nodes, profile, free_ports)
         for node in layout.nodes:
             prepare(layout.root(node))
         cluster.start(layout, lambda text: None)
         made = kind(layout, folder)
         made.await_replication()
         yield made
-
-
-def _move_ports(layout: Layout) -> Layout:
-    """Give a new playground ports that no parallel test can take, and return its changed layout."""
-    former = [port for ports in (layout.ports, *layout.uplinks.values()) for port in ports.values()]
-    new = dict(zip(former, free_ports(len(former)), strict=True))
-    moved = msgspec.structs.replace(
-        layout,
-        ports={node: new[port] for node, port in layout.ports.items()},
-        uplinks={node: {peer: new[port] for peer, port in ports.items()} for node, ports in layout.uplinks.items()},
-    )
-    Path(layout.folder, "playground.json").write_bytes(msgspec.json.encode(moved))
-    for node in layout.nodes:
-        ha_cf = layout.root(node).ha_cf
-        ha_cf.write_text(re.sub(r"(?<=:)\d+", lambda port: str(new.get(int(port[0]), port[0])), ha_cf.read_text()))
-    return moved
 
 
 @contextlib.contextmanager
