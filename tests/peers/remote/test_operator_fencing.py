@@ -42,8 +42,12 @@ def wait_for_recovery(c):
 def test_attributes_survive_every_attrd_and_end_with_one_fencing(c):
     c.lab["r1"].run(["attrd_updater", "-n", "load", "-U", "1"])
     c.wait(lambda: 'value="1"' in transient(c), "the attribute is in the CIB")
-    for process in [process for host in c.lab for process in host.processes("ha-attrd")]:
+    attrds = [process for host in c.lab for process in host.processes("ha-attrd *")]
+    assert len(attrds) == len(c.lab.hosts)
+    for process in attrds:
         process.signal(signal.SIGKILL)
+    # An increment is not sent again, so it must not reach an attrd that is dying.
+    c.wait(lambda: not any(process.alive() for process in attrds), "the attrds have exited")
     c.run(["attrd_updater", "-N", NODE, "-n", "load", "-U", "value++"])
     assert 'value="2"' in transient(c)
 
