@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
+from ipaddress import IPv4Address
 from pathlib import Path
 
 import pytest
@@ -56,13 +57,16 @@ def node() -> Iterator[dict[str, str]]:
 def one_node() -> Iterator[dict[str, str]]:
     """Provide the environment of a one-node cluster that runs a web page.
 
-    Every user may traverse its directories, as on a real machine.
+    Every user may traverse its directories, as on a real machine. The address differs for each process, because only
+    one playground of a machine can hold it.
     """
+    address = IPv4Address("127.64.0.0") + os.getpid()
+    example = EXAMPLE.read_text().replace("127.0.0.77", str(address))
     folder = Path(tempfile.mkdtemp(prefix="ha-", dir="/tmp"))
     folder.chmod(0o711)
     place = cluster.up(folder / "p", 1, "default", lambda text: None)
     try:
-        cluster.load_configuration(place, EXAMPLE.read_bytes(), str(EXAMPLE))
+        cluster.load_configuration(place, example.encode(), str(EXAMPLE))
         (folder / "p").chmod(0o711)
         environment = control.environment(place, "n1")
         command = [BIN / "crm_resource", "--wait", "--timeout", "60s"]
