@@ -14,6 +14,7 @@ import pytest
 from ha.lrm.msg import OperationResult
 from tests.real.support.fake_systemd import bus
 from tests.real.support.lrm_node import lrm_node
+from tests.real.support.rmd_node import alive
 from tests.real.support.user_systemd import user_systemd
 from tests.real.support.waiting import wait_for
 
@@ -44,13 +45,6 @@ def systemd(short_path, address, drop_ins):
         yield systemd
 
 
-def is_alive(pid):
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return False
-
-
 def add_script(systemd, script, settings):
     """Add web.service. Its script writes the pid of interest to $1; return a function that waits for that pid."""
     program, pid_file = systemd.units / "web.sh", systemd.units.parent / "web.pid"
@@ -73,7 +67,7 @@ def test_a_unit_whose_file_was_removed_is_stopped(node, systemd, kind):
     systemd.call("Reload")
     assert node.run("monitor", "web", kind).rc == 0
     assert node.run("stop", "web", kind).rc == 0
-    assert not is_alive(pid)
+    assert not alive(pid)
 
 
 IGNORES_TERM = "trap '' TERM; echo $$ >$1; exec sleep 1000"
@@ -122,7 +116,7 @@ def test_a_stop_waits_for_a_service_that_outlasts_systemds_timeout(node, systemd
     assert node.run("start", "web", "systemd").rc == 0
     pid = service()
     assert node.run("stop", "web", "systemd").rc == 0
-    assert not is_alive(pid)
+    assert not alive(pid)
 
 
 @pytest.mark.parametrize(("settings", "survives"), [("KillMode=process", True), ("TimeoutStopSec=50ms", False)])
@@ -133,7 +127,7 @@ def test_ordinary_units_stop(node, systemd, settings, survives):
     pid = child()
     assert node.run("stop", "web", "systemd").rc == 0
     assert node.run("monitor", "web", "systemd").rc == 7
-    assert is_alive(pid) == survives
+    assert alive(pid) == survives
 
 
 NEVER_ACTIVE = {
@@ -329,12 +323,12 @@ def test_64_units_stop_within_the_default_timeout_among_300(node, systemd, drop_
         systemd.call("StartUnit", "ss", f"other{number}.service", "replace")
     assert [result.rc for result in run_all(node, "start", names)] == [0] * 64
     pids = [systemd.get(f"{name}.service", "MainPID") for name in names]
-    assert all(map(is_alive, pids))
+    assert all(map(alive, pids))
     for_starts = systemd.reloads()
     assert 0 < for_starts < 64
 
     assert [(result.rc, result.status) for result in run_all(node, "stop", names)] == [(0, "done")] * 64
-    assert not any(map(is_alive, pids))
+    assert not any(map(alive, pids))
     assert not list(drop_ins.iterdir())
     wait_for(lambda: systemd.reloads() > for_starts, "systemd forgets the drop-ins")
     node.stop()

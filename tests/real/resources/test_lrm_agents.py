@@ -24,6 +24,7 @@ from ha.lrm.msg import (
 )
 from ha.runner import secrets
 from tests.real.support.lrm_node import LrmNode, lrm_node
+from tests.real.support.rmd_node import alive
 from tests.real.support.waiting import wait_for
 
 
@@ -102,14 +103,7 @@ def test_a_timeout_kills_the_whole_group(node: LrmNode) -> None:
     assert (result.rc, result.status) == (1, "timeout")
     assert 300 <= result.exec_ms < 2_000
     pids = [int(line) for line in node.logged()]
-    wait_for(lambda: not any(is_alive(pid) for pid in pids), "agent and child are gone")
-
-
-def is_alive(pid: int) -> bool:
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().split(")")[1].split()[0] not in "ZX"
-    except (FileNotFoundError, ProcessLookupError):
-        return False
+    wait_for(lambda: not any(alive(pid) for pid in pids), "agent and child are gone")
 
 
 def test_huge_output_is_bounded_and_does_not_block(node: LrmNode) -> None:
@@ -125,7 +119,7 @@ def test_a_background_child_does_not_block_the_result_and_survives(node: LrmNode
     assert result.rc == 0
     assert result.exec_ms < 5_000
     (pid,) = [int(line) for line in node.logged()]
-    assert is_alive(pid)
+    assert alive(pid)
     os.kill(pid, 9)
 
 

@@ -13,8 +13,8 @@ import pytest
 
 from ha.lrm.io.cgroups import Cgroups
 from ha.root import Root
-from tests.real.resources.test_lrm_agents import is_alive
 from tests.real.support.lrm_node import LrmNode, lrm_node
+from tests.real.support.rmd_node import alive
 from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.heavy
@@ -35,7 +35,7 @@ def node(short_path: Path) -> Iterator[LrmNode]:
     with lrm_node(short_path) as node:
         yield node
         for pid in pids(node):
-            if is_alive(pid):
+            if alive(pid):
                 os.kill(pid, signal.SIGKILL)
 
 
@@ -61,7 +61,7 @@ def test_a_failed_stop_without_escalation_reports_the_process(node: LrmNode) -> 
     (pid,) = pids(node)
     wait_for(lambda: Path(f"/proc/{pid}/cmdline").read_text().startswith("sleep"), "the child has executed sleep")
     assert node.run("stop", parameters={"password": "geheim"}).rc == 1
-    assert is_alive(pid)
+    assert alive(pid)
     text = evidence(node)
     assert f"--- process {pid}: sleep 100000" in text
     assert "geheim" not in text
@@ -77,8 +77,8 @@ def test_escalation_kills_only_the_resources_processes(node: LrmNode) -> None:
     result = node.run("stop", meta=ALLOWED)
     assert result.rc == 0
     assert "1 processes were killed" in result.exit_reason
-    assert not is_alive(ours)
-    assert is_alive(others)
+    assert not alive(ours)
+    assert alive(others)
     os.kill(others, signal.SIGKILL)
     wait_for(lambda: node.files() == [], "nothing is left in the spool")
 
@@ -114,7 +114,7 @@ def test_a_process_that_cleaned_its_environment_is_found_by_its_control_group(no
     node.run("start")
     assert len(pids(node)) == 2
     assert node.run("stop", meta=ALLOWED).rc == 0
-    assert not any(is_alive(pid) for pid in pids(node))
+    assert not any(alive(pid) for pid in pids(node))
 
 
 def test_without_control_groups_processes_are_found_by_environment_markers(
@@ -125,7 +125,7 @@ def test_without_control_groups_processes_are_found_by_environment_markers(
         stubborn(node)
         node.run("start")
         assert node.run("stop", meta=ALLOWED).rc == 0
-        assert not is_alive(pids(node)[0])
+        assert not alive(pids(node)[0])
 
 
 def test_an_unrelated_process_with_a_similar_marker_is_spared(node: LrmNode) -> None:
@@ -133,5 +133,5 @@ def test_an_unrelated_process_with_a_similar_marker_is_spared(node: LrmNode) -> 
         stubborn(node)
         node.run("start")
         assert node.run("stop", meta=ALLOWED).rc == 0
-        assert is_alive(stranger.pid)
+        assert alive(stranger.pid)
         stranger.kill()
