@@ -31,6 +31,7 @@ worker of the same name.
 
 The other packages, and the module node_config:
 
+    admin       administers the nodes' machines as root: set-up, roll, keys, backup and adoption
     cli         the commands: `ha`, and Pacemaker's and Heartbeat's tools
     client      the Python API that commands and mgmtd call
     config      the YAML form, validation and conversion
@@ -58,7 +59,7 @@ Imports form no cycle, and point down in the order below, which pyproject.toml e
 there are three exceptions: rmd asks ha.corosync for corosync.conf and the node's name, connectd uses lrmd's model,
 and ha.cli.server imports toolsd's daemon.
 
-    toolsd > cli > mgmtd > playground > sim > client > config > crm
+    toolsd > cli > mgmtd > playground > admin | sim > client > config > crm
         > pe | te | lrm | stonith | attrd | remote | haresources > cib > corosync, node_config > ccm > heartbeat | logd
         > shell > rmd > apphbd > runner > ipc > whole_file > sbd > environment > directives > root > recording
         > machine > escaping | log_events | masking | reachability | saved_text | system_calls

@@ -18,8 +18,8 @@ from collections.abc import Sequence
 from supervisor import supervisorctl as stock
 from supervisor.options import ClientOptions
 
+from ha.admin.command_names import other_supervisorctl
 from ha.cli.ha.failure import exit_on_error
-from ha.client.command_names import other_supervisorctl
 from ha.client.errors import ClientError
 from ha.rmd.io.options import CLIENT_CONFIGURATION, SOCKET
 from ha.rmd.io.programs import ControlError, NotRunning, Programs

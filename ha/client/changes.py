@@ -36,7 +36,6 @@ from ha.cib.model.version import COUNTERS, counters, version_of
 from ha.client.editing import fence_guard
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.idle import STALLED_AFTER_S, Stalled, await_idle, is_idle_at
 from ha.client.plan import deletion, edits, handover
 from ha.client.plan.differences import differences
 from ha.client.plan.model import Plan, PlanError, Preparation
@@ -46,6 +45,7 @@ from ha.client.plan.planning import configuration_digest as configuration_digest
 from ha.client.plan.three_way import Conflict, merged_cib
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import CibSource, LiveCib, chosen_file, open_cib, read_cib
+from ha.client.source.idle import STALLED_AFTER_S, Stalled, await_idle, is_idle_at
 from ha.ipc.admission import MAX_NAME_LENGTH
 from ha.ipc.client import NotConnected
 from ha.pe.io.collector import paused_collector

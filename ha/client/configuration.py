@@ -25,13 +25,14 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.saved_xml import compression_of
 from ha.cib.model.document import Document
-from ha.client import changes, secrets
-from ha.client.declared_secrets import declared_secrets
+from ha.client import changes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.masked_cib import merge_remote
 from ha.client.plan import handover, model
 from ha.client.plan.model import Difference, Plan, SecretSource
+from ha.client.secrets import stored as stored_secrets
+from ha.client.secrets.declared import declared_secrets
+from ha.client.secrets.masked_cib import merge_remote
 from ha.client.source.xml_input import read_stream
 from ha.config.agents import installed_catalog
 from ha.config.form.absent_nodes import skip_absent_nodes
@@ -212,18 +213,20 @@ def apply(root: Root, plan: Plan, *, timeout_s: float = changes.DEFAULT_TIMEOUT_
     except ClientError as error:
         if error.code == Exit.OLD or changes.configuration_digest(changes.current_cib(root)) == plan.configuration:
             if changes.is_live():
-                secrets.send(root, cib, old)
-            secrets.store(root, [entry for entry in old if secrets.stored_value(root, *entry[:2]) != entry[2]])
+                stored_secrets.send(root, cib, old)
+            stored_secrets.store(
+                root, [entry for entry in old if stored_secrets.stored_value(root, *entry[:2]) != entry[2]]
+            )
         raise
 
 
 def store_secrets(root: Root, sources: Sequence[SecretSource], cib: Element | None) -> tuple[str, ...]:
     """Store secrets on this node and on the nodes that are online in `cib`. Return warnings about the other nodes."""
     entries = [(each.resource, each.parameter, value_of(each)) for each in sources]
-    secrets.store(root, entries)
+    stored_secrets.store(root, entries)
     if cib is None or not entries:
         return ()
-    delivery = secrets.send(root, cib, entries)
+    delivery = stored_secrets.send(root, cib, entries)
     if delivery.failed:
         reasons = "; ".join(delivery.failed.values())
         remedy = "Secrets travel by ssh, so root needs to log in on the other nodes without a password"
@@ -260,7 +263,7 @@ def value_of(source: SecretSource) -> str:
 
 
 def _stored(root: Root, source: SecretSource) -> str | None:
-    return secrets.stored_value(root, source.resource, source.parameter)
+    return stored_secrets.stored_value(root, source.resource, source.parameter)
 
 
 def _secret_difference(root: Root, source: SecretSource) -> Difference:
@@ -274,7 +277,7 @@ def _missing_secrets(root: Root, compiled: Compiled) -> Iterator[str]:
     given = {(each.resource, each.parameter) for each in compiled.secrets}
     for pair in compiled.configuration.iterfind(f"resources//primitive/instance_attributes/nvpair[@value='{MAGIC}']"):
         resource, name = next(pair.iterancestors("primitive")).get("id", ""), pair.get("name", "")
-        if (resource, name) not in given and secrets.stored_value(root, resource, name) is None:
+        if (resource, name) not in given and stored_secrets.stored_value(root, resource, name) is None:
             yield f"cannot read the secret {name} of {resource} on this node; run: cibsecret set {resource} {name}"
 
 

@@ -14,12 +14,12 @@ from lxml.etree import _Element as Element
 from msgspec import Struct
 
 from ha.client import changes
-from ha.client.definitions import as_text, given, require_unused, with_added
 from ha.client.editing import references
+from ha.client.editing.definitions import as_text, given, require_unused, with_added
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.names import unknown_name
 from ha.client.proposals import Proposal, Proposer, proposes
+from ha.client.source.names import unknown_name
 from ha.root import Root
 
 _RESOURCE_ATTRIBUTES = ("rsc", "with-rsc", "first", "then")

@@ -8,10 +8,10 @@ from typing import Any
 from lxml.etree import _Element as Element
 
 from ha.client.changes import current_cib
-from ha.client.declared_secrets import declared_secrets
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.masked_cib import masked
+from ha.client.secrets.declared import declared_secrets
+from ha.client.secrets.masked_cib import masked
 from ha.config.form import export
 from ha.config.form.mistakes import FormError
 from ha.config.form.writing import to_yaml

@@ -15,8 +15,8 @@ from msgspec import Struct
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.durations import MAX_SECONDS
+from ha.client.source.log_lines import LogFile, LogLine, lines_of, own_logs, read_from, read_log
 from ha.client.source.member_evidence import evidence_of_members
-from ha.client.timeline.log_lines import LogFile, LogLine, lines_of, own_logs, read_from, read_log
 from ha.directives import ConfigError
 from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.logd.msg import GetLevels, Levels, Reopen, SetLevel

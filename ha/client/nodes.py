@@ -15,14 +15,14 @@ from msgspec.structs import replace
 from ha.ccm.msg import GetMembership, MembershipEvent, View
 from ha.cib.language.node_names import node_key
 from ha.cib.language.values import is_true
-from ha.client import cluster_layer
-from ha.client.definitions import Value, as_text
+from ha.client.editing.definitions import Value, as_text
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.names import unknown_name
 from ha.client.proposals import Goal, Proposal, Proposer, TransientValue, proposes
+from ha.client.source import cluster_layer
+from ha.client.source.names import unknown_name
 from ha.client.source.pairs import Pairs
-from ha.client.workers import ASK_TIMEOUT_MS, ask
+from ha.client.source.workers import ASK_TIMEOUT_MS, ask
 from ha.config.validation import validate_node_attribute
 from ha.crm.msg import AddNode, Done, RemoveNode
 from ha.pe.view import is_shown

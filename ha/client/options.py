@@ -15,7 +15,7 @@ from msgspec import Struct
 from ha.cib.language.option_sets import cluster_options
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.client import changes
-from ha.client.definitions import Value, as_text
+from ha.client.editing.definitions import Value, as_text
 from ha.client.editing.draft import Draft
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit

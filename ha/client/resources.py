@@ -17,25 +17,25 @@ from ha.cib.language.element import Element as Node
 from ha.cib.language.parse import parse
 from ha.client import changes
 from ha.client.constraints import Constraint, configured
-from ha.client.definitions import Value, as_text, given, require_unused, with_added
 from ha.client.editing import failures, fence_guard, moves, references
 from ha.client.editing import restart as restarting
+from ha.client.editing.definitions import Value, as_text, given, require_unused, with_added
 from ha.client.editing.editor import Editor
 from ha.client.editing.operations import Operations, change
 from ha.client.editing.values import META, PARAMETERS, Values, find_pair
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.names import unknown_name
 from ha.client.plan.outcome import Progress
 from ha.client.proposals import Goal, Proposal, Proposer, Result, commit, enumerate_names, proposes, read_cluster
 from ha.client.source.cib import open_cib
 from ha.client.source.durations import DurationError
+from ha.client.source.names import unknown_name
+from ha.client.source.workers import require_running_cluster
 from ha.client.status.model import ResourceStatus
 from ha.client.status.remote_nodes import is_implicit
 from ha.client.status.resources import resource_statuses
 from ha.client.trial import settings as trial_settings
 from ha.client.trial.planning import ended_claims, parts_of, primitive_ids
-from ha.client.workers import require_running_cluster
 from ha.config.agents import Catalog
 from ha.config.form.export import configuration_of, resource_data
 from ha.config.without_effect import ONLY_FOR_CLONES

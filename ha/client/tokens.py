@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import enum
 import hashlib
 import hmac
 import math
@@ -20,10 +21,9 @@ from msgspec import Struct
 from ha.cib.language.parse import parse
 from ha.cib.language.web_tokens import ID_PREFIX, XPATH, token_entries
 from ha.cib.msg import Operation, Write, Written
-from ha.client.audit import AuditLog
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.roles import Role
+from ha.client.process.audit import AuditLog
 from ha.client.source.cib import DEFAULT_TIMEOUT_MS, connect
 from ha.client.source.durations import MAX_SECONDS
 from ha.ipc.client import Connection, NotConnected, TimedOut
@@ -36,6 +36,18 @@ SECRET_PREFIX = "ha_"
 _RANDOM_BYTES = 32
 _NAME = re.compile(rf"[A-Za-z0-9][A-Za-z0-9._@-]{{0,{MAX_NAME_LENGTH - 1}}}")
 _PROGRAM = "ha"
+
+
+class Role(enum.StrEnum):
+    """What the holder of a token may do through the HTTP API. Each role includes the ones before it."""
+
+    VIEWER = "viewer"
+    OPERATOR = "operator"
+    ADMIN = "admin"
+
+    def includes(self, other: Role) -> bool:
+        order = list(Role)
+        return order.index(self) >= order.index(other)
 
 
 class Token(Struct, frozen=True):

@@ -13,6 +13,8 @@ playground  what it adds in a playground
 follower  the newest state, read once for all clients; `events` has what changed
 health    the inputs of health checks, shared by all checks
 documents the answers of the GET routes, with secrets masked
+views     what only the console reads, such as a node's details
+forms     the console's forms
 verbs     the table of verbs, which gives their routes, jobs and menus
 routes    one file for each subject
 console   the files of the web console

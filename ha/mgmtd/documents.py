@@ -18,21 +18,21 @@ from ha.cib.io.layout import SharedMemoryError
 from ha.cib.io.read_once import newest_xml
 from ha.cib.language.parse import parse_own
 from ha.client import explanation
-from ha.client.declared_secrets import declared_secrets
-from ha.client.dependencies import dependencies
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.fencing import document as fencing_document
+from ha.client.fence_state import document as fencing_document
 from ha.client.fencing import requests
-from ha.client.log_search import Filter, search_logs
-from ha.client.masked_cib import secrets_of
-from ha.client.node_details import node_details
+from ha.client.secrets.declared import declared_secrets
+from ha.client.secrets.masked_cib import secrets_of
 from ha.client.source.cib import read_cib
 from ha.client.status.model import Status
 from ha.client.status.reading import read_status
 from ha.client.timeline import document as timeline_document
 from ha.client.timeline.reading import read_timeline
 from ha.masking import is_counter, mask, mask_value, occurring, secrets_in
+from ha.mgmtd.views.dependencies import dependencies
+from ha.mgmtd.views.log_search import Filter, search_logs
+from ha.mgmtd.views.node_details import node_details
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 

@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.web_forms.model import FieldError
+from ha.mgmtd.forms.model import FieldError
 
 log = logging.getLogger(__name__)
 

@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct, field
 
-from ha.client.roles import Role
+from ha.client.tokens import Role
 
 
 class NoOptions(Struct, forbid_unknown_fields=True):
@@ -126,7 +126,7 @@ VERBS = (
     ),
     Verb(
         "resources", "edit", "Edit", "Change its parameters, operations and meta attributes.",
-        planner="ha.client.web_forms.resource_changes:edit", options=FormValues, role=Role.ADMIN, has_form=True,
+        planner="ha.mgmtd.forms.resource_changes:edit", options=FormValues, role=Role.ADMIN, has_form=True,
     ),
     Verb(
         "resources", "delete", "Delete", "Stop it, and remove it with everything that refers to it.",
@@ -134,7 +134,7 @@ VERBS = (
     ),
     Verb(
         "constraints", "edit", "Edit", "Change the constraint.",
-        planner="ha.client.web_forms.constraint_forms:edit", options=FormValues, role=Role.ADMIN, has_form=True,
+        planner="ha.mgmtd.forms.constraint_forms:edit", options=FormValues, role=Role.ADMIN, has_form=True,
     ),
     Verb(
         "constraints", "delete", "Delete", "Remove the constraint.",

@@ -15,8 +15,8 @@ from ha.cib.language.refusal import Refusal
 from ha.cib.language.xml_text import quoteattr
 from ha.cib.msg import Write, Written
 from ha.client.errors import SourceError
-from ha.client.idle import await_idle
 from ha.client.source.cib import connect
+from ha.client.source.idle import await_idle
 from ha.crm.msg import GetState, Phase, State, Timeline, WatchTimeline
 from ha.heartbeat.model.ha_cf import Profile
 from ha.ipc.client import Connection, NotConnected

@@ -12,9 +12,9 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import asdict
 
+from ha.admin.setup.keys import new_keys
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.cib.language.node_names import node_key
-from ha.client.setup.keys import new_keys
 from ha.heartbeat.model.authkeys import render
 from ha.heartbeat.model.ha_cf import Profile as Profile
 from ha.rmd.io.directories import DirectoryError, check_root_name

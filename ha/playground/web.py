@@ -8,7 +8,7 @@ from pathlib import Path
 from ha import whole_file
 from ha.client import tokens
 from ha.client.errors import ClientError
-from ha.client.roles import Role
+from ha.client.tokens import Role
 from ha.playground import control, faults
 from ha.playground.layout import Layout, PlaygroundError
 from ha.playground.web_server import announcement_file, log_file

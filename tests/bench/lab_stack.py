@@ -16,8 +16,8 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from ha.client.source.log_lines import lines_of
 from ha.client.timeline.events import recognise
-from ha.client.timeline.log_lines import lines_of
 from tests.lab import measure, stacks
 
 HOUSE = Path(__file__).resolve().parents[2]

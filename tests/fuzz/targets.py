@@ -14,6 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from ha.admin.setup import invitation
 from ha.apphbd.model import notices, read_apphbd_cf, registrations, watchdog_of_ha_cf
 from ha.apphbd.model.applications import ProtocolError, Requests
 from ha.cib.language.refusal import Refusal
@@ -21,9 +22,8 @@ from ha.cib.model import acl_xpath
 from ha.cib.model.document import Document
 from ha.cib.model.query import select
 from ha.cib.schema import load as load_schema
-from ha.client.setup import invitation
+from ha.client.source import log_lines
 from ha.client.source.report_archive import ArchiveError, read_archive
-from ha.client.timeline import log_lines
 from ha.config.convert import corosync
 from ha.config.convert.model import ConversionError
 from ha.crm.core.member.agent_metadata import read_metadata

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Collection
 from itertools import pairwise
 
-from ha.client.timeline.log_lines import LogLine, parse
+from ha.client.source.log_lines import LogLine, parse
 from ha.log_events import FencingFailed, LogEvent, OperationFinished
 from tests.lab.hosts import Event
 from tests.lab.machines.machine import Machine, Machines

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from ha.client.source.log_lines import LogLine
 from ha.client.timeline.incidents import incidents_in
-from ha.client.timeline.log_lines import LogLine
 from ha.machine import Note
 from ha.sim.clock import EPOCH_MS
 from ha.sim.scenario import Scenario

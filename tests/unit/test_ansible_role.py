@@ -7,8 +7,8 @@ import runpy
 import pytest
 from ruamel.yaml import YAML
 
-from ha.client.setup import corosync
-from ha.client.setup.plan import read_node, render_ha_cf
+from ha.admin.setup import corosync
+from ha.admin.setup.plan import read_node, render_ha_cf
 from tests.documents import REPOSITORY
 
 ROLE = REPOSITORY / "init/ansible/heartbeat_ha"

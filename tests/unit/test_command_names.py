@@ -10,9 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.manuals.content import commands
-from ha.client import command_names, pacemaker_unit
-from ha.client.command_names import (
+from ha.admin import command_names, pacemaker_unit
+from ha.admin.command_names import (
     DAEMONS,
     TOOLS,
     Installation,
@@ -21,6 +20,7 @@ from ha.client.command_names import (
     restore,
     switch,
 )
+from ha.cli.manuals.content import commands
 from ha.client.errors import ClientError
 from ha.rmd.io.pacemaker import running_pacemaker
 from ha.root import Root

@@ -17,9 +17,9 @@ from lxml.etree import _Element as Element
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cli.render.result import add_version
-from ha.client import secrets
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.secrets import stored as stored_secrets
 from ha.client.source.cib import open_cib, read_cib
 from ha.escaping import printable
 from ha.root import Root, RootError
@@ -145,7 +145,7 @@ class Command:
         self._send(files.all_secrets(self.root), everything=True)
 
     def _receive(self) -> None:
-        secrets.receive(self.root, sys.stdin.buffer.read(secrets.MAX_RECEIVED_BYTES + 1))
+        stored_secrets.receive(self.root, sys.stdin.buffer.read(stored_secrets.MAX_RECEIVED_BYTES + 1))
 
     # Shared steps ----------------------------------------------------------------------------------------------------
 
@@ -162,16 +162,18 @@ class Command:
 
     def _in_cib(self) -> str:
         """Return the parameter's value in the CIB, or "" if it has none. The resource must exist."""
-        return "" if self.options.no_cib else secrets.parameter_in(self._cib(), self.resource, self.parameter)
+        return "" if self.options.no_cib else stored_secrets.parameter_in(self._cib(), self.resource, self.parameter)
 
     def _put_in_cib(self, value: str | None) -> None:
         if not self.options.no_cib:
-            secrets.set_parameter(open_cib(self.root, PROGRAM), self._cib(), self.resource, self.parameter, value)
+            stored_secrets.set_parameter(
+                open_cib(self.root, PROGRAM), self._cib(), self.resource, self.parameter, value
+            )
 
-    def _send(self, entries: Sequence[secrets.Entry], *, everything: bool = False) -> None:
+    def _send(self, entries: Sequence[stored_secrets.Entry], *, everything: bool = False) -> None:
         if self.options.no_cib:
             return
-        delivery = secrets.send(self.root, self._cib(), entries, replace_all=everything)
+        delivery = stored_secrets.send(self.root, self._cib(), entries, replace_all=everything)
         for node in delivery.offline:
             print(f"WARNING: node {node} is offline and did not get the secrets. When it is back, run: {PROGRAM} sync")
         print(f"INFO: other nodes online: {' '.join(delivery.online) or 'none'}")

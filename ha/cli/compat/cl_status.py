@@ -13,7 +13,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from typing import NoReturn, TypeAlias
 
-from ha.client.cluster_layer import is_corosync
+from ha.client.source.cluster_layer import is_corosync
 from ha.client.source.corosync_nodes import CorosyncNodes
 from ha.heartbeat.io.api_client import ApiClient, ApiError, ApiTimeout, NotRunning, Refused
 from ha.root import Root, RootError

@@ -24,9 +24,9 @@ from ha.cib.language.values import is_true
 from ha.cib.language.xml_text import yes_no
 from ha.cli.compat.tool_options import HIDDEN, ToolParser
 from ha.cli.render.result import Item, Result
-from ha.client import cluster_layer
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.source import cluster_layer
 from ha.client.source.cib import open_cib
 from ha.client.source.nodes import node_entries, query_elements
 from ha.crm.msg import Done, RemoveNode

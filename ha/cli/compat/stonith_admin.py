@@ -25,15 +25,15 @@ from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import as_xml
 from ha.cli.compat.tool_options import ToolParser, duration_or_none
 from ha.cli.render.xml_result import XmlResult
-from ha.client.cluster_layer import is_corosync, node_ids
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
-from ha.client.fencing.history import append_events, moment
+from ha.client.fence_state.history import append_events, moment
 from ha.client.fencing.requests import confirm, fence, history
 from ha.client.source.cib import open_cib
+from ha.client.source.cluster_layer import is_corosync, node_ids
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.nodes import node_entries
-from ha.client.workers import ask
+from ha.client.source.workers import ask
 from ha.escaping import printable, printable_lines
 from ha.lrm.msg import GetMetadata, Metadata
 from ha.machine import Message

@@ -9,19 +9,19 @@ from collections.abc import Collection
 import click
 
 from ha import node_config
+from ha.admin.adoption import dlm, node
+from ha.admin.adoption.model import OTHER, Concern, Manager
+from ha.admin.adoption.move import END_MAINTENANCE, Move, way_out
+from ha.admin.adoption.survey import Survey, survey
+from ha.admin.adoption.tools import Tools
+from ha.admin.kit.peers import Peers
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Command, Duration, examples, root_option
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Styled
-from ha.client.adoption import dlm, node
-from ha.client.adoption.model import OTHER, Concern, Manager
-from ha.client.adoption.move import END_MAINTENANCE, Move, way_out
-from ha.client.adoption.survey import Survey, survey
-from ha.client.adoption.tools import Tools
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.peers import Peers
-from ha.client.remote_shell import Shell
-from ha.client.workers import require_running_cluster
+from ha.client.process.remote_shell import Shell
+from ha.client.source.workers import require_running_cluster
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.root import Root
 

@@ -19,7 +19,7 @@ from ha.client import changes, configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.model import Plan
-from ha.client.signals import unwound_by_signals
+from ha.client.process.signals import unwound_by_signals
 from ha.config.name_lists import listed
 from ha.root import Root
 

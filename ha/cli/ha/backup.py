@@ -8,22 +8,22 @@ from pathlib import Path
 
 import click
 
+from ha.admin.backup import archive, destroying, restoring, saving
+from ha.admin.backup.node import Node
+from ha.admin.backup.requests import SERVER
+from ha.admin.backup.services import Services
+from ha.admin.kit.node_lock import require_root
 from ha.cli.ha.applying import ask_to_go_ahead
 from ha.cli.ha.changing import carry_out, show_plan
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, Mode, examples, root_option, warn_if_given
 from ha.cli.ha.failure import repeatable
 from ha.cli.ha.lifecycle import playground_of
 from ha.cli.render import json_answer, terminal
-from ha.client.backup import archive, destroying, restoring, saving
-from ha.client.backup.hold import CONFIRM
-from ha.client.backup.node import Node
-from ha.client.backup.requests import SERVER
-from ha.client.backup.services import Services
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.node_lock import require_root
-from ha.client.remote_shell import Shell
-from ha.client.workers import require_running_cluster
+from ha.client.process.remote_shell import Shell
+from ha.client.source.restore_maintenance import CONFIRM
+from ha.client.source.workers import require_running_cluster
 from ha.playground import layout
 from ha.root import Root
 

@@ -16,10 +16,10 @@ from ha.cli.render.terminal import Styled
 from ha.client import changes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.idle import Stalled, await_idle
 from ha.client.plan.model import Plan
 from ha.client.plan.outcome import Progress
 from ha.client.proposals import Placement, Proposal, Result, commit, enumerate_names
+from ha.client.source.idle import Stalled, await_idle
 from ha.ipc.client import NotConnected
 from ha.root import Root
 

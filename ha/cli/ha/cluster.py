@@ -11,6 +11,21 @@ from pathlib import Path
 
 import click
 
+from ha.admin.setup import corosync, plan
+from ha.admin.setup.invitation import (
+    MAX_TEXT_BYTES,
+    Content,
+    Invitation,
+    InvitationError,
+    invite,
+    read_invitation,
+    same_fingerprint,
+)
+from ha.admin.setup.keys import HEADER, new_keys
+from ha.admin.setup.own import adapt, adapt_to_newcomer, interface_of
+from ha.admin.setup.placing import NewFile, PlacingError, cib_files, in_the_way, place, place_instead
+from ha.admin.setup.plan import Node, PlanError
+from ha.admin.setup.virtualization import virtual_platform
 from ha.cib.language.node_names import node_key
 from ha.cib.schema import load as load_schema
 from ha.cli.ha.adoption import adopt, hand_back, serve_move
@@ -22,21 +37,6 @@ from ha.cli.render import json_answer, terminal
 from ha.client import configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.setup import corosync, plan
-from ha.client.setup.invitation import (
-    MAX_TEXT_BYTES,
-    Content,
-    Invitation,
-    InvitationError,
-    invite,
-    read_invitation,
-    same_fingerprint,
-)
-from ha.client.setup.keys import HEADER, new_keys
-from ha.client.setup.own import adapt, adapt_to_newcomer, interface_of
-from ha.client.setup.placing import NewFile, PlacingError, cib_files, in_the_way, place, place_instead
-from ha.client.setup.plan import Node, PlanError
-from ha.client.setup.virtualization import virtual_platform
 from ha.config.cluster_findings import fences
 from ha.corosync.io import conf as corosync_conf
 from ha.corosync.model.conf import CorosyncConfError

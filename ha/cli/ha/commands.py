@@ -5,10 +5,10 @@ from __future__ import annotations
 
 import click
 
+from ha.admin import command_names, swap_attributes
+from ha.admin.command_names import Installation
 from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.render import terminal
-from ha.client import command_names, swap_attributes
-from ha.client.command_names import Installation
 from ha.client.errors import ClientError
 from ha.root import Root
 

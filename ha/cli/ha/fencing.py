@@ -27,7 +27,8 @@ from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Style, Styled
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
-from ha.client.fencing import arming, by_hand, devices, requests
+from ha.client.fence_state import arming
+from ha.client.fencing import by_hand, devices, requests
 from ha.client.proposals import Proposer, commit, enumerate_names
 from ha.client.rehearsal.model import Survival
 from ha.client.rehearsal.pair import read_survivals

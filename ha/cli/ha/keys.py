@@ -8,22 +8,22 @@ from pathlib import Path
 
 import click
 
+from ha.admin import keys as key_file
+from ha.admin.kit.node_lock import require_root
+from ha.admin.rotation.node import Node
+from ha.admin.rotation.requests import SERVER
+from ha.admin.rotation.steps import CorosyncRotation, Rotation
+from ha.admin.setup.keys import GENERATED, HEADER, new_keys
 from ha.cli.ha.conventions import Verbs, examples, output_option, root_option, warn_if_given
 from ha.cli.ha.failure import repeatable
 from ha.cli.ha.remote_node import show_new_key
 from ha.cli.render import json_answer, terminal
-from ha.client import keys as key_file
 from ha.client import remote_nodes
-from ha.client.cluster_layer import CHANGING_KEYS, is_corosync, refuse_on_corosync
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.node_lock import require_root
-from ha.client.remote_shell import Shell
-from ha.client.rotation.node import Node
-from ha.client.rotation.requests import SERVER
-from ha.client.rotation.steps import CorosyncRotation, Rotation
-from ha.client.setup.keys import GENERATED, HEADER, new_keys
-from ha.client.workers import require_running_cluster
+from ha.client.process.remote_shell import Shell
+from ha.client.source.cluster_layer import CHANGING_KEYS, is_corosync, refuse_on_corosync
+from ha.client.source.workers import require_running_cluster
 from ha.heartbeat.model.authkeys import LEGACY, Method, render
 from ha.remote.io.key import key_path
 from ha.rmd.io.mode import configured_layer

@@ -7,16 +7,16 @@ from pathlib import Path
 
 import click
 
+from ha.admin import lifecycle
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.cli.ha.changing import show_actions, show_result, waiting
 from ha.cli.ha.conventions import Mode, change_options, examples, root_option
 from ha.cli.render import terminal
 from ha.cli.render.change_fields import record_plan
-from ha.client import lifecycle
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.source.workers import require_running_cluster
 from ha.client.status.reading import disk_warnings
-from ha.client.workers import require_running_cluster
 from ha.playground import control, layout
 from ha.playground.layout import PlaygroundError
 from ha.rmd.io.mode import haresources_mode

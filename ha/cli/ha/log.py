@@ -14,7 +14,7 @@ import msgspec
 from ha.cli.ha.conventions import Duration, examples, output_option, root_option
 from ha.cli.render import json_answer, terminal
 from ha.client import log as client
-from ha.client.timeline.log_lines import LogLine
+from ha.client.source.log_lines import LogLine
 from ha.ipc.links import WORKERS
 from ha.log_events import fields_of
 from ha.logd.model import stamp

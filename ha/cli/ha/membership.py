@@ -11,8 +11,8 @@ from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import await_recovery, waiting, warn_of_idle_timeout
 from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, output_option, root_option
 from ha.cli.render import terminal
-from ha.client import membership as members
 from ha.client import nodes
+from ha.client.fencing import membership as members
 from ha.heartbeat.msg import AccusationLine
 from ha.root import Root
 

@@ -27,7 +27,7 @@ from ha.cli.render.terminal import Styled
 from ha.client import nodes, remote_nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.names import unknown_name
+from ha.client.source.names import unknown_name
 from ha.crm.msg import MAX_VOTES
 from ha.root import Root
 

@@ -22,7 +22,7 @@ from ha.cli.render import terminal
 from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Style, Styled
 from ha.client import resources
-from ha.client.signals import unwound_by_signals
+from ha.client.process.signals import unwound_by_signals
 from ha.client.status.model import ResourceStatus
 from ha.client.trial import abandoning
 from ha.config.form.export import with_listed_groups

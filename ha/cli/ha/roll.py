@@ -9,6 +9,12 @@ from collections.abc import Callable
 
 import click
 
+from ha.admin.roll import finishing
+from ha.admin.roll.cluster import LiveCluster
+from ha.admin.roll.hosts import Hosts
+from ha.admin.roll.job import Job
+from ha.admin.roll.run import Roll, RollPlan
+from ha.admin.roll.turn import Event, Turns
 from ha.cli.ha.applying import ask_to_go_ahead
 from ha.cli.ha.conventions import Duration, examples, root_option
 from ha.cli.ha.lifecycle import playground_of
@@ -16,15 +22,9 @@ from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Styled
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.remote_shell import Shell
-from ha.client.roll import finishing
-from ha.client.roll.cluster import LiveCluster
-from ha.client.roll.hosts import Hosts
-from ha.client.roll.job import Job
-from ha.client.roll.run import Roll, RollPlan
-from ha.client.roll.turn import Event, Turns
+from ha.client.process.remote_shell import Shell
 from ha.client.source.roll_record import ABANDON
-from ha.client.workers import require_running_cluster
+from ha.client.source.workers import require_running_cluster
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 

@@ -10,7 +10,7 @@ import click
 from ha.cli.ha.conventions import Duration, Verbs, examples, output_option, root_option
 from ha.cli.render import json_answer, terminal
 from ha.client import tokens
-from ha.client.roles import Role
+from ha.client.tokens import Role
 from ha.root import Root
 
 

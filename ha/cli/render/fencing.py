@@ -15,7 +15,7 @@ from ha.cib.language.xml_text import as_xml, yes_no
 from ha.cli.render import terminal
 from ha.cli.render.terminal import Styled
 from ha.cli.render.xml_result import XmlResult
-from ha.client.fencing.document import as_document, nodes_by_obstacle
+from ha.client.fence_state.document import as_document, nodes_by_obstacle
 from ha.client.rehearsal.model import Survival
 from ha.stonith.msg import DeviceDrill, FencingStatus, NodeFencing
 

@@ -27,13 +27,13 @@ from ha.cli.render.status_style import Style
 from ha.cli.report.cibs import Cibs, parsed
 from ha.cli.report.settings_files import masked_corosync_conf, masked_ha_cf, masked_keys, secrets_of_stanza
 from ha.client.check import examine
-from ha.client.cluster_layer import is_corosync, read_ring
-from ha.client.declared_secrets import DeclaredSecrets, declared_secrets
 from ha.client.errors import ClientError, SourceError
+from ha.client.secrets.declared import DeclaredSecrets, declared_secrets
 from ha.client.source.cib import connect
+from ha.client.source.cluster_layer import is_corosync, read_ring
+from ha.client.source.log_lines import own_logs
 from ha.client.source.report_archive import Evidence
 from ha.client.status.reading import live_status
-from ha.client.timeline.log_lines import own_logs
 from ha.directives import ConfigError, decoded_with_raw_bytes
 from ha.ipc.restrictions import are_files_closed
 from ha.masking import mask

@@ -7,7 +7,6 @@ been reported, and sends the difference.
 
 configuration  lists, adds and deletes alerts
 sample         runs an agent as lrmd does, with a sample message
-readiness      what keeps this cluster from sending
 review         one review: reads, decides, stores and sends
 model          the ledger and the messages                             pure
 evidence       the failures and errors in the time line and the status  pure

@@ -15,11 +15,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.client import changes
-from ha.client.alerts.readiness import alert_obstacles
-from ha.client.definitions import given, require_unused, with_added
+from ha.client.check.alerts import alert_obstacles
 from ha.client.editing import references
-from ha.client.names import unknown_name
+from ha.client.editing.definitions import given, require_unused, with_added
 from ha.client.proposals import Proposal, Proposer, proposes
+from ha.client.source.names import unknown_name
 from ha.crm.model.alerts import read_alerts
 from ha.lrm.model.alerts import SHIPPED_NAMES, SHIPPED_PATHS
 from ha.masking import RECIPIENT, mask, mask_value

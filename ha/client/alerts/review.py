@@ -22,12 +22,12 @@ from ha.attrd.msg import UpdateAttribute
 from ha.client.alerts.cases import reviewed
 from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import Ledger, Notice
-from ha.client.audit import AuditLog
-from ha.client.clock import Clock
+from ha.client.process.audit import AuditLog
+from ha.client.process.clock import Clock
 from ha.client.source import attributes
+from ha.client.source.log_lines import own_logs, read_log
 from ha.client.status.reading import read_status
 from ha.client.timeline.incidents import Incident, incidents_in
-from ha.client.timeline.log_lines import own_logs, read_log
 from ha.directives import ConfigError
 from ha.ipc.client import Connection
 from ha.machine import Level

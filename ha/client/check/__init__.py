@@ -13,18 +13,18 @@ import time
 from collections.abc import Iterator
 
 from ha import node_config
-from ha.client.alerts.readiness import alert_obstacles
 from ha.client.check import cib, corosync_conf, last_result, node_files, remote_nodes, timing, two_nodes
+from ha.client.check.alerts import alert_obstacles
 from ha.client.check.environment import environment_findings
 from ha.client.check.finding import Finding
 from ha.client.check.power_off import power_off_findings
-from ha.client.cluster_layer import is_corosync
+from ha.client.check.sbd import sbd_findings, sbd_timeout_findings
+from ha.client.check.tie_breaker import tie_breaker_errors
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.sbd_check import sbd_findings, sbd_timeout_findings
 from ha.client.source.cib import chosen_file, read_cib
+from ha.client.source.cluster_layer import is_corosync
 from ha.client.source.disks import disk_findings
-from ha.client.tie_breaker_check import tie_breaker_errors
 from ha.config.watchdog_findings import watchdog_concerns
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.pe.model.cluster import Cluster

@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterator, Mapping
 
 from ha.client.check.finding import Finding
-from ha.client.cluster_layer import node_ids
 from ha.client.errors import ClientError
+from ha.client.source.cluster_layer import node_ids
 from ha.corosync.io import conf, refusals
 from ha.corosync.io.conf import Conf
 from ha.corosync.model import votequorum

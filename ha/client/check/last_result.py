@@ -12,7 +12,7 @@ import msgspec
 
 from ha import whole_file
 from ha.client.check.finding import Finding
-from ha.client.cluster_layer import is_corosync
+from ha.client.source.cluster_layer import is_corosync
 from ha.root import Root
 
 

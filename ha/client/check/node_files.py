@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from ha.client.check.corosync_conf import corosync_findings
 from ha.client.check.finding import Finding
-from ha.client.cluster_layer import is_corosync
+from ha.client.source.cluster_layer import is_corosync
 from ha.heartbeat.io.config import check_membership, load_key_file
 from ha.heartbeat.model import hostcache
 from ha.heartbeat.model.authkeys import LEGACY, AuthKeys, AuthKeysError

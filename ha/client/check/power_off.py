@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.client.check.finding import Finding
-from ha.client.fencing.document import nodes_by_obstacle
-from ha.client.sbd_check import fencing_status
+from ha.client.check.sbd import fencing_status
+from ha.client.fence_state.document import nodes_by_obstacle
 from ha.heartbeat.model.ha_cf import HaCf
 from ha.heartbeat.model.power_off import ON_COROSYNC, deadtime_obstacle
 from ha.root import Root

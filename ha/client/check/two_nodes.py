@@ -8,8 +8,8 @@ from collections.abc import Iterator, Sequence
 from ha import node_config
 from ha.cib.language.node_names import node_key
 from ha.client.check.finding import Finding
-from ha.client.fencing import history
-from ha.client.fencing.prediction import Fencer
+from ha.client.fence_state import history
+from ha.client.fence_state.prediction import Fencer
 from ha.client.source.cib import chosen_file
 from ha.corosync.io import conf
 from ha.crm.model import two_nodes

@@ -13,8 +13,8 @@ from ha.cib.language.ids import derive_id
 from ha.cib.msg import Operation
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.names import unknown_name
 from ha.client.source.cib import CibSource
+from ha.client.source.names import unknown_name
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.document import CibError
 from ha.pe.view import view_of

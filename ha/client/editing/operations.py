@@ -15,7 +15,7 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.values import interval_ms
 from ha.cib.model.upgrade import FreeIds
-from ha.client.definitions import Value, as_text, with_added
+from ha.client.editing.definitions import Value, as_text, with_added
 from ha.client.editing.values import META, PARAMETERS
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit

@@ -12,9 +12,9 @@ from ha.client import nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import requests
-from ha.client.names import unknown_name
 from ha.client.proposals import read_cluster
-from ha.client.workers import require_running_cluster
+from ha.client.source.names import unknown_name
+from ha.client.source.workers import require_running_cluster
 from ha.root import Root
 from ha.stonith.msg import FenceEvent
 

@@ -15,11 +15,11 @@ from msgspec import Struct
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer
 from ha.client import changes, resources
-from ha.client.definitions import given, require_unused, with_added
+from ha.client.editing.definitions import given, require_unused, with_added
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.names import unknown_name
 from ha.client.proposals import Proposal, Proposer, proposes
+from ha.client.source.names import unknown_name
 from ha.pe.view import primitives
 from ha.root import Root
 

@@ -19,7 +19,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import requests
 from ha.client.source.cib import read_cib
-from ha.client.workers import ask
+from ha.client.source.workers import ask
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there, view_of

@@ -8,7 +8,8 @@ import time
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.workers import ASK_TIMEOUT_MS, ask, ask_while_responsive
+from ha.client.fence_state.reading import status as status
+from ha.client.source.workers import ASK_TIMEOUT_MS, ask, ask_while_responsive
 from ha.root import Root
 from ha.stonith.msg import (
     ConfirmFenced,
@@ -22,7 +23,6 @@ from ha.stonith.msg import (
     FencingStatus,
     ForgetFenceHistory,
     GetFenceHistory,
-    GetFencingStatus,
 )
 
 FENCE_TIMEOUT_S = 120
@@ -81,13 +81,6 @@ def history(
         timeout_ms=timeout_ms, program=program,
     )  # fmt: skip
     return answer.events
-
-
-def status(root: Root, timeout_ms: int = ASK_TIMEOUT_MS) -> FencingStatus:
-    """Return the devices of each node, the last results of their tests, and what would hinder fencing."""
-    return ask(
-        root, "stonithd", FencingStatus, lambda number: GetFencingStatus(request_id=number), timeout_ms=timeout_ms
-    )
 
 
 def drill(root: Root, device: str = "", *, timeout_s: float = FENCE_TIMEOUT_S) -> FencingStatus:

@@ -8,7 +8,7 @@ import logging
 from ha.cib.language.node_names import node_key
 from ha.client.check.two_nodes import is_pair
 from ha.client.errors import ClientError
-from ha.client.fencing import requests
+from ha.client.fence_state.reading import status as fencing_status
 from ha.crm.model.configuration import read_configuration
 from ha.crm.model.two_nodes import keeps_resources
 from ha.pe.model.cluster import Cluster
@@ -33,7 +33,7 @@ def would_survive(root: Root, cluster: Cluster) -> bool:
 
 def _fencing_ends_machine(root: Root, node: str) -> bool:
     try:
-        reported = requests.status(root, STONITHD_TIMEOUT_MS)
+        reported = fencing_status(root, STONITHD_TIMEOUT_MS)
     except ClientError as error:
         log.info("health checks need the peer's confirmation, because stonithd has not answered: %s", error)
         return False

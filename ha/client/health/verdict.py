@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from ha.ccm.msg import View
 from ha.cib.msg import Version
 from ha.client.health.model import Answers, Evidence, Part, Placement, Silent
-from ha.client.names import unknown_name
+from ha.client.source.names import unknown_name
 from ha.crm.msg import State
 from ha.haresources.msg import Holding
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ha.client.metrics.family import Family, duration_families
+from ha.client.source.log_lines import read_log
 from ha.client.timeline.incidents import Incident, incidents_in
-from ha.client.timeline.log_lines import read_log
 from ha.client.timeline.release_0_1 import PHASE_MARK
 
 MAX_LOG_BYTES = 8 * 1024 * 1024

@@ -11,12 +11,12 @@ from msgspec import Struct
 from ha import __version__
 from ha.cib.io.reader import CibReader, SharedMemoryError
 from ha.cib.msg import CibCopy
-from ha.client.cluster_layer import is_corosync, read_ring
 from ha.client.errors import ClientError
 from ha.client.metrics import cluster_families, failover_families, node_families, status_families
 from ha.client.metrics.family import Family
+from ha.client.source.cluster_layer import is_corosync, read_ring
+from ha.client.source.log_lines import own_logs
 from ha.client.status.reading import read_status, status_of_view
-from ha.client.timeline.log_lines import own_logs
 from ha.directives import ConfigError
 from ha.ipc.links import WITHOUT_CRM
 from ha.pe.model.document import CibError

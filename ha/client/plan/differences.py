@@ -12,8 +12,8 @@ from lxml.etree import _Element as Element
 from ha.cib.model.diff import same
 from ha.cib.model.document import attributes_of
 from ha.cib.model.edit import PASSING_ATTRIBUTES
-from ha.client.declared_secrets import declared_secrets
 from ha.client.plan.model import Difference
+from ha.client.secrets.declared import declared_secrets
 from ha.lrm.model.alerts import NO_EVENTS, SHIPPED_NAMES
 from ha.masking import MASK, RECIPIENT, STORED, mask_value, secrets_in
 from ha.root import Root

@@ -18,5 +18,5 @@ timed_player  plays one transition, and adds up its times
 outcomes      compares the cluster before and after
 expectations  judges the `expect` lines
 
-The rules for fencing are stonithd's, which `ha.client.fencing.prediction` asks.
+The rules for fencing are stonithd's, which `ha.client.fence_state.prediction` asks.
 """

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import integer
-from ha.client.fencing.prediction import Fencer
+from ha.client.fence_state.prediction import Fencer
 from ha.client.rehearsal.convergence import ASSUMED_PROMOTION_SCORE, MAX_TRANSITIONS, Converged, Simulator
 from ha.client.rehearsal.model import Placement
 from ha.client.rehearsal.outcomes import instances_by_id, reasons_of

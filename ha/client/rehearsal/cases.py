@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.values import integer
-from ha.client.fencing.prediction import Fence, Unfenceable
+from ha.client.fence_state.prediction import Fence, Unfenceable
 from ha.client.rehearsal.baseline import Baseline, configuration_of, fencer_of
 from ha.client.rehearsal.convergence import MAX_TRANSITIONS, Converged, Simulator
 from ha.client.rehearsal.excerpts import ConcernsOthers, Excerpts

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from lxml import etree
 
 from ha.cib.language.ids import derive_id
-from ha.client.fencing.prediction import Fence, Fencer, Unfenceable
+from ha.client.fence_state.prediction import Fence, Fencer, Unfenceable
 from ha.client.rehearsal.outcomes import Census, census
 from ha.client.rehearsal.timed_player import Durations, Elapsed, Performed, TimedPlayer, latest
 from ha.pe.core.engine import decide_on

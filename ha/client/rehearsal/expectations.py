@@ -13,8 +13,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.names import unknown_name
 from ha.client.rehearsal.model import DOWN, Case, ExpectationResult, Placement, Violation
+from ha.client.source.names import unknown_name
 from ha.config.form.vocabulary import Expectation
 
 ANY_NODE = "any-node"

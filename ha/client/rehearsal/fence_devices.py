@@ -11,7 +11,7 @@ from lxml.etree import _Element as Element
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.fencing import requests
+from ha.client.fence_state.reading import status as stonithd_status
 from ha.config.agent_files import AgentFiles
 from ha.config.agent_metadata import Agent, AgentError
 from ha.root import Root
@@ -37,7 +37,7 @@ def fencing_status(
     if not rehearsed.options.enabled:
         return None, []
     try:
-        status = requests.status(root)
+        status = stonithd_status(root)
     except ClientError as error:
         return None, [f"no test of a fence device has failed, although stonithd could not be asked: {error}"]
     if replaced is not None and _watchdog_settings(replaced) != _watchdog_settings(rehearsed):

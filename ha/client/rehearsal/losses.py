@@ -12,7 +12,7 @@ from lxml.etree import _Element as Element
 from msgspec import Struct
 
 from ha.cib.language.survivor import Survivor, set_quorum
-from ha.client.fencing.prediction import Fence, Fencer, Unfenceable
+from ha.client.fence_state.prediction import Fence, Fencer, Unfenceable
 from ha.client.rehearsal.model import Reason
 from ha.client.rehearsal.pair import would_keep
 from ha.client.rehearsal.quorum import Survivors

@@ -6,7 +6,7 @@ from __future__ import annotations
 import time
 
 from ha.client.check.two_nodes import is_pair
-from ha.client.fencing.prediction import Fencer
+from ha.client.fence_state.prediction import Fencer
 from ha.client.proposals import read_cluster
 from ha.client.rehearsal.baseline import configuration_of, fencer_of
 from ha.client.rehearsal.model import Survival

@@ -3,10 +3,10 @@
 
 from __future__ import annotations
 
-from ha.client.cluster_layer import node_settings
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.workers import ask
+from ha.client.source.cluster_layer import node_settings
+from ha.client.source.workers import ask
 from ha.heartbeat.io.api_client import ApiError, ApiTimeout, NotRunning, Refused
 from ha.heartbeat.model.wire.fields import Fields
 from ha.heartbeat.msg import GetNodes, NodeLine, Nodes

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ha.client.backup import hold
-from ha.client.fencing.arming import disarmed_for_s
+from ha.client.fence_state.arming import disarmed_for_s
+from ha.client.source import restore_maintenance
 from ha.client.status.absent_peer import waiting_for_proof, waiting_with_device, waiting_with_tie_breaker
 from ha.client.status.corosync import Corosync, missing_quorum
 from ha.client.status.model import Problem, UnfencedPeer, error, warning
@@ -33,11 +33,11 @@ def cluster_problems(
     elif not cluster.quorate:
         yield waiting_for_proof(cluster, missing_proof or {}) or _no_quorum(cluster, corosync, has_tie_breaker)
     yield from _fencing_problems(cluster, "a tie_breaker" if corosync is None else "a quorum device")
-    if cluster.in_maintenance and hold.backup_id_in(cluster.document.root):
+    if cluster.in_maintenance and restore_maintenance.backup_id_in(cluster.document.root):
         yield error(
             "the cluster was restored from a backup, and stays in maintenance mode until that is confirmed: "
             "no resource starts and no node is fenced",
-            f"make sure that the original cluster is off, then: {hold.CONFIRM}",
+            f"make sure that the original cluster is off, then: {restore_maintenance.CONFIRM}",
         )
     elif cluster.in_maintenance:
         yield warning(

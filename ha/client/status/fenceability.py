@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Checks that every node could be fenced if it were lost now. The rule is that of `ha.client.fencing.prediction`."""
+"""Checks that every node could be fenced if it were lost now, by the rule of `ha.client.fence_state.prediction`."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.client.fencing.arming import disarmed_for_s
-from ha.client.fencing.prediction import Fence, Fencer
+from ha.client.fence_state.arming import disarmed_for_s
+from ha.client.fence_state.prediction import Fence, Fencer
 from ha.client.status.members import online_members
 from ha.client.status.model import Finding, error, warning
 from ha.client.status.observations import Observations

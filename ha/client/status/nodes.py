@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from ha.cib.language.node_names import node_key
-from ha.client.fencing import history
+from ha.client.fence_state import history
 from ha.client.source.sbd import sbd_node_findings
 from ha.client.status import remote_nodes
 from ha.client.status.model import NodeState, NodeStatus, Problem, error, warning

@@ -16,12 +16,13 @@ from ha.apphbd.msg import Clients, GetClients
 from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus, View
 from ha.cib.language.node_names import node_key
 from ha.client.check import current_findings
-from ha.client.cluster_layer import is_corosync, node_settings
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
-from ha.client.fencing import history, requests
+from ha.client.fence_state import history
+from ha.client.fence_state.reading import status as fencing_status
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import chosen_file, read_cib
+from ha.client.source.cluster_layer import is_corosync, node_settings
 from ha.client.source.disks import cib_errors
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.client.source.tie_breaker import tie_breaker_findings
@@ -172,7 +173,7 @@ def _ask_members(root: Root, members: list[str], *, has_dc: bool) -> tuple[dict[
 
 def _ask_stonithd(root: Root) -> FencingStatus | None:
     try:
-        return requests.status(root, ANSWER_TIMEOUT_MS)
+        return fencing_status(root, ANSWER_TIMEOUT_MS)
     except ClientError:
         return None
 

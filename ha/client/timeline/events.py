@@ -9,7 +9,7 @@ from typing import Literal, TypeAlias
 from msgspec import Struct
 
 from ha import log_events as logged
-from ha.client.timeline.log_lines import LogLine
+from ha.client.source.log_lines import LogLine
 from ha.client.timeline.release_0_1 import WorkerReplaced, with_events
 from ha.log_events import LogEvent
 from ha.rmd.model import MGMTD

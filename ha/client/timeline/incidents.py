@@ -12,9 +12,9 @@ from collections.abc import Iterable
 from msgspec import Struct
 
 from ha import log_events as logged
+from ha.client.source.log_lines import LogLine
 from ha.client.timeline.causality import CALM_MARGIN_MS, CLOCKS_APART_MS, Skew, in_order
 from ha.client.timeline.events import Event, Kind, recognise
-from ha.client.timeline.log_lines import LogLine
 from ha.client.timeline.outage import Outage, outage_of
 from ha.client.timeline.outcome import Outcome, Phases, lost_nodes, outcome_of, phases_of
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from msgspec.structs import replace
 
 from ha import log_events as logged
-from ha.client.timeline.log_lines import LogLine
+from ha.client.source.log_lines import LogLine
 from ha.log_events import LogEvent
 
 _Match = re.Match[str]

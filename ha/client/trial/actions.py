@@ -14,7 +14,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.model import configured_name
 from ha.client.source.member_reports import member_reports
-from ha.client.workers import ask
+from ha.client.source.workers import ask
 from ha.crm.model import FEATURE_SET
 from ha.crm.model.history import is_failure
 from ha.crm.msg import FollowTrial, TrialResults, Validation

@@ -12,20 +12,20 @@ from functools import partial
 from lxml.etree import _Element as Element
 
 from ha.client import changes
-from ha.client.clock import Clock
 from ha.client.editing import failures
 from ha.client.editing.draft import Draft
 from ha.client.editing.editor import Editor
 from ha.client.editing.values import TRIAL_ID_PREFIX
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.idle import await_idle
 from ha.client.plan.model import Plan
+from ha.client.process.clock import Clock
 from ha.client.proposals import enumerate_names
+from ha.client.source.idle import await_idle
+from ha.client.source.workers import require_running_cluster
 from ha.client.trial import planning, settings
 from ha.client.trial.actions import VALIDATE, Action, Members
 from ha.client.trial.settings import LEASE_S, Claim, Phase, Setup
-from ha.client.workers import require_running_cluster
 from ha.config.form.export import configuration_of
 from ha.ipc.client import NotConnected
 from ha.pe.model.cluster import Resource
@@ -37,7 +37,7 @@ VALIDATION_MARGIN_S = 30
 """How long a validation may wait for its turn in lrmd."""
 
 IdleWait = Callable[[Root, float, Callable[[], None]], bool]
-"""A function like `ha.client.idle.await_idle`."""
+"""A function like `ha.client.source.idle.await_idle`."""
 _AWAIT_IDLE: IdleWait = partial(await_idle, unless_stalled=True)
 
 

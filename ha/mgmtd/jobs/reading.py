@@ -8,12 +8,13 @@ from lxml.etree import _Element as Element
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.client import masked_cib, masked_history
-from ha.client.declared_secrets import declared_secrets
-from ha.client.past_operations import PastOperation, past_operations
 from ha.client.proposals import Proposer
-from ha.client.resource_settings import ResourceSettings, resource_settings
+from ha.client.secrets import masked_cib
+from ha.client.secrets.declared import declared_secrets
 from ha.masking import mask
+from ha.mgmtd.views import masked_history
+from ha.mgmtd.views.past_operations import PastOperation, past_operations
+from ha.mgmtd.views.resource_settings import ResourceSettings, resource_settings
 from ha.root import Root
 
 

@@ -16,8 +16,8 @@ from typing import TypeVar
 import msgspec
 
 from ha.client.errors import ClientError
-from ha.client.web_forms.model import FieldError
 from ha.mgmtd.errors import ApiError
+from ha.mgmtd.forms.model import FieldError
 from ha.mgmtd.jobs.model import ChangeJob, Job, Message, Refused
 from ha.root import Root
 

@@ -19,21 +19,22 @@ import msgspec
 from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
-from ha.client import changes, masked_cib
+from ha.client import changes
 from ha.client.configuration import parse_form
-from ha.client.declared_secrets import declared_secrets
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.exporting import masked_yaml
-from ha.client.idle import Stalled
 from ha.client.plan.model import Difference, Plan
+from ha.client.process.signals import unwound_by_signals
 from ha.client.proposals import commit
 from ha.client.rehearsal.run import rehearse
-from ha.client.signals import unwound_by_signals
+from ha.client.secrets import masked_cib
+from ha.client.secrets.declared import declared_secrets
 from ha.client.source.cib import noting_held_writes
-from ha.client.web_forms.model import FieldError
+from ha.client.source.idle import Stalled
 from ha.config.form.reading import Form
 from ha.masking import mask, mask_output
+from ha.mgmtd.forms.model import FieldError
 from ha.mgmtd.jobs import model
 from ha.mgmtd.jobs.model import Answer, Change, ChangeJob, Job, Message, Operation, PlanJob, Tags, Yaml
 from ha.mgmtd.jobs.proposing import Intent, propose

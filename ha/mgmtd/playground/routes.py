@@ -12,7 +12,7 @@ from litestar.params import FromPath
 from msgspec import Meta, Struct
 
 from ha.cib.language.node_names import node_key
-from ha.client.roles import Role
+from ha.client.tokens import Role
 from ha.mgmtd.blocking import Threads
 from ha.mgmtd.errors import ApiError
 from ha.mgmtd.playground.choice import Chooser

@@ -10,7 +10,7 @@ from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import QueryParameter
 
-from ha.client.roles import Role
+from ha.client.tokens import Role
 from ha.mgmtd.errors import ApiError, Failure
 from ha.mgmtd.jobs.changing import Changes
 from ha.mgmtd.jobs.model import Change, Exported, ExportJob, PlanJob, Yaml

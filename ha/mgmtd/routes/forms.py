@@ -7,8 +7,8 @@ from litestar import Response, Router, get, post
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
 
-from ha.client.roles import Role
-from ha.client.web_forms.model import WebForm
+from ha.client.tokens import Role
+from ha.mgmtd.forms.model import WebForm
 from ha.mgmtd.jobs.changing import Changes
 from ha.mgmtd.jobs.model import Change, Operation
 from ha.mgmtd.node import Node
@@ -17,7 +17,7 @@ from ha.mgmtd.routes.responses import JobReader, returns
 from ha.mgmtd.security.access import needs
 from ha.mgmtd.verbs import FormValues
 
-_FORMS = "ha.client.web_forms"
+_FORMS = "ha.mgmtd.forms"
 _WITH_AGENT = ("resource", "device")
 
 Kind = FromPath[Literal["resource", "device", "location", "colocation", "order"]]

@@ -9,8 +9,7 @@ from litestar import Response, Router, get, post
 from litestar.di import NamedDependency
 from litestar.params import FromPath, QueryParameter
 
-from ha.client.masked_history import Comparison, Revisions
-from ha.client.roles import Role
+from ha.client.tokens import Role
 from ha.mgmtd.jobs.changing import Changes
 from ha.mgmtd.jobs.model import Change, Operation
 from ha.mgmtd.node import Node
@@ -19,6 +18,7 @@ from ha.mgmtd.routes.changing import Mode
 from ha.mgmtd.routes.configuration import REPLACEMENT_ANSWERS, require_if_match
 from ha.mgmtd.routes.responses import JobReader, returns
 from ha.mgmtd.security.access import needs
+from ha.mgmtd.views.masked_history import Comparison, Revisions
 
 Limit = Annotated[int, QueryParameter(ge=1, le=1000, description="How many configurations to list.")]
 To = Annotated[str | None, QueryParameter(description="The configuration to compare with, if not the current one.")]
@@ -42,6 +42,6 @@ def history_routes(node: Node, changes: Changes) -> Router:
     )  # fmt: skip
     async def restore(number: FromPath[str], mode: NamedDependency[Mode]) -> Response[Change]:
         require_if_match(mode, "the plan (?dry_run=true)")
-        return await changing.carry_out(changes, Operation("ha.client.masked_history:restore", number), mode)
+        return await changing.carry_out(changes, Operation("ha.mgmtd.views.masked_history:restore", number), mode)
 
     return Router("/v1/config/history", route_handlers=[revisions, diff, restore])

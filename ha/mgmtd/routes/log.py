@@ -9,8 +9,7 @@ from typing import Annotated
 from litestar import MediaType, Response, Router, get
 from litestar.params import QueryParameter
 
-from ha.client.log_search import Excerpt, Filter
-from ha.client.roles import Role
+from ha.client.tokens import Role
 from ha.machine import Level
 from ha.mgmtd import documents
 from ha.mgmtd.blocking import RecentResults, Threads
@@ -18,6 +17,7 @@ from ha.mgmtd.node import Node
 from ha.mgmtd.routes.reports import MAX_SINCE_S, REUSE_S
 from ha.mgmtd.routes.responses import returns
 from ha.mgmtd.security.access import needs
+from ha.mgmtd.views.log_search import Excerpt, Filter
 
 MAX_LINES = 2_000
 

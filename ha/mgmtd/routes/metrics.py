@@ -12,7 +12,7 @@ from litestar import Request, Response, Router, get
 
 from ha.client.metrics.exposition import CONTENT_TYPES, FORMATS, accepted_format, render
 from ha.client.metrics.reading import Metrics, read_metrics
-from ha.client.roles import Role
+from ha.client.tokens import Role
 from ha.mgmtd.blocking import Threads
 from ha.mgmtd.node import Node
 from ha.mgmtd.security.access import PUBLIC, needs

@@ -13,7 +13,7 @@ from litestar.params import QueryParameter
 from msgspec import Struct
 
 from ha.client.rehearsal.model import Report
-from ha.client.roles import Role
+from ha.client.tokens import Role
 from ha.mgmtd.errors import ApiError, Failure
 from ha.mgmtd.jobs.model import Progress, RehearsalJob, Rehearsed
 from ha.mgmtd.jobs.running import started

@@ -10,17 +10,17 @@ from typing import Annotated, Any
 from litestar import MediaType, Response, Router, get
 from litestar.params import FromPath, Parameter
 
-from ha.client.dependencies import Dependencies
 from ha.client.explanation import Explanation
-from ha.client.node_details import NodeDetails
-from ha.client.roles import Role
 from ha.client.source.generation import cib_generation
+from ha.client.tokens import Role
 from ha.mgmtd import documents
 from ha.mgmtd.blocking import RecentResults, Threads
 from ha.mgmtd.jobs.reading import ResourceDetails
 from ha.mgmtd.node import Node
 from ha.mgmtd.routes.responses import JobReader, returns
 from ha.mgmtd.security.access import needs
+from ha.mgmtd.views.dependencies import Dependencies
+from ha.mgmtd.views.node_details import NodeDetails
 
 REUSE_S = 1.0
 """For how long an answer is reused while the CIB does not change."""

@@ -11,7 +11,7 @@ from litestar.datastructures import Cookie
 from litestar.params import Body
 from msgspec import Struct
 
-from ha.client.roles import Role
+from ha.client.tokens import Role
 from ha.mgmtd.node import Node
 from ha.mgmtd.security.access import PUBLIC, needs
 from ha.mgmtd.security.exchange import Exchange

@@ -10,8 +10,8 @@ from litestar.openapi import ResponseSpec
 from litestar.params import Parameter
 from litestar.response import Stream
 
-from ha.client.roles import Role
 from ha.client.status.model import Links, Status
+from ha.client.tokens import Role
 from ha.mgmtd.follower import Follower
 from ha.mgmtd.routes.responses import returns
 from ha.mgmtd.security.access import needs

@@ -12,7 +12,7 @@ from typing import Any
 from litestar.connection import ASGIConnection
 from msgspec import Struct
 
-from ha.client.roles import Role
+from ha.client.tokens import Role
 
 ROLE_OPTION = "needed_role"
 PUBLIC: dict[str, Any] = {ROLE_OPTION: None}

@@ -9,7 +9,7 @@ import re
 from collections.abc import AsyncIterator, Callable
 from http import HTTPStatus
 
-from ha.client.audit import AuditLog
+from ha.client.process.audit import AuditLog
 from ha.client.tokens import SECRET_PREFIX
 from ha.log_events import ChangeAnswered, ChangeRequested
 from ha.masking import mask

@@ -12,7 +12,7 @@ from litestar.handlers import BaseRouteHandler
 from litestar.types import ASGIApp, HTTPScope, Receive, Scope, Send
 from msgspec import Struct
 
-from ha.client.roles import Role
+from ha.client.tokens import Role
 from ha.mgmtd.errors import ApiError
 from ha.mgmtd.security.access import CALLER_STATE, CHANGES_OPTION, DETAIL_STATE, ROLE_OPTION, Caller, needed_role
 from ha.mgmtd.security.change_log import ChangeLog

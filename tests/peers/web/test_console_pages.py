@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import expect
 
 import ha
-from ha.client.audit import AuditLog
+from ha.client.process.audit import AuditLog
 from tests.real.support.browser import scrolls_sideways
 from tests.real.support.console_history import open_history
 

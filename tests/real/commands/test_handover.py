@@ -14,8 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.client.roles import Role
-from ha.client.tokens import create_token
+from ha.client.tokens import Role, create_token
 from ha.playground import control
 from tests.real.programs import edits
 from tests.real.support import forked_ha

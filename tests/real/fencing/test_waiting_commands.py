@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from ha.client import workers
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import requests
+from ha.client.source import workers
 from ha.stonith.msg import Fenced
 from tests.real.support.stonith_node import StonithNode
 from tests.real.support.waiting import wait_for

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.client.timeline.log_lines import own_logs
+from ha.client.source.log_lines import own_logs
 from ha.ipc.links import WORKERS
 from ha.rmd.io.options import CLIENT_CONFIGURATION
 from tests.real.support import cluster

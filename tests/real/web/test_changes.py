@@ -11,8 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.client.roles import Role
-from ha.client.tokens import create_token
+from ha.client.tokens import Role, create_token
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for
 

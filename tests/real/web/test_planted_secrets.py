@@ -10,8 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.client.roles import Role
-from ha.client.tokens import create_token
+from ha.client.tokens import Role, create_token
 from ha.playground import control
 from tests.real.support import planted_secrets
 from tests.real.support.forked_ha import run_line, running

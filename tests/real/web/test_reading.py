@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from ha.client import node_details
-from ha.client.log_search import Filter, search_logs
 from ha.client.source.member_reports import MemberReport
 from ha.client.tokens import create_token
+from ha.mgmtd.views import node_details
+from ha.mgmtd.views.log_search import Filter, search_logs
 from tests.real.support.cluster import running
 from tests.real.support.mgmtd_server import serving
 from tests.real.support.waiting import wait_for

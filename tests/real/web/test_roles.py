@@ -8,8 +8,7 @@ from functools import partial
 
 import pytest
 
-from ha.client.roles import Role
-from ha.client.tokens import create_token
+from ha.client.tokens import Role, create_token
 from ha.mgmtd.app import create_app
 from ha.mgmtd.node import Node
 from ha.mgmtd.settings import Settings

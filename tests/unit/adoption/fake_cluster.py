@@ -9,16 +9,16 @@ import msgspec
 from lxml import etree
 
 from ha import __version__
-from ha.client.adoption import maintenance, model, readiness
-from ha.client.adoption.model import OTHER, Membership, NodeReport, NodeState
-from ha.client.adoption.move import Move
-from ha.client.adoption.survey import survey
-from ha.client.adoption.tools import parsed, view
+from ha.admin.adoption import maintenance, model, readiness
+from ha.admin.adoption.model import OTHER, Membership, NodeReport, NodeState
+from ha.admin.adoption.move import Move
+from ha.admin.adoption.survey import survey
+from ha.admin.adoption.tools import parsed, view
+from ha.admin.kit.peers import Peers, Reply
+from ha.admin.sbd_move import SbdFacts
 from ha.client.errors import ClientError
-from ha.client.peers import Peers, Reply
 from ha.client.plan.prediction import predict, step_of
-from ha.client.remote_shell import Shell
-from ha.client.sbd_move import SbdFacts
+from ha.client.process.remote_shell import Shell
 from ha.client.source.file import CibFile
 from ha.pe.core.engine import decide_on
 from ha.pe.simulate.edited_cib import EditedCib

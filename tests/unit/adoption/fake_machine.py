@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A machine with real files in a root directory and a fake systemd, on which the real node side of a move runs."""
 
+from ha.admin import command_names
+from ha.admin.adoption import node
 from ha.cib.io.pacemaker_folder import FOLDER
-from ha.client import command_names
-from ha.client.adoption import node
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.root import Root

@@ -5,9 +5,9 @@ import pytest
 from lxml import etree
 from msgspec.structs import replace
 
-from ha.client.adoption import carried, leftovers
-from ha.client.adoption.model import Carried
-from ha.client.adoption.tools import parsed, view
+from ha.admin.adoption import carried, leftovers
+from ha.admin.adoption.model import Carried
+from ha.admin.adoption.tools import parsed, view
 from ha.lrm.model.units import drop_ins
 from ha.root import Root
 from ha.runner import secrets

@@ -4,10 +4,10 @@
 import pytest
 from msgspec.structs import replace
 
-from ha.client.adoption import differences, dlm, node_check
-from ha.client.adoption.model import NodeReport
-from ha.client.adoption.tools import parsed, view
-from ha.client.sbd_move import SbdFacts
+from ha.admin.adoption import differences, dlm, node_check
+from ha.admin.adoption.model import NodeReport
+from ha.admin.adoption.tools import parsed, view
+from ha.admin.sbd_move import SbdFacts
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.root import Root
 from tests.unit.adoption.fake_cluster import CIB, MEMBERSHIP, NODES, idle_cib, with_options

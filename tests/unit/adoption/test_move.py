@@ -6,8 +6,8 @@ import itertools
 import pytest
 from lxml import etree
 
-from ha.client.adoption import maintenance, readiness
-from ha.client.adoption.tools import view
+from ha.admin.adoption import maintenance, readiness
+from ha.admin.adoption.tools import view
 from ha.client.errors import ClientError
 from tests.unit.adoption.fake_cluster import NODES, FakeCluster, Killed, idle_cib, with_options
 

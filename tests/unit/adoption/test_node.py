@@ -8,12 +8,12 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ha.client.adoption import maintenance, model, node
-from ha.client.adoption.leftovers import PACEMAKER_SECRETS
-from ha.client.adoption.model import OTHER, Carried, GetCib, GetState, NodeState, Start, Stop, Store, Switch
+from ha.admin.adoption import maintenance, model, node
+from ha.admin.adoption.leftovers import PACEMAKER_SECRETS
+from ha.admin.adoption.model import OTHER, Carried, GetCib, GetState, NodeState, Start, Stop, Store, Switch
+from ha.admin.kit.peers import Peers
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.peers import Peers
 from ha.root import Root
 from ha.runner import secrets
 from tests.unit.adoption.fake_cluster import NODES, FakeCluster, idle_cib

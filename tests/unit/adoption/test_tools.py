@@ -4,9 +4,9 @@
 import pytest
 from lxml import etree
 
-from ha.client.adoption import readiness
-from ha.client.adoption.tools import Tools, parsed, run, view
-from ha.client.command_names import SBIN
+from ha.admin.adoption import readiness
+from ha.admin.adoption.tools import Tools, parsed, run, view
+from ha.admin.command_names import SBIN
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.root import Root

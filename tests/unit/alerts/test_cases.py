@@ -8,9 +8,9 @@ from ha import log_events as logged
 from ha.client.alerts.cases import reviewed
 from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import Ledger
+from ha.client.source.log_lines import LogLine
 from ha.client.status.model import Action, NodeStatus, ResourceStatus, Restarting, Status, UnfencedPeer, error
 from ha.client.timeline.incidents import incidents_in
-from ha.client.timeline.log_lines import LogLine
 
 
 class Story:

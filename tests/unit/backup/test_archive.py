@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from ha.client.backup import archive, saving
+from ha.admin.backup import archive, saving
 from ha.client.errors import ClientError
 from tests.unit.backup.machines import cib
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from ha.client.backup import archive
+from ha.admin.backup import archive
 from ha.client.errors import ClientError
 from ha.haresources.core.record import RECORD, Record
 from tests.unit.backup.machines import NAMES, WEB, Machines, cib

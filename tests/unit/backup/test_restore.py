@@ -10,10 +10,11 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from ha.admin.backup import addresses, archive, saving, stored_state
 from ha.ccm.msg import NodeList
 from ha.cli.ha.cluster import cluster
-from ha.client.backup import addresses, archive, hold, saving, stored_state
 from ha.client.errors import ClientError
+from ha.client.source import restore_maintenance
 from ha.playground import layout
 from tests.unit.backup.machines import NAMES, Machines, cib
 
@@ -29,7 +30,7 @@ def test_each_node_gets_its_own_files_and_the_newest_configuration(old, new):
     new.restore(saving.collect(old.shell))
     assert new.settings() == old.settings() and new.running() == list(NAMES)
     for restored in map(stored_state.current_cib, new.roots.values()):
-        assert restored.get("epoch") == "9" and hold.backup_id_in(restored)
+        assert restored.get("epoch") == "9" and restore_maintenance.backup_id_in(restored)
         assert restored.xpath("status//@id") == ["ha-web-token.a"]
 
 

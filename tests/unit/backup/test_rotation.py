@@ -6,10 +6,10 @@ from itertools import count
 
 import pytest
 
-from ha.client import keys
+from ha.admin import keys
+from ha.admin.rotation import node
+from ha.admin.rotation.steps import Rotation
 from ha.client.errors import ClientError
-from ha.client.rotation import node
-from ha.client.rotation.steps import Rotation
 from ha.corosync.io.conf import Conf
 from ha.heartbeat.msg import NodeLine, Nodes
 from tests.unit.backup.machines import NAMES, FakeShell

@@ -13,7 +13,7 @@ from ha.cli.ha.agent import agent
 from ha.cli.ha.config import config
 from ha.cli.ha.option import option
 from ha.client.check import current_findings, examine
-from ha.client.fencing import arming
+from ha.client.fence_state import arming
 from ha.client.source.cib import open_cib
 from ha.config.agent_files import AgentFiles
 from ha.config.agents import Agent, installed_catalog

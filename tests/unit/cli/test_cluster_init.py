@@ -11,14 +11,14 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
+from ha.admin.setup import own, plan
+from ha.admin.setup.invitation import InvitationError, invite, read_invitation, same_fingerprint
+from ha.admin.setup.placing import NewFile, PlacingError, place
+from ha.admin.setup.plan import Address, PlanError
 from ha.cib.io.files import CibFiles
 from ha.cli.ha.cluster import cluster
 from ha.client.exit_codes import Exit
-from ha.client.secrets import stored_value
-from ha.client.setup import own, plan
-from ha.client.setup.invitation import InvitationError, invite, read_invitation, same_fingerprint
-from ha.client.setup.placing import NewFile, PlacingError, place
-from ha.client.setup.plan import Address, PlanError
+from ha.client.secrets.stored import stored_value
 from ha.heartbeat.io.config import load_as_member, load_authkeys
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.pe.view import view_of

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from ha import node_config
+from ha.admin.setup.invitation import invite
+from ha.admin.setup.placing import NewFile, PlacingError, place_instead
 from ha.client.exit_codes import Exit
-from ha.client.setup.invitation import invite
-from ha.client.setup.placing import NewFile, PlacingError, place_instead
 from ha.corosync.io import conf
 from ha.rmd.io.pidfile import PidFile
 from ha.root import Root

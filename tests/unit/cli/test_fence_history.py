@@ -11,8 +11,8 @@ from lxml import etree
 from ha.cib.language.options import ClusterOptions
 from ha.cli.compat import stonith_admin
 from ha.cli.render import fencing as report
-from ha.client.fencing import arming, history
-from ha.client.fencing.history import moment
+from ha.client.fence_state import arming, history
+from ha.client.fence_state.history import moment
 from ha.stonith.msg import DeviceDrill, DrillCheck, FenceEvent, FencingStatus, Finding, NodeFencing
 
 

@@ -17,8 +17,8 @@ from msgspec.structs import replace
 from ha.cli.ha.root_group import main
 from ha.client.metrics.exposition import render
 from ha.client.metrics.failover_families import families_of, last_recovery
+from ha.client.source.log_lines import LogLine, read_log
 from ha.client.timeline.incidents import incidents_in
-from ha.client.timeline.log_lines import LogLine, read_log
 from ha.client.timeline.release_0_1 import WorkerReplaced, with_events
 from ha.log_events import NodeDead, NodeFenced, ViewInDoubt, WorkerFailed, WorkerReady
 

@@ -9,13 +9,14 @@ import pytest
 from click.testing import CliRunner
 
 from ha import node_config
+from ha.admin import lifecycle
 from ha.ccm.msg import Member, MembershipEvent, RingStatus, View, ViewId
 from ha.cli.compat import cl_status
 from ha.cli.ha.root_group import main
 from ha.cli.render.screen import Screen
 from ha.cli.render.status import status_lines
 from ha.cli.report.evidence import collect
-from ha.client import configuration, lifecycle
+from ha.client import configuration
 from ha.client.check import current_findings, last_result
 from ha.client.check.node_files import file_findings
 from ha.client.exit_codes import Exit

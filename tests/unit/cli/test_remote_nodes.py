@@ -24,9 +24,9 @@ from ha.client.metrics.status_families import families_of
 from ha.client.rehearsal.baseline import settle
 from ha.client.rehearsal.cases import Fault, Stage
 from ha.client.rehearsal.source import read_source
+from ha.client.source.log_lines import LogLine
 from ha.client.status.from_cib import status_of
 from ha.client.timeline.incidents import incidents_in
-from ha.client.timeline.log_lines import LogLine
 from ha.config.agents import Catalog
 from ha.config.validation import validate
 from ha.pe.simulate.edited_cib import EditedCib, Result

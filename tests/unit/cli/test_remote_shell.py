@@ -6,9 +6,9 @@ import sys
 
 import pytest
 
+from ha.admin.kit.peers import Peers, Reply, require_reachable
 from ha.client.errors import ClientError
-from ha.client.peers import Peers, Reply, require_reachable
-from ha.client.remote_shell import Shell
+from ha.client.process.remote_shell import Shell
 from ha.root import Root
 
 LIKE_SSH = '[ "$1" = n2 ] || { echo "no route" >&2; exit 255; }; shift; exec sh -c "$*"'

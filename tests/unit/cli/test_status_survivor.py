@@ -13,11 +13,11 @@ from ha.client.check.two_nodes import slow_fencing
 from ha.client.fencing.dlm import reason_to_wait
 from ha.client.metrics.status_families import families_of
 from ha.client.rehearsal.model import Survival
+from ha.client.source.log_lines import LogLine
 from ha.client.status.model import UnfencedPeer
 from ha.client.status.observations import Observations
 from ha.client.status.verdict import judge
 from ha.client.timeline.incidents import incidents_in
-from ha.client.timeline.log_lines import LogLine
 from ha.crm.msg import State
 from ha.pe.view import view_of
 from ha.stonith.msg import FenceEvent

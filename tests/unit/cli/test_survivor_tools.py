@@ -10,11 +10,11 @@ from types import SimpleNamespace
 import pytest
 from lxml import etree
 
+from ha.admin.backup.stored_state import lasting_part
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId
 from ha.cib.language.survivor import ATTRIBUTE, has_quorum, read_survivor
 from ha.cib.model.pacemaker_copy import for_pacemaker
 from ha.cib.model.release import why_not_schedulable
-from ha.client.backup.stored_state import lasting_part
 from ha.ipc.client import Connection
 from tests.unit.cli.survivor import survivor_cib
 

@@ -12,10 +12,10 @@ import pytest
 from click.testing import CliRunner, Result
 
 from ha.cli.ha.root_group import main
+from ha.client.source.log_lines import MAX_LINE_BYTES, LogLine, parse, read_log
 from ha.client.timeline.causality import in_order
 from ha.client.timeline.events import MAX_DOUBT_MS, recognise
 from ha.client.timeline.incidents import Incident, incidents_in
-from ha.client.timeline.log_lines import MAX_LINE_BYTES, LogLine, parse, read_log
 from ha.client.timeline.outcome import phases_of
 from ha.logd.model import json_line, stamp, text_line
 from ha.logd.msg import Record

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.client.setup.virtualization import virtual_platform
+from ha.admin.setup.virtualization import virtual_platform
 from ha.config.timing_conditions import Timing
 from ha.heartbeat.model.ha_cf import PROFILES
 from ha.heartbeat.model.ha_cf_parser import parse

@@ -19,10 +19,10 @@ from ha.ccm.msg import GetMembership, Member, MembershipEvent, View, ViewId
 from ha.cib.msg import Answer, Query, Version
 from ha.cli.compat import crm_node, crmadmin
 from ha.cli.ha.node import node as ha_node
-from ha.client.idle import await_idle
 from ha.client.plan.edits import by_command
 from ha.client.plan.model import PlanError
 from ha.client.source.durations import MAX_SECONDS
+from ha.client.source.idle import await_idle
 from ha.crm.msg import AddNode, Done, GetState, RemoveNode, State
 from ha.ipc import codec
 from ha.ipc.client import Connection

@@ -5,8 +5,8 @@ import jsonschema
 import pytest
 
 from ha.client.configuration import parse_form
-from ha.client.masked_cib import masked, merge_remote
 from ha.client.plan.differences import differences
+from ha.client.secrets.masked_cib import masked, merge_remote
 from ha.config.convert.extensions import remark_on_agents
 from ha.config.convert.model import Remarks
 from ha.config.form.export import export_data, export_text

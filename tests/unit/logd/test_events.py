@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from ha import recording
-from ha.client.timeline.log_lines import parse
+from ha.client.source.log_lines import parse
 from ha.escaping import printable
 from ha.ipc import codec
 from ha.log_events import NodeFenced, RecoveryDone, fields_of

@@ -4,12 +4,13 @@
 import pytest
 from lxml import etree
 
-from ha.client import changes, masked_history
-from ha.client.node_details import from_report, node_details
-from ha.client.resource_settings import ConfiguredOperation, Setting, resource_settings
+from ha.client import changes
 from ha.client.source.member_reports import MemberReport
 from ha.crm.msg import NodeReport, State
 from ha.mgmtd.jobs import reading
+from ha.mgmtd.views import masked_history
+from ha.mgmtd.views.node_details import from_report, node_details
+from ha.mgmtd.views.resource_settings import ConfiguredOperation, Setting, resource_settings
 from ha.rmd.msg import WorkerLine
 from tests.unit.cli.test_remote_nodes import file, root  # noqa: F401 (fixtures)
 

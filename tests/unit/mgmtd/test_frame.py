@@ -11,7 +11,6 @@ from litestar import Litestar, get
 from litestar.testing import TestClient
 from lxml import etree
 
-from ha.client.dependencies import dependencies
 from ha.client.status.model import NodeStatus, ResourceStatus, Status
 from ha.directives import ConfigError
 from ha.mgmtd.blocking import RecentResults, Threads
@@ -19,6 +18,7 @@ from ha.mgmtd.documents import masked
 from ha.mgmtd.errors import ApiError, error_response
 from ha.mgmtd.events import Change, EventLog, changes
 from ha.mgmtd.settings import Address, Settings, parse_settings, read_settings
+from ha.mgmtd.views.dependencies import dependencies
 from ha.root import Root
 from tests.unit.pe.small_cib import cib, primitive
 

@@ -4,7 +4,7 @@
 import pytest
 
 from ha.client.errors import ClientError
-from ha.client.fencing import requests
+from ha.client.health import pair
 from ha.client.health.pair import would_survive
 from ha.pe.model.commitments import StopCommitment
 from ha.pe.view import view_of
@@ -29,7 +29,7 @@ def survives(short_path, monkeypatch):
         root.config_dir.mkdir(parents=True)
         root.ha_cf.write_text(f"node n1 n2\nucast lo 127.0.0.1\n{ha_cf}\n")
         monkeypatch.setattr(Root, "node_name", lambda _: "n1")
-        monkeypatch.setattr(requests, "status", status)
+        monkeypatch.setattr(pair, "fencing_status", status)
         cluster = view_of(survivor_cib(options, peer=MEMBER, keeps=False).encode(), 1)
         cluster.document.root.find("status/node_state").attrib.update(StopCommitment(policy).attributes())
         return would_survive(root, cluster)

@@ -3,10 +3,10 @@
 
 import pytest
 
-from ha.client import log_search
-from ha.client.log_search import Filter, excerpt_of, search_logs
 from ha.client.source.report_archive import Evidence
 from ha.logd.model import stamp
+from ha.mgmtd.views import log_search
+from ha.mgmtd.views.log_search import Filter, excerpt_of, search_logs
 from ha.root import Root
 
 

@@ -13,8 +13,8 @@ from lxml import etree
 from ha.client.configuration import merge_form, parse_form
 from ha.client.errors import ClientError
 from ha.client.exporting import masked_yaml
-from ha.client.masked_cib import masked
 from ha.client.plan.differences import differences
+from ha.client.secrets.masked_cib import masked
 from ha.config.form.export import export_data
 from ha.config.form.writing import to_yaml
 from ha.mgmtd.jobs.model import Message, Operation, PlanJob, Refused, Yaml

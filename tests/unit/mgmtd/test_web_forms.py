@@ -7,8 +7,8 @@ from ha.cib.language import checks
 from ha.client.changes import current_cib
 from ha.client.errors import ClientError
 from ha.client.proposals import commit
-from ha.client.web_forms import constraint_forms, resource_changes, resource_forms
-from ha.client.web_forms.model import FieldError
+from ha.mgmtd.forms import constraint_forms, resource_changes, resource_forms
+from ha.mgmtd.forms.model import FieldError
 from ha.root import Root
 
 METADATA = """<resource-agent><parameters>

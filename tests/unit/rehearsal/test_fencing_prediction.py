@@ -7,7 +7,7 @@ import pytest
 from lxml import etree
 from msgspec.structs import replace
 
-from ha.client.fencing.prediction import Fence, Fencer, Unfenceable
+from ha.client.fence_state.prediction import Fence, Fencer, Unfenceable
 from ha.sim.configuration import to_xml
 from ha.stonith.model.device import Device
 from ha.stonith.model.device_test import definition

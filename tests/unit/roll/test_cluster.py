@@ -4,12 +4,13 @@
 import pytest
 from msgspec.structs import replace
 
+from ha.admin.roll.cluster import LiveCluster
 from ha.attrd.msg import UpdateAttribute, Updated
-from ha.client import idle, nodes
+from ha.client import nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import commit
-from ha.client.roll.cluster import LiveCluster
+from ha.client.source import idle
 from ha.client.source.roll_record import ATTRIBUTE, Record
 from tests.unit.fake_node import named_root, running_node
 from tests.unit.pe.small_cib import absent, cib, primitive, running

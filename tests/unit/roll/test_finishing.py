@@ -7,12 +7,12 @@ import signal
 import msgspec
 import pytest
 
+from ha.admin.roll.finishing import Finisher, Request, serve
+from ha.admin.roll.job import Job
+from ha.admin.roll.turn import Event
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.remote_shell import SSH_VARIABLE
-from ha.client.roll.finishing import Finisher, Request, serve
-from ha.client.roll.job import Job
-from ha.client.roll.turn import Event
+from ha.client.process.remote_shell import SSH_VARIABLE
 from ha.root import Root
 from tests.unit.roll.shell import HANGS
 

@@ -7,10 +7,10 @@ import os
 
 import pytest
 
+from ha.admin.roll.hosts import FOLDER, OUTPUT, Hosts
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.remote_shell import CONNECTION_LOST
-from ha.client.roll.hosts import FOLDER, OUTPUT, Hosts
+from ha.client.process.remote_shell import CONNECTION_LOST
 from ha.root import Root, kernel_boot_id
 from tests.unit.roll.shell import HANGS
 

@@ -5,11 +5,11 @@ import itertools
 
 import pytest
 
+from ha.admin.roll.job import Job
+from ha.admin.roll.problems import fingerprints, new_problems
+from ha.admin.roll.run import Roll
+from ha.admin.roll.turn import Turns
 from ha.client.errors import ClientError
-from ha.client.roll.job import Job
-from ha.client.roll.problems import fingerprints, new_problems
-from ha.client.roll.run import Roll
-from ha.client.roll.turn import Turns
 from ha.client.source.roll_record import Record, Turn, newest_record
 from tests.unit.roll.world import BOOT_S, Killed, World
 

@@ -4,9 +4,9 @@
 import copy
 from collections import Counter
 
+from ha.admin.roll.run import Roll
+from ha.admin.roll.turn import Turns
 from ha.client.errors import ClientError
-from ha.client.roll.run import Roll
-from ha.client.roll.turn import Turns
 
 BOOT_S = 5
 

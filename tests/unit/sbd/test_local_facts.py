@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.client.sbd_check import sbd_findings
+from ha.client.check.sbd import sbd_findings
 from ha.config.convert import older_cib
 from ha.root import Root
 from ha.saved_text import ConfigError

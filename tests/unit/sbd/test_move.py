@@ -10,10 +10,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from ha.admin.sbd_move import SbdFacts, adoption_findings, hand_back_findings, read_sbd_facts
 from ha.apphbd.daemon import read_settings
 from ha.apphbd.model.driver import Driver
-from ha.client.sbd_check import sbd_findings
-from ha.client.sbd_move import SbdFacts, adoption_findings, hand_back_findings, read_sbd_facts
+from ha.client.check.sbd import sbd_findings
 from ha.config.convert import older_cib
 from ha.sbd.model import Usage
 from ha.sbd.settings import SbdSettings

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.client.sbd_check import sbd_timeout_findings
+from ha.client.check.sbd import sbd_timeout_findings
 from ha.sbd import header
 from ha.stonith.io.sbd import default_disks
 from tests.unit.sbd.test_local_facts import node_with

@@ -10,9 +10,10 @@ from lxml import etree
 
 from ha.cib.language.history import UNIMPLEMENTED
 from ha.cib.msg import Write, Written
-from ha.client import idle, resources
+from ha.client import resources
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.source import idle
 from ha.client.trial.run import Trial
 from ha.client.trial.settings import LEASE_S
 from ha.crm.msg import FollowTrial, TrialResults

@@ -28,7 +28,7 @@ from ha.cli.render.status_text import resource_counts
 from ha.cli.render.xml_result import XmlResult
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit, words
-from ha.client.fencing import history as fencing_history
+from ha.client.fence_state import history as fencing_history
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.pending_operations import without_hidden_operations

@@ -19,7 +19,7 @@ from collections.abc import Iterator, Sequence
 from ha.cib.language.element import Element
 from ha.cib.language.values import integer
 from ha.cli.render.operation_words import STATUS_WORDS
-from ha.client.fencing.history import sentence
+from ha.client.fence_state.history import sentence
 from ha.client.source.operation_history import states_online
 from ha.escaping import printable
 from ha.pe.core.status.history_facts import expected_exit_code

@@ -9,9 +9,9 @@ from ha.cib.language.xml_text import quoteattr
 from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.client.editing import failures
 from ha.client.exit_codes import Exit
-from ha.client.idle import await_idle
 from ha.client.source.cib import chosen_file
 from ha.client.source.durations import DurationError, parse_duration
+from ha.client.source.idle import await_idle
 from ha.ipc.client import NotConnected
 
 DEFAULT_WAIT_S = 3600.0

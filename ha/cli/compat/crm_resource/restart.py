@@ -8,7 +8,7 @@ from ha.cli.compat.crm_resource.operations import settle
 from ha.cli.compat.crm_resource.session import Session
 from ha.client.editing.restart import restart as restart_resource
 from ha.client.exit_codes import Exit
-from ha.client.signals import unwound_by_signals
+from ha.client.process.signals import unwound_by_signals
 
 
 def restart(session: Session) -> int:

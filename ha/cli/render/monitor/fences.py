@@ -10,7 +10,7 @@ from lxml.etree import _Element as Element
 from msgspec import Struct
 
 from ha.client.exit_codes import Exit
-from ha.client.fencing import history
+from ha.client.fence_state import history
 from ha.root import Root
 from ha.stonith.msg import FenceEvent
 

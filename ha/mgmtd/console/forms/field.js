@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-// One field of a form, as ha/client/web_forms/model.py describes it. The server checks all values.
+// One field of a form, as ha/mgmtd/forms/model.py describes it. The server checks all values.
 
 import { checkbox, prose, select } from "../components.js";
 import { fill, h, uniqueId } from "../dom.js";

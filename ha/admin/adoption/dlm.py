@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Finds out whether DLM can have a lost node fenced after a move. Source: dlm.conf(5)."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import PurePosixPath
+
+from ha.admin.adoption.model import OTHER, Concern, Manager, difference
+
+CODE = "dlm"
+CONF = "/etc/dlm/dlm.conf"
+PROGRAMS: dict[Manager, str] = {"Pacemaker": "dlm_stonith", "Heartbeat": "ha-dlm-fence"}
+"""The fence program that works with each manager. Pacemaker's is DLM's default."""
+_RESTART = (
+    "put each node into standby and back, one at a time, because a running dlm_controld keeps its program. If a node "
+    "fails before that, wait for its fencing, and run: dlm_tool fence_ack ID"
+)
+
+
+def concerns(conf: str, target: Manager, own_program: str) -> Iterator[Concern]:
+    """Yield the concern of a node that uses DLM with this dlm.conf. `own_program` is the path of ha-dlm-fence."""
+    if re.search(r"(?m)^enable_fencing=0\b", conf):
+        return
+    named = re.findall(r"(?m)^(?:fence_all|device[ \t]+\S+)[ \t]+(\S+)", conf)
+    programs = {PurePosixPath(each).name for each in named} or {PROGRAMS["Pacemaker"]}
+    old = PROGRAMS[OTHER[target]]
+    effect = f"{old}, which needs {OTHER[target]}. When a node is lost, GFS2 and shared LVM would hang"
+    if old in programs:
+        line = f"fence_all {own_program if target == 'Heartbeat' else PROGRAMS[target]}"
+        remedy = f"right after the move, write `{line}` into {CONF} on every node. Then {_RESTART}"
+        yield difference(CODE, f"DLM's fence program is {effect}", remedy)
+    elif PROGRAMS[target] in programs:
+        text = f"{CONF} names the right fence program, but DLM may still run with {effect}"
+        yield difference(CODE, text, f"right after the move, {_RESTART}")

@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`ha cluster backup`, `restore` and `destroy`. Functions raise ClientError.
+
+The command's node coordinates, with requests that can be repeated:
+
+    saving, restoring, destroying   the order of the steps of each command
+    requests                        what the coordinator sends to a node, and the answers
+    archive                         the format of a backup
+
+On each node:
+
+    node            serves the requests
+    node_files      which files belong to the cluster; reads, writes and removes them
+    stored_state    the CIB and the node list on disk
+    services        starts, stops and enables the cluster software
+    addresses       where a node can be reached, and whether a node of the original cluster answers there
+    probing         asks the agents whether resources still run
+"""

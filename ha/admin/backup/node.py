@@ -1,0 +1,229 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Serves the requests of backup, restore and destroy on one node.
+
+A restore and a destruction each leave a record before they change a file, so that the next run can continue.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import msgspec
+from lxml import etree
+from msgspec.structs import replace
+
+from ha import node_config, whole_file
+from ha.admin.adoption.tools import view
+from ha.admin.backup import addresses, node_files, probing, requests, stored_state
+from ha.admin.backup.archive import NodeCopy, Shared
+from ha.admin.backup.node_files import Entry
+from ha.admin.backup.requests import Content, Description, Destruction, Inspection, Parcel, Request
+from ha.admin.backup.services import Services
+from ha.admin.kit.node_lock import exclusive
+from ha.admin.kit.peers import reply_to
+from ha.admin.setup.own import with_own_interfaces
+from ha.admin.setup.plan import PlanError
+from ha.cib.io import pacemaker_folder
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.source import restore_maintenance
+from ha.corosync.io.conf import is_example
+from ha.heartbeat.io.udp import is_own_address
+from ha.heartbeat.model.ha_cf import HaCfError
+from ha.rmd.io.directories import DirectoryError, prepare
+from ha.rmd.io.leftovers import discard_leftovers
+from ha.rmd.io.mode import cluster_layer, haresources_mode
+from ha.root import Root
+from ha.saved_text import ConfigError
+
+
+class Node:
+    def __init__(self, root: Root, services: Services) -> None:
+        self._root, self._services = root, services
+        self._restore_record = root.state_dir / "restoring"
+        self._destruction_record = root.state_dir / "destroying.json"
+
+    def answer(self, data: bytes) -> str:
+        """Serve a request in JSON, and return the reply."""
+
+        def serve(request: Request) -> object:
+            try:
+                with exclusive(self._root):
+                    self._services.require_no_pacemaker()
+                    return self._serve(request)
+            except (
+                ConfigError,
+                DirectoryError,
+                HaCfError,
+                PlanError,
+                node_files.PathError,
+                msgspec.DecodeError,
+            ) as error:
+                raise ClientError(Exit.CONFIGURATION, str(error)) from error
+
+        return reply_to(data, Request, serve)
+
+    def name(self) -> str:
+        """Return the node's name, also if its settings are invalid or partly removed."""
+        if destruction := self._destruction():
+            return destruction.node
+        try:
+            return node_config.node_name(self._root)
+        except HaCfError:
+            return self._root.node_name()
+
+    def _serve(self, request: Request) -> object:
+        match request:
+            case requests.Describe():
+                destruction = self._destruction()
+                has_content = destruction is None and bool(self._cluster_files())
+                return Description(self.name(), self._content() if has_content else None, destruction)
+            case requests.Inspect(parcel, seeks_original):
+                return self._inspect(parcel, seeks_original=seeks_original)
+            case requests.Write(parcel):
+                return self._write(parcel)
+            case requests.Start(timeout_s):
+                self._restore_record.unlink(missing_ok=True)
+                if not self._services.is_running():
+                    self._services.start(cluster_layer(self._root), timeout_s)
+            case requests.AwaitOnline(nodes, timeout_s):
+                self._services.await_online(nodes, timeout_s)
+            case requests.Probe():
+                return self._probe()
+            case requests.Stop(timeout_s, everywhere):
+                self._services.stop(timeout_s, everywhere=everywhere)
+            case requests.Retire(destruction):
+                self._retire(destruction)
+            case requests.Remove():
+                self._remove()
+        return None
+
+    def _cluster_files(self) -> list[Path]:
+        root = self._root
+        paths = (root.ha_cf, root.authkeys, root.cib_dir / "cib.xml", root.cib_dir / "journal", self._restore_record)
+        return [path for path in paths if os.path.lexists(path)]
+
+    # Backup ----------------------------------------------------------------------------------------------------------
+
+    def _content(self) -> Content:
+        root, layer = self._root, cluster_layer(self._root)
+        try:
+            settings, mistake = node_config.load(root), ""
+        except HaCfError as error:
+            settings, mistake = None, error.problems[0]
+        cib = None if haresources_mode(root) else stored_state.current_cib(root)
+        membership = stored_state.membership(root)
+        node_list = membership.nodes if layer == "heartbeat" else None
+        nodes = node_list.votes if node_list else settings.nodes if settings else ()
+        cluster = Shared(
+            name=settings.cluster if settings else "", layer=layer, nodes=tuple(sorted(nodes)) or (self.name(),),
+            cib=None if cib is None else etree.tostring(cib, encoding="unicode"), node_list=node_list,
+            view_number=membership.promised,
+        )  # fmt: skip
+        endpoints = addresses.own_endpoints(root, settings) if settings else ()
+        copy = NodeCopy(node_files.read(root, layer, settings), endpoints, self._services.enabled_units(layer))
+        return Content(cluster, copy, self._services.is_running(), self._services.has_quorum(), mistake)
+
+    # Restore ---------------------------------------------------------------------------------------------------------
+
+    def _inspect(self, parcel: Parcel, *, seeks_original: bool) -> Inspection:
+        root, copy, is_running = self._root, parcel.copy, self._services.is_running()
+        if is_running or not self._is_half_written(parcel):
+            if (
+                restore_maintenance.backup_id_in(stored_state.current_cib(root)) == parcel.backup_id
+                and self.name() == parcel.node
+            ):
+                return Inspection("restored")
+            if is_running:
+                return Inspection("running")
+            if found := self._in_the_way(parcel):
+                return Inspection("occupied", (f"there is a cluster here already: {', '.join(map(str, found))}",))
+        missing = (each.address for each in copy.endpoints if each.is_required and not is_own_address(each.address))
+        obstacles = (
+            *(f"this machine lacks the node's address {address}: set it up first" for address in missing),
+            *node_files.obstacles(root, self._adapted(parcel)),
+            *self._services.obstacles(parcel.cluster.layer, copy.enabled_units),
+        )
+        signs = map(addresses.sign_of_original, copy.endpoints if seeks_original else ())
+        return Inspection("empty", obstacles, tuple(filter(None, signs)))
+
+    def _is_half_written(self, parcel: Parcel) -> bool:
+        """Return True if this restore has begun here, and the node has not run since."""
+        traces = (self._root.cib_dir / "journal", self._root.state("haresources"))
+        is_unused = self._restore_record.exists() and not any(map(Path.exists, traces))
+        return is_unused and self._restore_record.read_bytes() == _record_of(parcel)
+
+    def _in_the_way(self, parcel: Parcel) -> list[Path]:
+        root, paths = self._root, [self._destruction_record]
+        if parcel.cluster.layer == "corosync":  # the node would take over a newer CIB from Pacemaker's folder
+            paths += [
+                root.path(pacemaker_folder.FOLDER) / "cib.xml",
+                *([] if is_example(root) else [root.corosync_conf]),
+            ]
+        return [*self._cluster_files(), *filter(Path.exists, paths)]
+
+    def _adapted(self, parcel: Parcel) -> list[Entry]:
+        """Return the node's files for this machine, whose host name and interface names may be new."""
+        entries = {each.path: each for each in parcel.copy.entries}
+        if self._root.node_name(anew=True) != parcel.node:
+            entries[node_files.NODEINFO] = Entry(node_files.NODEINFO, f"{parcel.node}\n".encode())
+        if ha_cf := entries.get(node_files.HA_CF):
+            entries[ha_cf.path] = replace(ha_cf, data=with_own_interfaces(self._root, ha_cf.data or b""))
+        return list(entries.values())
+
+    def _write(self, parcel: Parcel) -> list[str]:
+        root, cluster = self._root, parcel.cluster
+        if self._inspect(parcel, seeks_original=False).state != "empty":
+            raise ClientError(Exit.EXISTS, "the machine is no longer empty: do two node names lead to it?")
+        prepare(root)
+        whole_file.replace(self._restore_record, _record_of(parcel))
+        discard_leftovers(root)
+        if cluster.cib is not None:
+            stored_state.store_membership(root, cluster.node_list, cluster.view_number)
+            stored_state.store_cib(root, cluster.cib)
+        notes = node_files.write(root, self._adapted(parcel))
+        if cluster.cib is not None:  # without a hold, a reboot would start the resources
+            self._services.enable(parcel.copy.enabled_units)
+        return notes
+
+    # Destroy ---------------------------------------------------------------------------------------------------------
+
+    def _probe(self) -> list[str]:
+        root, is_running = self._root, self._services.is_running()
+        if haresources_mode(root):
+            return [] if is_running else list(probing.held_groups(root))
+        cluster = view(etree.tostring(stored_state.current_cib(root)))
+        return list(probing.not_stopped(root, cluster, self.name(), is_running=is_running))
+
+    def _destruction(self) -> Destruction | None:
+        """Return the record of a retired node. It does not count while the node has the files with which it starts."""
+        if not os.path.exists(self._destruction_record):
+            return None
+        try:
+            record = msgspec.json.decode(self._destruction_record.read_bytes(), type=Destruction)
+        except msgspec.MsgspecError as error:
+            raise ClientError(Exit.DATA_ERROR, f"{self._destruction_record} is damaged: {error}. Remove it") from error
+        return None if any(map(os.path.lexists, self._start_files(record))) else record
+
+    def _start_files(self, destruction: Destruction) -> list[Path]:
+        return [self._root.ha_cf, *([self._root.corosync_conf] if destruction.layer == "corosync" else [])]
+
+    def _retire(self, destruction: Destruction) -> None:
+        if self._services.is_running():
+            raise ClientError(Exit.UNSAFE, "the node has been started again, and keeps its files")
+        self._root.state_dir.mkdir(mode=0o750, parents=True, exist_ok=True)
+        whole_file.replace(self._destruction_record, msgspec.json.encode(destruction))
+        for path in filter(os.path.lexists, self._start_files(destruction)):
+            path.unlink()
+            whole_file.sync_folder(path.parent)
+
+    def _remove(self) -> None:
+        if destruction := self._destruction():
+            self._services.disable(destruction.layer)
+            node_files.remove(self._root, destruction.layer, keep=self._destruction_record)
+            self._destruction_record.unlink()
+
+
+def _record_of(parcel: Parcel) -> bytes:
+    return f"{parcel.backup_id} {parcel.node}\n".encode()

@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Starts, stops and enables the cluster software on this machine. A node with a root directory has no units."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Literal, TypeAlias
+
+from ha.admin import lifecycle
+from ha.admin.adoption.node_check import has_systemd, unit_file_state
+from ha.admin.adoption.tools import run
+from ha.client import nodes
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.process.remote_shell import Shell
+from ha.ipc.client import listens
+from ha.rmd.io.mode import ClusterLayer
+from ha.rmd.io.pacemaker import running_pacemaker
+from ha.root import Root
+
+Unit: TypeAlias = Literal["heartbeat", "sbd", "corosync", "corosync-qdevice"]
+_UNITS: dict[ClusterLayer, tuple[Unit, ...]] = {
+    "heartbeat": ("heartbeat", "sbd"),
+    "corosync": ("heartbeat", "sbd", "corosync", "corosync-qdevice"),
+}
+_FOLLOWER = "pacemaker"
+"""In an adopted cluster, this unit starts Heartbeat at boot."""
+
+
+class Services:
+    def __init__(self, root: Root) -> None:
+        self._root = root
+        self._has_units = not root.prefix and has_systemd(root)
+
+    def require_no_pacemaker(self) -> None:
+        if not self._root.prefix and running_pacemaker() is not None:
+            raise ClientError(Exit.UNSAFE, "Pacemaker runs on this machine: stop it, or see: ha cluster adopt --check")
+
+    def is_running(self) -> bool:
+        """Return True if rmd runs, or a worker that has outlived it."""
+        workers = (self._root.socket_address(name) for name in ("heartbeat", "cib", "lrmd"))
+        return any(map(listens, workers)) or lifecycle.is_running(self._root)
+
+    def has_quorum(self) -> bool:
+        view = nodes.current_view(self._root) if listens(self._root.socket_address("ccm")) else None
+        return view is not None and view.quorate
+
+    def enabled_units(self, layer: ClusterLayer) -> tuple[Unit, ...]:
+        is_adopted = layer == "corosync" and self._state(_FOLLOWER) == "enabled"
+        return tuple(u for u in _UNITS[layer] if self._state(u) == "enabled" or (u == "heartbeat" and is_adopted))
+
+    def obstacles(self, layer: ClusterLayer, units: Iterable[Unit]) -> Iterator[str]:
+        """Yield the reasons why `enable` or `start` would fail."""
+        if self._has_units:
+            missing = (unit for unit in sorted({layer, *units}) if self._state(unit) in ("", "masked"))
+            yield from (f"{unit}.service is missing or masked: install or unmask it" for unit in missing)
+        elif layer == "corosync":
+            yield "a cluster on corosync is restored only with systemd, which has to restart corosync"
+
+    def enable(self, units: Iterable[Unit]) -> None:
+        self._systemctl("enable", *units)
+
+    def start(self, layer: ClusterLayer, timeout_s: float) -> None:
+        if layer == "corosync":  # Debian has started it with its example file
+            self._systemctl("restart", "corosync", *{"corosync-qdevice"}.intersection(self.enabled_units(layer)))
+        self._cluster_verb("start", "--no-wait", timeout_s=timeout_s)
+
+    def await_online(self, names: Iterable[str], timeout_s: float) -> None:
+        lifecycle.await_online(self._root, names, timeout_s)
+
+    def stop(self, timeout_s: float, *, everywhere: bool) -> None:
+        if everywhere:
+            self._cluster_verb("stop", "--all", "--timeout", f"{timeout_s:.0f}s", timeout_s=timeout_s)
+        elif self.is_running():
+            lifecycle.stop_local(self._root, timeout_s=timeout_s)
+        if self._state("heartbeat"):  # systemd may be about to restart a node that has crashed
+            self._systemctl("stop", "heartbeat")
+
+    def disable(self, layer: ClusterLayer) -> None:
+        """Keep the cluster from starting at boot, and stop corosync."""
+        units = (*_UNITS[layer], *([_FOLLOWER] if layer == "corosync" else []))
+        if layer == "corosync":
+            self._systemctl("stop", "corosync")
+        self._systemctl("disable", *(unit for unit in units if self._state(unit) == "enabled"))
+
+    def _cluster_verb(self, *words: str, timeout_s: float) -> None:
+        """Run a verb of `ha cluster`, which also knows how to power a playground's nodes."""
+        own = self._root.node_name()
+        Shell(self._root, own).run(own, "ha", "cluster", *words, timeout_s=timeout_s)
+
+    def _state(self, unit: str) -> str:
+        return unit_file_state(f"{unit}.service") if self._has_units else ""
+
+    def _systemctl(self, verb: str, *units: str) -> None:
+        if self._has_units and units:
+            run("systemctl", verb, *units, timeout_s=None)

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The running cluster as a roll reads and changes it, through this node's workers. All methods raise ClientError."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from ha.admin import lifecycle
+from ha.admin.roll.problems import outages
+from ha.attrd.msg import Attribute
+from ha.cib.language.node_names import node_key
+from ha.cib.language.values import is_true
+from ha.client import nodes
+from ha.client.editing.transient import ASK_TIMEOUT_MS, set_transient
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.proposals import commit, read_cluster
+from ha.client.rehearsal.absence import obstacles_to_absence
+from ha.client.rehearsal.baseline import settle
+from ha.client.rehearsal.source import read_source
+from ha.client.source.attributes import query
+from ha.client.source.idle import await_idle
+from ha.client.source.roll_record import ATTRIBUTE, Record, newest_record
+from ha.client.status.members import online_members
+from ha.client.status.reading import disk_warnings, read_status
+from ha.client.status.roll import is_about_roll
+from ha.ipc.client import Connection, NotConnected
+from ha.pe.model.document import CibError
+from ha.root import Root
+
+
+class LiveCluster:
+    """Node names are in lower case, as the cluster layer has them."""
+
+    def __init__(self, root: Root) -> None:
+        self._root = root
+
+    def nodes(self) -> list[str]:
+        return lifecycle.configured_nodes(self._root)
+
+    def online(self) -> list[str]:
+        return [node_key(name) for name in online_members(read_cluster(self._root))]
+
+    def await_idle(self, timeout_s: float) -> None:
+        try:
+            is_idle = await_idle(self._root, time.monotonic() + timeout_s, unless_stalled=True)
+        except NotConnected as error:
+            raise ClientError(Exit.NOT_CONNECTED, str(error)) from error
+        if not is_idle:
+            raise ClientError(Exit.TIMEOUT, f"the cluster is still busy after {timeout_s:g} s; see ha status")
+
+    def problems(self) -> list[str]:
+        """Return the problems that `ha status` shows here, apart from the roll itself."""
+        return [each.text for each in read_status(self._root).problems if not is_about_roll(each)]
+
+    def disk_warnings(self, names: Iterable[str]) -> list[str]:
+        return disk_warnings(self._root, names)
+
+    def outages(self) -> list[str]:
+        return outages(read_cluster(self._root))
+
+    def active_on(self, node: str) -> list[str]:
+        """Return the resources that may be active on the node."""
+        hosts = (each for each in read_cluster(self._root).nodes if node_key(each.name) == node)
+        return [resource.xml_id for host in hosts for resource in host.running]
+
+    def rehearse(self, names: Iterable[str]) -> dict[str, list[str]]:
+        """Return, for each of these nodes without which a service would stay down, the reasons."""
+        source = read_source(self._root, None)
+        try:
+            baseline = settle(source.cib, source.settings, int(time.time()))
+            online = {node_key(name): name for name in baseline.nodes}
+            found = {name: obstacles_to_absence(baseline, online[name]) for name in names if name in online}
+        except CibError as error:
+            raise ClientError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
+        return {name: reasons for name, reasons in found.items() if reasons}
+
+    def is_in_standby(self, node: str) -> bool:
+        return any(each.name == "standby" and is_true(each.value) for each in nodes.attributes(self._root, node))
+
+    def begin_standby(self, node: str) -> None:
+        commit(self._root, nodes.standby(self._root, [node]), wait=False)
+
+    def end_standby(self, node: str) -> None:
+        """End the node's standby. Unlike `ha node online`, this leaves its maintenance as it is."""
+        if self.is_in_standby(node):
+            commit(self._root, nodes.set_attributes(self._root, node, {"standby": None}), wait=False)
+
+    def load(self) -> Record | None:
+        """Return the record of the unfinished roll. It is read from attrd, because the CIB follows later."""
+        return newest_record(each.value for each in self._copies())
+
+    def save(self, record: Record) -> None:
+        earlier = self.load()
+        text = replace(record, serial=earlier.serial + 1 if earlier else 1).to_text()
+        for node in self.online():
+            set_transient(self._root, node, ATTRIBUTE, text)
+
+    def forget(self) -> None:
+        for copy in self._copies():
+            set_transient(self._root, copy.node, ATTRIBUTE, None)
+
+    def _copies(self) -> list[Attribute]:
+        try:
+            with Connection.open(self._root, "attrd", program="ha") as attrd:
+                return query(attrd, "", ATTRIBUTE, ASK_TIMEOUT_MS)
+        except NotConnected as error:
+            raise ClientError(Exit.NOT_CONNECTED, str(error)) from error

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The input and the result of the checks, and the findings that hold for both directions of a move."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping
+from typing import TypeAlias
+
+from msgspec import Struct
+
+from ha.admin.sbd_move.facts import SbdFacts
+from ha.cib.language.node_names import node_key
+from ha.cib.language.option_sets import cluster_options
+from ha.cib.language.options import ClusterOptions
+from ha.cib.language.parse import parse_own
+from ha.cib.language.values import milliseconds
+from ha.stonith.model.configuration import parse_configuration
+
+Step: TypeAlias = tuple[str, str]
+"""Where to run a shell command, such as "on every node", and the command. It must have ended before the next step."""
+
+
+class MoveFinding(Struct, frozen=True):
+    blocks: bool
+    subject: str
+    text: str
+    remedy: str = ""
+    steps: tuple[Step, ...] = ()
+
+
+class Situation:
+    """A cluster before its move. Raises ConfigurationError if `cib` is not a CIB."""
+
+    def __init__(self, facts: Mapping[str, SbdFacts], cib: bytes, covered: Collection[str], now_s: int | None) -> None:
+        self.facts = dict(sorted(facts.items()))
+        self.fencing = parse_configuration(cib, now_s)
+        self.options = cluster_options(next(parse_own(cib).iter("configuration")), now_s)
+        self.uncovered = sorted({*self.fencing.targets, *map(node_key, facts)} - set(map(node_key, covered)))
+        """The cluster nodes and remote nodes that no fence device covers."""
+        option = ClusterOptions.fencing_watchdog_timeout_ms
+        self.wait_name = self.options.given_name(option) or option.name
+        """stonith-watchdog-timeout, under the name that this cluster uses."""
+        self.wait_ms = self.options.fencing_watchdog_timeout_ms
+
+    def nodes(self, condition: Callable[[SbdFacts], object]) -> str:
+        """Return the names of the nodes whose facts meet the condition, as text. It is empty if there are none."""
+        return ", ".join(node for node, each in self.facts.items() if not each.error and condition(each))
+
+    @property
+    def sbd_timeout_ms(self) -> int:
+        """The longest watchdog timeout in sbd's files."""
+        settings = (each.settings for each in self.facts.values() if each.settings)
+        return max((milliseconds(each.timeout) or 0 for each in settings), default=0)
+
+
+def common_findings(situation: Situation) -> Iterator[MoveFinding]:
+    for node, facts in situation.facts.items():
+        if facts.error:
+            yield MoveFinding(True, "sbd", f"cannot check sbd and the watchdog on {node}: {facts.error}")
+    if nodes := situation.nodes(lambda each: each.is_enabled and each.running is None):
+        yield MoveFinding(
+            True, "sbd",
+            f"sbd is enabled but does not run on {nodes}: the move would start it, and would stop halfway if sbd fails",
+            "run `systemctl disable sbd` there, or start sbd by restarting corosync on one node at a time",
+        )  # fmt: skip

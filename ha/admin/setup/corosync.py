@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Renders the files of a new cluster on corosync. Source: corosync.conf(5), corosync-keygen(8)."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Sequence
+
+from ha.admin.setup.plan import Node, PlanError
+from ha.heartbeat.model.directives import REPLACED_ON_COROSYNC
+from ha.heartbeat.model.ha_cf import PROFILES, HaCfError
+from ha.heartbeat.model.ha_cf_parser import parse
+
+KEY_BYTES = 256
+_TOKEN_MS = {"fast": 1000, "vm": PROFILES["vm"].deadtime_ms}
+"""The token timeout of a profile. The default profile keeps corosync's."""
+
+_CONF = """\
+# Cluster {name}. Written by `ha cluster init`; see corosync.conf(5). Keep this file the same on every node.
+totem {{
+    version: 2
+    cluster_name: {name}
+    transport: knet
+    crypto_cipher: aes256
+    crypto_hash: sha256
+{token}}}
+
+nodelist {{
+{nodes}}}
+
+quorum {{
+    provider: corosync_votequorum
+{two_node}}}
+
+logging {{
+    to_syslog: yes
+}}
+"""
+
+
+def new_key() -> bytes:
+    return secrets.token_bytes(KEY_BYTES)
+
+
+def render_corosync_conf(nodes: Sequence[Node], name: str, profile: str) -> str:
+    """Return the cluster's corosync.conf. Raises PlanError for an address with a port."""
+    entries = []
+    for node_id, node in enumerate(nodes, start=1):
+        lines = [f"name: {node.name}", f"nodeid: {node_id}"]
+        for link, address in enumerate(node.addresses):
+            if address.port:
+                raise PlanError(
+                    f"invalid address {address}: corosync uses the same port on every node. Leave it out, and set "
+                    "mcastport in corosync.conf if 5405 does not suit"
+                )
+            lines.append(f"ring{link}_addr: {address}")
+        entries.append("    node {\n" + "".join(f"        {line}\n" for line in lines) + "    }\n")
+    return _CONF.format(
+        name=name,
+        token=f"    token: {_TOKEN_MS[profile]}\n" if profile in _TOKEN_MS else "",
+        nodes="".join(entries),
+        two_node="    two_node: 1\n" if len(nodes) == 2 else "",
+    )
+
+
+def render_ha_cf(name: str, profile: str, directives: Sequence[str]) -> str:
+    """Return the ha.cf that selects corosync. Raises PlanError for a directive that is invalid or has no effect."""
+    for word in (word for line in directives for word in line.split()[:1] if word in REPLACED_ON_COROSYNC):
+        raise PlanError(f"--directive {word} has no effect on corosync: {REPLACED_ON_COROSYNC[word]}")
+    heading = f"# Cluster {name}. Written by `ha cluster init`; the nodes and timings are in corosync.conf."
+    text = "\n".join([heading, "cluster_layer corosync", f"profile {profile}", *directives]) + "\n"
+    try:
+        parse(text, "ha.cf")
+    except HaCfError as error:
+        raise PlanError("\n".join(error.problems)) from error
+    return text

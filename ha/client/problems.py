@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The one record of a problem that the status, a check, a rehearsal or an alert reports.
+
+Programs, and our own code too, recognise a problem by its code and its subjects, so its text is free to change.
+docs/reference/problems.md lists the codes. A code never changes.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable
+from typing import Literal, TypeAlias
+from urllib.parse import quote
+
+from msgspec import Struct
+
+Severity: TypeAlias = Literal["error", "warning"]
+Check: TypeAlias = Literal["scheduler", "fencing", "monitors", "workers", "disks"]
+MAX_ID_SUBJECTS = 100
+"""The most characters that the subjects take in an id. A longer list is replaced by its digest."""
+
+
+class Problem(Struct, frozen=True, omit_defaults=True):
+    """Something that needs the operator's attention. Make one with `error`, `warning` or `problem`."""
+
+    severity: Severity
+    text: str
+    remedy: str
+    code: str
+    """The kind of problem, such as "node-offline"."""
+    subjects: tuple[str, ...]
+    """The nodes, resources, devices or settings that it is about."""
+    id: str
+    """Made of the code and the subjects. It is the same on every node, for as long as the problem lasts."""
+    checked_at_s: int | None = None
+    """For the kept result of a slow check: when it was made, in seconds since the epoch."""
+    check: Check | None = None
+    """The condition of the verdict that it violates, if it was found by checking one."""
+
+
+def problem(severity: Severity, code: str, subjects: Iterable[str], text: str, remedy: str = "") -> Problem:
+    """Return a problem with its id, which is one word for the shell, such as "resource-failed:web,n1"."""
+    assert code and not isinstance(subjects, str)
+    names = tuple(dict.fromkeys(subjects))
+    listed = ",".join(quote(name, safe="/:@", errors="backslashreplace") for name in names)
+    if len(listed) > MAX_ID_SUBJECTS:
+        listed = hashlib.sha256(listed.encode()).hexdigest()[:16]
+    return Problem(severity, text, remedy, code, names, f"{code}:{listed}" if listed else code)
+
+
+def error(code: str, subjects: Iterable[str], text: str, remedy: str = "") -> Problem:
+    """Return a problem that stops or endangers a service."""
+    return problem("error", code, subjects, text, remedy)
+
+
+def warning(code: str, subjects: Iterable[str], text: str, remedy: str = "") -> Problem:
+    """Return a problem with which the services still run as the operator asked."""
+    return problem("warning", code, subjects, text, remedy)

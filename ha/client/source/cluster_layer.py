@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What commands need to know when the cluster layer is corosync: its settings, its node ids and its ring.
+
+The node list and the keys belong to corosync. The commands that would change them fail with the steps for corosync.
+"""
+
+from __future__ import annotations
+
+from ha import node_config
+from ha.ccm.msg import GetRing, RingStatus
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.source.workers import ASK_TIMEOUT_MS, ask
+from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.heartbeat.msg import GetNodes, Nodes
+from ha.rmd.io.mode import cluster_layer
+from ha.root import Root
+
+CHANGING_KEYS = (
+    "the keys belong to corosync, and authkeys is not used. To make corosync's first key, run `corosync-keygen`; "
+    "to change it on all nodes, run: ha keys rotate"
+)
+_RELOAD = "the nodelist of corosync.conf on every node, and run `corosync-cfgtool -R`"
+
+
+def adding_node(name: str) -> str:
+    return (
+        f"the node list belongs to corosync. Add {name} to {_RELOAD}; then run `ha cluster join --from NODE` on it. "
+        f"Or run: pcs cluster node add {name}"
+    )
+
+
+def deleting_node(name: str) -> str:
+    return (
+        f"{name} is in corosync's node list. Stop the cluster and corosync on it, remove it from {_RELOAD}; "
+        f"then repeat this command. Or run: pcs cluster node remove {name}"
+    )
+
+
+def is_corosync(root: Root) -> bool:
+    return cluster_layer(root) == "corosync"
+
+
+def refuse_on_corosync(root: Root, text: str) -> None:
+    """Raise ClientError (3) with `text` if the node's cluster layer is corosync."""
+    if is_corosync(root):
+        raise ClientError(Exit.UNIMPLEMENTED, text)
+
+
+def node_settings(root: Root) -> HaCf:
+    """Return the nodes, votes and timings in the node's files, on either layer. Raises ClientError (78)."""
+    try:
+        return node_config.load(root)
+    except HaCfError as error:
+        raise ClientError(Exit.CONFIGURATION, "\n".join(error.problems)) from error
+
+
+def node_ids(root: Root, program: str = "ha") -> dict[str, int]:
+    """Return corosync's id for each node of its node list. Raises ClientError."""
+    answer = ask(root, "heartbeat", Nodes, lambda _: GetNodes(), program=program)
+    return {line.node: line.node_id for line in answer.nodes if line.node_id}
+
+
+def read_ring(root: Root, timeout_ms: int = ASK_TIMEOUT_MS) -> RingStatus:
+    """Return what corosync last reported to this node's ccm. Raises ClientError."""
+    return ask(root, "ccm", RingStatus, lambda _: GetRing(), timeout_ms=timeout_ms)
