@@ -8,11 +8,13 @@ docs/reference/problems.md lists the codes. A code never changes.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Iterator
 from typing import Literal, TypeAlias
 from urllib.parse import quote
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 Severity: TypeAlias = Literal["error", "warning"]
 Check: TypeAlias = Literal["scheduler", "fencing", "monitors", "workers", "disks"]
@@ -41,11 +43,8 @@ class Problem(Struct, frozen=True, omit_defaults=True):
 def problem(severity: Severity, code: str, subjects: Iterable[str], text: str, remedy: str = "") -> Problem:
     """Return a problem with its id, which is one word for the shell, such as "resource-failed:web,n1"."""
     assert code and not isinstance(subjects, str)
-    names = tuple(dict.fromkeys(subjects))
-    listed = ",".join(quote(name, safe="/:@", errors="backslashreplace") for name in names)
-    if len(listed) > MAX_ID_SUBJECTS:
-        listed = hashlib.sha256(listed.encode()).hexdigest()[:16]
-    return Problem(severity, text, remedy, code, names, f"{code}:{listed}" if listed else code)
+    names = tuple(dict.fromkeys(filter(None, subjects)))
+    return Problem(severity, text, remedy, code, names, _id(code, names))
 
 
 def error(code: str, subjects: Iterable[str], text: str, remedy: str = "") -> Problem:
@@ -56,3 +55,30 @@ def error(code: str, subjects: Iterable[str], text: str, remedy: str = "") -> Pr
 def warning(code: str, subjects: Iterable[str], text: str, remedy: str = "") -> Problem:
     """Return a problem with which the services still run as the operator asked."""
     return problem("warning", code, subjects, text, remedy)
+
+
+def distinct(problems: Iterable[Problem]) -> list[Problem]:
+    """Return the first problem of each id."""
+    by_id: dict[str, Problem] = {}
+    for each in problems:
+        by_id.setdefault(each.id, each)
+    return list(by_id.values())
+
+
+def numbered(problems: Iterable[Problem]) -> Iterator[Problem]:
+    """Yield problems whose subjects may not tell them apart, such as the mistakes that a parser finds in one file.
+
+    The second with an id gets the further subject "2", and so on. An exact repetition is dropped.
+    """
+    seen: Counter[str] = Counter()
+    for each in dict.fromkeys(problems):
+        seen[each.id] += 1
+        names = each.subjects if seen[each.id] == 1 else (*each.subjects, str(seen[each.id]))
+        yield replace(each, subjects=names, id=_id(each.code, names))
+
+
+def _id(code: str, names: Iterable[str]) -> str:
+    listed = ",".join(quote(name, safe="/:@", errors="backslashreplace") for name in names)
+    if len(listed) > MAX_ID_SUBJECTS:
+        listed = hashlib.sha256(listed.encode()).hexdigest()[:16]
+    return f"{code}:{listed}" if listed else code

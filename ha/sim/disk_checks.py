@@ -55,7 +55,7 @@ class NamedDisks:
             if node.name != failing and observed.reports[failing].report is None:
                 continue
             self.checks += 1
-            if not any(each.check == "disks" and each.text.startswith(f"{failing} ") for each in observed.causes):
+            if not any(each.code == "disk-unwritable" and failing in each.subjects for each in observed.causes):
                 raise Violation(
                     "verdict", f"{failing} cannot write to its disk, but the status on {node.name} omits it"
                 )

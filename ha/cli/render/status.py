@@ -8,7 +8,8 @@ from collections.abc import Iterator, Sequence
 
 from ha.cli.render.screen import Screen
 from ha.cli.render.terminal import Part, Style, Styled
-from ha.client.status.model import BundleStatus, NodeStatus, Problem, ReplicaStatus, ResourceStatus, Status, Verdict
+from ha.client.problems import Problem
+from ha.client.status.model import BundleStatus, NodeStatus, ReplicaStatus, ResourceStatus, Status, Verdict
 
 MAX_RESOURCES = 40
 """With more resources than this, healthy ones are only counted, and at most this many others are listed."""

@@ -11,7 +11,8 @@ from msgspec import Struct
 from ha import log_events as logged
 from ha.cib.language.node_names import node_key
 from ha.client.alerts.model import Case, Cause
-from ha.client.status.model import Problem, Status
+from ha.client.problems import Problem
+from ha.client.status.model import Status
 from ha.client.timeline.causality import CALM_MARGIN_MS
 from ha.client.timeline.events import Event
 from ha.client.timeline.incidents import Incident

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import Case, Notice, State
-from ha.client.status.model import Problem
+from ha.client.problems import Problem
 from ha.client.timeline.incidents import Incident
 from ha.config.name_lists import listed
 from ha.escaping import printable

@@ -8,7 +8,6 @@ each of its devices has such a node on which it is not known to fail (`device_ev
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
-from typing import Literal
 
 from lxml import etree
 from lxml.etree import _Element as Element
@@ -17,6 +16,7 @@ from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
 from ha.client.fence_state.device_evidence import DeviceEvidence
+from ha.client.problems import Problem, error
 from ha.crm.model.self_fencing import wait_of
 from ha.machine import Outbox
 from ha.stonith.core.plan import Step, attempt_limit_ms, executors, fencing_ends_machine, make_plan, step_timeout_ms
@@ -57,14 +57,6 @@ class Fence(Struct, frozen=True):
             if sum(map(bool, ahead)) >= limit:
                 wait_ms += sum(ahead) // limit
         return wait_ms
-
-
-class Unfenceable(Struct, frozen=True):
-    """Why a node cannot be fenced. `text` names the node."""
-
-    text: str
-    remedy: str
-    kind: Literal["disarmed", "unable"] = "unable"
 
 
 class _Trial(Struct, frozen=True):
@@ -138,14 +130,12 @@ class Fencer:
         if names := ", ".join(sorted(unlisted)):
             yield f"these fence devices, which have no pcmk_host_list, can fence every node: {names}"
 
-    def after_loss_of(self, target: str, members: Collection[str], *, quorate: bool = True) -> Fence | Unfenceable:
+    def after_loss_of(self, target: str, members: Collection[str], *, quorate: bool = True) -> Fence | Problem:
         """Return how the other `members` fence the target if it is lost. The only member would fence itself."""
         others = [name for name in members if node_key(name) != node_key(target)]
         return self.fence(target, others or [target], [target], quorate=quorate)
 
-    def fence(
-        self, target: str, members: Collection[str], lost: Collection[str], *, quorate: bool
-    ) -> Fence | Unfenceable:
+    def fence(self, target: str, members: Collection[str], lost: Collection[str], *, quorate: bool) -> Fence | Problem:
         """Return how `members` fence the target after the loss of the nodes `lost`, or why they cannot.
 
         The DC makes the plan, and rules can give each node other parameters. If the DC is not among the members, the
@@ -153,14 +143,16 @@ class Fencer:
         """
         options, keys = self._configuration.options, tuple(map(node_key, members))
         if options.disarmed_at(self._now_s):
-            return Unfenceable(f"{target} is not fenced, because fencing is disarmed", "ha fencing arm", "disarmed")
+            return error(
+                "fencing-disarmed", [target], f"{target} is not fenced, because fencing is disarmed", "ha fencing arm"
+            )
         if not keys:
-            return Unfenceable(f"{target} cannot be fenced: no other node is online", "start another node")
+            return _unfenceable(target, "no other node is online", "start another node")
         coordinators = [self._dc] if self._dc in keys else keys if self._has_rules else keys[:1]
         results = [self._fence_from(node, target, keys, quorate) for node in coordinators]
         fences = [each for each in results if isinstance(each, Fence)]
         if len(fences) < len(results):
-            return next(each for each in results if isinstance(each, Unfenceable))
+            return next(each for each in results if isinstance(each, Problem))
         slowest = max(fences, key=lambda each: each.bound_ms)
         hold_ms = options.mass_hold_ms if target in lost and options.exceeds_mass_limit(len(lost)) else 0
         return replace(slowest, bound_ms=hold_ms + slowest.bound_ms, is_sure=all(each.is_sure for each in fences))
@@ -198,7 +190,7 @@ class Fencer:
                 registry.on_metadata(agent, found)
         return self._registries[node]
 
-    def _fence_from(self, node: str, target: str, members: tuple[str, ...], quorate: bool) -> Fence | Unfenceable:
+    def _fence_from(self, node: str, target: str, members: tuple[str, ...], quorate: bool) -> Fence | Problem:
         registry, key = self._registry(node), node_key(target)
         levels = make_plan(registry, key, self._action).levels
         trials = [self._try_level(level, node, key, members, quorate) for level in levels]
@@ -210,7 +202,7 @@ class Fencer:
             return Fence(sum(trial.bound_ms for trial in trials), tuple(devices), is_sure, uses)
         why = "; ".join(dict.fromkeys(trial.failure for trial in trials)) or _why_no_level(registry, key)
         remedy = f"check the devices and their constraints: ha fencing status; by hand: ha fencing confirm {target}"
-        return Unfenceable(f"{target} cannot be fenced: {why}", remedy)
+        return _unfenceable(target, why, remedy)
 
     def _covers(self, registry: Registry, name: str, target: str) -> bool:
         """Return True if the configuration or a test shows that a device of the plan has the target."""
@@ -256,6 +248,10 @@ class Fencer:
         device = registry.configuration.devices[name]
         needs_list = registry.check_actions(device, target, action) == ("list",)
         return self._evidence.failure(device, node, target, needs_list=needs_list)
+
+
+def _unfenceable(target: str, why: str, remedy: str) -> Problem:
+    return error("node-unfenceable", [target], f"{target} cannot be fenced: {why}", remedy)
 
 
 def _why_no_level(registry: Registry, target: str) -> str:

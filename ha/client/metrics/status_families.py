@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from typing import get_args
 
 from ha.client.metrics.family import Family
-from ha.client.status.model import Severity, Status, Verdict
+from ha.client.problems import Severity
+from ha.client.status.model import Status, Verdict
 
 
 def families_of(status: Status) -> Iterator[Family]:

@@ -12,7 +12,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.values import integer
-from ha.client.fence_state.prediction import Fence, Unfenceable
+from ha.client.fence_state.prediction import Fence
+from ha.client.problems import Problem
 from ha.client.rehearsal.baseline import Baseline, configuration_of, fencer_of
 from ha.client.rehearsal.convergence import MAX_TRANSITIONS, Converged, Simulator
 from ha.client.rehearsal.excerpts import ConcernsOthers, Excerpts
@@ -89,11 +90,11 @@ class Stage:
         fences = {**self._unfenceable(case, survivors), **loss.fences, **end.fences}
         return self._conclude(case, cib, end, loss.detection_ms, fences, loss.obstacles)
 
-    def _unfenceable(self, case: Case, survivors: Sequence[str]) -> dict[str, Unfenceable]:
+    def _unfenceable(self, case: Case, survivors: Sequence[str]) -> dict[str, Problem]:
         """Return the lost nodes that no device could fence, even if the scheduler does not ask, as in maintenance."""
         nodes = case.nodes if self._configuration.stonith_enabled else ()
         results = {name: self._fencer.fence(name, survivors, nodes, quorate=True) for name in nodes}
-        return {name: each for name, each in results.items() if isinstance(each, Unfenceable)}
+        return {name: each for name, each in results.items() if isinstance(each, Problem)}
 
     def _lose_remote_node(self, cib: EditedCib, name: str, lost_members: Collection[str], loss: Loss) -> None:
         """Let the node's connection fail, unless its connection host is lost too."""
@@ -151,12 +152,10 @@ class Stage:
 
     def _conclude(
         self, case: Case, cib: EditedCib, end: Converged, detection_ms: int,
-        fences: Mapping[str, Fence | Unfenceable], obstacles: Sequence[Reason],
+        fences: Mapping[str, Fence | Problem], obstacles: Sequence[Reason],
     ) -> Case:  # fmt: skip
         fenced = {name: fence for name, fence in fences.items() if isinstance(fence, Fence)}
-        refusals = {
-            name: Reason(each.text, each.remedy) for name, each in fences.items() if isinstance(each, Unfenceable)
-        }
+        refusals = {name: Reason(each.text, each.remedy) for name, each in fences.items() if isinstance(each, Problem)}
         lost = {*fenced, *(case.nodes if case.kind == "lose" else ())}
         lost |= {guest for guest, host in self._baseline.guest_hosts.items() if host in lost}
         played = sorted(self._positions[name] for name in end.census.placements if name in self._positions)

@@ -10,7 +10,8 @@ from typing import NamedTuple
 from lxml import etree
 
 from ha.cib.language.ids import derive_id
-from ha.client.fence_state.prediction import Fence, Fencer, Unfenceable
+from ha.client.fence_state.prediction import Fence, Fencer
+from ha.client.problems import Problem
 from ha.client.rehearsal.outcomes import Census, census
 from ha.client.rehearsal.timed_player import Durations, Elapsed, Performed, TimedPlayer, latest
 from ha.pe.core.engine import decide_on
@@ -31,7 +32,7 @@ class Converged(NamedTuple):
     """The last decision."""
     census: Census
     performed: list[Performed]
-    fences: dict[str, Fence | Unfenceable]
+    fences: dict[str, Fence | Problem]
     """The result of fencing, for each node that the scheduler wanted fenced."""
     scored: set[str]
     """The primitives that were given ASSUMED_PROMOTION_SCORE."""
@@ -55,7 +56,7 @@ class Simulator:
         Raises CibError.
         """
         performed: list[Performed] = []
-        fences: dict[str, Fence | Unfenceable] = {}
+        fences: dict[str, Fence | Problem] = {}
         scored: set[str] = set()
         start = Elapsed(wait_ms, wait_ms)
         for _ in range(MAX_TRANSITIONS):
@@ -72,17 +73,17 @@ class Simulator:
 
     def _play(
         self, cib: EditedCib, cluster: Cluster, graph: bytes, start: Elapsed, lost: Collection[str],
-        fences: dict[str, Fence | Unfenceable],
+        fences: dict[str, Fence | Problem],
     ) -> list[Performed]:  # fmt: skip
         members = [node.name for node in cluster.nodes if is_there(node) and not node.is_remote_kind]
 
         @cache
-        def predict(target: str) -> Fence | Unfenceable:
+        def predict(target: str) -> Fence | Problem:
             return self.fencer.fence(target, members, lost, quorate=cluster.quorate)
 
         def fencing_ms(target: str, targets: Collection[str]) -> int | None:
             fence = fences[target] = predict(target)
-            if isinstance(fence, Unfenceable):
+            if isinstance(fence, Problem):
                 return None
             others = [predict(name) for name in targets if name != target and cluster.concurrent_fencing]
             return fence.bound_ms + fence.queued_ms([each for each in others if isinstance(each, Fence)])

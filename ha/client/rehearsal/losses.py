@@ -12,7 +12,8 @@ from lxml.etree import _Element as Element
 from msgspec import Struct
 
 from ha.cib.language.survivor import Survivor, set_quorum
-from ha.client.fence_state.prediction import Fence, Fencer, Unfenceable
+from ha.client.fence_state.prediction import Fence, Fencer
+from ha.client.problems import Problem
 from ha.client.rehearsal.model import Reason
 from ha.client.rehearsal.pair import would_keep
 from ha.client.rehearsal.quorum import Survivors
@@ -36,7 +37,7 @@ class Loss(Struct):
     has_quorum: bool = False
     wait_ms: int = 0
     """The time spent waiting for takeover-grace, or for the fencing that gives one of two nodes quorum."""
-    fences: dict[str, Fence | Unfenceable] = {}
+    fences: dict[str, Fence | Problem] = {}
     obstacles: list[Reason] = []
     """Why resources are left on a lost node without fencing."""
     notes: list[str] = []
@@ -109,7 +110,7 @@ class Membership:
     def _fence_peer(self, cib: EditedCib, peer: str, survivor: str, loss: Loss) -> bool:
         """Let the survivor of two nodes fence its peer. The bound holds whichever of them is the DC."""
         fence = loss.fences[peer] = self._fencer.after_loss_of(peer, [survivor], quorate=False)
-        if isinstance(fence, Unfenceable):
+        if isinstance(fence, Problem):
             return False
         configuration, deadtime_ms = self._configuration, self._settings.timing.deadtime_ms
         own_weight, peer_weight = (

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.client.problems import Problem, warning
 from ha.client.source.cib import chosen_file
 from ha.heartbeat.msg import GetStrangers, Strangers
 from ha.ipc.client import Connection, NotConnected
@@ -13,8 +14,8 @@ from ha.root import Root
 ANSWER_TIMEOUT_MS = 2_000
 
 
-def unknown_node_findings(root: Root) -> Iterator[tuple[str, str]]:
-    """Yield (problem, remedy) if this node was deleted from the cluster, or if its peers fail authentication."""
+def unknown_node_findings(root: Root) -> Iterator[Problem]:
+    """Yield a warning if this node was deleted from the cluster, or if its peers fail authentication."""
     if chosen_file() is not None:
         return
     try:
@@ -25,12 +26,9 @@ def unknown_node_findings(root: Root) -> Iterator[tuple[str, str]]:
     if not isinstance(answer, Strangers):
         return
     if answer.deleted:
-        yield (
-            "this node was deleted from the cluster",
-            "to take it back, run `ha node add` on a member; otherwise: systemctl disable --now heartbeat",
-        )
+        remedy = "to take it back, run `ha node add` on a member; otherwise: systemctl disable --now heartbeat"
+        yield warning("node-deleted", [root.node_name()], "this node was deleted from the cluster", remedy)
     if answer.unopened:
-        yield (
-            f"packets from {', '.join(answer.unopened)} fail authentication",
-            f"check that {root.authkeys} is the same on all nodes; a change takes effect within two seconds",
-        )
+        text = f"packets from {', '.join(answer.unopened)} fail authentication"
+        remedy = f"check that {root.authkeys} is the same on all nodes; a change takes effect within two seconds"
+        yield warning("authentication-fails", [root.node_name()], text, remedy)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from ha.cib.language.options import ClusterOptions
 from ha.cib.model.store import NEWER
-from ha.client.status.model import Problem, error, warning
+from ha.client.problems import Problem, error, warning
 from ha.pe.model.cluster import Cluster
 
 OPTION = ClusterOptions.fence_absent_peer.name
@@ -22,10 +22,7 @@ def waiting_for_proof(cluster: Cluster, missing_proof: Mapping[str, str]) -> Pro
     for peer, reason in missing_proof.items():
         if (node := cluster.node(peer)) is not None and node.unclean:
             text = f"there is no quorum: this node waits for {peer}, which may have gone on while this node was stopped"
-            return error(
-                f"{text}; {reason}" if reason else text,
-                f"start {peer} or repair the network; if it is off and stays off: ha membership go-on-without {peer}",
-            )
+            return error("no-quorum", (), f"{text}; {reason}" if reason else text, _remedy(peer))
     return None
 
 
@@ -43,20 +40,25 @@ def waiting_with_tie_breaker(cluster: Cluster, peer: str) -> Problem:
 
 
 def _waiting(cluster: Cluster, peer: str, text: str, condition: str) -> Problem:
-    remedy = f"start {peer} or repair the network; if it is off and stays off: ha membership go-on-without {peer}"
+    remedy = _remedy(peer)
     if not cluster.options.fence_absent_peer:
-        return error(text, f"{remedy}; to fence it and go on next time, run with quorum: ha option set {OPTION}=true")
-    if not cluster.fencing_enabled:
-        return error(f"{text}; {OPTION} has no effect while fencing is disabled", remedy)
-    return error(f"{text}; with {OPTION} it waits only {condition}", remedy)
+        remedy += f"; to fence it and go on next time, run with quorum: ha option set {OPTION}=true"
+    elif not cluster.fencing_enabled:
+        text += f"; {OPTION} has no effect while fencing is disabled"
+    else:
+        text += f"; with {OPTION} it waits only {condition}"
+    return error("no-quorum", (), text, remedy)
 
 
-def newer_configurations(cib_dir: Path) -> Iterator[Problem]:
+def _remedy(peer: str) -> str:
+    return f"start {peer} or repair the network; if it is off and stays off: ha membership go-on-without {peer}"
+
+
+def newer_configurations(node: str, cib_dir: Path) -> Iterator[Problem]:
     """Yield a warning for each newer CIB that this node has saved, until the operator removes its file."""
     if not os.access(cib_dir, os.R_OK):  # the folder is closed while ACLs are enabled
         return
     for path in sorted(cib_dir.glob(f"{NEWER}-*.xml")):
-        yield warning(
-            f"the cluster went on without a node that had a newer configuration, which is saved in {path}",
-            "compare it with `cibadmin --query`, and repeat the changes that you need; then remove the file",
-        )
+        text = f"the cluster went on without a node that had a newer configuration, which is saved in {path}"
+        remedy = "compare it with `cibadmin --query`, and repeat the changes that you need; then remove the file"
+        yield warning("configuration-discarded", [node, path.name], text, remedy)

@@ -5,7 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ha.client.status.model import Action, Problem, warning
+from ha.client.problems import Problem, warning
+from ha.client.status.model import Action
 from ha.client.status.observations import Observations
 from ha.pe.core.configuration.operations import find_operation, operation_meta
 from ha.pe.core.status.failcounts import base_name
@@ -53,6 +54,8 @@ def slow_stop_problems(cluster: Cluster, actions: Iterable[Action]) -> Iterator[
             name = base_name(action.resource)
             outcome = f"{action.node} is fenced" if _failed_stop_fences(cluster, action) else "it counts as failed"
             yield warning(
+                "stop-slow",
+                [name, action.node],
                 f"the stop of {name} on {action.node} has used more than half of its timeout of "
                 f"{action.timeout_ms / 1000:g} s: if it times out, {outcome}",
                 f"find out on {action.node} what keeps {name} from stopping",

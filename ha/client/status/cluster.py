@@ -6,10 +6,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from ha.client.fence_state.arming import disarmed_for_s
+from ha.client.problems import Problem, error, warning
 from ha.client.source import restore_maintenance
 from ha.client.status.absent_peer import waiting_for_proof, waiting_with_device, waiting_with_tie_breaker
 from ha.client.status.corosync import Corosync, missing_quorum
-from ha.client.status.model import Problem, UnfencedPeer, error, warning
+from ha.client.status.model import UnfencedPeer
 from ha.client.status.survivor import survivor_problems
 from ha.config.cluster_findings import fences
 from ha.pe.model.cluster import Cluster
@@ -24,10 +25,8 @@ def cluster_problems(
 ) -> Iterator[Problem]:  # fmt: skip
     """Yield the problems that concern every resource."""
     if cluster.dc is None:
-        yield error(
-            "there is no DC, so no resource is started or stopped",
-            "an election takes a few seconds; if it takes longer, see: ha membership",
-        )
+        remedy = "an election takes a few seconds; if it takes longer, see: ha log show"
+        yield error("no-dc", (), "there is no DC, so no resource is started or stopped", remedy)
     if peer is not None:
         yield from survivor_problems(cluster, peer)
     elif not cluster.quorate:
@@ -35,17 +34,18 @@ def cluster_problems(
     yield from _fencing_problems(cluster, "a tie_breaker" if corosync is None else "a quorum device")
     if cluster.in_maintenance and restore_maintenance.backup_id_in(cluster.document.root):
         yield error(
+            "restore-unconfirmed",
+            (),
             "the cluster was restored from a backup, and stays in maintenance mode until that is confirmed: "
             "no resource starts and no node is fenced",
             f"make sure that the original cluster is off, then: {restore_maintenance.CONFIRM}",
         )
     elif cluster.in_maintenance:
-        yield warning(
-            "the cluster is in maintenance mode: it does not start, stop or monitor resources",
-            "when the work is done: ha option unset maintenance-mode",
-        )
+        text = "the cluster is in maintenance mode: it does not start, stop or monitor resources"
+        yield warning("maintenance-mode", (), text, "when the work is done: ha option unset maintenance-mode")
     if cluster.stop_all:
-        yield warning("stop-all-resources is set, so no resource runs", "ha option unset stop-all-resources")
+        text = "stop-all-resources is set, so no resource runs"
+        yield warning("all-stopped", (), text, "ha option unset stop-all-resources")
 
 
 def awaited_peer(cluster: Cluster) -> str:
@@ -67,10 +67,8 @@ def _no_quorum(cluster: Cluster, corosync: Corosync | None, has_tie_breaker: boo
     peer = awaited_peer(cluster)
     corosync_objects = corosync is not None and corosync.ring is not None and not corosync.ring.quorate
     if peer and cluster.in_maintenance and cluster.fencing_enabled and not corosync_objects:
-        return error(
-            f"there is no quorum: {peer} is not fenced in maintenance mode, which cannot be ended without quorum",
-            f"start {peer} or repair the network; or fence it: ha fencing fence {peer}",
-        )
+        text = f"there is no quorum: {peer} is not fenced in maintenance mode, which cannot be ended without quorum"
+        return error("no-quorum", (), text, f"start {peer} or repair the network; or fence it: ha fencing fence {peer}")
     if peer and corosync is not None and corosync.is_chosen_by_device:
         return waiting_with_device(cluster, peer)
     if corosync is not None:
@@ -79,6 +77,8 @@ def _no_quorum(cluster: Cluster, corosync: Corosync | None, has_tie_breaker: boo
         return waiting_with_tie_breaker(cluster, peer)
     if peer:
         return error(
+            "no-quorum",
+            (),
             f"there is no quorum: this node waits for {peer}, or for proof that it is powered off",
             f"start {peer} or repair the network; if it is off and cannot return: ha membership go-on-without {peer}",
         )
@@ -91,11 +91,14 @@ def _by_policy(cluster: Cluster, cause: str, remedy: str) -> Problem:
     because = f": {cause}" if cause else ""
     if cluster.no_quorum_policy == "ignore":
         return warning(
+            "running-without-quorum",
+            (),
             f"this partition has no quorum and runs resources anyway (no-quorum-policy is ignore){because}; "
             "if only the network has failed, the other nodes may be running them too",
             remedy,
         )
-    return error(f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy}){because}", remedy)
+    text = f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy}){because}"
+    return error("no-quorum", (), text, remedy)
 
 
 def _fencing_problems(cluster: Cluster, arbiter: str) -> Iterator[Problem]:
@@ -104,16 +107,11 @@ def _fencing_problems(cluster: Cluster, arbiter: str) -> Iterator[Problem]:
             consequence = f"if one of the two nodes is lost, the other takes nothing over without {arbiter}"
         else:
             consequence = "a lost node's resources are recovered without proof that it is off"
-        yield warning(
-            f"fencing is disabled: {consequence}", f"{ADD_FENCE_DEVICE}, then: ha option set stonith-enabled=true"
-        )
+        text = f"fencing is disabled: {consequence}"
+        yield warning("no-fencing", (), text, f"{ADD_FENCE_DEVICE}, then: ha option set stonith-enabled=true")
     elif not fences(cluster):
-        yield error(
-            "fencing is enabled and there is no fence device, so no resource is started",
-            f"choose an agent from `ha agent list`, then: {ADD_FENCE_DEVICE}",
-        )
+        text = "fencing is enabled and there is no fence device, so no resource is started"
+        yield error("no-fence-device", (), text, f"choose an agent from `ha agent list`, then: {ADD_FENCE_DEVICE}")
     if left_s := disarmed_for_s(cluster.options, cluster.now):
-        yield warning(
-            f"FENCING IS DISARMED for another {left_s} s: the resources of a lost node are not recovered",
-            "ha fencing arm",
-        )
+        text = f"FENCING IS DISARMED for another {left_s} s: the resources of a lost node are not recovered"
+        yield warning("fencing-disarmed", (), text, "ha fencing arm")

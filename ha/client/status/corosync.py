@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from ha.ccm.msg import RingStatus, View
-from ha.client.status.model import Problem, error, warning
+from ha.client.problems import Problem, error, warning
 from ha.client.status.nodes import START
 from ha.heartbeat.msg import NodeLine
 
@@ -30,17 +30,19 @@ class Corosync(Struct, frozen=True):
         return ring is not None and ring.quorate and ring.has_device_vote and len(ring.nodes) == 1
 
 
-def membership_problems(corosync: Corosync) -> Iterator[Problem]:
+def membership_problems(node: str, corosync: Corosync) -> Iterator[Problem]:
     """Yield an error if this node is in no view."""
     ring = corosync.ring
     if ring is None:
         return
     stale = "this node is not a member, so this status may be out of date"
     if ring.unavailable:
-        yield error(f"{stale}: {ring.unavailable}", "systemctl start corosync; if it fails: journalctl -u corosync")
+        remedy = "systemctl start corosync; if it fails: journalctl -u corosync"
+        yield error("corosync-unavailable", [node], f"{stale}: {ring.unavailable}", remedy)
     elif corosync.view is None:
         cause = ring.withheld or "corosync runs, and the nodes have not agreed on a membership yet"
-        yield error(f"{stale}: {cause}", "wait a few seconds; if it persists, see: corosync-quorumtool -s")
+        text = f"{stale}: {cause}"
+        yield error("not-a-member", [node], text, "wait a few seconds; if it persists, see: corosync-quorumtool -s")
 
 
 def missing_quorum(corosync: Corosync) -> tuple[str, str]:
@@ -72,7 +74,10 @@ def _votes(ring: RingStatus) -> str:
 
 
 def link_problems(nodes: Sequence[NodeLine]) -> Iterator[Problem]:
-    """Yield one warning for each link that does not reach a node which is alive."""
+    """Yield one warning for each link that does not reach a node which is alive.
+
+    The link is the only subject, because each side of the fault misses other nodes.
+    """
     unreached: dict[str, list[str]] = {}
     for line in nodes:
         if line.state in ("up", "active") and any(line.links.values()):
@@ -80,4 +85,4 @@ def link_problems(nodes: Sequence[NodeLine]) -> Iterator[Problem]:
                 unreached.setdefault(link, []).append(line.node)
     for link, names in sorted(unreached.items()):
         text = f"corosync's link {link} does not reach {', '.join(names)}"
-        yield warning(text, "repair that network; `corosync-cfgtool -n` shows the addresses")
+        yield warning("link-down", [str(link)], text, "repair that network; `corosync-cfgtool -n` shows the addresses")

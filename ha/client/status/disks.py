@@ -6,10 +6,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import TypeAlias
 
+from msgspec.structs import replace
+
 from ha.ccm.msg import View
 from ha.cib.model.durability import are_enough_disks
+from ha.client.problems import Problem, error, warning
 from ha.client.source.member_reports import MemberReport
-from ha.client.status.model import Problem, Severity
 from ha.config.name_lists import listed
 from ha.ipc.disks import REPAIR, DiskFault
 from ha.root import Root
@@ -34,12 +36,15 @@ def faults_of(
 
 def disk_problems(faults: Faults, view: View | None) -> Iterator[Problem]:
     """Yield an error for each failing disk, and then what the cluster of this view can no longer do or survive."""
+    return (replace(each, check="disks") for each in _problems(faults, view))
+
+
+def _problems(faults: Faults, view: View | None) -> Iterator[Problem]:
     for node, found in sorted(faults.items()):
         for place, reason in {_place_of(each): each.reason for each in found}.items():
             effect = "a reboot loses what it has learnt since" if place.endswith(STATE_DIR) else "its log lacks lines"
-            yield _problem(
-                "error", f"{node} cannot write {place}: {reason}", f"on {node}, {REPAIR}; until then {effect}"
-            )
+            text, remedy = f"{node} cannot write {place}: {reason}", f"on {node}, {REPAIR}; until then {effect}"
+            yield error("disk-unwritable", [node, place], text, remedy)
     if view is None or not view.quorate or not (failing := _without_storage(faults, view)):
         return
     remedy = f"first repair the disk of {listed(sorted(failing))}"
@@ -47,9 +52,10 @@ def disk_problems(faults: Faults, view: View | None) -> Iterator[Problem]:
         text = (
             "the configuration cannot be changed, because too few members can store it; resources are still recovered"
         )
-        yield _problem("error", text, f"{remedy}, or start the absent nodes" if _absent(view) else remedy)
+        yield error("too-few-disks", (), text, f"{remedy}, or start the absent nodes" if _absent(view) else remedy)
     elif needed := [name for name in sorted(view.names()) if _is_needed(name, view, failing)]:
-        yield _problem("warning", _cost(" or ".join(needed), view, failing), f"before you stop a node, {remedy}")
+        text = _cost(" or ".join(needed), view, failing)
+        yield warning("no-spare-disk", sorted(failing), text, f"before you stop a node, {remedy}")
 
 
 def warning_before_stop(node: str, faults: Faults, view: View | None) -> str:
@@ -83,7 +89,3 @@ def _place_of(fault: DiskFault) -> str:
     """Return the state directory for any worker's folder in it, so that one disk is one problem."""
     prefix, state_dir, _ = fault.path.partition(STATE_DIR)
     return fault.path if fault.worker == "logd" else prefix + state_dir
-
-
-def _problem(severity: Severity, text: str, remedy: str) -> Problem:
-    return Problem(severity, text, remedy, check="disks")

@@ -5,10 +5,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from msgspec.structs import replace
+
 from ha.client.fence_state.arming import disarmed_for_s
 from ha.client.fence_state.prediction import Fence, Fencer
+from ha.client.problems import error, warning
 from ha.client.status.members import online_members
-from ha.client.status.model import Finding, error, warning
+from ha.client.status.model import Finding
 from ha.client.status.observations import Observations
 from ha.config.cluster_findings import fences
 from ha.config.name_lists import listed
@@ -30,7 +33,8 @@ def fencing_findings(cluster: Cluster, observed: Observations) -> Iterator[Findi
     try:
         fencer = Fencer(cluster.document.root, cluster.now, observed.fencing)
     except ConfigurationError as failure:
-        yield error(f"stonithd cannot read the fence devices: {failure}", "correct them, then: ha config check")
+        text = f"stonithd cannot read the fence devices: {failure}"
+        yield error("fence-devices-invalid", (), text, "correct them, then: ha config check")
         return
     online, every = online_members(cluster), [node.name for node in cluster.nodes if not node.is_remote_kind]
     is_tied = len(every) == 2 and _lacks_arbiter(observed)
@@ -43,14 +47,15 @@ def fencing_findings(cluster: Cluster, observed: Observations) -> Iterator[Findi
         if isinstance(result, Fence):
             untested += [] if result.is_sure else [node.name]
         elif node.unclean:
-            yield error(result.text, result.remedy)
+            yield result
         elif node.standby and not node.running:
-            yield warning(result.text, result.remedy)
+            yield replace(result, severity="warning")
         elif online != every and isinstance(fencer.after_loss_of(node.name, every, quorate=quorate), Fence):
             absent = listed(name for name in every if name not in online)
-            yield warning(f"{node.name} cannot be fenced without {absent}", f"on {absent}: ha cluster start")
+            text = f"{node.name} cannot be fenced without {absent}"
+            yield warning("fencer-offline", [node.name], text, f"on {absent}: ha cluster start")
         else:
-            yield error(f"{result.text}. If it is lost, its resources are not recovered", result.remedy)
+            yield replace(result, text=f"{result.text}. If it is lost, its resources are not recovered")
     if untested and observed.fencing is not None:
         yield f"no test has shown yet that a fence device has {listed(untested)}; to test now: ha fencing drill"
 

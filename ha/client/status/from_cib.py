@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from ha.client.problems import distinct
 from ha.client.status.cluster import awaited_peer, cluster_problems
 from ha.client.status.corosync import Corosync, membership_problems
 from ha.client.status.model import Status
@@ -23,17 +24,18 @@ from ha.stonith.msg import FenceEvent
 def status_of(
     cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None, corosync: Corosync | None = None,
     *, has_tie_breaker: bool = False, dc: State | None = None, missing_proof: Mapping[str, str] | None = None,
+    node: str = "",
 ) -> Status:  # fmt: skip
     """Return the status of a cluster that `ha.pe.view.view_of` has read.
 
     `fences` has the last confirmed fencing of each offline node. `corosync` is None on the built-in cluster layer.
-    `dc` is the DC's answer, if there is one, and `missing_proof` that of stonithd. Causes are listed before their
-    consequences.
+    `dc` is the DC's answer, if there is one, and `missing_proof` that of stonithd. `node` is the observing node.
+    Causes are listed before their consequences.
     """
     nodes, resources = node_statuses(cluster), resource_statuses(cluster)
     peer = unfenced_peer(cluster, resources, dc)
     problems = (
-        *(membership_problems(corosync) if corosync else ()),
+        *(membership_problems(node, corosync) if corosync else ()),
         *cluster_problems(cluster, corosync, has_tie_breaker=has_tie_breaker, peer=peer, missing_proof=missing_proof),
         *roll_problems(cluster),
         *ticket_problems(cluster),
@@ -47,7 +49,7 @@ def status_of(
         dc=cluster.dc.name if cluster.dc else None,
         nodes=nodes,
         resources=resources,
-        problems=tuple(dict.fromkeys(problems)),
+        problems=tuple(distinct(problems)),
         cluster_layer="heartbeat" if corosync is None else "corosync",
         bundles=tuple(bundle_statuses(cluster)),
         unfenced_peer=peer,

@@ -5,7 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.client.status.model import NodeState, NodeStatus, Problem, ResourceState, ResourceStatus, Status, error, warning
+from ha.client.problems import Problem, Severity, error, problem, warning
+from ha.client.status.model import NodeState, NodeStatus, ResourceState, ResourceStatus, Status
 from ha.client.status.verdict import concluded
 from ha.haresources.msg import GroupLine, Holding
 
@@ -56,27 +57,31 @@ def _peer_problems(holding: Holding, is_unfenced: bool) -> Iterator[Problem]:
         remedy = f"make sure that it is powered off, then: hb_takeover --dead {peer}"
         if holding.can_fence:
             remedy = f"wait for the fencing, which is retried; if it keeps failing, {remedy}"
-        yield error(f"{peer} is lost and may still run its resources, so they are not recovered", remedy)
+        text = f"{peer} is lost and may still run its resources, so they are not recovered"
+        yield error("node-unclean", [peer], text, remedy)
     elif holding.peer_state == "dead":
-        yield error(f"{peer} is lost", start)
+        yield error("node-offline", [peer], f"{peer} is lost", start)
     elif holding.peer_state == "left":
-        yield warning(f"{peer} is offline: it was shut down cleanly", start)
+        yield warning("node-stopped", [peer], f"{peer} is offline: it was shut down cleanly", start)
     elif holding.peer_state == "init":
-        yield warning(f"no heartbeat has arrived from {peer} yet", f"wait for initdead of ha.cf to pass; or {start}")
+        text = f"no heartbeat has arrived from {peer} yet"
+        yield warning("node-joining", [peer], text, f"wait for initdead of ha.cf to pass; or {start}")
     if not holding.can_fence:
-        yield warning(
-            f"no device can fence {peer}: if it is lost, its resources wait for an operator",
-            "add a stonith_host line to ha.cf; `stonith -L` lists the plug-ins",
-        )
+        text = f"no device can fence {peer}: if it is lost, its resources wait for an operator"
+        remedy = "add a stonith_host line to ha.cf; `stonith -L` lists the plug-ins"
+        yield warning("node-unfenceable", [peer], text, remedy)
 
 
 def _group_problems(holding: Holding, resources: tuple[ResourceStatus, ...]) -> Iterator[Problem]:
     for group, resource in zip(holding.groups, resources, strict=True):
         if group.state == "stuck":
             again = "supervisorctl -c /run/heartbeat/supervisorctl.conf restart haresources"
-            yield error(f"{group.key} cannot be stopped", f"stop it by hand, then: {again}")
+            text = f"{group.key} cannot be stopped"
+            yield error("resource-blocked", [group.key], text, f"stop it by hand, then: {again}")
         elif group.state == "failed":
-            text = f"{group.key} could not be started on this node"
-            yield Problem("error" if resource.is_missing else "warning", text, "for the exit code, see: ha log show")
+            text, remedy = f"{group.key} could not be started on this node", "for the exit code, see: ha log show"
+            severity: Severity = "error" if resource.is_missing else "warning"
+            yield problem(severity, "operation-failed", [group.key, "start", holding.node], text, remedy)
         elif resource.is_missing:
-            yield error(f"{group.key} is not running", "wait for a takeover in progress; otherwise see: ha log show")
+            remedy = "wait for a takeover in progress; otherwise see: ha log show"
+            yield error("resource-not-running", [group.key], f"{group.key} is not running", remedy)

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ha.apphbd.msg import ClientLine
-from ha.client.status.model import Problem, error, warning
+from ha.client.problems import Problem, error, warning
 from ha.crm.msg import RestartLoop
 from ha.heartbeat.model.ha_cf import PROFILES
 from ha.heartbeat.msg import NodeLine
@@ -38,7 +38,8 @@ def worker_problems(root: Root, down: dict[str, str]) -> Iterator[Problem]:
         remedy = f"see {root.log_dir}/rmd.log"
         if state in ("down", "stopped", "exited"):
             remedy += f", then: supervisorctl -c {root.run_dir}/supervisorctl.conf start {name}"
-        yield error(f"the worker {name} on this node is {state}{stale}", remedy)
+        text = f"the worker {name} on this node is {state}{stale}"
+        yield error("worker-down", [root.node_name(), name], text, remedy)
 
 
 def silence_problems(root: Root, nodes: Sequence[NodeLine]) -> Iterator[Problem]:
@@ -51,6 +52,8 @@ def silence_problems(root: Root, nodes: Sequence[NodeLine]) -> Iterator[Problem]
     suggested_s = -(-DEADTIME_MARGIN * worst.silent_ms // 1000)
     profile = "`profile vm` or " if worst.deadtime_ms < PROFILES["vm"].deadtime_ms else ""
     yield warning(
+        "long-silence",
+        sorted(silences),
         f"{name} was silent for {worst.silent_ms} ms, {worst.age_ms // 1000} s ago, close to the deadtime of "
         f"{worst.deadtime_ms} ms{others}: a longer pause gets a healthy node declared dead",
         f"in {root.ha_cf} on every node, set {profile}a longer deadtime, such as `deadtime {suggested_s}`",
@@ -72,4 +75,5 @@ def restart_problems(loops: Sequence[RestartLoop]) -> Iterator[Problem]:
         else:
             text += ", without a failure of its own"
             cause = "check in the DC's log whether its parameters keep changing or a resource that it needs restarts"
-        yield warning(text, f"{cause}; to stop the restarts meanwhile: ha resource set {name} --meta is-managed=false")
+        remedy = f"{cause}; to stop the restarts meanwhile: ha resource set {name} --meta is-managed=false"
+        yield warning("restart-loop", [name], text, remedy)

@@ -5,9 +5,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.language.node_names import node_key
+from ha.client.problems import error, warning
 from ha.client.source.member_reports import MemberReport
 from ha.client.status.local import down_workers
-from ha.client.status.model import Finding, error, warning
+from ha.client.status.model import Finding
 from ha.client.status.observations import Observations
 from ha.config.name_lists import listed
 from ha.pe.model.cluster import Cluster
@@ -35,15 +37,14 @@ def member_findings(cluster: Cluster, observed: Observations) -> Iterator[Findin
         elif member.gap in ("crmd silent", "not a member"):
             silent.append(name)
         for worker, state in {} if name in leaving else down_on(member).items():
-            if name != observed.node:
-                yield error(f"the worker {worker} on {name} is {state}", f"for the remedy, run on {name}: ha status")
-            elif worker not in observed.down:
-                yield error(f"the worker {worker} on this node is {state}", "to see why: ha log show")
+            where, remedy = name, f"for the remedy, run on {name}: ha status"
+            if name == observed.node:  # `concluded` prefers the problem that this node has found by itself
+                where, remedy = "this node", "to see why: ha log show"
+            yield error("worker-down", [node_key(name), worker], f"the worker {worker} on {where} is {state}", remedy)
     if silent:
-        yield warning(
-            f"there is no answer from {listed(silent)}, so the workers and monitors there may not run",
-            "try again in a few seconds; if it persists, run there: ha status",
-        )
+        text = f"there is no answer from {listed(silent)}, so the workers and monitors there may not run"
+        remedy = "try again in a few seconds; if it persists, run there: ha status"
+        yield warning("node-not-answering", sorted(silent), text, remedy)
     if earlier:
         yield f"the workers and monitors on {listed(earlier)} cannot be checked before the upgrade to release 0.3.0"
     if unasked:

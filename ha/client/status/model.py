@@ -7,40 +7,16 @@ from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
-Severity = Literal["error", "warning"]
+from ha.client.problems import Problem as Problem
+
 NodeState = Literal["online", "standby", "maintenance", "pending", "offline", "unclean"]
 NodeKind = Literal["cluster", "remote", "guest"]
 ResourceState = Literal["started", "starting", "stopping", "stopped", "failed", "blocked", "unknown"]
-Check = Literal["scheduler", "fencing", "monitors", "workers", "disks"]
 PeerFencing = Literal["pending", "failed", "disabled", "unknown"]
 Verdict = Literal["error", "warning", "busy", "unchecked", "well"]
 """The first that applies: `--check` fails; there is a warning; actions run; something was not checked; all is well."""
-
-
-class Problem(Struct, frozen=True, omit_defaults=True):
-    """Something that needs the operator's attention."""
-
-    severity: Severity
-    text: str
-    remedy: str
-    checked_at_s: int | None = None
-    """For the kept result of a slow check: when it was made, in seconds since the epoch."""
-    check: Check | None = None
-    """The condition of the verdict that it violates, if it was found by checking one."""
-
-
 Finding: TypeAlias = Problem | str
 """The result of a check: a problem, or a sentence that says what could not be checked."""
-
-
-def error(text: str, remedy: str) -> Problem:
-    """Return a problem that stops or endangers a service."""
-    return Problem("error", text, remedy)
-
-
-def warning(text: str, remedy: str) -> Problem:
-    """Return a problem with which the services still run as the operator asked."""
-    return Problem("warning", text, remedy)
 
 
 class NodeStatus(Struct, frozen=True):

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.client.status.model import Finding, error
+from ha.client.problems import error
+from ha.client.status.model import Finding
 from ha.client.status.observations import Observations
 from ha.client.status.outlook import Monitor, Outlook
 from ha.config.name_lists import listed
@@ -32,14 +33,15 @@ def monitor_findings(outlook: Outlook, observed: Observations, *, is_settled: bo
             in_doubt.append(monitor.resource)
         elif line is None:
             yield error(
+                "monitor-missing",
+                _subjects(monitor),
                 f"{_name(monitor)} does not run, although the CIB has it: a failure would go unnoticed",
                 f"the DC starts it again within 30 s; if not: crm_resource --refresh -r {base_name(monitor.resource)}",
             )
         elif line.is_overdue:
-            yield error(
-                f"{_name(monitor)} is overdue: a failure would go unnoticed",
-                f"check the load on {monitor.node}, and run there: ha log show",
-            )
+            text = f"{_name(monitor)} is overdue: a failure would go unnoticed"
+            remedy = f"check the load on {monitor.node}, and run there: ha log show"
+            yield error("monitor-overdue", _subjects(monitor), text, remedy)
         elif line.node:
             remote.append(line.node)
     if in_doubt:
@@ -68,3 +70,7 @@ def _accounts(observed: Observations) -> tuple[set[str], dict[Monitor, Recurring
 
 def _name(monitor: Monitor) -> str:
     return f"the {monitor.operation} of {monitor.resource} on {monitor.node} (every {monitor.interval_ms / 1000:g} s)"
+
+
+def _subjects(monitor: Monitor) -> list[str]:
+    return [monitor.resource, monitor.node, f"{monitor.operation}_{monitor.interval_ms}"]

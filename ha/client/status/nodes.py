@@ -7,9 +7,9 @@ from collections.abc import Iterator, Mapping
 
 from ha.cib.language.node_names import node_key
 from ha.client.fence_state import history
-from ha.client.source.sbd import sbd_node_findings
+from ha.client.problems import Problem, error, warning
 from ha.client.status import remote_nodes
-from ha.client.status.model import NodeState, NodeStatus, Problem, error, warning
+from ha.client.status.model import NodeState, NodeStatus
 from ha.crm.model.status import GRACE
 from ha.pe.model.cluster import Cluster, Node
 from ha.pe.view import is_in_maintenance, is_in_standby, is_joining, is_reconnecting, is_there
@@ -79,53 +79,50 @@ def node_problems(
     for node in cluster.nodes:
         if node.name not in (skip, unfenced) and not node.is_bundle_node:
             yield from _problems(node, fences.get(node_key(node.name)), left)
-    yield from (error(*found) for found in sbd_node_findings(cluster))
+    for name in (node.name for node in cluster.nodes if node.online and node.lacks_sbd):
+        text = f"no sbd daemon on {name} watches the fencing disk: no resources start there"
+        yield error("sbd-not-running", [name], text, "to see how to start it: ha fencing status")
 
 
 def _pending_recoveries(cluster: Cluster) -> Iterator[Problem]:
     for state in cluster.document.root.iterfind("status/node_state"):
-        name, reason = state.get("uname"), state.get("awaited")
+        name, reason = state.get("uname", ""), state.get("awaited")
         if reason == GRACE:
             if cluster.quorate or cluster.no_quorum_policy == "ignore":  # otherwise nothing is recovered here
-                yield error(
-                    f"{name} is lost: its resources are recovered when takeover-grace has passed",
-                    f"wait; or make sure that it is powered off, then: ha fencing confirm {name}",
-                )
+                text = f"{name} is lost: its resources are recovered when takeover-grace has passed"
+                remedy = f"wait; or make sure that it is powered off, then: ha fencing confirm {name}"
+                yield error("recovery-delayed", [name], text, remedy)
         elif reason:
-            yield error(
-                f"{name} is unreachable and may still run its resources ({reason}), so they are not recovered",
-                f"bring it back; or make sure that it is powered off, then: ha fencing confirm {name}",
-            )
+            text = f"{name} is unreachable and may still run its resources ({reason}), so they are not recovered"
+            remedy = f"bring it back; or make sure that it is powered off, then: ha fencing confirm {name}"
+            yield error("node-unreachable", [name], text, remedy)
 
 
 def _problems(node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[Problem]:
     name = node.name
     if remote_nodes.awaits_first_connection(node):
-        yield warning(f"{name} is not connected yet", f"wait; if it takes long: ha explain {name}")
+        text = f"{name} is not connected yet"
+        yield warning("node-joining", [name], text, f"wait; if it takes long: ha explain {name}")
     elif node.is_guest and node.unclean:
         yield remote_nodes.offline_problem(node, "")  # the cluster restarts its resource, and needs no fence device
     elif node.unclean:
         cause = f"; {remote_nodes.offline_reason(node)}" if node.is_remote else ""
-        yield error(
-            f"{name} is unclean: it may still run resources and has to be fenced{cause}",
-            f"wait for the fencing; if it fails, make sure that the node is off, then: ha fencing confirm {name}",
-        )
+        text = f"{name} is unclean: it may still run resources and has to be fenced{cause}"
+        remedy = f"wait for the fencing; if it fails, make sure that the node is off, then: ha fencing confirm {name}"
+        yield error("node-unclean", [name], text, remedy)
     elif is_joining(node):
-        yield warning(f"{name} is joining the cluster", "wait; if it takes long, run on that node: ha status")
+        remedy = "wait; if it takes long, run on that node: ha status"
+        yield warning("node-joining", [name], f"{name} is joining the cluster", remedy)
     elif not node.online or is_reconnecting(node):
         yield _offline(node, fence, left)
     elif node.fail_standby:
-        yield warning(
-            f"{name} is in standby because an operation failed there",
-            f"fix the cause, then: ha resource cleanup --node {name}",
-        )
+        text = f"{name} is in standby because an operation failed there"
+        yield warning("node-failed-standby", [name], text, f"fix the cause, then: ha resource cleanup --node {name}")
     elif node.standby:
-        yield warning(f"{name} is in standby and runs no resources", f"ha node online {name}")
+        yield warning("node-standby", [name], f"{name} is in standby and runs no resources", f"ha node online {name}")
     elif node.maintenance and is_there(node) and (node.remote is None or node.remote.managed):
-        yield warning(
-            f"{name} is in maintenance: the cluster does not manage the resources there",
-            f"when the work is done: ha node maintenance {name} --off",
-        )
+        text = f"{name} is in maintenance: the cluster does not manage the resources there"
+        yield warning("node-maintenance", [name], text, f"when the work is done: ha node maintenance {name} --off")
 
 
 def _offline(node: Node, fence: FenceEvent | None, left: set[str]) -> Problem:
@@ -136,5 +133,6 @@ def _offline(node: Node, fence: FenceEvent | None, left: set[str]) -> Problem:
     if node.is_remote_kind:
         return remote_nodes.offline_problem(node, fenced)
     if _was_shut_down(node, left):
-        return warning(f"{name} is offline: it was shut down cleanly", f"on {name}: {START}")
-    return error(f"{name} is offline{fenced}", f"find the cause with `ha timeline`, then on {name}: {START}")
+        return warning("node-stopped", [name], f"{name} is offline: it was shut down cleanly", f"on {name}: {START}")
+    remedy = f"find the cause with `ha timeline`, then on {name}: {START}"
+    return error("node-offline", [name], f"{name} is offline{fenced}", remedy)

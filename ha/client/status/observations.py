@@ -7,9 +7,10 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
+from ha.client.problems import Problem
 from ha.client.source.member_reports import MemberReport
 from ha.client.status.corosync import Corosync
-from ha.client.status.model import Finding, Problem
+from ha.client.status.model import Finding
 from ha.crm.msg import State
 from ha.stonith.msg import FenceEvent, FencingStatus
 

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from ha.client.status.model import Problem, Status, error, warning
+from ha.client.problems import Problem, error, numbered, warning
+from ha.client.status.model import Status
 from ha.pe.core.engine import decide_on
 from ha.pe.explain.order_cycles import OrderCycle, order_cycles
 from ha.pe.model.action import OPTIONAL, PSEUDO, RUNNABLE
@@ -22,15 +23,6 @@ from ha.pe.view import is_there, primitives
 _CHANGES = ("stop", "demote", "start", "promote")
 """The tasks that change a resource's role, in the order in which they run."""
 _NODE_TASKS = {"stonith": "fencing", "do_shutdown": "shutdown"}
-
-
-class Blocked(Struct, frozen=True):
-    """The first action that a resource needs and that cannot run."""
-
-    resource: str
-    action: str
-    """In words, such as "stop of web on n1"."""
-    reason: str
 
 
 class Monitor(Struct, frozen=True):
@@ -50,7 +42,8 @@ class Outlook(Struct, frozen=True, kw_only=True):
     """Why the CIB cannot be scheduled. The other fields are then empty."""
     work: tuple[str, ...] = ()
     """The actions of the next transition, in words."""
-    blocked: tuple[Blocked, ...] = ()
+    blocked: tuple[Problem, ...] = ()
+    """For each instance, the first action that it needs and that cannot run. The first subject is the resource."""
     cycles: tuple[OrderCycle, ...] = ()
     frozen: tuple[tuple[str, str], ...] = ()
     """Each resource that loss-policy=freeze has made unmanaged, with its ticket."""
@@ -75,7 +68,7 @@ def outlook_of(cluster: Cluster) -> Outlook:
     unmonitored = (part.xml_id for part, own in monitors.items() if not (own or part.fence_device))
     return Outlook(
         work=tuple(map(_in_words, work)),
-        blocked=tuple(found for part in parts if (found := _blocked(part)) is not None),
+        blocked=tuple(numbered(filter(None, map(_blocked, parts)))),
         cycles=tuple(cycles),
         frozen=tuple(dict.fromkeys(found for part in parts for found in _freezing_tickets(part))),
         monitors=tuple(monitor for own in monitors.values() for monitor in own),
@@ -90,24 +83,21 @@ def scheduler_problems(outlook: Outlook, status: Status, *, is_settled: bool) ->
     have run, for example until a node is probed, so it counts only if there are none.
     """
     if outlook.failure:
-        yield error(f"the scheduler fails, so no resource is recovered: {outlook.failure}", "ha config check")
-    yield from (error(cycle.text, cycle.remedy) for cycle in outlook.cycles)
+        text = f"the scheduler fails, so no resource is recovered: {outlook.failure}"
+        yield error("scheduler-fails", (), text, "ha config check")
+    yield from (error("order-cycle", sorted(cycle.constraints), cycle.text, cycle.remedy) for cycle in outlook.cycles)
     for name, ticket in outlook.frozen:
-        yield error(
-            f"{name} is frozen, because the ticket {ticket} is not granted: the cluster does not stop or recover it",
-            f"grant {ticket} to this site again, or stop {name} by hand before another site gets the ticket",
-        )
+        text = f"{name} is frozen, because the ticket {ticket} is not granted: the cluster does not stop or recover it"
+        remedy = f"grant {ticket} to this site again, or stop {name} by hand before another site gets the ticket"
+        yield error("resource-frozen", [name, ticket], text, remedy)
     known = {each.id for each in status.resources if each.is_missing or each.state == "blocked"}
     is_changing = bool(outlook.work) or any(node.state == "pending" for node in status.nodes)
-    for each in () if is_changing else outlook.blocked:
-        if each.resource not in known:
-            because = f" ({each.reason})" if each.reason else ""
-            yield error(
-                f"{each.action} is wanted but cannot be done{because}", f"to see why: ha explain {each.resource}"
-            )
+    yield from (each for each in outlook.blocked if not is_changing and each.subjects[0] not in known)
     if outlook.work and is_settled:
         more = f" and {len(outlook.work) - 1} more actions are" if len(outlook.work) > 1 else " is"
         yield warning(
+            "actions-overdue",
+            (),
             f"the DC is idle, although {outlook.work[0]}{more} due",
             "it looks again within cluster-recheck-interval, or after any change; to see the actions: crm_simulate -LR",
         )
@@ -125,13 +115,15 @@ def _in_words(action: Action) -> str:
     return f"{task} of {action.resource.xml_id}{where and f' on {where}'}"
 
 
-def _blocked(part: Resource) -> Blocked | None:
+def _blocked(part: Resource) -> Problem | None:
     if not part.managed or not part.active:
         return None
     for task in _CHANGES:
         for action in part.actions_by_task.get(task, ()):
             if action.node is not None and not action.flags & (OPTIONAL | RUNNABLE):
-                return Blocked(part.xml_id, _in_words(action), action.reason or "")
+                name, because = part.xml_id, f" ({action.reason})" if action.reason else ""
+                text = f"{_in_words(action)} is wanted but cannot be done{because}"
+                return error("action-blocked", [name, task, action.node.name], text, f"to see why: ha explain {name}")
     return None
 
 

@@ -20,6 +20,7 @@ from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.fence_state import history
 from ha.client.fence_state.reading import status as fencing_status
+from ha.client.problems import Problem, numbered, problem
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.cluster_layer import is_corosync, node_settings
@@ -34,7 +35,7 @@ from ha.client.status.corosync import Corosync, link_problems, membership_proble
 from ha.client.status.disks import Faults, disk_problems, faults_of, warning_before_stop
 from ha.client.status.haresources import status_of_pair
 from ha.client.status.members import online_members
-from ha.client.status.model import Finding, Links, Peer, Problem, Pulse, Status, error, warning
+from ha.client.status.model import Finding, Links, Peer, Pulse, Status
 from ha.client.status.observations import Observations
 from ha.client.status.verdict import concluded, judge
 from ha.crm.msg import GetState, State
@@ -183,13 +184,13 @@ def _node_findings(root: Root, cluster: Cluster, down: dict[str, str], corosync:
     if are_files_closed(root):
         yield "this node's state files, such as the tie-breaker's, can be read only by root while enable-acl is set"
     if corosync is None:
-        yield from (error(*found) for found in tie_breaker_findings(root))
-    yield from newer_configurations(root.cib_dir)
+        yield from tie_breaker_findings(root)
+    yield from newer_configurations(root.node_name(), root.cib_dir)
     if "heartbeat" not in down:
         yield from _peer_problems(root)
         is_whole = cluster.quorate and all(is_there(each) or each.is_remote_kind for each in cluster.nodes)
         if corosync is None and not is_whole:  # otherwise the packets are another cluster's
-            yield from (warning(*found) for found in unknown_node_findings(root))
+            yield from unknown_node_findings(root)
 
 
 def _pair_status(root: Root) -> Status:
@@ -221,8 +222,9 @@ def _check_problems(root: Root, cib: bytes | None, cluster: Cluster | None) -> t
             remedy = finding.remedy or "correct it, then: ha config check"
             if finding.checked_at and "ha config check" not in remedy:
                 remedy += "; then check again: ha config check"
-            problems.append(Problem(finding.weight, finding.what, remedy, finding.checked_at or None))
-    return tuple(problems)
+            made = problem(finding.weight, finding.code or "file-invalid", (), finding.what, remedy)
+            problems.append(replace(made, checked_at_s=finding.checked_at or None))
+    return tuple(numbered(problems))
 
 
 def _ask(root: Root, worker: str, question: Message, kind: type[M], timeout_ms: int = ANSWER_TIMEOUT_MS) -> M | None:
@@ -289,6 +291,10 @@ def _hint(root: Root, code: int, text: str) -> str:
     workers = _ask(root, "rmd", GetWorkers(), Workers)
     if workers is not None and (down := local.down_workers(workers.workers, (), is_dc=False)):
         return "".join(f"\n  {problem.text}; {problem.remedy}" for problem in local.worker_problems(root, down))
-    if workers is not None and (corosync := _corosync(root, {})) and (found := list(membership_problems(corosync))):
+    if (
+        workers is not None
+        and (corosync := _corosync(root, {}))
+        and (found := list(membership_problems(root.node_name(), corosync)))
+    ):
         return "".join(f"\n  {problem.text}; {problem.remedy}" for problem in found)
     return f"\n  to start this node: ha cluster start; if it should be running, see {root.log_dir}/rmd.log"

@@ -6,7 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.cib.language.values import integer, is_true
-from ha.client.status.model import BundleStatus, Problem, ReplicaStatus, ResourceState, error, warning
+from ha.client.problems import Problem, error, warning
+from ha.client.status.model import BundleStatus, ReplicaStatus, ResourceState
 from ha.pe.core.instances.replicas import Replica
 from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.model.cluster import Cluster, FailedOperation, Node, Resource
@@ -71,18 +72,18 @@ def offline_problem(node: Node, fenced: str) -> Problem:
     name, connection = node.name, node.remote
     text = f"{name} is offline: {offline_reason(node)}"
     if connection is None or connection.removed:
-        return warning(text, f"ha node delete {name}")
+        return warning("node-without-connection", [name], text, f"ha node delete {name}")
     resource = connection.launcher or connection
     if is_switched_off(node):
-        return warning(text, f"ha resource start {resource.id}")
+        return warning("node-stopped", [name], text, f"ha resource start {resource.id}")
     if _last_failure(node) is None or (connection.launcher is not None and host_of(resource) is None):
-        return error(text + fenced, f"to see why: ha explain {resource.id}")
+        return error("node-offline", [name], text + fenced, f"to see why: ha explain {resource.id}")
     remedy = f"make sure that pacemaker-remoted runs on {name} and has the cluster's /etc/pacemaker/authkey"
     if interval_ms := connection.remote_reconnect_ms:
         remedy += f". The cluster tries again every {interval_ms / 1000:g} s; to try now"
     else:
         remedy += ", then"
-    return error(text + fenced, f"{remedy}: ha resource cleanup {resource.id}")
+    return error("node-offline", [name], text + fenced, f"{remedy}: ha resource cleanup {resource.id}")
 
 
 def explained_connections(cluster: Cluster) -> set[str]:

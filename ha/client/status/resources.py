@@ -6,8 +6,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 
 from ha.cib.language.rules import evaluate
+from ha.client.problems import Problem, error, numbered, warning
 from ha.client.status.instances import WantedInstances
-from ha.client.status.model import Problem, ResourceState, ResourceStatus, error, warning
+from ha.client.status.model import ResourceState, ResourceStatus
 from ha.client.status.remote_nodes import explained_connections, is_implicit
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.kinds.clone import Clone
@@ -105,7 +106,7 @@ def _state(instances: Sequence[Resource]) -> ResourceState:
 def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
     """Yield the problems of all resources. The instances of a clone may yield the same one."""
     explained = explained_connections(cluster)
-    yield from _failures(cluster, explained)
+    yield from numbered(_failures(cluster, explained))
     yield from _missing([each for each in statuses if each.id not in explained])
     failing_nodes = [node for node in cluster.nodes if has_fail_counts(node)]
     for instance in primitives(cluster.resources):
@@ -130,7 +131,8 @@ def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
             text = f"{status.id} is still starting"
         else:
             text = f"{status.id} is not running"
-        yield error(text, f"to see why: ha explain {status.id}")
+        remedy = f"to see why: ha explain {status.id}"
+        yield error("instances-missing" if status.running else "resource-not-running", [status.id], text, remedy)
 
 
 def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
@@ -142,10 +144,12 @@ def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
         key = (name, str(failure.element.get("operation")), reason_of(failure))
         alike.setdefault(key, set()).add(failure.node)
     for (name, task, reason), nodes in alike.items():
-        yield warning(
-            f"{task} of {name} failed on {_listed(cluster, nodes)}: {reason}",
-            f"fix the cause, then: ha resource cleanup {name}",
-        )
+        text = f"{task} of {name} failed on {_listed(cluster, nodes)}: {reason}"
+        yield warning("operation-failed", [name, task, *sorted(node.name for node in nodes)], text, _cleanup(name))
+
+
+def _cleanup(name: str) -> str:
+    return f"fix the cause, then: ha resource cleanup {name}"
 
 
 def _listed(cluster: Cluster, nodes: Collection[Node]) -> str:
@@ -156,22 +160,20 @@ def _listed(cluster: Cluster, nodes: Collection[Node]) -> str:
 def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Iterator[Problem]:
     name = instance.xml_id
     if instance.blocked:
-        yield error(
-            f"{name} is blocked: the cluster may not recover it automatically",
-            f"find out where it runs and fix the cause, then: ha resource cleanup {name}",
-        )
+        text = f"{name} is blocked: the cluster may not recover it automatically"
+        remedy = f"find out where it runs and fix the cause, then: ha resource cleanup {name}"
+        yield error("resource-blocked", [name], text, remedy)
     is_in_maintenance = instance.cluster.in_maintenance or any(node.maintenance for node in instance.active)
     if not instance.managed and not is_in_maintenance and not instance.blocked:
         yield _unmanaged(instance)
     if len(instance.active) > 1 and instance.migration_target is None:  # an instance of a clone is on one node, too
-        places = _listed(instance.cluster, instance.active)
-        yield error(f"{name} is active on several nodes: {places}", f"to see what the cluster does: ha explain {name}")
+        text = f"{name} is active on several nodes: {_listed(instance.cluster, instance.active)}"
+        subjects = [name, *sorted(node.name for node in instance.active)]
+        yield error("multiple-active", subjects, text, f"to see what the cluster does: ha explain {name}")
     threshold = instance.ban_after_failures
     if banned := [node.name for node in failing_nodes if 0 < threshold <= fail_count(node, instance)[0]]:
-        yield warning(
-            f"{name} failed too often on {', '.join(banned)} and may not run there",
-            f"fix the cause, then: ha resource cleanup {name}",
-        )
+        text = f"{name} failed too often on {', '.join(banned)} and may not run there"
+        yield warning("failed-too-often", [name, *sorted(banned)], text, _cleanup(name))
 
 
 def _unmanaged(resource: Resource) -> Problem:
@@ -182,15 +184,13 @@ def _unmanaged(resource: Resource) -> Problem:
     while holder is not None and holder.xml.find(pair) is None:
         holder = holder.parent
     if holder is None and resource.cluster.document.root.find(f"configuration/rsc_defaults/{pair}") is not None:
-        return warning(
-            f"resources are not managed, because {option} is set in the resource defaults",
-            f"crm_attribute --type rsc_defaults --name {option} --delete",
-        )
+        text = f"resources are not managed, because {option} is set in the resource defaults"
+        remedy = f"crm_attribute --type rsc_defaults --name {option} --delete"
+        return warning("unmanaged-by-default", [option], text, remedy)
     name = (holder or resource).xml_id
-    return warning(
-        f"{name} is not managed: the cluster does not start, stop or recover it",
-        f"ha resource set {name} --meta {option}={'false' if resource.maintenance else 'true'}",
-    )
+    text = f"{name} is not managed: the cluster does not start, stop or recover it"
+    remedy = f"ha resource set {name} --meta {option}={'false' if resource.maintenance else 'true'}"
+    return warning("resource-unmanaged", [name], text, remedy)
 
 
 def _not_promoted(clone: Resource) -> Iterator[Problem]:
@@ -200,7 +200,8 @@ def _not_promoted(clone: Resource) -> Iterator[Problem]:
     running = [each for each in primitives([clone]) if each.active]
     if running and all(each.orig_role < Role.PROMOTED for each in running):
         name = clone.outermost.id
-        yield error(f"no instance of {name} is promoted", f"to see the promotion scores: ha explain {name}")
+        remedy = f"to see the promotion scores: ha explain {name}"
+        yield error("not-promoted", [name], f"no instance of {name} is promoted", remedy)
 
 
 def _manual_constraints(cluster: Cluster) -> Iterator[Problem]:
@@ -215,6 +216,5 @@ def _manual_constraints(cluster: Cluster) -> Iterator[Problem]:
         if not all(evaluate(rule, given) for rule in constraint.iterfind("rule")):
             continue  # its lifetime is over
         what = "is banned from" if name.startswith("cli-ban-") else "was moved to"
-        yield warning(
-            f"{resource} {what} {node} by hand ({name})", f"when that is no longer needed: ha resource clear {resource}"
-        )
+        remedy = f"when that is no longer needed: ha resource clear {resource}"
+        yield warning("placed-by-hand", [resource, node, name], f"{resource} {what} {node} by hand ({name})", remedy)

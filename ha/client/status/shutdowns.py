@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from lxml import etree
 
 from ha.cib.model.stop_chain import stop_order
-from ha.client.status.model import Problem, error
+from ha.client.problems import Problem, error
 from ha.pe.model.cluster import Cluster, Node
 from ha.pe.view import is_there, primitives
 from ha.reachability import reachable
@@ -32,6 +32,8 @@ def shutdown_problems(cluster: Cluster) -> Iterator[Problem]:
         for blocker in blockers:
             if names := ", ".join(name for name in waiting if blocker in stopped_first[name]):
                 yield error(
+                    "shutdown-blocked",
+                    [node.name, blocker],
                     f"{node.name} cannot finish its shutdown: {names} must stop after {blocker}, which is not managed",
                     f"let the cluster manage {blocker} again: ha resource set {blocker} --meta is-managed=true",
                 )

@@ -5,7 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.client.status.model import Problem
+from msgspec.structs import replace
+
+from ha.client.problems import Problem, error, warning
 from ha.client.status.observations import Observations
 from ha.crm.model import stalls as causes
 from ha.crm.msg import Stall
@@ -36,7 +38,7 @@ def _problem(reporter: str, stall: Stall) -> Problem:
     remedy = f"look for a worker that keeps restarting or a faulty network; run on {node}: ha log show"
     if stall.cause == causes.LAGGING:
         text = f"the cib of {node} does not keep up, so the other nodes store changes without it"
-        return Problem("warning", text, remedy, check="workers")
+        return replace(warning("cib-lagging", [node], text, remedy), check="workers")
     if stall.cause == causes.ELECTION:
         text = f"{reporter} has waited {time} for a DC to be elected"
     elif stall.cause == causes.DC:
@@ -44,4 +46,6 @@ def _problem(reporter: str, stall: Stall) -> Problem:
     else:
         awaited = AWAITED.get(stall.cause, "{node}").format(node=node)
         text = f"the DC {reporter} has made no progress for {time}: it waits for {awaited}"
-    return Problem("error", f"{text}; {CONSEQUENCE}", remedy, check="scheduler")
+    return replace(
+        error("no-progress", [stall.cause, reporter, node], f"{text}; {CONSEQUENCE}", remedy), check="scheduler"
+    )

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ha.client.status.model import PeerFencing, Problem, ResourceStatus, UnfencedPeer, error, warning
+from ha.client.problems import Problem, error, warning
+from ha.client.status.model import PeerFencing, ResourceStatus, UnfencedPeer
 from ha.config.name_lists import listed
 from ha.crm.msg import State
 from ha.pe.model.cluster import Cluster
@@ -49,15 +50,14 @@ def _fencing(cluster: Cluster, dc: State | None) -> PeerFencing:
 
 
 def survivor_problems(cluster: Cluster, peer: UnfencedPeer) -> Iterator[Problem]:
-    """Yield the state of the survivor, the cause of a failed fencing, and what happens to changes.
-
-    The texts of the errors stay the same from one attempt to the next, because the alerts identify errors by them.
-    """
+    """Yield the state of the survivor, the cause of a failed fencing, and what happens to changes."""
     name = peer.node
     confirm = f"make sure that {name} is powered off, then: ha fencing confirm {name}"
     back = f"start {name} or repair the network; or {confirm}"
     if _takes_over(cluster):
         yield warning(
+            "running-without-quorum",
+            (),
             f"{name} is lost and not confirmed as off: this node has no quorum and runs all resources anyway "
             f"(no-quorum-policy is ignore); if only the network has failed, {name} may be running them too",
             back,
@@ -66,10 +66,11 @@ def survivor_problems(cluster: Cluster, peer: UnfencedPeer) -> Iterator[Problem]
         state = "not fenced yet" if cluster.fencing_enabled else "not confirmed as off, and fencing is disabled"
         waiting = f"; the recovery of {listed(peer.waiting)} waits" if peer.waiting else ""
         remedy = f"wait for the fencing; or {confirm}" if cluster.fencing_enabled and not peer.failure else back
-        yield error(f"{name} is lost and {state}: {_consequence(cluster, peer)}{waiting}", remedy)
+        text = f"{name} is lost and {state}: {_consequence(cluster, peer)}{waiting}"
+        yield error("peer-unfenced", [name], text, remedy)
     if peer.failure:
         remedy = f"see `ha fencing status`, and try again with: ha fencing fence {name}; or {confirm}"
-        yield error(peer.failure, remedy)
+        yield error("fencing-failed", [name], peer.failure, remedy)
     yield _changes(peer)
 
 
@@ -86,7 +87,6 @@ def _consequence(cluster: Cluster, peer: UnfencedPeer) -> str:
 def _changes(peer: UnfencedPeer) -> Problem:
     fate = {"pending": "wait", "unknown": "wait or are refused"}.get(peer.fencing, "are refused")
     until = "confirmed as off" if peer.fencing == "disabled" else "fenced"
-    return warning(
-        f"changes of the configuration {fate} until {peer.node} is {until} or back, also those that agents make",
-        f"a database with synchronous replication may block writes meanwhile, so look after {peer.node} soon",
-    )
+    text = f"changes of the configuration {fate} until {peer.node} is {until} or back, also those that agents make"
+    remedy = f"a database with synchronous replication may block writes meanwhile, so look after {peer.node} soon"
+    return warning("changes-suspended", [peer.node], text, remedy)

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.cib.language.dates import moment_text
-from ha.client.status.model import Problem, error
+from ha.client.problems import Problem, error
 from ha.pe.model.cluster import Cluster
 
 CHECK_BOOTHD = "check that boothd runs at this site: booth status"
@@ -22,9 +22,8 @@ def ticket_problems(cluster: Cluster) -> Iterator[Problem]:
             continue
         expired = f"ticket {name} expired at {moment_text(max(ticket.expires, 0))}"
         if ticket.has_lapsed:
-            yield error(f"{expired}, so it counts as lost", CHECK_BOOTHD)
+            yield error("ticket-expired", [name], f"{expired}, so it counts as lost", CHECK_BOOTHD)
         elif ticket.expires > ticket.last_granted:
-            yield error(
-                f"{expired} but is still granted, so its resources may run at another site too",
-                f"{CHECK_BOOTHD}; to prevent this: ha option set enforce-ticket-expiry=true",
-            )
+            text = f"{expired} but is still granted, so its resources may run at another site too"
+            remedy = f"{CHECK_BOOTHD}; to prevent this: ha option set enforce-ticket-expiry=true"
+            yield error("ticket-not-revoked", [name], text, remedy)

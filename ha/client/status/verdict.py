@@ -16,17 +16,18 @@ A condition that could not be checked is listed as such. All functions here are 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
 from ha.cib.model.version import version_of
+from ha.client.problems import Check, Problem, distinct, warning
 from ha.client.status import local
 from ha.client.status.actions import slow_actions, slow_stop_problems
 from ha.client.status.fenceability import fencing_findings
 from ha.client.status.from_cib import status_of
 from ha.client.status.members import member_findings
-from ha.client.status.model import Check, Finding, Problem, Restarting, Status, Verdict, warning
+from ha.client.status.model import Finding, Restarting, Status, Verdict
 from ha.client.status.monitors import monitor_findings
 from ha.client.status.observations import Observations
 from ha.client.status.outlook import outlook_of, scheduler_problems
@@ -49,7 +50,7 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
     """
     status = status_of(
         cluster, observed.fences, observed.corosync, has_tie_breaker=observed.has_tie_breaker, dc=observed.dc,
-        missing_proof=observed.fencing.missing_proof if observed.fencing else None,
+        missing_proof=observed.fencing.missing_proof if observed.fencing else None, node=observed.node or "",
     )  # fmt: skip
     status = _with_observations(status, observed)
     found: list[Finding] = [*observed.causes, *stall_problems(observed), *_dc_findings(status, observed)]
@@ -70,20 +71,15 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
     return concluded(status, (*found, *observed.other_findings))
 
 
-def concluded(status: Status, findings: Iterable[Finding]) -> Status:
+def concluded(status: Status, findings: Sequence[Finding]) -> Status:
     """Return the status with these findings in place of its problems, and with the verdict that follows.
 
-    A problem whose text is there already is dropped, and errors come before warnings.
+    A problem whose id is there already is dropped, and errors come before warnings.
     """
-    by_text: dict[str, Problem] = {}
-    unchecked: dict[str, None] = {}
-    for finding in findings:
-        if isinstance(finding, Problem):
-            by_text.setdefault(finding.text, finding)
-        else:
-            unchecked[finding] = None
-    problems = tuple(sorted(by_text.values(), key=lambda each: each.severity != "error"))
-    status = replace(status, problems=problems, unchecked=tuple(unchecked))
+    problems = distinct(each for each in findings if isinstance(each, Problem))
+    problems.sort(key=lambda each: each.severity != "error")
+    unchecked = dict.fromkeys(each for each in findings if isinstance(each, str))
+    status = replace(status, problems=tuple(problems), unchecked=tuple(unchecked))
     return replace(status, verdict=_verdict(status))
 
 
@@ -130,13 +126,13 @@ def _dc_findings(status: Status, observed: Observations) -> Iterator[Finding]:
     if observed.node is None:
         yield FILE
     elif observed.dc is None and status.dc is not None and "crmd" not in observed.down:
-        yield warning(
-            f"the DC {status.dc} does not answer, so this status may be out of date",
-            "try again in a few seconds; if it persists, see: ha membership",
-        )
+        text = f"the DC {status.dc} does not answer, so this status may be out of date"
+        remedy = f"try again in a few seconds; if it persists, run on {status.dc}: ha status"
+        yield warning("dc-not-answering", [status.dc], text, remedy)
     elif observed.dc is not None and observed.dc.is_backing_off:
         text = "the DC's actions have failed or were refused several times in a row, and it pauses before the next try"
-        yield Problem("warning", text, f"see the log on {observed.dc.node}: ha log show", check="scheduler")
+        remedy = f"see the log on {observed.dc.node}: ha log show"
+        yield replace(warning("dc-backing-off", (), text, remedy), check="scheduler")
 
 
 def _is_settled(cluster: Cluster, observed: Observations) -> bool:

@@ -8,8 +8,9 @@ from ha import log_events as logged
 from ha.client.alerts.cases import reviewed
 from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import Ledger
+from ha.client.problems import error
 from ha.client.source.log_lines import LogLine
-from ha.client.status.model import Action, NodeStatus, ResourceStatus, Restarting, Status, UnfencedPeer, error
+from ha.client.status.model import Action, NodeStatus, ResourceStatus, Restarting, Status, UnfencedPeer
 from ha.client.timeline.incidents import incidents_in
 
 
@@ -39,7 +40,9 @@ class Story:
         nodes = tuple(NodeStatus(name, states.get(name, "online"), lost=name in lost) for name in ("n1", "n2", "n3"))
         resources = tuple(ResourceStatus(name, "started", (), running=int(name not in down)) for name in ("web", "db"))
         texts = (*errors, *(f"{name} is offline" for name in lost), *(f"{name} is not running" for name in down))
-        status = Status("lab", quorum, dc, nodes, resources, tuple(error(text, "") for text in texts), **more)
+        status = Status(
+            "lab", quorum, dc, nodes, resources, tuple(error("some", [text], text) for text in texts), **more
+        )
         ledger = reviewed(self.ledger, Evidence("n1", self.now_ms, status, incidents_in(self.lines)), 0)
         new, ledger.unsent = ledger.unsent, []
         self.sent += new

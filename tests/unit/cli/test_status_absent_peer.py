@@ -51,5 +51,5 @@ def test_a_newer_configuration_is_reported_and_an_older_one_is_not(tmp_path):
     files = CibFiles(tmp_path)
     files.keep_dropped(Version(0, 1, 0), b"<cib/>")
     path = files.keep_dropped(Version(0, 2, 0), b"<cib/>", NEWER)
-    (problem,) = newer_configurations(tmp_path)
+    (problem,) = newer_configurations("n1", tmp_path)
     assert problem.text.endswith(path)

@@ -86,7 +86,10 @@ def test_only_check_changes_the_exit_code(tmp_path, monkeypatch):
     record = json.loads(result.output)
     assert (result.exit_code, record["cluster"], record["quorum"], record["dc"]) == (1, "demo", True, "n1")
     assert record["resources"][0].items() >= {"id": "a", "state": "stopped", "nodes": []}.items()
-    assert {"severity": "error", "text": "a is not running", "remedy": "to see why: ha explain a"} in record["problems"]
+    assert {
+        "severity": "error", "text": "a is not running", "remedy": "to see why: ha explain a",
+        "code": "resource-not-running", "subjects": ["a"], "id": "resource-not-running:a",
+    } in record["problems"]  # fmt: skip
 
 
 @pytest.mark.parametrize(

@@ -81,7 +81,7 @@ def test_a_stored_failed_check_is_reported_only_for_the_configured_register(shor
     root.ha_cf.write_text(f"{without}tie_breaker lease {folder}\n")
     assert list(tie_breaker_findings(root)) == []
     proof_file.save(root.tie_breaker_proof, Proof(f"lease in {folder}", "unsafe", "two writers won"))
-    ((problem, remedy),) = tie_breaker_findings(root)
+    ((problem, remedy),) = ((each.text, each.remedy) for each in tie_breaker_findings(root))
     assert problem == "the tie-breaker is unsafe and grants no quorum: two writers won"
     assert (problem, remedy) in [(finding.what, finding.remedy) for finding in examine(root)]
     for other in ("", "tie_breaker lease /elsewhere\n"):

@@ -7,7 +7,8 @@ import pytest
 from lxml import etree
 from msgspec.structs import replace
 
-from ha.client.fence_state.prediction import Fence, Fencer, Unfenceable
+from ha.client.fence_state.prediction import Fence, Fencer
+from ha.client.problems import Problem
 from ha.sim.configuration import to_xml
 from ha.stonith.model.device import Device
 from ha.stonith.model.device_test import definition
@@ -77,7 +78,7 @@ def loss_of_n3(cib, reported=None, **more):
 )
 def test_a_node_that_cannot_be_fenced(cib, reported, text):
     result = loss_of_n3(cib, reported)
-    assert isinstance(result, Unfenceable)
+    assert isinstance(result, Problem)
     assert result.text.startswith("n3 ")
     assert text in result.text
 
