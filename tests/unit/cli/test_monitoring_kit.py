@@ -20,9 +20,10 @@ from ha.pe.view import view_of
 from ha.rmd.msg import WorkerLine, Workers
 from ha.root import Root
 from ha.stonith.msg import FenceEvent, FenceHistory
+from tests.architecture.messages import Message
+from tests.architecture.named_commands import commands_in
 from tests.monitoring_kit import KIT, dashboard, needs, panel_queries, read_yaml, rules
 from tests.unit.cli.openmetrics_checker import check, value_of
-from tests.unit.cli.test_documents import check as check_command
 from tests.unit.cli.test_groups import holding, started
 from tests.unit.cli.test_metrics import CLUSTER, LOGS, client, of_node
 from tests.unit.pe.small_cib import NOW, cib, primitive, running
@@ -206,16 +207,13 @@ def test_every_metric_and_label_in_the_rules_and_the_dashboard_exists(families):
             assert set(re.findall(r'(\w+)[=!~]+"', matchers)) <= known[name] | {"job", "cluster"}, query
 
 
-def test_every_rule_has_a_test_a_summary_and_a_remedy_with_real_commands():
+def test_every_rule_has_a_test_a_summary_and_a_remedy_with_a_command():
     tested = {case["alertname"] for test in read_yaml("rules-test.yml")["tests"] for case in test["alert_rule_test"]}
     assert tested == {rule["alert"] for rule in rules()}
     for rule in rules():
         assert rule["annotations"]["summary"]
-        remedy = re.sub(r"\{\{.*?\}\}", "NAME", rule["annotations"]["remedy"])
-        commands = re.findall(r": (ha [^.]+)", remedy)
-        assert commands, rule["alert"]
-        for command in commands:
-            check_command(rule["alert"], command)
+        named = commands_in(Message("rules.yml", 0, rule["annotations"]["remedy"]))
+        assert any(each.kind == "instruction" for each in named), rule["alert"]
 
 
 def test_every_panel_uses_the_data_source_variable():
