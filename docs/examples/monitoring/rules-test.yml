@@ -31,7 +31,7 @@ tests:
           - exp_labels: {severity: critical, job: ha, cluster: bad, instance: n1}
             exp_annotations:
               summary: "n1 has no quorum"
-              remedy: "Start the missing nodes or repair the network. For the cause: ha membership"
+              remedy: "Start the missing nodes or repair the network. To see which are missing, run on that node: ha status"
 
   - interval: 1m
     input_series:
@@ -57,7 +57,7 @@ tests:
           - exp_labels: {severity: critical, job: ha, cluster: bad, instance: n1}
             exp_annotations:
               summary: "n1 has no DC, so no resource is started or stopped"
-              remedy: "An election takes seconds. For the cause: ha membership"
+              remedy: "An election takes seconds. For the cause, run on that node: ha log show"
 
   - interval: 1m
     input_series:
@@ -98,7 +98,7 @@ tests:
           - exp_labels: {severity: warning, job: ha, cluster: bad, instance: n1}
             exp_annotations:
               summary: "A cluster link of n1 does not reach a live node"
-              remedy: "Repair the link before the others fail. To find it: ha membership"
+              remedy: "Repair the link before the others fail. To find it, run on that node: cl_status listhblinks NODE, then: cl_status hblinkstatus NODE LINK"
 
   - interval: 1m
     input_series:

@@ -18,7 +18,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no quorum"
-          remedy: "Start the missing nodes or repair the network. For the cause: ha membership"
+          remedy: "Start the missing nodes or repair the network. To see which are missing, run on that node: ha status"
 
       - alert: HaPeerNotFenced
         expr: ha_peer_unfenced == 1
@@ -34,7 +34,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no DC, so no resource is started or stopped"
-          remedy: "An election takes seconds. For the cause: ha membership"
+          remedy: "An election takes seconds. For the cause, run on that node: ha log show"
 
       - alert: HaWorkerDown
         expr: ha_up{module!~"log|cib-in-memory"} == 0
@@ -57,7 +57,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A cluster link of {{ $labels.instance }} does not reach a live node"
-          remedy: "Repair the link before the others fail. To find it: ha membership"
+          remedy: "Repair the link before the others fail. To find it, run on that node: cl_status listhblinks NODE, then: cl_status hblinkstatus NODE LINK"
 
   # One alert for each cluster. Nodes without quorum are ignored, because their view of the others is wrong.
   - name: ha-cluster

@@ -226,12 +226,8 @@ class NodeChanges:
         waiting, self.waiting = self.waiting, []
         for requester, request in waiting:
             if not has_quorum:
-                refused = "cannot change the node list: there is no quorum"
-                self._answer(
-                    requester,
-                    request,
-                    f"{refused}. If the missing nodes will not return, run: ha membership go-on-without",
-                )
+                remedy = "If the missing nodes will not return, run: ha membership go-on-without NODE..."
+                self._answer(requester, request, f"cannot change the node list: there is no quorum. {remedy}")
             elif isinstance(requester, Remote):
                 self._answer(requester, request, "the members have changed meanwhile; try again")
             else:

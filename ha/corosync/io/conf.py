@@ -22,7 +22,7 @@ from ha.saved_text import ConfigError, decoded_with_raw_bytes
 
 _EXAMPLE = {"totem.cluster_name": "debian", "nodelist.node.0.name": "node1", "nodelist.node.0.ring0_addr": "127.0.0.1"}
 """What Debian's package installs as corosync.conf."""
-_CREATE = "ha cluster init --layer corosync"
+_CREATE = "ha cluster init NAME --layer corosync --node NAME=ADDRESS ..."
 
 
 class Conf:

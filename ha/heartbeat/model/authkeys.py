@@ -233,7 +233,7 @@ def _cut_key(key: Key, line: str) -> Key | None:
 def _parse_random(word: str, method: Method, where: str) -> bytes:
     if len(word) != 2 * SECRET_BYTES or not set(word) <= set("0123456789abcdefABCDEF"):
         what = f"{method} takes {SECRET_BYTES} random bytes in hexadecimal"
-        raise AuthKeysError(f"{where}: {what}: let `ha keys generate` write the file")
+        raise AuthKeysError(f"{where}: {what}: copy another node's file, or for a new key: ha keys generate --force")
     return bytes.fromhex(word)
 
 

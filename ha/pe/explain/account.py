@@ -81,7 +81,8 @@ def circumstances(judged: Judgement, resource: Resource) -> Iterator[str]:
     elif not cluster.quorate and cluster.no_quorum_policy != "ignore":
         yield f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy})"
     if _lacks_fence_device(judged):
-        yield "fencing is enabled and there is no fence device, so nothing is started or stopped: ha fencing add"
+        remedy = "ha fencing add NAME AGENT KEY=VALUE..."
+        yield f"fencing is enabled and there is no fence device, so nothing is started or stopped: {remedy}"
 
 
 def planned(judged: Judgement, resource: Resource) -> Iterator[str]:

@@ -257,7 +257,8 @@ class Candidates:
                 root[:] = list(edited.root)
 
             no_expiry = " --delete-attr expires" if "expires" in ticket.state else ""
-            command = f"crm_ticket --ticket {quote(id)} --grant --force{no_expiry}"
+            activate = " --activate" if ticket.standby else ""
+            command = f"crm_ticket --ticket {quote(id)} --grant --force{activate}{no_expiry}"
             yield Change(f"grant ticket {id} to this site", command, grant)
 
     # Scores ----------------------------------------------------------------------------------------------------

@@ -48,7 +48,7 @@ def check_layer(root: Root) -> None:
     if configured == "corosync" and asks_for_haresources(root):
         raise ConfigError(
             f"{root.config_dir / 'haresources'}: haresources mode does not work on corosync: convert the file with "
-            "`ha config convert` and write `crm on` in ha.cf, or remove the cluster_layer line"
+            "`ha config convert haresources` and write `crm on` in ha.cf, or remove the cluster_layer line"
         )
     if configured == "corosync" and running is None:
         node_name_at_start(root)

@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from lxml import etree
 
 from ha.cib.language import scores
-from ha.cli.compat import cibadmin, crm_attribute, crm_resource
+from ha.cli.compat import cibadmin, crm_attribute, crm_resource, crm_ticket
 from ha.cli.ha.root_group import main as ha
 from ha.cli.render.explanation import explanation_lines
 from ha.cli.render.screen import Screen
@@ -27,6 +27,7 @@ from tests.unit.pe.small_cib import NOW, absent, cib, operation, primitive, runn
 TOOLS: dict[str, Callable[[list[str]], int]] = {
     "cibadmin": cibadmin.main,
     "crm_attribute": crm_attribute.main,
+    "crm_ticket": crm_ticket.main,
     "ha": lambda arguments: CliRunner().invoke(ha, arguments).exit_code,
 }
 STICKY = primitive("a", meta={"resource-stickiness": "7"})
@@ -99,6 +100,10 @@ SITUATIONS = {
         resources=STICKY, history=[absent("a", ["n1", "n2"])], constraints=MUST_N2,
         options={"stop-all-resources": "true"},
     ),
+    "grant ticket site to this site": cib(
+        resources=STICKY, history=[absent("a", ["n1", "n2"])],
+        constraints=MUST_N2 + '<rsc_ticket id="t" rsc="a" ticket="site"/>',
+    ).replace(b"</status>", b'<tickets><ticket_state id="site" granted="false" standby="true"/></tickets></status>'),
     "remove location never": cib(
         resources=primitive("a"), history=ON_N1,
         constraints='<rsc_location id="never" rsc="a" node="n2" score="-INFINITY"/>' + MUST_N2,

@@ -195,7 +195,7 @@ def test_a_local_address_finds_the_node_unless_nodeinfo_names_it(node):
 
 def test_debians_example_is_named_as_such(node):
     (problem,) = problems(node(EXAMPLE, COROSYNC))
-    assert "Debian's example" in problem and "ha cluster init --layer corosync" in problem
+    assert "Debian's example" in problem and "ha cluster init NAME --layer corosync" in problem
 
 
 def test_directives_that_corosync_replaces_warn_and_change_nothing(node):
