@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from ha.errors import Error, Mistakes
 from ha.heartbeat.io import config
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError, Times
 from ha.heartbeat.model.ha_cf_parser import parse
@@ -39,7 +40,7 @@ def load(root: Root) -> HaCf:
     try:
         return on_corosync(ha_cf, conf.load(root))
     except ConfigError as error:
-        return _on_running_corosync(root, ha_cf, HaCfError(tuple(str(error).split("\n"))))
+        return _on_running_corosync(root, ha_cf, _as_ha_cf_error(error))
 
 
 def load_as_member(root: Root) -> HaCf:
@@ -53,6 +54,10 @@ def load_as_member(root: Root) -> HaCf:
         ha_cf = _on_running_corosync(root, ha_cf, error)
         check_membership(root, ha_cf)
     return ha_cf
+
+
+def _as_ha_cf_error(error: ConfigError) -> HaCfError:
+    return HaCfError(error.mistakes if isinstance(error, Mistakes) else [error])
 
 
 def _on_running_corosync(root: Root, ha_cf: HaCf, error: HaCfError) -> HaCf:
@@ -70,7 +75,8 @@ def check_membership(root: Root, ha_cf: HaCf) -> None:
     if ha_cf.cluster_layer == "heartbeat":
         config.check_membership(root, ha_cf)
     elif (node := node_name(root)) not in ha_cf.nodes:
-        raise HaCfError((f"{root.corosync_conf}: this node, {node!r}, is no longer in the node list: add it again",))
+        text = f"{root.corosync_conf}: this node, {node!r}, is no longer in the node list: "
+        raise HaCfError([Error(text, "add it again")])
 
 
 def node_name(root: Root) -> str:
@@ -80,7 +86,7 @@ def node_name(root: Root) -> str:
     try:
         return node_name_at_start(root)
     except ConfigError as error:
-        raise HaCfError(tuple(str(error).split("\n"))) from error
+        raise _as_ha_cf_error(error) from error
 
 
 def on_corosync(ha_cf: HaCf, settings: Settings) -> HaCf:

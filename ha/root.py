@@ -12,6 +12,7 @@ import sys
 from pathlib import Path
 from typing import Literal
 
+from ha.errors import Error
 from ha.saved_text import ConfigError, decoded
 
 MAX_NODE_NAME_LENGTH = 100  # heartbeat's own limit
@@ -26,8 +27,8 @@ MAX_ROOT_LENGTH = 64
 KERNEL_BOOT_ID = "/proc/sys/kernel/random/boot_id"
 
 
-class RootError(ValueError):
-    """The root directory or the node's name is unusable. The message gives the cause and the remedy."""
+class RootError(Error, ValueError):
+    """The root directory or the node's name is unusable."""
 
 
 class Root:
@@ -65,7 +66,8 @@ class Root:
         if len(os.fsencode(prefix)) > MAX_ROOT_LENGTH:
             raise RootError(
                 f"root directory {prefix!r} is longer than {MAX_ROOT_LENGTH} bytes, "
-                "too long for the paths of unix sockets: choose a shorter one"
+                "too long for the paths of unix sockets: ",
+                "choose a shorter one",
             )
         return cls(prefix)
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 
 import re
 
+from ha.errors import Error
+
 MAX_CONFIG_BYTES = 1024 * 1024
 """A longer configuration file is refused."""
 
@@ -21,7 +23,7 @@ _WIDE_ENCODINGS = (
 """How a file in each encoding begins: with a byte-order mark, or with two ASCII characters."""
 
 
-class ConfigError(ValueError):
+class ConfigError(Error, ValueError):
     """A configuration file is invalid or unreadable. The message gives the file, the line and the mistake."""
 
 
@@ -42,7 +44,7 @@ def decoded(data: bytes, source: str, max_bytes: int = MAX_CONFIG_BYTES, *, comm
             start = re.search(comment, line) if comment else None
             if start is None or start.start() > raw.start():
                 raise ConfigError(
-                    f"{source}:{number}: not UTF-8 (byte 0x{ord(raw[0]) & 0xFF:02X}): save the file as UTF-8"
+                    f"{source}:{number}: not UTF-8 (byte 0x{ord(raw[0]) & 0xFF:02X}): ", "save the file as UTF-8"
                 )
     return re.sub(_RAW_BYTE, "\ufffd", text)
 
@@ -56,7 +58,7 @@ def decoded_with_raw_bytes(data: bytes, source: str, max_bytes: int = MAX_CONFIG
         text = data.decode(encoding) if encoding else data.decode("utf-8", "surrogateescape")
     except UnicodeDecodeError as error:
         raise ConfigError(
-            f"{source}: begins like {encoding} text, but is invalid at byte {error.start}: save the file as UTF-8"
+            f"{source}: begins like {encoding} text, but is invalid at byte {error.start}: ", "save the file as UTF-8"
         ) from error
     text = text.replace("\r\n", "\n").replace("\r", "\n")
     return re.sub("(?m)^\ufeff+", "", text)  # concatenated files have a mark at the start of each part

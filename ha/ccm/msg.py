@@ -12,6 +12,7 @@ from typing import Annotated, Literal
 import msgspec
 
 import ha.machine
+from ha.errors import with_remedy
 
 NODES_LIMIT = 256
 """The most nodes that a message may list. ha.cf allows fewer."""
@@ -226,6 +227,12 @@ class GoingOn(Message, frozen=True, kw_only=True):
 
     refused: str = ""
     done: bool = False
+    remedy: str = ""
+    """The advice with which `refused` ends, if any."""
+
+    @classmethod
+    def refusal(cls, text: str, remedy: str = "") -> GoingOn:
+        return cls(refused=with_remedy(text, remedy), remedy=remedy)
 
 
 class FencesAbsentPeer(Message, frozen=True, kw_only=True):

@@ -13,6 +13,7 @@ from ha.cli.render import terminal
 from ha.client.exit_codes import Exit
 from ha.config.convert.model import Remark
 from ha.directives import MAX_CONFIG_BYTES, ConfigError, decoded
+from ha.errors import with_remedy
 from ha.escaping import printable
 from ha.whole_file import read_text
 
@@ -47,13 +48,13 @@ def text_of(path: str) -> str:
             return decoded(sys.stdin.buffer.read(MAX_CONFIG_BYTES + 1), path)
         return read_text(Path(path))
     except ConfigError as error:
-        fail(str(error), Exit.DATA_ERROR)
+        fail(error.text, Exit.DATA_ERROR, error.remedy)
     except (OSError, ValueError) as error:
         fail(f"{path}: {getattr(error, 'strerror', error)}", Exit.NO_INPUT)
 
 
-def fail(text: str, code: int) -> NoReturn:
-    raise SystemExit(terminal.error("ha config convert", printable(text), code))
+def fail(text: str, code: int, remedy: str = "") -> NoReturn:
+    raise SystemExit(terminal.error("ha config convert", printable(with_remedy(text, remedy)), code, remedy))
 
 
 def report(remarks: tuple[Remark, ...]) -> list[str]:

@@ -91,11 +91,11 @@ def _run(name: str) -> int:
         if culprit := _not_utf8(name):
             return _refuse(name, culprit)
         if name in NODE_COMMANDS and _ABOUT.isdisjoint(sys.argv[1:2]) and (refusal := other_cluster_refusal()):
-            return _fail(name, refusal, Exit.NOT_CONNECTED)
+            raise ClientError(Exit.NOT_CONNECTED, str(refusal)) from refusal
         main: Main = getattr(importlib.import_module(module), function)
         return main() or 0
     except ClientError as error:
-        return _fail(name, str(error), error.code)
+        return _fail(name, error)
     except UnicodeEncodeError as error:  # a variable that the command reads, or a path that it must send
         given = (*sys.argv[1:], *os.environ.values())
         if not any(not is_text(each) and each in error.object for each in given):
@@ -117,14 +117,14 @@ def _not_utf8(name: str) -> str | None:
 
 
 def _refuse(name: str, culprit: str) -> int:
-    text = f"{culprit} is not valid UTF-8: set the terminal or the script to UTF-8"
-    return _fail(name, text, USAGE_STATUS.get(name, 64))
+    code = USAGE_STATUS.get(name, Exit.USAGE)
+    return _fail(name, ClientError(code, f"{culprit} is not valid UTF-8: ", "set the terminal or the script to UTF-8"))
 
 
-def _fail(name: str, text: str, code: int) -> int:
+def _fail(name: str, error: ClientError) -> int:
     from ha.cli.render import terminal  # only a failure needs it
 
-    return terminal.error(name.replace("pacemaker_", "pacemaker-"), text, code)
+    return terminal.error(name.replace("pacemaker_", "pacemaker-"), str(error), error.code, error.remedy)
 
 
 def locate_command(name: str) -> tuple[str, str]:

@@ -70,9 +70,9 @@ def _check_rmd(root: Root) -> None:
         Programs(root).find("apphbd")
     except NotRunning as error:
         raise ClientError(
-            UNREACHABLE, "Heartbeat is not running on this node. To start it: systemctl start heartbeat"
+            UNREACHABLE, "Heartbeat is not running on this node. ", "To start it: systemctl start heartbeat"
         ) from error
     except PermissionError as error:
-        raise ClientError(UNREACHABLE, f"no permission for {root.socket(SOCKET)}: run this as root") from error
+        raise ClientError(UNREACHABLE, f"no permission for {root.socket(SOCKET)}: ", "run this as root") from error
     except ControlError as error:
         raise ClientError(UNREACHABLE, str(error)) from error

@@ -8,7 +8,7 @@ from msgspec import Struct
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.config.agents import CLASSES, Action, Agent, AgentError, Catalog, Metadata, Parameter, installed_catalog
-from ha.config.spelling import nearest, with_suggestion
+from ha.config.spelling import did_you_mean, nearest
 from ha.root import Root
 
 USUAL_CLASSES = ("ocf", "stonith", "systemd", "lsb", "heartbeat")
@@ -57,7 +57,7 @@ def metadata_of(root: Root, name: str) -> tuple[Agent, Metadata]:
         raise ClientError(Exit.USAGE, str(error)) from error
     if not catalog.has(agent):
         suggestion = catalog.nearest(agent) or nearest(name, (each.type for each in catalog.agents("stonith")))
-        raise ClientError(Exit.NO_SUCH_OBJECT, with_suggestion(f"agent {name!r} is not installed", suggestion))
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"agent {name!r} is not installed", did_you_mean(suggestion))
     try:
         return agent, catalog.metadata(agent)
     except AgentError as error:

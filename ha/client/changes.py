@@ -61,7 +61,7 @@ CONDITIONAL_WRITES = 3
 """How often a write may lose against others before it no longer requires an unchanged configuration."""
 LOOK_EVERY_S = STALLED_AFTER_S + 0.5
 """How often a plan that waits for a busy cluster between its writes checks whether its own actions have finished."""
-_MISFITS = (Rc.DIGEST, Rc.NO_SUCH, Rc.EXISTS, Rc.CONFIG)
+_PATCH_CONFLICTS = (Rc.DIGEST, Rc.NO_SUCH, Rc.EXISTS, Rc.CONFIG)
 """The refusals of a patch whose elements others have added, moved or deleted."""
 
 _Result = TypeVar("_Result")
@@ -160,7 +160,7 @@ def carried_over(root: Root, plan: Plan) -> Plan:
     try:
         return msgspec.structs.replace(_plan_to(root, cib, after), secrets=plan.secrets)
     except PlanError as error:
-        if error.code not in _MISFITS:
+        if error.code not in _PATCH_CONFLICTS:
             raise
         raise PlanError(Exit.OLD, f"the change no longer fits the configuration ({error})") from error
 
@@ -235,8 +235,8 @@ def write_replanned(plan: Plan, again: Callable[[], Plan], write: Callable[[Plan
             if error.code != Exit.OLD:
                 raise
             if losses > CONDITIONAL_WRITES and time.monotonic() > deadline:
-                text = "others keep changing the same part of the configuration; nothing was changed. Try again"
-                raise PlanError(Exit.TRY_AGAIN, text) from error
+                text = "others keep changing the same part of the configuration; nothing was changed. "
+                raise PlanError(Exit.TRY_AGAIN, text, "Try again") from error
         plan = msgspec.structs.replace(again(), insists=losses >= CONDITIONAL_WRITES)
 
 
@@ -245,29 +245,31 @@ def _write_prepared(root: Root, plan: Plan, preparation: Preparation, deadline: 
     before = current_cib(root)
     if plan.configuration:
         check_current(plan, before)
-    held = _patched(before, preparation.patch)
-    wanted = _patched(held, preparation.completion)
+    disabled = _patched(before, preparation.patch)
+    wanted = _patched(disabled, preparation.completion)
 
     def completed(cib: Element) -> Element:
         if running := _running(cib, preparation.resources):
-            raise PlanError(Exit.ERROR, f"{', '.join(running)} did not stop, so nothing was changed; see 'ha status'")
-        return _merged(held, wanted, cib)
+            raise PlanError(Exit.ERROR, f"{', '.join(running)} did not stop, so nothing was changed", "see 'ha status'")
+        return _merged(disabled, wanted, cib)
 
     def undone(cib: Element) -> Element:
         with contextlib.suppress(Conflict):
-            if configuration_digest(merged_cib(held, wanted, cib)) == configuration_digest(cib):
+            if configuration_digest(merged_cib(disabled, wanted, cib)) == configuration_digest(cib):
                 return cib  # the interruption came after the second write
-        return _merged(held, before, cib)
+        return _merged(disabled, before, cib)
 
-    is_held = False
+    is_disabled = False
     try:
         if preparation.patch:
             _write_patch(root, msgspec.structs.replace(plan, patch=preparation.patch))
-        is_held = True
+        is_disabled = True
         _await_stop(root, plan, preparation.resources, deadline)
         return _write_edit(root, completed)
     except BaseException as error:
-        if is_held or not isinstance(error, ClientError) or error.code != Exit.OLD:  # any other write may have happened
+        if (
+            is_disabled or not isinstance(error, ClientError) or error.code != Exit.OLD
+        ):  # any other write may have happened
             _undo(root, undone, preparation.resources)
         raise
 
@@ -277,7 +279,7 @@ def _undo(root: Root, undone: Callable[[Element], Element], names: tuple[str, ..
         _write_edit(root, undone)
     except ClientError as error:
         text = f"the change is not written, and {', '.join(names)} may still be disabled for it: {error}"
-        raise PlanError(Exit.ERROR, f"{text}. Repeat the command, or see 'ha status'") from error
+        raise PlanError(Exit.ERROR, f"{text}. ", "Repeat the command, or see 'ha status'") from error
 
 
 def _merged(base: Element, wanted: Element, cib: Element) -> Element:
@@ -285,7 +287,7 @@ def _merged(base: Element, wanted: Element, cib: Element) -> Element:
         return merged_cib(base, wanted, cib)
     except Conflict as conflict:
         text = f"{conflict} was changed by {cib.get('update-client') or 'another program'} while resources stopped"
-        raise PlanError(Exit.OLD, f"{text}; the change was not written. Make a new plan") from conflict
+        raise PlanError(Exit.OLD, f"{text}; the change was not written. ", "Make a new plan") from conflict
 
 
 def _running(cib: Element, names: tuple[str, ...]) -> list[str]:
@@ -307,7 +309,7 @@ def _await_stop(root: Root, plan: Plan, names: tuple[str, ...], deadline: float)
         progress = progress_of(first, cib)
         if 0 < progress.total == len(progress.done) and not _running(cib, names):
             return
-    raise PlanError(Exit.TIMEOUT, f"{', '.join(names)} did not stop in time, so nothing was changed; see 'ha status'")
+    raise PlanError(Exit.TIMEOUT, f"{', '.join(names)} did not stop in time, so nothing was changed", "see 'ha status'")
 
 
 def _write_edit(root: Root, edited: Callable[[Element], Element]) -> str:
@@ -353,7 +355,8 @@ def _remove_stopped(root: Root, ids: tuple[str, ...], deadline: float) -> str:
             raise PlanError(
                 Exit.ERROR if is_idle else Exit.TIMEOUT,
                 f"the change is written, but {', '.join(running)} did not stop. What was to be deleted stays in the "
-                "configuration, disabled; see 'ha status', and delete it again",
+                "configuration, disabled",
+                "see 'ha status', and delete it again",
             )
         return after
 
@@ -376,9 +379,9 @@ def _write_patch(root: Root, plan: Plan) -> str:
                 break
             deadline = deadline or time.monotonic() + WRITE_TIMEOUT_S  # the first write may have waited for a fencing
             if time.monotonic() > deadline:
-                raise PlanError(Exit.TRY_AGAIN, "the cluster is too busy to accept the change; try again")
-    if written.rc == Exit.OLD or (plan.insists and written.rc in _MISFITS):
-        raise PlanError(Exit.OLD, f"{written.reason}: the cluster has changed since; make a new plan")
+                raise PlanError(Exit.TRY_AGAIN, "the cluster is too busy to accept the change", "try again")
+    if written.rc == Exit.OLD or (plan.insists and written.rc in _PATCH_CONFLICTS):
+        raise PlanError(Exit.OLD, f"{written.reason}: the cluster has changed since", "make a new plan")
     if written.outcome != "committed":
         raise PlanError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")
     version = written.version
@@ -392,7 +395,8 @@ def check_current(plan: Plan, cib: Element) -> None:
         raise PlanError(
             Exit.OLD,
             f"the configuration was changed{by} after the plan was made (revision {plan.revision}, now "
-            f"{version_of(cib)}); nothing was written. Make a new plan",
+            f"{version_of(cib)}); nothing was written. ",
+            "Make a new plan",
         )
 
 
@@ -451,10 +455,11 @@ def wait(
         is_idle = _await_idle(root, began + timeout_s, report)
     except Stalled as stalled:
         failures = outcome_of(plan, view_of(read_cib(root, PROGRAM), int(time.time())), 0).failures
-        raise Stalled(stalled.code, "\n".join([*(each.text for each in failures), str(stalled)])) from stalled
+        error = Stalled(stalled.code, "\n".join([*(each.text for each in failures), str(stalled)]))
+        raise error.quoting([*(each.remedy for each in failures), stalled.remedy]) from stalled
     if not is_idle:
-        text = f"the change is written, but the cluster was still busy after {timeout_s:g} s; see 'ha status'"
-        raise PlanError(Exit.TIMEOUT, text)
+        text = f"the change is written, but the cluster was still busy after {timeout_s:g} s"
+        raise PlanError(Exit.TIMEOUT, text, "see 'ha status'")
     seconds = time.monotonic() - began
     cib = read_cib(root, PROGRAM)
     if on_progress is not None:

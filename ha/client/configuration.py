@@ -132,11 +132,10 @@ def merge_form(
     findings = [as_in_a_file(each, is_whole_export=is_whole_export) for each in findings]
     if form.is_remote and not for_writing:
         findings = [each for each in findings if MASK not in each.value]
-    errors = [_located(each, merged) for each in findings if each.severity == "error"]
-    if len(errors) > MAX_LISTED_ERRORS:
-        errors[MAX_LISTED_ERRORS:] = [f"and {len(errors) - MAX_LISTED_ERRORS} more errors"]
-    if errors:
-        raise ClientError(Exit.CONFIGURATION, "\n".join(errors))
+    if errors := [each for each in findings if each.severity == "error"]:
+        listed, more = errors[:MAX_LISTED_ERRORS], errors[MAX_LISTED_ERRORS:]
+        lines = [_located(each, merged) for each in listed] + ([f"and {len(more)} more errors"] if more else [])
+        raise ClientError(Exit.CONFIGURATION, "\n".join(lines)).quoting(each.advice for each in listed)
     warnings = (_located(each, merged) for each in findings if each.severity != "error")
     return merged, (*map(str, merged.warnings), *warnings)
 
@@ -230,7 +229,7 @@ def store_secrets(root: Root, sources: Sequence[SecretSource], cib: Element | No
     if delivery.failed:
         reasons = "; ".join(delivery.failed.values())
         remedy = "Secrets travel by ssh, so root needs to log in on the other nodes without a password"
-        raise ClientError(Exit.ERROR, f"cannot send the secrets ({reasons}); the configuration is unchanged. {remedy}")
+        raise ClientError(Exit.ERROR, f"cannot send the secrets ({reasons}); the configuration is unchanged. ", remedy)
     return tuple(f"node {node} is offline and lacks the new secrets; when it is back, run: cibsecret sync"
                  for node in delivery.offline)  # fmt: skip
 

@@ -115,7 +115,9 @@ def _add(proposer: Proposer, kind: str, resources: Sequence[str], keys: dict[str
     for each in existing:
         if _subject(each) == _subject(new) and not str(each.get("id")).startswith("cli-"):
             text = f"there is such a constraint already: {described(each).text}"
-            raise ClientError(Exit.EXISTS, f"{text}. To replace it, first run: ha constraint delete {each.get('id')}")
+            raise ClientError(
+                Exit.EXISTS, f"{text}. ", f"To replace it, first run: ha constraint delete {each.get('id')}"
+            )
     return proposer.propose(configuration=configuration, check=True)
 
 

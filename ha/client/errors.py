@@ -5,18 +5,19 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ha.errors import Error
 
-class ClientError(Exception):
-    """A request failed. `str()` is the whole message for the operator, and `code` is the exit code of the command.
 
-    The message is `text`, a semicolon and `remedy`. If `text` ends with a space or a newline, it is its own separator.
-    """
+class ClientError(Error):
+    """A request failed. `code` is the exit code of the command, and `Error` describes the message and `remedy`."""
 
     def __init__(self, code: int, text: str, remedy: str = "") -> None:
-        super().__init__(f"{text}; {remedy}" if remedy and not text[-1:].isspace() else f"{text}{remedy}")
+        super().__init__(text, remedy)
         self.code = code
-        self.remedy = remedy
-        """What the operator can do, with one line for each remedy. Empty if none is known."""
+
+    def __reduce__(self) -> tuple[object, ...]:
+        """Let the error pass to another process. Its cause stays behind, so the remedy becomes its own."""
+        return Exception.__new__, (type(self), *self.args), {**vars(self), "_remedy": self.remedy}
 
 
 class SourceError(ClientError):
@@ -25,6 +26,4 @@ class SourceError(ClientError):
 
 def caused_by(causes: Sequence[ClientError], text: str, remedy: str = "", *, code: int | None = None) -> ClientError:
     """Return an error whose `text` quotes other errors. It keeps their remedies, and by default the first code."""
-    error = ClientError(causes[0].code if code is None else code, text, remedy)
-    error.remedy = "\n".join(dict.fromkeys(each.remedy for each in (*causes, error) if each.remedy))
-    return error
+    return ClientError(causes[0].code if code is None else code, text, remedy).quoting(each.remedy for each in causes)

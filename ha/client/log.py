@@ -70,7 +70,7 @@ def read_logs(
         try:
             found.append(read_log(path))
         except OSError as error:
-            unreadable.append(cannot_read(path, error))
+            unreadable.append(str(cannot_read(path, error)))
     if not found:
         raise ClientError(Exit.NO_INPUT, "; ".join(unreadable))
     fetched, unasked = _of_members(roots[0], since_s) if ask_members else ([], [])
@@ -85,13 +85,14 @@ def own_paths(root: Root) -> list[Path]:
     except ConfigError as error:
         raise ClientError(Exit.CONFIGURATION, str(error)) from error
     except OSError as error:
-        raise ClientError(Exit.NO_INPUT, cannot_read(error.filename, error)) from error
+        raise cannot_read(error.filename, error) from error
 
 
-def cannot_read(path: Path, error: OSError) -> str:
-    """Return the message for a log file that cannot be read."""
-    remedy = "; run as root or, unless enable-acl is set, as a member of group haclient"
-    return f"cannot read {path}: {error.strerror or error}{remedy if isinstance(error, PermissionError) else ''}"
+def cannot_read(path: Path, error: OSError) -> ClientError:
+    """Return the error for a log file that cannot be read."""
+    remedy = "run as root or, unless enable-acl is set, as a member of group haclient"
+    text = f"cannot read {path}: {error.strerror or error}"
+    return ClientError(Exit.NO_INPUT, text, remedy if isinstance(error, PermissionError) else "")
 
 
 def _of_members(root: Root, since_s: float | None) -> tuple[list[LogFile], list[str]]:
@@ -141,7 +142,7 @@ class _OwnLog:
             except FileNotFoundError:
                 continue  # it is being rotated: the next round finds it under its new name
             except OSError as error:
-                raise ClientError(Exit.NO_INPUT, cannot_read(path, error)) from error
+                raise cannot_read(path, error) from error
             found.append(log)
         self._offsets = dict(list((self._offsets | offsets).items())[-MAX_LOGS:])
         return found

@@ -176,13 +176,14 @@ def node_list(root: Root) -> NodeList:
 
 def check_addition(root: Root, name: str) -> None:
     """Fail if nodes cannot be added by this program: on corosync, the error gives the steps."""
-    cluster_layer.refuse_on_corosync(root, cluster_layer.adding_node(node_key(name)))
+    if cluster_layer.is_corosync(root):
+        raise cluster_layer.adding_node(node_key(name))
 
 
 def check_deletion(root: Root, name: str) -> None:
     """Fail if corosync still lists the node. The error gives the steps."""
     if cluster_layer.is_corosync(root) and node_key(name) in cluster_layer.node_ids(root):
-        raise ClientError(Exit.ERROR, cluster_layer.deleting_node(node_key(name)))
+        raise cluster_layer.deleting_node(node_key(name))
 
 
 def add(root: Root, name: str, votes: int = 1) -> str:

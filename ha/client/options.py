@@ -22,7 +22,7 @@ from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, proposes
 from ha.client.source.option_pairs import OptionPairs
 from ha.config.cluster_options import BY_ANY_NAME, CLUSTER_OPTIONS, ClusterOption
-from ha.config.spelling import nearest, with_suggestion
+from ha.config.spelling import did_you_mean, nearest
 from ha.config.validation.attributes import RESOURCE_META
 from ha.root import Root
 
@@ -106,5 +106,7 @@ def _configuration(cib: Element) -> Element:
 def _unknown(name: str, configured: Iterable[str]) -> ClientError:
     text = f"unknown cluster option {name!r}"
     if name in RESOURCE_META:
-        return ClientError(Exit.NO_SUCH_OBJECT, f"{text}: it is a meta attribute of resources; see ha resource set")
-    return ClientError(Exit.NO_SUCH_OBJECT, with_suggestion(text, nearest(name, {*BY_ANY_NAME, *configured})))
+        return ClientError(
+            Exit.NO_SUCH_OBJECT, f"{text}: it is a meta attribute of resources", "see ha resource set --help"
+        )
+    return ClientError(Exit.NO_SUCH_OBJECT, text, did_you_mean(nearest(name, {*BY_ANY_NAME, *configured})))

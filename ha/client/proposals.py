@@ -34,6 +34,7 @@ from ha.client.source.pairs import Pairs
 from ha.config.agents import Catalog, installed_catalog
 from ha.config.name_lists import listed
 from ha.config.validation import Finding, validate
+from ha.errors import Error
 from ha.pe import view
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.roles import Role
@@ -122,6 +123,8 @@ class Result(Struct, frozen=True):
     """Differences from the plan that are no failure."""
     plan: Plan | None = None
     """The plan that was written, if it had to be made again."""
+    remedies: tuple[str, ...] = ()
+    """The advice that `failures` contain."""
 
 
 class Proposer:
@@ -163,7 +166,7 @@ class Proposer:
         if errors := [each for each in findings if each.severity == "error"]:
             refusal = InvalidChange(Exit.CONFIGURATION, "\n".join(map(str, errors)))
             refusal.findings = errors
-            raise refusal
+            raise refusal.quoting(each.advice for each in errors)
         return tuple(str(each) for each in findings if not each.existing)
 
 
@@ -210,12 +213,13 @@ def commit(
     cluster = read_cluster(root)
     after = placements_of(cluster)
     placements = [Placement(name, former.get(name, ()), after.get(name, ())) for name in {**former, **after}]
-    failures = [failure.text for failure in outcome.failures]
-    failures = failures or [text for goal in proposal.goals for text in _misses(goal, cluster)]
+    failures = {failure.text: failure.remedy for failure in outcome.failures}
+    failures = failures or {str(miss): miss.remedy for goal in proposal.goals for miss in _misses(goal, cluster)}
     blocked = fence_guard.blocked(each for each in view.primitives(cluster.resources) if not former.get(each.xml_id))
-    failures += blocked.values() if failures else ()
+    failures |= {str(error): error.remedy for error in blocked.values() if failures}
     changed = tuple(each for each in placements if each.before != each.after and each.resource not in blocked)
-    return Result(changed, tuple(dict.fromkeys(failures)), outcome.stopped, outcome.notes, replanned)
+    remedies = tuple(filter(None, failures.values()))
+    return Result(changed, tuple(failures), outcome.stopped, outcome.notes, replanned, remedies)
 
 
 def read_cluster(root: Root) -> Cluster:
@@ -237,8 +241,8 @@ def _write_into_status(cib: CibSource, value: TransientValue) -> None:
             pairs.delete(pair)
 
 
-def _misses(goal: Goal, cluster: Cluster) -> Iterator[str]:
-    """Yield a sentence if the goal is not reached, and before it the failed operations that explain that."""
+def _misses(goal: Goal, cluster: Cluster) -> Iterator[Error]:
+    """Yield an error if the goal is not reached, and before it the failed operations that explain that."""
     where = f" on {goal.node}" if goal.node else ""
     if not goal.resource:
         parts = [each for each in view.primitives(cluster.resources) if each.managed or each.blocked]
@@ -264,6 +268,6 @@ def _misses(goal: Goal, cluster: Cluster) -> Iterator[str]:
     for failure in cluster.failed:
         if (failed := cluster.find(failure.resource_id)) is not None and failed.xml_id in wrong:
             operation = failure.element.get("operation")
-            yield f"{operation} of {failed.xml_id} failed on {failure.node.name}: {view.reason_of(failure)}"
+            yield Error(f"{operation} of {failed.xml_id} failed on {failure.node.name}: {view.reason_of(failure)}")
     verb = "is" if len(set(wrong)) == 1 else "are"
-    yield f"{enumerate_names(wrong)} {verb} {text}; for the reason, run: ha explain {wrong[0]}"
+    yield Error(f"{enumerate_names(wrong)} {verb} {text}", f"for the reason, run: ha explain {wrong[0]}")

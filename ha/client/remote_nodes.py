@@ -26,7 +26,7 @@ from ha.cib.language.values import integer
 from ha.client import changes, nodes
 from ha.client.editing import references
 from ha.client.editing.definitions import given, require_unused, with_added
-from ha.client.errors import ClientError, SourceError
+from ha.client.errors import ClientError, SourceError, caused_by
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Goal, Proposal, Proposer, proposes, read_cluster
 from ha.client.source.cib import open_cib
@@ -64,8 +64,8 @@ def create_key(root: Root) -> Path | None:
     except OSError as error:
         if isinstance(error, FileExistsError) and os.path.lexists(path):
             return None
-        remedy = "; run this as root" if isinstance(error, PermissionError) else ""
-        raise ClientError(Exit.CANNOT_CREATE, f"cannot create the key {path}: {error.strerror}{remedy}") from error
+        remedy = "run this as root" if isinstance(error, PermissionError) else ""
+        raise ClientError(Exit.CANNOT_CREATE, f"cannot create the key {path}: {error.strerror}", remedy) from error
     return path
 
 
@@ -156,10 +156,12 @@ def delete(root: Root, name: str) -> Proposal:
         raise ClientError(Exit.USAGE, f"{node.name} is a cluster node")
     if node.remote is not None and (guest := node.remote.launcher) is not None:
         remedy = f"delete {guest.outermost.id}" if guest.is_bundled else f"set {guest.id} --unset-meta remote-node"
-        raise ClientError(Exit.USAGE, f"{node.name} is defined by a resource; to delete it, run: ha resource {remedy}")
+        raise ClientError(
+            Exit.USAGE, f"{node.name} is defined by a resource", f"to delete it, run: ha resource {remedy}"
+        )
     if node.unclean and node.running:
-        text = f"{node.name} is lost and may still run resources; fence it first: ha fencing fence {node.name}"
-        raise ClientError(Exit.UNSAFE, text)
+        text = f"{node.name} is lost and may still run resources"
+        raise ClientError(Exit.UNSAFE, text, f"fence it first: ha fencing fence {node.name}")
     configuration = copy.deepcopy(proposer.before.find("configuration"))
     assert configuration is not None, "a node was found in it"
     if node.remote is not None:
@@ -185,5 +187,5 @@ def forget(root: Root, name: str) -> None:
         nodes.purge(root, name)
     except ClientError as error:
         if error.code != Exit.NO_SUCH_OBJECT:
-            text = f"{name} is deleted, but its history is not ({error}); run: crm_node --remove {name}"
-            raise ClientError(error.code, text) from error
+            text = f"{name} is deleted, but its history is not ({error})"
+            raise caused_by([error], text, f"run: crm_node --remove {name}") from error

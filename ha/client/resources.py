@@ -234,7 +234,7 @@ def set_values(
             pairs = [pair for each in holders if (pair := find_pair(each, tag, key)) is not None]
             if any(pair.get("value") == SECRET_MARK for pair in pairs):
                 verb = "delete" if value is None else "set"
-                raise ClientError(Exit.UNSAFE, f"{key} of {name} is a secret; run: cibsecret {verb} {name} {key}")
+                raise ClientError(Exit.UNSAFE, f"{key} of {name} is a secret", f"run: cibsecret {verb} {name} {key}")
             if value is None and not pairs:
                 known = (str(each.get("name")) for each in resource.orig_xml.iterfind(f"{tag}/nvpair"))
                 raise unknown_name("meta attribute" if tag == META else "parameter", key, known)
@@ -256,8 +256,8 @@ def _only_primitive(editor: Editor, name: str) -> str:
     definition = _configured(editor, name).orig_xml
     members = [str(each.get("id")) for each in definition.iter("primitive")]
     if len(members) != 1 or any(True for _ in definition.iter("group")):
-        remedy = f"; name one of its members: {enumerate_names(members)}" if members else ""
-        raise ClientError(Exit.USAGE, f"{name} is a {definition.tag} and has no operations{remedy}")
+        remedy = f"name one of its members: {enumerate_names(members)}" if members else ""
+        raise ClientError(Exit.USAGE, f"{name} is a {definition.tag} and has no operations", remedy)
     return members[0]
 
 
@@ -281,7 +281,7 @@ def move(root: Root, name: str, node: str | None = None, *, lifetime: str | None
     if node is None:
         if len(here) != 1:
             state = f"runs on {len(here)} nodes" if here else "is not promoted" if promoted else "is not running"
-            raise ClientError(Exit.USAGE, f"{name} {state}: name the node to move it to")
+            raise ClientError(Exit.USAGE, f"{name} {state}: ", "name the node to move it to")
         moves.ban(editor, subject, here[0], promoted=promoted, end=end)
         target = ""
     else:
@@ -294,20 +294,21 @@ def move(root: Root, name: str, node: str | None = None, *, lifetime: str | None
     arrivals = ("promote",) if promoted else ("start", "migrate_from")
     steps = [step for step in proposal.plan.steps if step.resource.partition(":")[0] in parts]
     if target not in here and not any(step.operation in arrivals and target in ("", step.node) for step in steps):
-        raise ClientError(Exit.UNSATISFIED, _why_no_move(editor, name, target))
+        raise ClientError(Exit.UNSATISFIED, *_why_no_move(editor, name, target))
     return proposal
 
 
-def _why_no_move(editor: Editor, name: str, target: str) -> str:
+def _why_no_move(editor: Editor, name: str, target: str) -> tuple[str, str]:
+    """Return the cause and the remedy."""
     node = editor.cluster.node(target) if target else None
     if node is None:
-        return f"no other node can take {name}; nothing was changed. For the reason, run: ha explain {name}"
+        return f"no other node can take {name}; nothing was changed. ", f"For the reason, run: ha explain {name}"
     if not view.is_there(node):
-        return f"cannot move {name} to {target}: the node is offline"
+        return f"cannot move {name} to {target}: the node is offline", ""
     if node.standby or node.maintenance:
         state = "standby" if node.standby else "maintenance"
-        return f"cannot move {name} to {target}: the node is in {state}. To end that, run: ha node online {target}"
-    return f"cannot move {name} to {target}; for the reason, run: ha explain {name} --node {target}"
+        return f"cannot move {name} to {target}: the node is in {state}. ", f"To end that, run: ha node online {target}"
+    return f"cannot move {name} to {target}", f"for the reason, run: ha explain {name} --node {target}"
 
 
 @proposes
@@ -344,7 +345,7 @@ def _configured(editor: Editor, name: str) -> Resource:
         owner = resource.parent or resource.launcher
         assert owner is not None
         raise ClientError(
-            Exit.INVALID_PARAMETER, f"the cluster defines {name} as a part of {owner.id}: name {owner.id}"
+            Exit.INVALID_PARAMETER, f"the cluster defines {name} as a part of {owner.id}: ", f"name {owner.id}"
         )
     return resource
 
@@ -444,7 +445,9 @@ def cleanup(
 def _after_cleanup(root: Root, result: Result, guarded: set[str]) -> Result:
     """Report the guarded primitives that are still blocked. If there is none, remove what ended trials have left."""
     if blocked := fence_guard.blocked(parts_of(read_cluster(root), guarded)):
-        return replace(result, failures=tuple(dict.fromkeys((*result.failures, *blocked.values()))))
+        remedies = (each.remedy for each in blocked.values())
+        failures = tuple(dict.fromkeys((*result.failures, *map(str, blocked.values()))))
+        return replace(result, failures=failures, remedies=(*result.remedies, *remedies))
     try:
         commit(root, _without_trials(root, sorted(guarded)), wait=False)
     except ClientError as error:

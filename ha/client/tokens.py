@@ -68,7 +68,9 @@ def create_token(root: Root, name: str, role: Role | str, *, expires_in_s: float
     token = _new_token(name, role, expires_in_s)
     known = list_tokens(root)
     if any(each.name == name for each in known):
-        raise ClientError(Exit.EXISTS, f"token {name} exists already; to replace it, run: ha web token revoke {name}")
+        raise ClientError(
+            Exit.EXISTS, f"token {name} exists already", f"to replace it, run: ha web token revoke {name}"
+        )
     if len(known) >= MAX_TOKENS:
         raise ClientError(Exit.CANNOT_CREATE, f"the cluster has {MAX_TOKENS} tokens, which is the limit; revoke one")
     secret = SECRET_PREFIX + secrets.token_hex(_RANDOM_BYTES)
@@ -94,7 +96,7 @@ def revoke_token(root: Root, name: str) -> None:
     _require_root(root, "revoke")
     _check_name(name)
     if all(each.name != name for each in list_tokens(root)):
-        raise ClientError(Exit.NO_SUCH_OBJECT, f"there is no token {name}; to see the names, run: ha web token list")
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"there is no token {name}", "to see the names, run: ha web token list")
     _write(root, "delete-all", f"{XPATH}/ticket_state[@id='{ID_PREFIX}{name}']")
     _log(root, f"token {name} was revoked", TokenRevoked(name))
 
@@ -133,7 +135,7 @@ def _new_token(name: str, role: Role | str, expires_in_s: float | None) -> Token
 
 def _check_name(name: str) -> None:
     if name.startswith(SECRET_PREFIX) and len(name) > MAX_NAME_LENGTH:
-        raise ClientError(Exit.USAGE, "expected the name of a token, not its secret; run: ha web token list")
+        raise ClientError(Exit.USAGE, "expected the name of a token, not its secret", "run: ha web token list")
     if not _NAME.fullmatch(name):
         raise ClientError(
             Exit.USAGE,
@@ -162,7 +164,7 @@ def _write(root: Root, operation: Operation, xpath: str, xml: str = "") -> None:
     if not isinstance(answer, Written):
         raise ClientError(Exit.PROTOCOL, f"unexpected reply {type(answer).__name__} from the cib")
     if answer.outcome == "unknown":
-        raise ClientError(answer.rc, f"{answer.reason}; to see whether the tokens changed, run: ha web token list")
+        raise ClientError(answer.rc, answer.reason, "to see whether the tokens changed, run: ha web token list")
     if answer.outcome == "refused":
         raise ClientError(answer.rc, f"the tokens are unchanged: {answer.reason}")
 

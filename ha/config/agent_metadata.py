@@ -12,10 +12,11 @@ from msgspec import Struct
 from ha.cib.language.parse import parse_metadata
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.values import is_true
+from ha.errors import Error
 from ha.masking import declared_secret
 
 
-class AgentError(ValueError):
+class AgentError(Error, ValueError):
     """An agent's name is invalid, or its metadata cannot be read. The text is a sentence for the operator."""
 
 

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from ha.config.agent_cache import CachedAgentFiles
 from ha.config.agent_files import CLASSES, AgentFiles
 from ha.config.agent_metadata import Action, Agent, AgentError, Metadata, Parameter, read_metadata
-from ha.config.spelling import nearest, with_suggestion
+from ha.config.spelling import did_you_mean, nearest
 from ha.lrm.model.units import SUFFIXES as UNIT_SUFFIXES
 from ha.root import Root
 
@@ -75,7 +75,7 @@ class Catalog:
             agent_class, rest = "stonith" if name.startswith(FENCE_PREFIXES) else "ocf", name
         if agent_class not in (*CLASSES, *FOREIGN_CLASSES):
             text = f"invalid agent {name!r}: expected one of the classes {', '.join(CLASSES)} before the colon"
-            raise AgentError(with_suggestion(text, f"ocf:{name}" if self.has(Agent("ocf", agent_class, rest)) else ""))
+            raise AgentError(text, did_you_mean(f"ocf:{name}" if self.has(Agent("ocf", agent_class, rest)) else ""))
         parts = rest.split(":", 1) if agent_class == "ocf" else [rest]
         if not all(parts):
             raise AgentError(
@@ -129,7 +129,7 @@ class Catalog:
         default = Agent("ocf", DEFAULT_PROVIDER, name)
         others = [] if self.has(default) else [each for each in self.agents("ocf") if each.type == name]
         if len(others) > 1:
-            raise AgentError(f"ambiguous agent {name!r}: write {' or '.join(map(str, others))}")
+            raise AgentError(f"ambiguous agent {name!r}: ", f"write {' or '.join(map(str, others))}")
         return others[0] if others else default
 
     def _read(self, agent: Agent) -> Metadata | AgentError:

@@ -6,6 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from difflib import get_close_matches
 
+from ha.errors import with_remedy
+
 MAX_WORD_CHARACTERS = 100
 """Comparing takes quadratic time, and a longer text is not a misspelt name."""
 SIMILAR = 0.6
@@ -24,9 +26,14 @@ def nearest(word: str, valid: Iterable[str], similarity: float = SIMILAR) -> str
     return by_folded[matches[0]] if matches else ""
 
 
+def did_you_mean(suggestion: str) -> str:
+    """Return the remedy that offers the suggested word, or "" if there is none."""
+    return f"did you mean {suggestion!r}?" if suggestion else ""
+
+
 def with_suggestion(text: str, suggestion: str) -> str:
     """Return the message `text`, followed by the suggested word if there is one."""
-    return f"{text}; did you mean {suggestion!r}?" if suggestion else text
+    return with_remedy(text, did_you_mean(suggestion))
 
 
 def _fold(word: str) -> str:

@@ -16,6 +16,7 @@ from collections import deque
 from collections.abc import Callable
 from types import TracebackType
 
+from ha.errors import Error
 from ha.ipc import codec
 from ha.ipc.frames import FrameError, FrameReader, frame
 from ha.ipc.hello import PROTOCOL, Hello, Refused, Welcome
@@ -38,7 +39,7 @@ MAX_RESENDS = 3
 IsProgress = Callable[[Message], bool]
 
 
-class NotConnected(Exception):
+class NotConnected(Error):
     """The worker is not running, closed the connection, or rejected this program. Tools exit with 102."""
 
 
@@ -93,7 +94,7 @@ class Connection:
         a tool at that moment would fail its resource.
         """
         if refusal := other_cluster_refusal():
-            raise NotConnected(refusal)
+            raise NotConnected(str(refusal)) from refusal
         deadline = time.monotonic() + timeout_ms / 1000
         while True:
             try:
@@ -121,7 +122,7 @@ class Connection:
             if READ_ONLY_VARIABLE in os.environ:
                 raise NotConnected(f"the {worker} of the running cluster is not available under 'ha plan'") from error
             raise NotConnected(
-                f"no permission to connect to {worker} ({path}): run as root or as a member of group haclient"
+                f"no permission to connect to {worker} ({path}): ", "run as root or as a member of group haclient"
             ) from error
         except OSError as error:
             stream.close()

@@ -12,17 +12,19 @@ from __future__ import annotations
 
 import os
 
+from ha.errors import Error
+
 ADDRESS_VARIABLES = ("CIB_server", "CIB_port")
 
 
-def other_cluster_refusal() -> str | None:
-    """Return the error message if the environment addresses another cluster, or else None."""
+def other_cluster_refusal() -> Error | None:
+    """Return the error if the environment addresses another cluster, or else None."""
     given = [name for name in ADDRESS_VARIABLES if os.environ.get(name)]
     if not given:
         return None
-    return (
-        f"administering another cluster through {' and '.join(given)} is not supported: run the command on one of its "
-        f"nodes. To work on this node's cluster, run: unset {' '.join(given)}"
+    return Error(
+        f"administering another cluster through {' and '.join(given)} is not supported: ",
+        f"run the command on one of its nodes. To work on this node's cluster, run: unset {' '.join(given)}",
     )
 
 

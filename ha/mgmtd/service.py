@@ -80,11 +80,15 @@ def enable(root: Root, listen: str | None = None) -> Service:
     require_libraries()
     with _as_client_errors():
         if not root.config_dir.is_dir():
-            raise ClientError(Exit.NOT_CONFIGURED, f"{root.config_dir} does not exist; first run: ha cluster init")
+            raise ClientError(
+                Exit.NOT_CONFIGURED,
+                f"{root.config_dir} does not exist",
+                "first create a cluster, see: ha cluster --help",
+            )
         saved = read_settings(root)
         wanted = saved if listen is None else replace(saved, listen=parse_address(listen))
         if wanted.listen.port == 0:
-            raise ClientError(Exit.USAGE, "port 0 would change with every start of mgmtd; choose a fixed port")
+            raise ClientError(Exit.USAGE, "port 0 would change with every start of mgmtd", "choose a fixed port")
         files = certificate_files(root, wanted)
         require_tls_beyond_loopback(wanted.listen, files)
         digest = hashlib.sha256(repr((wanted, files)).encode()).hexdigest()
@@ -161,7 +165,7 @@ def _restart(root: Root) -> None:
             cause = _last_line(program).removeprefix("mgmtd: ")
             raise ClientError(Exit.ERROR, f"mgmtd cannot start: {cause} (see {program.log})")
         time.sleep(POLL_S)
-    raise ClientError(Exit.ERROR, f"rmd has not started mgmtd; see {root.log_dir}/rmd.log")
+    raise ClientError(Exit.ERROR, "rmd has not started mgmtd", f"see {root.log_dir}/rmd.log")
 
 
 def _last_line(program: Program) -> str:
@@ -181,9 +185,11 @@ def _as_client_errors() -> Iterator[None]:
     except ConfigError as error:
         raise ClientError(Exit.CONFIGURATION, str(error)) from error
     except PermissionError as error:
-        raise ClientError(Exit.NO_PRIVILEGE, "permission denied: run this as root, or as the node's owner") from error
+        raise ClientError(
+            Exit.NO_PRIVILEGE, "permission denied: ", "run this as root, or as the node's owner"
+        ) from error
     except NotRunning as error:
-        raise ClientError(Exit.NOT_CONNECTED, "rmd ended meanwhile; see: ha web status") from error
+        raise ClientError(Exit.NOT_CONNECTED, "rmd ended meanwhile", "see: ha web status") from error
     except ControlError as error:
         raise ClientError(Exit.ERROR, str(error)) from error
     except OSError as error:

@@ -11,7 +11,7 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.config.spelling import nearest, with_suggestion
+from ha.config.spelling import did_you_mean, nearest
 from ha.directives import MAX_CONFIG_BYTES, ConfigError, Directive, absolute_path, boolean, decoded, directives
 from ha.root import Root
 
@@ -75,9 +75,9 @@ def parse_settings(text: str, source: str) -> Settings:
             settings = replace(settings, hosts=(*settings.hosts, *_hosts(line)))
         elif name not in _READERS:
             like = nearest(name, [*_READERS, "host"])
-            raise ConfigError(with_suggestion(f"{line.where}: unknown directive {line.name!r}", like))
+            raise ConfigError(f"{line.where}: unknown directive {line.name!r}", did_you_mean(like))
         elif name in seen:
-            raise ConfigError(f"{line.where}: {name} is already set at {seen[name]}; remove one of the lines")
+            raise ConfigError(f"{line.where}: {name} is already set at {seen[name]}", "remove one of the lines")
         else:
             seen[name] = line.where
             settings = replace(settings, **{name: _READERS[name](line)})

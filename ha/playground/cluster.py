@@ -79,14 +79,14 @@ def start(place: Layout, report: Callable[[str], None]) -> None:
 def await_cluster(place: Layout, nodes: tuple[str, ...], timeout_s: float = FORM_TIMEOUT_S) -> None:
     """Wait until these nodes form one cluster and its DC is idle. Raises PlaygroundError on timeout."""
     deadline = time.monotonic() + timeout_s
-    what = f"{' '.join(nodes)} form a cluster and settle; see {place.folder}"
-    control.await_condition(lambda: are_in_one_cluster(place, nodes), timeout_s, what)
+    what, remedy = f"{' '.join(nodes)} form a cluster and settle", f"see {place.folder}"
+    control.await_condition(lambda: are_in_one_cluster(place, nodes), timeout_s, what, remedy)
     try:
         settled = await_idle(place.root(nodes[0]), deadline)
     except NotConnected as error:
         raise PlaygroundError(f"{nodes[0]}: {error}") from error
     if not settled or not are_in_one_cluster(place, nodes):
-        raise PlaygroundError(f"timed out after {timeout_s:g} s waiting until {what}")
+        raise PlaygroundError(f"timed out after {timeout_s:g} s waiting until {what}", remedy)
 
 
 def are_in_one_cluster(place: Layout, nodes: tuple[str, ...]) -> bool:

@@ -25,12 +25,12 @@ def order(layout: Layout, line: str) -> str:
             link.sendall(line.encode(errors="replace") + b"\n")
             answer = link.makefile("rb").readline().decode().strip()
         except (FileNotFoundError, ConnectionRefusedError):
-            raise PlaygroundError("the playground is down: begin with 'ha playground up'") from None
+            raise PlaygroundError("the playground is down: ", "begin with 'ha playground up'") from None
         except OSError as error:
-            raise PlaygroundError(f"the playground's hub does not answer: {error}; see {layout.hub_log}") from error
+            raise PlaygroundError(f"the playground's hub does not answer: {error}", f"see {layout.hub_log}") from error
     verdict, _, words = answer.partition(" ")
     if verdict != "ok":
-        raise PlaygroundError(words or f"the hub hung up; see {layout.hub_log}")
+        raise PlaygroundError(words) if words else PlaygroundError("the hub hung up", f"see {layout.hub_log}")
     return words
 
 
@@ -59,12 +59,14 @@ def start_hub(layout: Layout) -> None:
         raise PlaygroundError(f"the hub did not start: {layout.hub_log.read_text().strip()[-500:]}")
 
 
-def await_condition(condition: Callable[[], object], timeout_s: float, what: str, every_s: float = 0.02) -> None:
+def await_condition(
+    condition: Callable[[], object], timeout_s: float, what: str, remedy: str = "", every_s: float = 0.02
+) -> None:
     """Poll `condition` until it is true. Raises PlaygroundError, which names `what`, after `timeout_s`."""
     deadline = time.monotonic() + timeout_s
     while not condition():
         if time.monotonic() > deadline:
-            raise PlaygroundError(f"timed out after {timeout_s:g} s waiting until {what}")
+            raise PlaygroundError(f"timed out after {timeout_s:g} s waiting until {what}", remedy)
         time.sleep(every_s)
 
 

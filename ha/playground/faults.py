@@ -44,7 +44,9 @@ def partition(place: Layout, nodes: Collection[str]) -> None:
     inside = set(map(node_key, nodes))
     outside = [name for name in place.nodes if name not in inside]
     if not inside or not outside:
-        raise PlaygroundError(f"a partition needs nodes on both sides: name some, not all, of {' '.join(place.nodes)}")
+        raise PlaygroundError(
+            "a partition needs nodes on both sides: ", f"name some, not all, of {' '.join(place.nodes)}"
+        )
     for a in sorted(inside):
         for b in outside:
             control.order(place, f"cut {a} {b}")

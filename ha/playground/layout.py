@@ -15,6 +15,7 @@ from msgspec.structs import asdict
 from ha.admin.setup.keys import new_keys
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.cib.language.node_names import node_key
+from ha.errors import Error
 from ha.heartbeat.model.authkeys import render
 from ha.heartbeat.model.ha_cf import Profile as Profile
 from ha.rmd.io.directories import DirectoryError, check_root_name
@@ -28,7 +29,7 @@ DISCARD_PORT = 9
 MAX_DESCRIPTION_BYTES = 64 * 1024
 
 
-class PlaygroundError(Exception):
+class PlaygroundError(Error):
     """A playground operation failed. The message gives the cause and the remedy."""
 
 
@@ -66,7 +67,7 @@ def default_folder() -> Path:
 def node_names(count: int) -> tuple[str, ...]:
     """Return the names of a playground's nodes. Raises PlaygroundError for too few or too many."""
     if not 1 <= count <= MAX_NODES:
-        raise PlaygroundError(f"{count} nodes: choose 1 to {MAX_NODES}")
+        raise PlaygroundError(f"{count} nodes: ", f"choose 1 to {MAX_NODES}")
     return tuple(f"n{i + 1}" for i in range(count))
 
 
@@ -89,13 +90,13 @@ def create(
     nodes = node_names(count)
     folder = folder.absolute()
     if len(os.fsencode(folder)) + len("/n16") > MAX_ROOT_LENGTH:
-        raise PlaygroundError(f"{folder} is too long for unix sockets below it: choose a shorter --dir")
+        raise PlaygroundError(f"{folder} is too long for unix sockets below it: ", "choose a shorter --dir")
     if not str(folder).isprintable():
-        raise PlaygroundError(f"{str(folder)!r} has control characters or is not UTF-8: choose another --dir")
+        raise PlaygroundError(f"{str(folder)!r} has control characters or is not UTF-8: ", "choose another --dir")
     try:
         check_root_name(Root(str(folder)))
     except DirectoryError as error:
-        raise PlaygroundError(f"{error}: choose another --dir") from error
+        raise PlaygroundError(f"{error}: ", "choose another --dir") from error
     _prepare_folder(folder)
     ports = choose_ports(count + count * (count - 1))
     uplinks: dict[str, dict[str, int]] = {}
@@ -120,7 +121,7 @@ def load(folder: Path) -> Layout:
     except FileNotFoundError:
         raise PlaygroundError(f"there is no playground in {folder}: begin with 'ha playground up'") from None
     except msgspec.DecodeError as error:
-        raise PlaygroundError(f"{path} is damaged ({error}): remove {folder} and start again") from error
+        raise PlaygroundError(f"{path} is damaged ({error}): ", f"remove {folder} and start again") from error
     except (OSError, RootError) as error:
         raise PlaygroundError(f"{path}: {error}") from error
 
@@ -130,10 +131,10 @@ def _prepare_folder(folder: Path) -> None:
     try:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         if folder.stat().st_uid != os.getuid():
-            raise PlaygroundError(f"{folder} belongs to somebody else: choose another --dir")
+            raise PlaygroundError(f"{folder} belongs to somebody else: ", "choose another --dir")
         entries = sorted(entry.name for entry in folder.iterdir())
         if entries and "playground.json" not in entries:
-            raise PlaygroundError(f"{folder} is neither empty nor a playground: choose another --dir")
+            raise PlaygroundError(f"{folder} is neither empty nor a playground: ", "choose another --dir")
         for name in entries:
             path = folder / name
             shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()

@@ -28,7 +28,7 @@ def _admin_token(place: Layout) -> str:
     """Return the playground's token. It is saved beside the nodes, so that earlier links keep working."""
     running = sorted((node.partitioned, node.name) for node in faults.read(place) if node.power == "on")
     if not running:
-        raise PlaygroundError(f"no node is running; first run: ha playground start {place.nodes[0]}")
+        raise PlaygroundError("no node is running", f"first run: ha playground start {place.nodes[0]}")
     root, saved = place.root(running[0][1]), Path(place.folder) / "web.token"
     try:
         if any(token.name == TOKEN_NAME for token in tokens.list_tokens(root)):
@@ -49,5 +49,5 @@ def _await_url(place: Layout) -> str:
             raise PlaygroundError(f"mgmtd has exited: {last} (see {log_file(place)})")
         return announcement_file(place).read_text().endswith("\n")
 
-    control.await_condition(has_announced, START_TIMEOUT_S, f"mgmtd listens; see {log_file(place)}")
+    control.await_condition(has_announced, START_TIMEOUT_S, "mgmtd listens", f"see {log_file(place)}")
     return announcement_file(place).read_text().splitlines()[0].split()[-1]

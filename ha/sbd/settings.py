@@ -87,8 +87,9 @@ def refuse_shared_watchdog(root: Root, device: str) -> None:
     if sbd is not None and sbd.watchdog and canonical_watchdog(sbd.watchdog) == canonical_watchdog(device):
         raise ConfigError(
             f"watchdog {device} is claimed twice, by this node and by sbd ({sbd.source}), and only one process can "
-            "open it. To fence with sbd, remove watchdog_device from apphbd.cf and watchdog from ha.cf; "
-            f"otherwise remove SBD_DEVICE from {sbd.source}"
+            "open it. ",
+            "To fence with sbd, remove watchdog_device from apphbd.cf and watchdog from ha.cf; "
+            f"otherwise remove SBD_DEVICE from {sbd.source}",
         )
 
 

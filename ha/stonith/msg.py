@@ -91,6 +91,8 @@ class Fenced(Message, frozen=True, kw_only=True):
     """The Unix time of the result."""
     exec_ms: int = 0
     """The run time of the fence agents."""
+    has_no_device: bool | None = None
+    """It failed because no device covers the target. None if it was refused, and from release 0.3.0 or earlier."""
 
 
 class ConfirmFenced(Message, frozen=True, kw_only=True):

@@ -48,9 +48,9 @@ class ForcedQuorum:
             return GoingOn(done=True)
         if self._is_in_progress(named):
             return GoingOn()
-        refused = self._refusal(named)
-        if refused or request.dry_run:
-            return GoingOn(refused=refused)
+        refusal = self._refusal(named)
+        if refusal or request.dry_run:
+            return refusal or GoingOn()
         coordinator = context.links.group()[0]
         if coordinator != context.node:
             context.send(Remote(coordinator, "ccm"), request)
@@ -85,33 +85,35 @@ class ForcedQuorum:
         is_believed = context.state.complete and named == self._others and all(map(context.links.proved_down, named))
         return (context.is_installed and not named) or (self._uses_two_node_rule and is_believed)
 
-    def _refusal(self, named: Set[str]) -> str:
-        """Return a message for the operator on why quorum cannot be forced, or "" if it can."""
+    def _refusal(self, named: Set[str]) -> GoingOn | None:
+        """Return the reply that explains why quorum cannot be forced, or None if it can."""
         context = self.context
         if context.node not in context.nodes:
-            return f"this node was deleted from the cluster. To add it, run on a member: ha node add {context.node}"
+            remedy = f"To add it, run on a member: ha node add {context.node}"
+            return GoingOn.refusal("this node was deleted from the cluster. ", remedy)
         unknown = named - self._others
         if unknown:
-            return f"not among the other nodes of this cluster: {_list(unknown)}"
+            return GoingOn.refusal(f"not among the other nodes of this cluster: {_list(unknown)}")
         there = [node for node in named if context.links.peers[node].active]
         if there:
-            return f"still running: {_list(there)}"
+            return GoingOn.refusal(f"still running: {_list(there)}")
         if not self.view_status.is_settled():
-            return "the remaining nodes are still waiting for others; try again in a moment"
+            return GoingOn.refusal("the remaining nodes are still waiting for others", "try again in a moment")
         if context.state.view is not None and context.state.view.quorate:
-            return "the cluster has quorum, so nothing has to be forced. To remove a node, run: ha node delete NODE"
+            remedy = "To remove a node, run: ha node delete NODE"
+            return GoingOn.refusal("the cluster has quorum, so nothing has to be forced. ", remedy)
         return self._why_still_no_quorum(named, context.links.group())
 
-    def _why_still_no_quorum(self, named: Set[str], group: tuple[str, ...]) -> str:
+    def _why_still_no_quorum(self, named: Set[str], group: tuple[str, ...]) -> GoingOn | None:
         for nodes in self._lists():
             left = self._without(nodes, named, version=nodes.version)
             missing = set(left.votes) - set(group)
             if not self.context.quorate_by(left, group):
-                return (
-                    f"{_list(group)} would still have no majority; also missing: {_list(missing) or 'votes'}. "
-                    "Start the nodes that can be started, and name all that are permanently off"
+                return GoingOn.refusal(
+                    f"{_list(group)} would still have no majority; also missing: {_list(missing) or 'votes'}. ",
+                    "Start the nodes that can be started, and name all that are permanently off",
                 )
-        return ""
+        return None
 
     def _lists(self) -> Iterator[NodeList]:
         """Yield the node list in effect, then the pending ones that may have been decided without this node."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from enum import IntEnum
 
+from ha.errors import with_remedy
+
 
 class Rc(IntEnum):
     """Exit codes of the command-line tools that the CIB uses. Source: Pacemaker 2.1's `crm_error -X -l`."""
@@ -36,10 +38,11 @@ class Refusal(Exception):
     `line` counts from 1 in the caller's text, and is 0 if the error has no particular line.
     """
 
-    def __init__(self, rc: Rc, rule: str, element: str = "", line: int = 0) -> None:
-        super().__init__(rc, rule, element, line)
+    def __init__(self, rc: Rc, text: str, element: str = "", line: int = 0, remedy: str = "") -> None:
+        super().__init__(rc, text, element, line, remedy)
         self.rc = rc
-        self.rule = rule
+        self.text, self.remedy = text, remedy
+        self.rule = with_remedy(text, remedy)
         self.element = element
         self.line = line
 

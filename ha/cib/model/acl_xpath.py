@@ -87,8 +87,8 @@ def _legs(xpath: str, outline: str, at: int, end: int, purpose: str) -> list[Leg
         if leg is None or (leg["how"] == "//" and leg["steps"].startswith(".")):
             raise Refusal(
                 Rc.CONFIG,
-                f"XPath {xpath[:200]!r} is too expensive for {purpose}, starting at {xpath[at : at + 40]!r}: use only "
-                "/, //, .. and |, and predicates that compare attributes or children with literals",
+                f"XPath {xpath[:200]!r} is too expensive for {purpose}, starting at {xpath[at : at + 40]!r}: ",
+                remedy="use only /, //, .. and |, and predicates that compare attributes or children with literals",
             )
         legs.append((leg["how"], xpath[leg.start("steps") : leg.end()]))
         at = leg.end()

@@ -98,7 +98,7 @@ def _chosen_node(root: Root, options: argparse.Namespace) -> str:
     if options.type not in NODE_SECTIONS:
         return ""
     if options.node == "":  # a script's variable is unset, and it may have meant any node
-        raise SourceError(Exit.NO_SUCH_OBJECT, "--node is empty: name a node, or leave the option out")
+        raise SourceError(Exit.NO_SUCH_OBJECT, "--node is empty: ", "name a node, or leave the option out")
     return target_node(options.node) or root.node_name()
 
 
@@ -115,7 +115,7 @@ def _run_command(root: Root, options: argparse.Namespace) -> int:
     node = _chosen_node(root, options)
     if options.command != "query" and options.type == "status" and options.name != "" and chosen_file() is None:
         if options.name is None and options.pattern is None:
-            raise SourceError(Exit.USAGE, "attrd knows transient attributes by name only: use --name, not --id")
+            raise SourceError(Exit.USAGE, "attrd knows transient attributes by name only: ", "use --name, not --id")
         _require_known(root, node, options.request[0])
         value = options.operand if options.command == "update" else None
         name = options.name if options.pattern is None else options.pattern

@@ -127,7 +127,7 @@ def _run(options: argparse.Namespace) -> Result:
         )
     if options.command is None and (options.xml_text is not None or options.xml_file or options.xml_pipe):
         # A query would exit with 0, and a script would take its change for done.
-        raise ClientError(Exit.USAGE, "XML needs a command, such as --create or --modify; see --help")
+        raise ClientError(Exit.USAGE, "XML needs a command, such as --create or --modify", "see --help")
     if options.xpath == "":  # it must not select the whole CIB
         raise ClientError(Exit.NO_SUCH_OBJECT, "--xpath is empty, so no element matches")
     options.xpath = options.xpath or ""

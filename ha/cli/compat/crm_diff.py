@@ -89,7 +89,7 @@ def _input(file: str | None, text: str | None, name: str, *, from_stdin: bool) -
     elif file is not None:
         data = read_file(file)
     else:
-        raise SourceError(Exit.DATA_ERROR, f"the {name} XML is missing; see --help")
+        raise SourceError(Exit.DATA_ERROR, f"the {name} XML is missing", "see --help")
     try:
         return parse(data)
     except Refusal as refusal:

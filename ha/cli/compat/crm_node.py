@@ -64,7 +64,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _run(options: argparse.Namespace) -> Result:
     if options.command is None:
-        raise ClientError(Exit.USAGE, "give a command, such as --list or --name; see --help")
+        raise ClientError(Exit.USAGE, "give a command, such as --list or --name", "see --help")
     root = Root.choose(options.root)
     try:
         if options.command == "remove":
@@ -182,7 +182,7 @@ def _removable(root: Root, given: str) -> str:
     by_id = entries | {str(number): node for node, number in listed.items()}
     name = given if given in (*listed, *entries.values()) else by_id.get(given, given)
     if name in listed:
-        raise ClientError(Exit.ERROR, cluster_layer.deleting_node(name))
+        raise cluster_layer.deleting_node(name)
     return name
 
 

@@ -74,7 +74,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 def _run(options: argparse.Namespace) -> Result:
     command = next((name for name in COMMANDS if getattr(options, name) not in (None, False)), None)
     if command is None:
-        raise ClientError(Exit.USAGE, "give a command, such as --create or --diff; see --help")
+        raise ClientError(Exit.USAGE, "give a command, such as --create or --diff", "see --help")
     try:
         return COMMANDS[command](options)
     except OSError as error:
@@ -202,7 +202,7 @@ def delete(options: argparse.Namespace) -> Result:
 def _active() -> str:
     name = os.environ.get("CIB_shadow", "")
     if not name:
-        raise ClientError(Exit.NO_SUCH_OBJECT, "no shadow copy is active: set CIB_shadow to its name")
+        raise ClientError(Exit.NO_SUCH_OBJECT, "no shadow copy is active: ", "set CIB_shadow to its name")
     return name
 
 
@@ -242,13 +242,13 @@ def _cluster(options: argparse.Namespace) -> bytes:
 
 def _refuse_existing(name: str, force: bool) -> None:
     if _file(name).exists() and not force:
-        raise ClientError(Exit.CANNOT_CREATE, f"shadow copy '{name}' already exists: add --force to overwrite it")
+        raise ClientError(Exit.CANNOT_CREATE, f"shadow copy '{name}' already exists: ", "add --force to overwrite it")
 
 
 def _require_force(options: argparse.Namespace) -> None:
     if not options.force:
         effect = "--commit replaces the cluster's configuration" if options.commit else "--delete cannot be undone"
-        raise ClientError(Exit.USAGE, f"{effect}: add --force to confirm")
+        raise ClientError(Exit.USAGE, f"{effect}: ", "add --force to confirm")
 
 
 def _enter(name: str, options: argparse.Namespace, state: str = "is ready") -> Result:

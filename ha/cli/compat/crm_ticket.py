@@ -127,7 +127,7 @@ def _check(options: argparse.Namespace) -> None:
         if name == "id" or not re.fullmatch(r"[^\W\d][\w.-]*", name):
             raise ClientError(Exit.USAGE, f"invalid attribute name {name!r}: expected an XML name other than id")
     if not options.command and not options.changes:
-        raise ClientError(Exit.USAGE, "give a command, such as --info or --grant; see --help")
+        raise ClientError(Exit.USAGE, "give a command, such as --info or --grant", "see --help")
     if (options.changes or options.command == "cleanup") and not options.ticket:
         raise ClientError(Exit.USAGE, "name the ticket with --ticket")
     if options.command == "get-attr" and options.ticket is None:

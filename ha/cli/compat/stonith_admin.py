@@ -66,7 +66,8 @@ DEFINITIONS = {
     "register": "devices are resources of class stonith: use ha fencing add, or pcs stonith create",
     "deregister": "devices are resources of class stonith: use ha fencing delete, or pcs stonith delete",
     "register_level": "levels are part of the configuration: use ha fencing level, or pcs stonith level add",
-    "deregister_level": "levels are part of the configuration: use ha fencing level, or pcs stonith level remove",
+    "deregister_level": "levels are part of the configuration: use ha fencing level NODE LEVEL --delete, "
+    "or pcs stonith level remove",
 }
 ACTION_VERBS = {"off": "turn off", "on": "turn on", "reboot": "reboot"}
 
@@ -217,7 +218,7 @@ class _Command:
         for name, remedy in DEFINITIONS.items():
             if getattr(options, name) is not None:
                 raise ClientError(Exit.UNIMPLEMENTED, f"--{name.replace('_', '-')}: {remedy}")
-        raise ClientError(Exit.USAGE, "give a command, such as --list-registered or --history '*'; see --help")
+        raise ClientError(Exit.USAGE, "give a command, such as --list-registered or --history '*'", "see --help")
 
     def print_line(self, text: str) -> None:
         if self.options.output_as == "text":

@@ -96,7 +96,7 @@ def watch(prefix: str | None, output_as: str) -> None:
             except TimedOut:
                 continue
             except NotConnected as error:
-                _fail(str(error), Exit.NOT_CONNECTED)
+                _fail(str(error), Exit.NOT_CONNECTED, error.remedy)
             if isinstance(message, ClientEvent):
                 json_answer.write_line(_event(message, output_as))
 
@@ -185,7 +185,7 @@ def _register(
     except Refused as refusal:
         _fail(*REFUSALS.get(refusal.error, (str(refusal), Exit.UNAVAILABLE)))
     except NotConnected as error:
-        _fail(str(error), Exit.NOT_CONNECTED)
+        _fail(str(error), Exit.NOT_CONNECTED, error.remedy)
 
 
 def _unregister(application: Application) -> bool:
@@ -224,7 +224,7 @@ def _connect(prefix: str | None) -> Connection:
     try:
         return Connection.open(Root.choose(prefix), "apphbd", program="ha")
     except (NotConnected, RootError) as error:
-        _fail(str(error), Exit.NOT_CONNECTED)
+        _fail(str(error), Exit.NOT_CONNECTED, error.remedy)
 
 
 def _ask(apphbd: Connection, request: Message) -> Message:
@@ -233,7 +233,7 @@ def _ask(apphbd: Connection, request: Message) -> Message:
     except TimedOut as error:
         _fail(str(error), Exit.TIMEOUT)
     except NotConnected as error:
-        _fail(str(error), Exit.NOT_CONNECTED)
+        _fail(str(error), Exit.NOT_CONNECTED, error.remedy)
 
 
 def _warn(text: str) -> None:
@@ -241,5 +241,5 @@ def _warn(text: str) -> None:
     click.echo(f"ha apphb: {text}", err=True)
 
 
-def _fail(text: str, status: int) -> NoReturn:
-    raise SystemExit(terminal.error("ha apphb", text, status))
+def _fail(text: str, status: int, remedy: str = "") -> NoReturn:
+    raise SystemExit(terminal.error("ha apphb", text, status, remedy))

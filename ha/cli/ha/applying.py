@@ -92,7 +92,8 @@ def wait(root: Root, plan: Plan, mode: Mode) -> None:
     show_outcome(plan, outcome)
     if outcome.failures:
         causes = "".join(f"\n  {failure.text}" for failure in outcome.failures)
-        raise ClientError(Exit.ERROR, f"the configuration is changed, but:{causes}")
+        remedies = (failure.remedy for failure in outcome.failures)
+        raise ClientError(Exit.ERROR, f"the configuration is changed, but:{causes}").quoting(remedies)
 
 
 def _confirm(root: Root, plan: Plan) -> bool:
@@ -118,7 +119,7 @@ def _confirm(root: Root, plan: Plan) -> bool:
 def ask_to_go_ahead(text: str) -> None:
     """Raise ClientError unless the user agrees on a terminal. `text` continues "This", as in "stops web"."""
     if not sys.stdin.isatty():
-        raise ClientError(Exit.UNSAFE, f"nothing was changed, because this {text}. To go ahead, add --yes")
+        raise ClientError(Exit.UNSAFE, f"nothing was changed, because this {text}. ", "To go ahead, add --yes")
     terminal.line(terminal.Styled(f"This {text}.", "warning"), err=True)
     if not click.confirm("Go ahead?", err=True):
         raise ClientError(Exit.ERROR, "nothing was changed")

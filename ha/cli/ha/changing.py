@@ -126,7 +126,7 @@ def show_result(result: Result, *, has_waited: bool = True) -> None:
     for note in result.notes[:MAX_LISTED]:
         terminal.warn(note)
     if result.failures:
-        raise ClientError(Exit.ERROR, "\n".join(result.failures))
+        raise ClientError(Exit.ERROR, "\n".join(result.failures)).quoting(result.remedies)
 
 
 def _what_happened(placement: Placement) -> Styled:

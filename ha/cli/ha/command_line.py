@@ -21,7 +21,7 @@ from itertools import takewhile
 import click
 
 from ha.cli.ha import foreign_words
-from ha.cli.ha.conventions import OUTPUT_HELP
+from ha.cli.ha.conventions import OUTPUT_HELP, UsageError
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.json_answer import OPTION
 from ha.client.source.cib import require_local_cluster
@@ -66,7 +66,7 @@ def normalized(root: click.Context, arguments: Sequence[str]) -> list[str]:
     rest = words[len(path) :]
     json_answer.set_command(" ".join(("ha", *path)))
     if answer := foreign_words.answer_to(words, len(path)):
-        raise click.UsageError(answer, context)
+        raise UsageError(f"No such command {words[len(path)]!r}. ", f"Use: {answer}", context)
     if isinstance(context.command, click.Group):
         return words if rest or form is None else [*words, "--"]  # a short error instead of the whole help
     options, operands = _split(context.command, rest)
@@ -144,9 +144,9 @@ def _check_misplaced(context: click.Context, words: Sequence[str]) -> None:
         name = word.partition("=")[0]
         if operands and not _takes_later_options(verb):
             if name in own and name not in _PASSED_ON:
-                raise click.UsageError(
-                    f"{name} stands after {operands[0]}, so it would not count as an option of ha. Write the options "
-                    f"of ha first, and then -- before {operands[0]}", context,
+                raise UsageError(
+                    f"{name} stands after {operands[0]}, so it would not count as an option of ha. ",
+                    f"Write the options of ha first, and then -- before {operands[0]}", context,
                 )  # fmt: skip
         elif name in known:
             if word == name and not known[name].is_flag and (value := next(remaining, None)) in own:
@@ -191,4 +191,4 @@ def _reject_empty(context: click.Context, parameter: click.Parameter, what: str,
     elif not value and parameter.default == "":
         terminal.warn(f"{what} is empty, and counts as not given")
     else:
-        raise click.UsageError(f"{what} is empty, as from an unset shell variable; give a value", context)
+        raise UsageError(f"{what} is empty, as from an unset shell variable", "give a value", context)

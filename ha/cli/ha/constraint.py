@@ -8,7 +8,16 @@ import re
 import click
 
 from ha.cli.ha.changing import carry_out, deleted
-from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, is_given, output_option, root_option
+from ha.cli.ha.conventions import (
+    Mode,
+    UsageError,
+    Verbs,
+    change_options,
+    examples,
+    is_given,
+    output_option,
+    root_option,
+)
 from ha.cli.render import terminal
 from ha.client import constraints
 from ha.client.proposals import Proposal
@@ -103,7 +112,7 @@ def _one_score(operand: str | None, option: str) -> str:
     if not _SCORE.fullmatch(operand):
         raise click.UsageError(f"invalid score {operand!r}: expected a number, INFINITY or -INFINITY")
     if is_given("--score"):
-        raise click.UsageError(f"the score is given twice: leave out {operand} or --score")
+        raise UsageError("the score is given twice: ", f"leave out {operand} or --score")
     return operand
 
 

@@ -192,7 +192,7 @@ def _run(make: Callable[[], Conversion], directory: str | None, force: bool, out
         made = make()
     except ConversionError as error:
         if output_as != "text":
-            _emit(output_as, None, Exit.DATA_ERROR, error.problems)
+            _emit(output_as, None, Exit.DATA_ERROR, error.problems, error.remedy)
         else:
             for problem in error.problems:
                 click.echo(printable(problem), err=True)
@@ -219,7 +219,7 @@ def _titled(name: str, text: str, count: int) -> str:
 def _write(made: Conversion, directory: Path, force: bool) -> None:
     taken = [name for name in made.files if (directory / name).exists()]
     if taken and not force:
-        fail(f"{directory / taken[0]} already exists: use --force to overwrite it", Exit.EXISTS)
+        fail(f"{directory / taken[0]} already exists: ", Exit.EXISTS, "use --force to overwrite it")
     try:
         directory.mkdir(parents=True, exist_ok=True)
         for name, text in made.files.items():
@@ -228,14 +228,14 @@ def _write(made: Conversion, directory: Path, force: bool) -> None:
         fail(f"{error.filename}: {error.strerror}", Exit.CANNOT_CREATE)
 
 
-def _emit(form: str, made: Conversion | None, code: int, problems: tuple[str, ...] = ()) -> None:
+def _emit(form: str, made: Conversion | None, code: int, problems: tuple[str, ...] = (), remedy: str = "") -> None:
     files = made.files if made is not None else {}
     remarks = made.remarks if made is not None else ()
     if form == "json":
         result = {"status": {"code": int(code), "message": words(code), "errors": list(problems)},
                   "files": files, "remarks": [asdict(remark) for remark in remarks]}  # fmt: skip
         if made is None:
-            result["error"] = json_answer.error_object("\n".join(problems), code)
+            result["error"] = json_answer.error_object("\n".join(problems), code, remedy)
         json_answer.set_document(json.dumps(result, indent=2))
         return
     result_xml = XmlResult(["ha", *sys.argv[1:]])

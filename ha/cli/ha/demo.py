@@ -97,8 +97,8 @@ def check_port_free(port: int) -> None:
             probe.bind((ADDRESS, port))
         except OSError as error:
             raise PlaygroundError(
-                f"port {port} on {ADDRESS} is not available ({error.strerror}): "
-                f"choose another with --port (make demo PORT=8378)"
+                f"port {port} on {ADDRESS} is not available ({error.strerror}): ",
+                "choose another with --port (make demo PORT=8378)",
             ) from error
 
 

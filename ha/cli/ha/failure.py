@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import Iterator
 
 from ha.cli.render import terminal
-from ha.client.errors import ClientError
+from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
 from ha.root import RootError
 
@@ -19,7 +19,7 @@ def exit_on_error(program: str) -> Iterator[None]:
         yield
     except (ClientError, RootError) as error:
         code = error.code if isinstance(error, ClientError) else Exit.USAGE
-        raise SystemExit(terminal.error(program, str(error), code)) from error
+        raise SystemExit(terminal.error(program, str(error), code, error.remedy)) from error
 
 
 @contextlib.contextmanager
@@ -28,5 +28,5 @@ def repeatable(state: str) -> Iterator[None]:
     try:
         yield
     except (ClientError, KeyboardInterrupt) as error:
-        code, text = (error.code, str(error)) if isinstance(error, ClientError) else (Exit.ERROR, "interrupted")
-        raise ClientError(code, f"{text}\n{state}. To finish, run the same command again") from error
+        cause = error if isinstance(error, ClientError) else ClientError(Exit.ERROR, "interrupted")
+        raise caused_by([cause], f"{cause}\n{state}. ", "To finish, run the same command again") from error

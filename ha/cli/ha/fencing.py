@@ -182,7 +182,7 @@ def fence(node: str, action: Literal["reboot", "off"] | None, mode: Mode, root: 
     action = action or target.action
     if mode.dry_run:
         if not target.levels:
-            raise ClientError(Exit.NO_SUCH_OBJECT, f"no device can fence {target.node}; see ha fencing add")
+            raise ClientError(Exit.NO_SUCH_OBJECT, f"no device can fence {target.node}", "see ha fencing add --help")
         used = ", else ".join(" + ".join(each) for each in target.levels)
         terminal.line(f"{target.node} would be fenced ({action}) by {used}.")
         _show_recovery(target)

@@ -49,7 +49,7 @@ _ANSWERS = {
     "cluster status|health|pcsd-status": "ha status",
     "cluster setup": "ha cluster init NAME --node NODE",
     "cluster standby": "ha node standby NODE",
-    "cluster node": "ha node",
+    "cluster node": "ha node --help",
     "cluster node add": "ha node add NODE",
     "cluster node add-remote": "ha node add NODE --remote",
     "cluster node remove|delete|remove-remote|delete-remote": "ha node delete NODE",
@@ -63,7 +63,7 @@ _ANSWERS = {
     "cluster authkey": "ha keys rotate",
     "cluster report": "ha report FILE",
     "cluster|host auth": "ha cluster invite",
-    "stonith|fence": "ha fencing",
+    "stonith|fence": "ha fencing --help",
     "stonith|fencing create": "ha fencing add NAME AGENT",
     "stonith|fencing delete|remove": "ha fencing delete NAME",
     "stonith|fencing status|config|show|sbd": "ha fencing status",
@@ -79,7 +79,7 @@ _ANSWERS = {
     "constraint show|config|ref": "ha constraint list",
     "constraint remove": "ha constraint delete ID",
     "constraint ticket|rule": "ha config edit",
-    "configure": "ha config",
+    "configure": "ha config --help",
     "configure|config show|save": "ha config export",
     "configure|config load|commit": "ha apply FILE",
     "configure|config primitive": "ha resource create NAME AGENT",
@@ -92,15 +92,15 @@ _ANSWERS = {
     "configure|config fencing_topology": "ha fencing level",
     "configure|config rsc_defaults|op_defaults|rename|tag": "ha config edit",
     "configure|config ptest|simulate": "ha plan --file FILE",
-    "alert create|recipient": "ha alert add NAME",
+    "alert create|recipient": "ha alert add NAME --mail ADDRESS",
     "alert show|config": "ha alert list",
     "alert remove": "ha alert delete NAME",
-    "configure|config alert": "ha alert add NAME",
+    "configure|config alert": "ha alert add NAME --mail ADDRESS",
     "config backup": "ha cluster backup FILE",
     "config checkpoint": "ha config history",
     "config checkpoint diff": "ha config diff OLD NEW",
     "config checkpoint restore": "ha config restore NUMBER",
-    "property|options": "ha option",
+    "property|options": "ha option --help",
     "property|option list|show|config": "ha option list",
     "property set": "ha option set KEY=VALUE",
     "property unset": "ha option unset KEY",
@@ -130,8 +130,8 @@ ANSWERS = {
 
 
 def answer_to(words: Sequence[str], known: int) -> str | None:
-    """Return the error message for a command of which only the first `known` words exist, or None if there is none."""
+    """Return our command for one of which only the first `known` words exist, or None if there is none."""
     for length in range(min(len(words), max(map(len, ANSWERS))), known, -1):
         if answer := ANSWERS.get(tuple(words[:length])):
-            return f"No such command {words[known]!r}. Use: {answer}"
+            return answer
     return None

@@ -4,17 +4,18 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import NoReturn
 
 import click
 
 from ha import whole_file
 from ha.cli.ha.conventions import examples
+from ha.cli.ha.failure import exit_on_error
 from ha.cli.render import json_answer, terminal
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.metrics.exposition import FORMATS, render
 from ha.client.metrics.reading import read_metrics
-from ha.root import Root, RootError
+from ha.root import Root
 
 FILE_MODE = 0o644
 """The metrics file is world-readable, because the collector runs as another user."""
@@ -27,6 +28,7 @@ FILE_MODE = 0o644
               "collector, which reads files named *.prom.")  # fmt: skip
 @click.option("--format", "text_format", type=click.Choice(FORMATS),
               help="The text format (default: prometheus for a FILE named *.prom, else openmetrics).")  # fmt: skip
+@exit_on_error("ha metrics")
 def metrics(prefix: str | None, target: Path | None, text_format: str | None) -> None:
     """Write OpenMetrics text about this node and the cluster.
 
@@ -36,10 +38,7 @@ def metrics(prefix: str | None, target: Path | None, text_format: str | None) ->
 
     Exit status 0 when text was written, 73 when FILE cannot be written.
     """
-    try:
-        root = Root.choose(prefix)
-    except RootError as error:
-        _fail(str(error), Exit.USAGE)
+    root = Root.choose(prefix)
     if text_format is None:
         text_format = "prometheus" if target is not None and target.suffix == ".prom" else "openmetrics"
     found = read_metrics(root, keep_stale=True)
@@ -53,8 +52,4 @@ def metrics(prefix: str | None, target: Path | None, text_format: str | None) ->
     try:
         whole_file.replace(target, text.encode(), mode=FILE_MODE, durable=False)
     except OSError as error:
-        _fail(f"cannot write {target}: {error.strerror}", Exit.CANNOT_CREATE)
-
-
-def _fail(text: str, status: int) -> NoReturn:
-    raise SystemExit(terminal.error("ha metrics", text, status))
+        raise ClientError(Exit.CANNOT_CREATE, f"cannot write {target}: {error.strerror}") from error

@@ -11,6 +11,7 @@ from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import carry_out
 from ha.cli.ha.conventions import (
     Mode,
+    UsageError,
     Verbs,
     change_options,
     changed_values,
@@ -205,9 +206,9 @@ def _check_options(names: tuple[str, ...], remote: bool, remote_options: dict[st
     if given and not remote:
         raise click.UsageError(f"--{given[0]} needs --remote")
     if remote and is_given("--votes"):
-        raise click.UsageError("a remote node has no vote: leave out --votes")
+        raise UsageError("a remote node has no vote: ", "leave out --votes")
     if "address" in given and len(names) > 1:
-        raise click.UsageError("--address is that of one node: add the nodes one by one")
+        raise UsageError("--address is that of one node: ", "add the nodes one by one")
 
 
 @node.command(epilog=examples("ha node delete n4", "ha node delete r1"))
@@ -247,6 +248,6 @@ def _show_deletion(root: Root, name: str) -> None:
     if found is None:
         raise unknown_name("node", name, (each.name for each in listed.nodes))
     if found.member:
-        raise ClientError(Exit.ERROR, f"{name} is a member; first run `ha cluster stop` on it")
+        raise ClientError(Exit.ERROR, f"{name} is a member", "first run `ha cluster stop` on it")
     left = sum(each.votes for each in listed.nodes) - found.votes
     terminal.line(f"{name} would be deleted, with its history and attributes; {left} votes would remain")

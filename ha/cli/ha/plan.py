@@ -10,7 +10,7 @@ import click
 
 from ha.cib.language.node_names import node_key
 from ha.cli.ha import applying
-from ha.cli.ha.conventions import Mode, examples, output_option, root_option, warn_if_given
+from ha.cli.ha.conventions import Mode, UsageError, examples, output_option, root_option, warn_if_given
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.change_fields import record_plan, record_written
 from ha.cli.render.plan import show_plan
@@ -143,7 +143,7 @@ def apply(
     except DurationError as error:
         raise ClientError(Exit.USAGE, f"--timeout: {error}") from error
     if new_nodes and (secrets_only or not dry_run):
-        raise click.UsageError("--new-node needs --dry-run, and excludes --secrets-only. Add the node first")
+        raise UsageError("--new-node needs --dry-run, and excludes --secrets-only. ", "Add the node first")
     content = configuration.read(file)
     if (secrets_only or new_nodes) and not isinstance(content, Form):
         raise ClientError(Exit.DATA_ERROR, f"{file} is not YAML, which --secrets-only and --new-node need")

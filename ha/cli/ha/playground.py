@@ -40,7 +40,7 @@ class Group(click.Group):
         try:
             return super().invoke(context)
         except PlaygroundError as error:
-            sys.exit(terminal.error("ha playground", str(error), EXIT_FAILED))
+            sys.exit(terminal.error("ha playground", str(error), EXIT_FAILED, error.remedy))
 
 
 @click.group(cls=Group)

@@ -10,7 +10,7 @@ from ha.cli.ha.conventions import Mode
 from ha.cli.render import terminal
 from ha.client import changes, remote_nodes
 from ha.client.check.remote_nodes import key_findings
-from ha.client.errors import ClientError
+from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
 from ha.root import Root
 
@@ -27,8 +27,8 @@ def add_remote_node(
         if (path := remote_nodes.create_key(root)) is not None:
             show_new_key(path, name, address or name)
             if not force:
-                text = f"{name} is not added yet: copy the key, start pacemaker_remote there, and repeat this command"
-                raise ClientError(Exit.UNAVAILABLE, text)
+                remedy = "copy the key, start pacemaker_remote there, and repeat this command"
+                raise ClientError(Exit.UNAVAILABLE, f"{name} is not added yet: ", remedy)
         if not force:
             _check(root, name, address or name, port)
     carry_out(root, proposal, mode, f"added the remote node {name}")
@@ -37,16 +37,14 @@ def add_remote_node(
 def _check(root: Root, name: str, address: str, port: int | None) -> None:
     for finding in key_findings(root):
         if finding.weight == "error":
-            raise ClientError(Exit.CONFIGURATION, f"{name} is not added: {finding.what}; {finding.remedy}")
+            raise ClientError(Exit.CONFIGURATION, f"{name} is not added: {finding.what}", finding.remedy)
         terminal.warn(f"{finding.what}; {finding.remedy}")
     try:
         with terminal.progress(f"connecting to {address}"):
             remote_nodes.check_host(root, address, port)
     except ClientError as error:
-        remedy = (
-            ". With --force it is added, and fenced if no node can connect" if error.code == Exit.UNAVAILABLE else ""
-        )
-        raise ClientError(error.code, f"{name} is not added: {error}{remedy}") from error
+        remedy = "With --force it is added, and fenced if no node can connect" if error.code == Exit.UNAVAILABLE else ""
+        raise caused_by([error], f"{name} is not added: {error}{'. ' if remedy else ''}", remedy) from error
 
 
 def show_new_key(path: Path, hosts: str, example: str = "HOST") -> None:

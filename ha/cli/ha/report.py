@@ -8,9 +8,11 @@ from pathlib import Path
 import click
 
 from ha.cli.ha.conventions import warn_if_given
-from ha.cli.report.making import Wanted, fail, make
+from ha.cli.render import terminal
+from ha.cli.report.making import Wanted, make
 from ha.client.exit_codes import Exit
 from ha.client.source.durations import DurationError, parse_duration
+from ha.errors import remedy_of
 from ha.playground.layout import PlaygroundError, load
 from ha.root import Root, RootError
 
@@ -47,14 +49,11 @@ def report(
     try:
         seconds = parse_duration(since)
         roots = _playground(playground) if playground is not None else [Root.choose(prefix)]
-    except (DurationError, RootError) as error:
-        fail(str(error), Exit.USAGE)
+    except (DurationError, RootError, PlaygroundError) as error:
+        raise SystemExit(terminal.error("ha report", str(error), Exit.USAGE, remedy_of(error))) from error
     make(target, roots, Wanted(seconds, logs_only, is_of_all=not here and playground is None, hosts=hosts, given=given))
 
 
 def _playground(folder: Path) -> list[Root]:
-    try:
-        place = load(folder)
-    except PlaygroundError as error:
-        raise RootError(str(error)) from error
+    place = load(folder)
     return [place.root(node) for node in place.nodes]

@@ -95,7 +95,9 @@ def list_resources(node: str | None, as_json: bool, root: Root) -> None:
     elif found:
         _table(found)
     else:
-        terminal.line(f"no resource is active on {node}" if node else "there are no resources; see ha resource create")
+        terminal.line(
+            f"no resource is active on {node}" if node else "there are no resources; see ha resource create --help"
+        )
 
 
 def _table(found: list[ResourceStatus]) -> None:

@@ -17,6 +17,16 @@ from ha.cli.ha.failure import exit_on_error
 from ha.cli.render import json_answer, terminal
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import noting_held_writes
+from ha.errors import remedy_of
+
+
+def _remedy(error: click.ClickException) -> str:
+    """Return the remedy of a usage error. Click's own errors have one if they offer names."""
+    if getattr(error, "possibilities", None):  # of an unknown option or, in newer versions of click, command
+        return error.format_message().removeprefix(error.message).strip()
+    if isinstance(error, click.MissingParameter) and error.param and isinstance(error.param.type, click.Choice):
+        return f"Choose from: {', '.join(error.param.type.choices)}"
+    return remedy_of(error)
 
 
 @contextlib.contextmanager
@@ -25,7 +35,7 @@ def _errors_recorded() -> Iterator[None]:
     try:
         yield
     except click.ClickException as error:
-        json_answer.set_error(error.format_message(), error.exit_code)
+        json_answer.set_error(error.format_message(), error.exit_code, _remedy(error))
         raise
     except (click.Abort, EOFError, KeyboardInterrupt):
         json_answer.set_error(json_answer.INTERRUPTED, Exit.ERROR)

@@ -30,7 +30,7 @@ def main() -> int | None:
         try:
             return show(Root.choose(), **options)
         except RootError as error:
-            return terminal.error("ha", str(error), Exit.USAGE)
+            return terminal.error("ha", str(error), Exit.USAGE, error.remedy)
     # Imported here to keep click out of rmd's image, which contains this module.
     from ha.cli.ha.root_group import main as by_click
 

@@ -22,7 +22,7 @@ def show(root: Root, *, as_json: bool = False, check: bool = False, full: bool =
             status = read_status(root)
             gc.freeze()  # the process is about to exit, so the scheduler's model need not be collected
     except ClientError as error:
-        return terminal.error("ha status", str(error), error.code)
+        return terminal.error("ha status", str(error), error.code, error.remedy)
     if as_json:
         terminal.print_json(status)
     else:

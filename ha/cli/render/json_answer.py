@@ -27,11 +27,18 @@ from typing import Any, TextIO
 
 import msgspec
 
-from ha.cli.render.remedies import remedy_for
 from ha.client.exit_codes import Exit, words
 
 OPTION = "--output-as"
 INTERRUPTED = "interrupted; a change that was already written stays in effect"
+_USUAL_REMEDIES = {
+    Exit.NOT_CONNECTED: "if this node is stopped, start it: ha cluster start",
+    Exit.NO_PRIVILEGE: "run the command as root, or as a user who may do this",
+    Exit.NO_PERMISSION: "run the command as root, or as a user who may do this",
+    Exit.QUORUM: "start the missing nodes; see ha status",
+    Exit.TIMEOUT: "see ha status",
+    Exit.TRY_AGAIN: "try again later",
+}
 
 
 class _Answer:
@@ -44,7 +51,7 @@ class _Answer:
         self.document: str | None = None
         self.fields: dict[str, Any] = {}
         self.warnings: list[str] = []
-        self.error: tuple[str, int] | None = None
+        self.error: tuple[str, int, str] | None = None
         self.is_stream = False
 
     def write(self, text: str) -> None:
@@ -56,9 +63,9 @@ class _Answer:
         messages = [line for line in self.printed.getvalue().decode(errors="replace").split("\n") if line.strip()]
         report = {"messages": messages, "warnings": self.warnings, **self.fields}
         if code and (self.error is not None or self.document is None):
-            text = self.error[0] if self.error is not None else _unexplained(code)
+            text, _, remedy = self.error or (_unexplained(code), code, "")
             has_report = messages or self.warnings or self.fields.keys() - {"dry_run"}
-            self._write_value({"error": error_object(text, code), **(report if has_report else {})})
+            self._write_value({"error": error_object(text, code, remedy), **(report if has_report else {})})
         elif self.document is not None:
             self.write(self.document)
         elif not self.is_stream:
@@ -137,9 +144,10 @@ def _unexplained(code: int) -> str:
     return f"the command failed with exit code {code} ({words(code)})"
 
 
-def error_object(text: str, code: int) -> dict[str, object]:
-    """Return the value of the field `error`."""
-    return {"code": code, "text": text, "remedy": remedy_for(text, code, _answers[0].command if _answers else "ha")}
+def error_object(text: str, code: int, remedy: str) -> dict[str, object]:
+    """Return the value of the field `error`. The default remedy is the usual one for the code, or else --help."""
+    usual = _USUAL_REMEDIES.get(code, f"see {_answers[0].command if _answers else 'ha'} --help")
+    return {"code": code, "text": text, "remedy": remedy or usual}
 
 
 def is_wanted() -> bool:
@@ -180,10 +188,10 @@ def add_warning(text: str) -> None:
         answer.warnings.append(text)
 
 
-def set_error(text: str, code: int) -> None:
+def set_error(text: str, code: int, remedy: str = "") -> None:
     """Record why the command is about to exit with `code`."""
     for answer in _answers:
-        answer.error = (text, code)
+        answer.error = (text, code, remedy)
 
 
 def begin_stream() -> None:

@@ -76,9 +76,9 @@ def warn(text: str) -> None:
     line(Styled("warning: ", "warning"), text, err=True)
 
 
-def error(program: str, text: str, code: int) -> int:
-    """Print why `program` fails to standard error, and return the exit code `code`."""
-    json_answer.set_error(text, code)
+def error(program: str, text: str, code: int, remedy: str = "") -> int:
+    """Print why `program` fails to standard error, and return the exit code `code`. `remedy` is only for JSON."""
+    json_answer.set_error(text, code, remedy)
     print(f"{program}: {printable_lines(text)}", file=sys.stderr, flush=True)
     return code
 

@@ -21,6 +21,7 @@ from ha.cli.report.evidence import collect, mask_other_releases, mask_parameters
 from ha.client.exit_codes import Exit
 from ha.client.source.member_evidence import evidence_of_members
 from ha.client.source.report_archive import ArchiveError, Evidence, read_archive, write_archive, write_folder
+from ha.errors import with_remedy
 from ha.escaping import printable
 from ha.ipc.client import NotConnected
 from ha.root import Root
@@ -52,7 +53,7 @@ class Wanted(Struct, frozen=True):
 
 def make(target: str, roots: list[Root], wanted: Wanted) -> None:
     if target == "-" and json_answer.is_wanted():
-        fail("the archive and the JSON cannot both go to standard output: name a file", Exit.USAGE)
+        fail("the archive and the JSON cannot both go to standard output: ", Exit.USAGE, "name a file")
     now_s = int(time.time())
     name = time.strftime("ha-report-%Y%m%d-%H%M%S", time.gmtime(now_s))
     evidence = _gather(roots, wanted, now_s)
@@ -132,5 +133,5 @@ def _read(name: str, data: bytes) -> list[Evidence]:
         fail(f"{name}: {error}", Exit.DATA_ERROR)
 
 
-def fail(text: str, code: int) -> NoReturn:
-    raise SystemExit(terminal.error("ha report", text, code))
+def fail(text: str, code: int, remedy: str = "") -> NoReturn:
+    raise SystemExit(terminal.error("ha report", with_remedy(text, remedy), code, remedy))

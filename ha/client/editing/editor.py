@@ -56,7 +56,7 @@ class Editor:
         """Like `resource`, but refuse a single instance of a clone, such as `db:0`: no constraint can name one."""
         resource = self.resource(name)
         if ":" in name and resource.top.is_clone:
-            raise ClientError(Exit.INVALID_PARAMETER, f"{name} is an instance of a clone: name {resource.top.id}")
+            raise ClientError(Exit.INVALID_PARAMETER, f"{name} is an instance of a clone: ", f"name {resource.top.id}")
         return resource
 
     def node(self, name: str) -> str:

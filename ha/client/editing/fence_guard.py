@@ -17,6 +17,7 @@ from ha.client.editing.operations import Operations, interval_of, pairs_named, r
 from ha.client.editing.values import META
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.errors import Error
 from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.operation_rules import DEFAULT_ON_FAIL, ON_FAIL_WHEN_ENABLED, TRIAL, guard_on_fail, has_guard
 from ha.pe.view import disabled, primitives, running_nodes, view_of
@@ -87,22 +88,25 @@ def check_change(before: Element, after: Element, now_s: int) -> None:
         if (node := changed.node(failure.node.name)) is not None and _is_lost(node):
             name, effect = failure.resource_id.partition(":")[0], "fenced" if node.unclean else "put into standby"
             text = f"{name} has failed on {node.name}, and with this change the node would be {effect} for that"
-            raise ClientError(Exit.UNSAFE, f"{text}. The change is not made.\n{_way_out(name)}")
+            raise ClientError(Exit.UNSAFE, f"{text}. The change is not made.\n", _way_out(name))
     enabled = {each.xml_id for each in primitives(changed.resources) if not (each.removed or disabled(each))}
     if stopping := sorted(on_trial - enabled):
         text = f"{stopping[0]} is still active from a trial, and with this change a failed stop would fence its node"
-        raise ClientError(Exit.TRY_AGAIN, f"{text}; try again when it has stopped")
+        raise ClientError(Exit.TRY_AGAIN, text, "try again when it has stopped")
 
 
 def _is_lost(node: Node) -> bool:
     return node.unclean or node.fail_standby
 
 
-def blocked(parts: Iterable[Resource]) -> dict[str, str]:
-    """Return a message with the remedy for each of these primitives that is guarded, and blocked by a failure."""
+def blocked(parts: Iterable[Resource]) -> dict[str, Error]:
+    """Return an error for each of these primitives that is guarded, and blocked by a failure."""
     return {
-        part.xml_id: f"{part.xml_id} is blocked on {', '.join(running_nodes(part))}, where it has failed and may still "
-        f"be active. No node is fenced for it.\n{_way_out(part.xml_id)}"
+        part.xml_id: Error(
+            f"{part.xml_id} is blocked on {', '.join(running_nodes(part))}, where it has failed and may still "
+            "be active. No node is fenced for it.\n",
+            _way_out(part.xml_id),
+        )
         for part in parts
         if part.blocked and part.failed and has_guard(part.operations)
     }

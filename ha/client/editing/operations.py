@@ -51,10 +51,8 @@ class Operations:
             part for each in (primitive, self.template) if each is not None for part in each.iter("operations", "op")
         ]
         if any(part.get("id-ref") or part.get("id") in referred for part in parts):
-            text = (
-                f"{self.name} shares operations with another resource by id-ref; give it its own with: ha config edit"
-            )
-            raise ClientError(Exit.UNSAFE, text)
+            text = f"{self.name} shares operations with another resource by id-ref"
+            raise ClientError(Exit.UNSAFE, text, "give it its own with: ha config edit")
 
     def own(self) -> list[Element]:
         return self.primitive.findall("operations/op")
@@ -177,7 +175,9 @@ def _unset(operation: Element, key: str) -> bool:
     """Remove a key, or for the key "" the operation. Return False if there is no such key."""
     kind, _, name = key.partition(".")
     if key == "interval":
-        raise ClientError(Exit.USAGE, "an operation needs an interval; to remove the operation, name it without a key")
+        raise ClientError(
+            Exit.USAGE, "an operation needs an interval", "to remove the operation, name it without a key"
+        )
     if key in operation.keys():  # noqa: SIM118 - `in` on an element looks at its children
         del operation.attrib[key]
         return True
@@ -192,7 +192,7 @@ def _ordinary(operations: Operations, selected: Sequence[Element], key: str) -> 
     ordinary = [each for each in selected if role_of(each) == "unpromoted"] or selected
     if len(ordinary) > 1:
         choices = " or ".join(f"{each.get('name')}:{each.get('interval')}.{key}" for each in ordinary)
-        raise ClientError(Exit.USAGE, f"{operations.name} has several such operations; set {choices}")
+        raise ClientError(Exit.USAGE, f"{operations.name} has several such operations", f"set {choices}")
     return ordinary[0]
 
 

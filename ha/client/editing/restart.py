@@ -32,9 +32,9 @@ def restart(
     if wait:
         settle()
     if _runs(editor.reload(stopped), name, node):
-        raise ClientError(Exit.ERROR, f"{name} did not stop{where}; see ha explain {name}")
+        raise ClientError(Exit.ERROR, f"{name} did not stop{where}", f"see ha explain {name}")
     if wait and not _runs(editor.reload(), name, node if is_instance else None):  # any other resource may have moved
-        raise ClientError(Exit.ERROR, f"{name} was stopped and does not run again{where}; see ha explain {name}")
+        raise ClientError(Exit.ERROR, f"{name} was stopped and does not run again{where}", f"see ha explain {name}")
 
 
 def kept_stopped(

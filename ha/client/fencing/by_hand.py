@@ -39,13 +39,11 @@ def target(root: Root, name: str, *, must_be_lost: bool = False) -> Target:
     node = cluster.node(name)
     if node is None and name not in levels:
         raise unknown_name("node", name, [*levels, *(each.name for each in cluster.nodes)])
+    remedy = f"To fence it, run: ha fencing fence {name}"
     if must_be_lost and (view := nodes.current_view(root)) is not None and name in view.names():
-        raise ClientError(
-            Exit.UNSAFE, f"{name} is a member, so it is not off. To fence it, run: ha fencing fence {name}"
-        )
+        raise ClientError(Exit.UNSAFE, f"{name} is a member, so it is not off. ", remedy)
     if must_be_lost and node is not None and node.is_remote_kind and node.online and not node.unclean:
-        text = f"{name} is connected, so it is not off. To fence it, run: ha fencing fence {name}"
-        raise ClientError(Exit.UNSAFE, text)
+        raise ClientError(Exit.UNSAFE, f"{name} is connected, so it is not off. ", remedy)
     resources = tuple(each.xml_id for each in node.running if each.is_primitive) if node is not None else ()
     return Target(name, levels.get(name, []), resources, cluster.fence_action)
 

@@ -88,7 +88,7 @@ def delete_levels(root: Root, target: str, index: int | None = None) -> Proposal
     doomed = _levels_of(cib, target, index)
     if not doomed:
         which = "levels" if index is None else f"level {index}"
-        raise ClientError(Exit.NO_SUCH_OBJECT, f"{target} has no fencing {which}; see ha fencing level")
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"{target} has no fencing {which}", "see ha fencing level")
     for topology in cib.iterfind("configuration/fencing-topology"):
         topology[:] = [each for each in topology if each not in doomed]
     return proposer.propose(configuration=cib.find("configuration"))

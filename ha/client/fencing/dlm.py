@@ -38,7 +38,9 @@ REVIEW_S = 2
 def name_of(nodes: Nodes, node_id: int) -> str:
     """Return the name of the node with this corosync id. Raises ClientError."""
     if nodes.cluster_layer != "corosync":
-        raise ClientError(Exit.CONFIGURATION, "DLM needs the cluster on corosync: set cluster_layer corosync in ha.cf")
+        raise ClientError(
+            Exit.CONFIGURATION, "DLM needs the cluster on corosync: ", "set cluster_layer corosync in ha.cf"
+        )
     for line in nodes.nodes:
         if line.node_id == node_id:
             return line.node

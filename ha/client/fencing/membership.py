@@ -11,7 +11,7 @@ from msgspec import Struct
 from ha.ccm.msg import GoingOn, GoOnWithout
 from ha.cib.language.node_names import node_key
 from ha.client import nodes
-from ha.client.errors import ClientError
+from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
 from ha.client.fencing.requests import confirm
 from ha.client.source.names import unknown_name
@@ -54,8 +54,8 @@ def go_on_without(root: Root, names: Iterable[str]) -> Remaining:
     deadline = time.monotonic() + AGREE_TIMEOUT_S
     while not _ask_ccm(root, GoOnWithout(nodes=lost)).done:
         if time.monotonic() >= deadline:
-            text = "not all remaining nodes have agreed yet; a node that cannot write its CIB does not. Try again"
-            raise ClientError(Exit.ERROR, text)
+            text = "not all remaining nodes have agreed yet; a node that cannot write its CIB does not. "
+            raise ClientError(Exit.ERROR, text, "Try again")
         time.sleep(POLL_S)
     view = nodes.current_view(root)
     deleted = tuple(name for name in lost if view is not None and name not in view.votes)
@@ -64,13 +64,13 @@ def go_on_without(root: Root, names: Iterable[str]) -> Remaining:
             nodes.delete(root, name, retried=(Exit.ERROR,))  # the DC refuses until it knows that the node is down
         except ClientError as error:
             if error.code != Exit.NO_SUCH_OBJECT:
-                text = f"the cluster has quorum, but {name} is still in the CIB ({error}); run: ha node delete {name}"
-                raise ClientError(error.code, text) from error
+                text = f"the cluster has quorum, but {name} is still in the CIB ({error})"
+                raise caused_by([error], text, f"run: ha node delete {name}") from error
     return Remaining(tuple(view.names()) if view else (root.node_name(),), deleted)
 
 
 def _ask_ccm(root: Root, request: GoOnWithout) -> GoingOn:
     answer = ask(root, "ccm", GoingOn, lambda _: request)
     if answer.refused:
-        raise ClientError(Exit.ERROR, answer.refused)
+        raise ClientError(Exit.ERROR, answer.refused).quoting([answer.remedy])
     return answer

@@ -53,12 +53,17 @@ def fence(
     def probe(number: str) -> GetFenceHistory:
         return GetFenceHistory(request_id=number, target=target)
 
-    unknown = f"{target} may still be fenced; see: ha fencing history"
+    unknown = (f"{target} may still be fenced", "see: ha fencing history")
     answer = ask_while_responsive(root, "stonithd", Fenced, request, probe, if_unanswered=unknown, program=program)
     if not answer.ok:
-        code = Exit.NO_SUCH_OBJECT if answer.reason.startswith("none of ") else Exit.ERROR
+        code = Exit.NO_SUCH_OBJECT if _has_no_device(answer) else Exit.ERROR
         raise ClientError(code, f"{target} was not fenced ({action}): {answer.reason}")
     return answer
+
+
+def _has_no_device(answer: Fenced) -> bool:
+    """The stonithd of release 0.3.0 or earlier does not send the field, so its reason decides."""
+    return answer.reason.startswith("none of ") if answer.has_no_device is None else answer.has_no_device
 
 
 def confirm(root: Root, node: str, *, timeout_ms: int = ASK_TIMEOUT_MS, program: str = "ha") -> None:

@@ -137,7 +137,7 @@ def edit_between(before: bytes, after: bytes) -> Edit:
         _copy_version_attributes(old.root, new.root)
         diff = diff_of(old, new)
         if diff is None:
-            raise PlanError(Exit.DATA_ERROR, "cannot express the change as a patch: give the changed elements ids")
+            raise PlanError(Exit.DATA_ERROR, "cannot express the change as a patch: ", "give the changed elements ids")
         if diff.find("change") is None:
             return Edit(revision, "", before)
         if any(_is_status(change) for change in diff.iterchildren("change")):

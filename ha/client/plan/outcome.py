@@ -31,6 +31,8 @@ class Failure(msgspec.Struct, frozen=True):
     resource: str
     text: str
     """A sentence that names the resource."""
+    remedy: str = ""
+    """The advice with which `text` ends, if any."""
 
 
 class Outcome(msgspec.Struct, frozen=True):
@@ -103,7 +105,8 @@ def outcome_of(plan: Plan, cluster: Cluster, seconds: float, wanted: Iterable[st
         if nodes and all(each.removed for each in known):
             failures.append(Failure(name, f"{name} is deleted but still runs on {', '.join(nodes)}"))
         elif not nodes and name in expected:
-            failures.append(Failure(name, f"{name} is not running; for the reason, run: ha explain {name}"))
+            remedy = f"for the reason, run: ha explain {name}"
+            failures.append(Failure(name, f"{name} is not running; {remedy}", remedy))
         elif not nodes and name in edited and not known[0].removed and not view.disabled(known[0]):
             stopped.append(name)
     found = deviations(plan, cluster, {failure.resource for failure in failures})

@@ -186,5 +186,6 @@ def _require_stops(running: dict[str, list[str]], steps: Iterable[Step]) -> None
             raise PlanError(
                 Exit.UNSAFE,
                 f"cannot delete {name}: it runs on {', '.join(nodes)} and the cluster cannot stop it, because it is "
-                f"unmanaged, in maintenance or blocked. For details, run: ha explain {name}",
+                f"unmanaged, in maintenance or blocked. ",
+                f"For details, run: ha explain {name}",
             )

@@ -27,9 +27,9 @@ FREE_TEXTS = ("value", "description", "options", "run-command")
 """The attributes of a configuration that may hold a secret."""
 
 _YAML_PAIR = re.compile(r"""(?<![\w-])([\w-]+)["']?: +(?=["']?[*!&]?([^\s,}"']+))""")
-_NO_SOURCES = "a secret cannot come from a file or the environment over HTTP; run cibsecret or ha apply on a node"
-_NOTHING_STORED = f"the mask {MASK} stands for no stored value here; write the whole value"
-_AMBIGUOUS = f"the mask {MASK} stands for one of several recipients that look alike; write the whole value"
+_NO_SOURCES = "a secret cannot come from a file or the environment over HTTP", "run cibsecret or ha apply on a node"
+_NOTHING_STORED = f"the mask {MASK} stands for no stored value here", "write the whole value"
+_AMBIGUOUS = f"the mask {MASK} stands for one of several recipients that look alike", "write the whole value"
 
 
 def masked(cib: Element, declared: Collection[str]) -> Element:
@@ -94,8 +94,8 @@ def merge_remote(form: Form, cib: Element, catalog: Catalog, declared: Collectio
     """
     shown = masked(cib, declared)
     merged = merge(form, shown, catalog)
-    mistakes = [Mistake(secret.place, _NO_SOURCES) for secret in merged.secrets]
-    mistakes += (Mistake(_place(merged, each, form), _AMBIGUOUS) for each in _ambiguous(merged.configuration, shown))
+    mistakes = [Mistake(secret.place, *_NO_SOURCES) for secret in merged.secrets]
+    mistakes += (Mistake(_place(merged, each, form), *_AMBIGUOUS) for each in _ambiguous(merged.configuration, shown))
     stored = {
         _identity(element, attribute): (text, seen)
         for (element, attribute, text), (_, _, seen) in zip(_free_texts(cib), _free_texts(shown), strict=True)
@@ -108,7 +108,7 @@ def merge_remote(form: Form, cib: Element, catalog: Catalog, declared: Collectio
         elif real is not None and text in (seen, MASK):
             element.set(attribute, real)
         elif attribute == "value" or real != seen:
-            mistakes.append(Mistake(_place(merged, element, form), _NOTHING_STORED))
+            mistakes.append(Mistake(_place(merged, element, form), *_NOTHING_STORED))
     if mistakes:
         raise FormError(*mistakes[:MAX_MISTAKES])
     return merged

@@ -227,7 +227,7 @@ def shadow_file(name: str) -> Path:
     The folder is the one that crmsh uses: CIB_shadow_dir, or Pacemaker's folder (for root, if it exists), or TMPDIR.
     """
     if not name or "/" in name or "\0" in name:
-        raise SourceError(Exit.USAGE, f"{name!r} cannot name a shadow copy: use letters and digits")
+        raise SourceError(Exit.USAGE, f"{name!r} cannot name a shadow copy: ", "use letters and digits")
     if folder := os.environ.get("CIB_shadow_dir"):
         return Path(folder) / f"shadow.{name}"
     if os.getuid() == 0 and os.path.isdir(PACEMAKER_CIB_FOLDER):
@@ -251,7 +251,7 @@ def chosen_file(*, shadow: bool = True) -> Path | None:
 def require_local_cluster() -> None:
     """Raise SourceError (102) if CIB_server or CIB_port addresses another cluster."""
     if refusal := other_cluster_refusal():
-        raise SourceError(Exit.NOT_CONNECTED, refusal)
+        raise SourceError(Exit.NOT_CONNECTED, str(refusal)) from refusal
 
 
 def open_cib(root: Root, program: str, timeout_ms: int | None = None, *, shadow: bool = True) -> CibSource:

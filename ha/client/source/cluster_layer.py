@@ -17,23 +17,26 @@ from ha.rmd.io.mode import cluster_layer
 from ha.root import Root
 
 CHANGING_KEYS = (
-    "the keys belong to corosync, and authkeys is not used. To make corosync's first key, run `corosync-keygen`; "
-    "to change it on all nodes, run: ha keys rotate"
+    "the keys belong to corosync, and authkeys is not used. ",
+    "To make corosync's first key, run `corosync-keygen`; to change it on all nodes, run: ha keys rotate",
 )
 _RELOAD = "the nodelist of corosync.conf on every node, and run `corosync-cfgtool -R`"
 
 
-def adding_node(name: str) -> str:
-    return (
-        f"the node list belongs to corosync. Add {name} to {_RELOAD}; then run `ha cluster join --from NODE` on it. "
-        f"Or run: pcs cluster node add {name}"
+def adding_node(name: str) -> ClientError:
+    return ClientError(
+        Exit.UNIMPLEMENTED,
+        "the node list belongs to corosync. ",
+        f"Add {name} to {_RELOAD}; then run `ha cluster join --from NODE` on it. Or run: pcs cluster node add {name}",
     )
 
 
-def deleting_node(name: str) -> str:
-    return (
-        f"{name} is in corosync's node list. Stop the cluster and corosync on it, remove it from {_RELOAD}; "
-        f"then repeat this command. Or run: pcs cluster node remove {name}"
+def deleting_node(name: str) -> ClientError:
+    return ClientError(
+        Exit.ERROR,
+        f"{name} is in corosync's node list. ",
+        f"Stop the cluster and corosync on it, remove it from {_RELOAD}; "
+        f"then repeat this command. Or run: pcs cluster node remove {name}",
     )
 
 
@@ -41,10 +44,10 @@ def is_corosync(root: Root) -> bool:
     return cluster_layer(root) == "corosync"
 
 
-def refuse_on_corosync(root: Root, text: str) -> None:
-    """Raise ClientError (3) with `text` if the node's cluster layer is corosync."""
+def refuse_on_corosync(root: Root, refusal: tuple[str, str]) -> None:
+    """Raise ClientError (3) with this text and remedy if the node's cluster layer is corosync."""
     if is_corosync(root):
-        raise ClientError(Exit.UNIMPLEMENTED, text)
+        raise ClientError(Exit.UNIMPLEMENTED, *refusal)
 
 
 def node_settings(root: Root) -> HaCf:
@@ -52,7 +55,7 @@ def node_settings(root: Root) -> HaCf:
     try:
         return node_config.load(root)
     except HaCfError as error:
-        raise ClientError(Exit.CONFIGURATION, "\n".join(error.problems)) from error
+        raise ClientError(Exit.CONFIGURATION, str(error)) from error
 
 
 def node_ids(root: Root, program: str = "ha") -> dict[str, int]:

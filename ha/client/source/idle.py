@@ -53,7 +53,7 @@ def await_idle(
                 if not isinstance(state, State) or not state.is_backing_off:
                     active_at = time.monotonic()
                 elif unless_stalled and time.monotonic() - active_at > STALLED_AFTER_S:
-                    raise Stalled(Exit.ERROR, f"the cluster cannot finish: {'; '.join(state.waits)}. See ha status")
+                    raise Stalled(Exit.ERROR, f"the cluster cannot finish: {'; '.join(state.waits)}. ", "See ha status")
             if while_busy is not None:
                 while_busy()
             time.sleep(EVERY_S)

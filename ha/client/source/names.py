@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.config.spelling import nearest
+from ha.config.spelling import did_you_mean, nearest
 
 MAX_LISTED = 10
 
@@ -17,7 +17,7 @@ def unknown_name(kind: str, name: str, known: Iterable[str]) -> ClientError:
     names = list(dict.fromkeys(known))
     text = f"{kind} {name!r} is not configured"
     if like := nearest(name, names):
-        text += f"; did you mean {like!r}?"
-    elif 0 < len(names) <= MAX_LISTED:
+        return ClientError(Exit.NO_SUCH_OBJECT, text, did_you_mean(like))
+    if 0 < len(names) <= MAX_LISTED:
         text += f"; the {kind}s are: {', '.join(names)}"
     return ClientError(Exit.NO_SUCH_OBJECT, text)

@@ -78,7 +78,7 @@ def find_node(cib: CibSource, name: str, *, in_status: bool = False) -> KnownNod
         }
         if (spelling := find_node_name(name, known)) is not None:
             return known[spelling]
-    raise SourceError(Exit.NO_SUCH_OBJECT, f"node {name!r} is not configured; see crm_node --list")
+    raise SourceError(Exit.NO_SUCH_OBJECT, f"node {name!r} is not configured", "see crm_node --list")
 
 
 def target_node(given: str | None) -> str | None:

@@ -83,8 +83,8 @@ class Pairs:
         """Update the one pair that matches, or create it. `found` is the result of `find`, if the caller has it."""
         found = self.find(name, set_id, pair_id) if found is None else found
         if len(found) > 1:
-            text = f"{name} is set several times ({listed(found)}); choose one with crm_attribute --id"
-            raise SourceError(Exit.MULTIPLE, text)
+            text = f"{name} is set several times ({listed(found)})"
+            raise SourceError(Exit.MULTIPLE, text, "choose one with crm_attribute --id")
         if found:
             self.update(found[0], value)
         else:

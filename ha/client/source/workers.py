@@ -35,11 +35,11 @@ def ask(
 
 def ask_while_responsive(
     root: Root, worker: str, kind: type[T], request: Callable[[str], Message], probe: Callable[[str], Message], *,
-    if_unanswered: str, program: str = "ha",
+    if_unanswered: tuple[str, str], program: str = "ha",
 ) -> T:  # fmt: skip
     """Like `ask`, for a request whose duration only the worker knows: wait for as long as it answers each `probe`.
 
-    `if_unanswered` is added to the error if the worker dies or hangs after the request was sent.
+    `if_unanswered` is the consequence and the remedy, for the error if the worker dies or hangs after the request.
     """
     with _connected(root, worker, program, CONNECT_TIMEOUT_MS) as link:
         request_id = link.new_request_id()
@@ -50,7 +50,7 @@ def ask_while_responsive(
                 answer = link.receive(ASK_TIMEOUT_MS if is_probing else PROBE_INTERVAL_MS)
             except NotConnected as error:
                 if is_probing or not isinstance(error, TimedOut):
-                    raise type(error)(f"{error}: {if_unanswered}") from error
+                    raise type(error)(f"{error}: {if_unanswered[0]}", if_unanswered[1]) from error
                 link.send(probe(link.new_request_id()))
                 is_probing = True
                 continue

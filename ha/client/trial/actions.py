@@ -87,8 +87,8 @@ class Members:
     def require(self, node: str) -> None:
         """Raise ClientError if the node cannot report its results."""
         if node in self.gaps:
-            text = f"{node} cannot report the results of a trial ({self.gaps[node]}); choose another node with --node"
-            raise ClientError(Exit.UNAVAILABLE, text)
+            text = f"{node} cannot report the results of a trial ({self.gaps[node]})"
+            raise ClientError(Exit.UNAVAILABLE, text, "choose another node with --node")
 
 
 def _obstacle(part: Resource, node: Node) -> str:

@@ -22,6 +22,7 @@ from ha.client.proposals import enumerate_names
 from ha.client.trial import settings
 from ha.client.trial.settings import Claim, Setup
 from ha.config.form.export import configuration_of
+from ha.errors import with_remedy
 from ha.pe import view
 from ha.pe.core.configuration.operations import is_fencing_class
 from ha.pe.explain.account import node_account
@@ -56,8 +57,8 @@ def ended_claims(root: Root, configuration: Element, resource: Resource) -> set[
         if is_alive(root, resource.cluster, claim):
             raise ClientError(
                 Exit.TRY_AGAIN,
-                f"{resource.outermost.id} is on trial, by process {claim.pid} on {claim.node}; try again when that "
-                f"has ended. If it was killed, the trial ends within {settings.LEASE_S} s",
+                f"{resource.outermost.id} is on trial, by process {claim.pid} on {claim.node}",
+                f"try again when that has ended. If it was killed, the trial ends within {settings.LEASE_S} s",
             )
     return found
 
@@ -66,7 +67,7 @@ def setup_for(root: Root, cib: Element, resource: Resource) -> Setup:
     """Return the setup, still without a node, if the resource is of a kind and in a state that allows a trial."""
     name, parts, primitives = resource.xml_id, list(view.instances(resource)), primitive_ids(resource)
     if any(map(is_fencing_class, parts)):
-        raise ClientError(Exit.USAGE, f"{name} is a fence device; to test it, run: ha fencing drill {name}")
+        raise ClientError(Exit.USAGE, f"{name} is a fence device", f"to test it, run: ha fencing drill {name}")
     if resource.outermost.is_bundle or any(
         each.is_remote_connection or each.launcher is not None or "remote-node" in each.meta for each in parts
     ):
@@ -78,10 +79,10 @@ def setup_for(root: Root, cib: Element, resource: Resource) -> Setup:
     require_unblocked(parts, Exit.UNSAFE)
     if not all(each.managed for each in parts):
         raise ClientError(
-            Exit.UNSATISFIED, f"cannot try {name}: it is blocked, unmanaged or in maintenance; see ha status"
+            Exit.UNSATISFIED, f"cannot try {name}: it is blocked, unmanaged or in maintenance", "see ha status"
         )
     if not resource.cluster.quorate and resource.cluster.options.no_quorum_policy != "ignore":
-        raise ClientError(Exit.QUORUM, f"cannot try {name}: this partition has no quorum; see ha status")
+        raise ClientError(Exit.QUORUM, f"cannot try {name}: this partition has no quorum", "see ha status")
     if not is_abandoned:
         require_disabled(name, parts)
     placed = resource.outermost.id if resource.outermost.is_clone else resource.id
@@ -92,13 +93,13 @@ def require_disabled(name: str, parts: list[Resource]) -> None:
     nodes = enumerate_names(node.name for each in parts for node in each.active if not each.failed)
     if nodes or parse_role(parts[0].meta.get("target-role")) is not Role.STOPPED:
         state = f"running on {nodes}" if nodes else "enabled"
-        text = f"{name} is {state}, and only a stopped resource can be tried; first run: ha resource stop {name}"
-        raise ClientError(Exit.UNSAFE, text)
+        text = f"{name} is {state}, and only a stopped resource can be tried"
+        raise ClientError(Exit.UNSAFE, text, f"first run: ha resource stop {name}")
 
 
 def require_unblocked(parts: list[Resource], code: int) -> None:
     if blocked := fence_guard.blocked(parts):
-        raise ClientError(code, "\n".join(blocked.values()))
+        raise ClientError(code, "\n".join(map(str, blocked.values()))).quoting(each.remedy for each in blocked.values())
 
 
 def allowed_nodes(cib: Element, setup: Setup) -> list[tuple[Resource, Node]]:
@@ -153,7 +154,7 @@ def _place_on(root: Root, cib: Element, claim: Claim, setup: Setup) -> tuple[Set
         if not step.is_minor and configured_name(step.resource) not in setup.primitives
     ]:
         text = f"cannot try {setup.placed} on {setup.node}: the cluster would also {enumerate_names(effects)}"
-        raise ClientError(Exit.UNSAFE, f"{text}; see ha constraint list {setup.placed}")
+        raise ClientError(Exit.UNSAFE, text, f"see ha constraint list {setup.placed}")
     return setup, plan
 
 
@@ -165,14 +166,14 @@ def _judged(cib: Element, claim: Claim, setup: Setup) -> Judgement:
 
 def _no_start(judged: Judgement, claim: Claim, setup: Setup) -> ClientError:
     """Return the error for a resource that would not start, with the causes other than the trial's own ban."""
-    causes = [
-        "; ".join(filter(None, (sentence(part.xml_id, cause), cause.remedy)))
+    causes = {
+        with_remedy(sentence(part.xml_id, cause), cause.remedy): cause.remedy
         for part in parts_of(judged.cluster, setup.primitives)
         for cause in root_causes(judged, part)
         if claim.id not in cause.text and (not setup.node or not cause.nodes or setup.node in cause.nodes)
-    ]
+    }
     if not causes and (node := judged.cluster.node(setup.node)) is not None:
         account = node_account(judged, parts_of(judged.cluster, setup.primitives)[0], node)
-        causes = [each.reason for each in account.terms if each.score.startswith("-")] or [account.reason]
+        causes = {each.reason: "" for each in account.terms if each.score.startswith("-")} or {account.reason: ""}
     text = f"cannot try {setup.placed}: the cluster would not start it" + (f" on {setup.node}" if setup.node else "")
-    return ClientError(Exit.UNSATISFIED, "\n  ".join(dict.fromkeys((text, *causes))))
+    return ClientError(Exit.UNSATISFIED, "\n  ".join((text, *causes))).quoting(causes.values())

@@ -112,7 +112,7 @@ class Trial:
             self._poll()
             if self._clock.monotonic() > deadline:
                 nodes = enumerate_names(sorted(node for _, node in awaited))
-                raise ClientError(Exit.TIMEOUT, f"no result of the validation has come from {nodes}; see ha status")
+                raise ClientError(Exit.TIMEOUT, f"no result of the validation has come from {nodes}", "see ha status")
 
     def _start(self, members: Members) -> None:
         unplaced = self.setup
@@ -139,7 +139,9 @@ class Trial:
                 self._forget_failures()
             if nodes := self._active_nodes():
                 planning.require_unblocked(self._parts(), Exit.ERROR)
-                raise ClientError(Exit.ERROR, f"{self._name} has not stopped on {nodes}; see ha explain {self._name}")
+                raise ClientError(
+                    Exit.ERROR, f"{self._name} has not stopped on {nodes}", f"see ha explain {self._name}"
+                )
             self._write(
                 partial(changes.plan_edit, self._root, lambda cib: settings.clear(configuration_of(cib), self._id))
             )
@@ -155,7 +157,7 @@ class Trial:
         expected = ((action, name) for action in ("start", "monitor", "stop") for name in self.setup.primitives)
         if missing := [f"{action} of {name}" for action, name in expected if (action, name) not in done]:
             text = f"the trial is incomplete: {self.setup.node} has reported no {enumerate_names(missing)}"
-            raise ClientError(Exit.ERROR, f"{text}. {self._name} is stopped; see ha status")
+            raise ClientError(Exit.ERROR, f"{text}. {self._name} is stopped", "see ha status")
 
     def _failed(self) -> list[str]:
         """Describe the failed actions. A failed probe does not count on a node that may not run the resource."""
@@ -183,7 +185,7 @@ class Trial:
             raise ClientError(Exit.NOT_CONNECTED, str(error)) from error
         if not is_idle:
             text = f"the cluster was still busy after {self._timeout_s:g} s, so the trial is given up"
-            raise ClientError(Exit.TIMEOUT, f"{text}. {self._name} stays disabled; see ha status")
+            raise ClientError(Exit.TIMEOUT, f"{text}. {self._name} stays disabled", "see ha status")
         self._poll(renews=False)
 
     def _poll(self, *, renews: bool = True) -> None:
@@ -218,7 +220,9 @@ class Trial:
     def _claimed_cib(self) -> Element:
         cib = changes.current_cib(self._root)
         if all(each.id != self._id for each in settings.claims(configuration_of(cib), self.setup.primitives)):
-            raise ClientError(Exit.ERROR, f"another change has ended the trial of {self._name}; see ha config history")
+            raise ClientError(
+                Exit.ERROR, f"another change has ended the trial of {self._name}", "see ha config history"
+            )
         return cib
 
     def _editor(self) -> Editor:

@@ -17,6 +17,7 @@ from ha.config.convert.model import Conversion, ConversionError, Remarks
 from ha.corosync.model.conf import CorosyncConfError, Section, Setting, parse_leniently
 from ha.corosync.model.keys import DEFAULT_COEFFICIENT_MS, DEFAULT_TOKEN_MS, is_address, token_in_effect_ms
 from ha.directives import Directive
+from ha.errors import Error
 from ha.escaping import printable
 from ha.heartbeat.model.directives import REPLACED_ON_COROSYNC, is_node_name
 from ha.heartbeat.model.ha_cf import MAX_NAME_LENGTH, MAX_NODES, HaCfError
@@ -89,7 +90,7 @@ class _Converter:
     def __init__(self, root: Section, filename: str, surroundings: Surroundings) -> None:
         self.root, self.filename, self.surroundings = root, filename, surroundings
         self.remarks = Remarks()
-        self.problems: list[str] = []
+        self.problems: list[str | Error] = []
         self.totem = root.merged("totem")
         self.origins: dict[str, int] = {}
         """For a line of ha.cf, the line of corosync.conf that it comes from."""
@@ -151,7 +152,7 @@ class _Converter:
         sections = list(nodelist.all("node"))
         if not sections:
             self.problems.append(
-                f"{self.filename}: the nodelist is missing: add one, because ha.cf must list the nodes"
+                Error(f"{self.filename}: the nodelist is missing: ", "add one, because ha.cf must list the nodes")
             )
         if len(sections) > MAX_NODES:
             self.problems.append(f"{self.where(sections[MAX_NODES].line)}: more than {MAX_NODES} nodes")
@@ -175,7 +176,9 @@ class _Converter:
         if not name:
             name = section.get("ring0_addr")
             if not name or is_address(name):
-                self.problems.append(f"{self.where(section.line)}: a node without a name: add `name: NAME` (uname -n)")
+                self.problems.append(
+                    Error(f"{self.where(section.line)}: a node without a name: ", "add `name: NAME` (uname -n)")
+                )
                 return _Node("", 1, {}, section.line)
             self.remarks.changed(self.where(section.line), f"this node has no name: using {name}",
                                  "check that `uname -n` prints this name on the node")  # fmt: skip
@@ -201,7 +204,7 @@ class _Converter:
             return word
         found = self.surroundings.resolve(word)
         if found is None:
-            self.problems.append(f"{where}: cannot resolve {word}: write its IP address instead")
+            self.problems.append(Error(f"{where}: cannot resolve {word}: ", "write its IP address instead"))
             return None
         self.remarks.changed(where, f"{word} currently resolves to {found}; ha.cf uses that address")
         return found
@@ -250,7 +253,7 @@ class _Converter:
                     self.remarks.changed(self.where(section.line), f"all rings broadcast on port {broadcast_port}")
                 lines.append(self._directive(section.line, "bcast", self._interface(ring)))
             elif not section.get("mcastaddr"):
-                self.problems.append(f"{self.where(section.line)}: transport udp without mcastaddr: add it")
+                self.problems.append(Error(f"{self.where(section.line)}: transport udp without mcastaddr: ", "add it"))
             else:
                 kind = "mcast6" if ":" in section.get("mcastaddr") else "mcast"
                 words = (kind, self._interface(ring), section.get("mcastaddr"), port, ttl, 0)
@@ -333,10 +336,10 @@ class _Converter:
                 self.remarks.changed(
                     self.where(logging.line_of(key)),
                     f"logging.{key} is ignored: logd writes the cluster's log",
-                    "see `ha log`",
+                    "see `ha log --help`",
                 )
             elif key not in _LOGGING:
-                self._report_lost(logging, key, "see `ha log` for the log's location and level")
+                self._report_lost(logging, key, "see `ha log --help` for the log's location and level")
         for section in logging.sections:
             if not all(_changes_nothing(section, key) for key in section.settings):
                 self.remarks.lost(self.where(section.line), f"logging.{section.name}")

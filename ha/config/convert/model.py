@@ -3,13 +3,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import Literal, TypeAlias
 
 from lxml import etree
 from msgspec import Struct
 
 from ha.cib.language.parse import line_of
+from ha.errors import Mistakes
 
 Weight: TypeAlias = Literal["lost", "changed"]
 """"lost": the result lacks the setting and its effect. "changed": it has another form, or should be reviewed."""
@@ -66,9 +66,5 @@ class Conversion(Struct, frozen=True):
         return not any(remark.weight == "lost" for remark in self.remarks)
 
 
-class ConversionError(ValueError):
+class ConversionError(Mistakes):
     """The input cannot be used at all. `problems` lists every mistake, with its place."""
-
-    def __init__(self, problems: Iterable[str]) -> None:
-        self.problems = tuple(problems)
-        super().__init__("\n".join(self.problems))

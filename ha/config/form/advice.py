@@ -37,7 +37,7 @@ def complete_agent(draft: Draft, old: Element | None, catalog: Catalog | None) -
         try:
             agent = catalog.resolve(name)
         except AgentError as error:
-            yield Mistake(place, str(error))
+            yield Mistake(place, error.text, error.remedy)
             return
     del draft.attributes["type"]  # so that it comes last
     for attribute, value in (("class", agent.agent_class), ("provider", agent.provider), ("type", agent.type)):

@@ -51,7 +51,7 @@ class _Shipped(Field):
             return
         for other in (*self.keys, "path", "select", "recipients"):
             if other != agent and other in entries:
-                entries[other].complain(f"'{other}' cannot stand beside '{agent}'; write a second alert")
+                entries[other].complain(f"'{other}' cannot stand beside '{agent}'", "write a second alert")
         draft.set("path", SHIPPED_PATHS[agent], entries[agent].place)
         _SELECT.read({"select": Item(Node({"attributes": Node(NO_EVENTS)}), draft.place, [])}, draft)
         for item in entries[agent].items():

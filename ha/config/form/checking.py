@@ -49,7 +49,7 @@ def check(root: Element, old_root: Element, origins: Mapping[Element, Draft], so
     stored = guard.breaches(old_root) if beyond_schema else {}
     for refusal in (each for key, each in beyond_schema.items() if key not in stored):
         draft = origins.get(elements[refusal.line])
-        yield Mistake(Place(source) if draft is None else draft.place, refusal.rule)
+        yield Mistake(Place(source) if draft is None else draft.place, refusal.text, refusal.remedy)
 
 
 def _deletions(root: Element, old_root: Element, missing: set[str], source: str) -> Iterator[Mistake]:
@@ -59,9 +59,8 @@ def _deletions(root: Element, old_root: Element, missing: set[str], source: str)
     if missing.intersection(deleted):
         yield Mistake(
             Place(source),
-            f"the file would delete {listed(deleted)}, because a section of the file replaces "
-            "that of the cluster. To add a resource, add it to the output of 'ha config export', or run "
-            "'ha resource create'",
+            f"the file would delete {listed(deleted)}, because a section of the file replaces that of the cluster. ",
+            "To add a resource, add it to the output of 'ha config export', or run 'ha resource create NAME AGENT'",
         )
 
 
@@ -97,7 +96,7 @@ def _dangling(root: Element, element: Element, wanted: str, origins: Mapping[Ele
         *_, entry, section, _, _ = [element, *element.iterancestors()]
         return Mistake(
             Place(source),
-            f"cannot delete {wanted}: {describe(entry)} refers to it, and the file does not change <{section.tag}>; "
+            f"cannot delete {wanted}: {describe(entry)} refers to it, and the file does not change <{section.tag}>",
             "add that section to the file, without the reference",
         )
     name = next(name for name, value in reversed(draft.attributes.items()) if value == wanted)
@@ -110,7 +109,7 @@ def _dangling(root: Element, element: Element, wanted: str, origins: Mapping[Ele
     else:
         noun, tags = "resource", [*RESOURCE_TAGS, "tag"]
     hint = suggestion(wanted, (each.get("id", "") for each in root.iter(*tags)), or_list=False)
-    return Mistake(draft.places.get(name, draft.place), f"unknown {noun} {quoted(wanted)}{hint}")
+    return Mistake(draft.places.get(name, draft.place), f"unknown {noun} {quoted(wanted)}", hint)
 
 
 def _breach(root: Element, origins: Mapping[Element, Draft], source: str) -> Iterator[Mistake]:

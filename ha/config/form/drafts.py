@@ -74,8 +74,8 @@ class Item:
         self.place = place
         self._mistakes = mistakes
 
-    def complain(self, text: str) -> None:
-        self._mistakes.append(Mistake(self.place, text))
+    def complain(self, text: str, remedy: str = "") -> None:
+        self._mistakes.append(Mistake(self.place, text, remedy))
         if len(self._mistakes) >= MAX_MISTAKES:
             raise FormError(*self._mistakes)
 
@@ -88,9 +88,9 @@ class Item:
         if isinstance(self.value, str):
             return self.value
         if self.value is None:
-            self.complain('the value is missing; write "" for empty text, and quote text that has a comma or #')
+            self.complain("the value is missing", 'write "" for empty text, and quote text that has a comma or #')
         else:
-            self.complain(f"expected one value, found {self._found()}; quote text that begins with '[' or '{{'")
+            self.complain(f"expected one value, found {self._found()}", "quote text that begins with '[' or '{'")
         return ""
 
     def entries(self, known: Collection[str] | None = None, *, with_nulls: bool = False) -> dict[str, Item]:
@@ -107,7 +107,7 @@ class Item:
         for key, node in self.value.items():
             item = Item(node, Place(self.place.source, node.line, prefix + shortened(key)), self._mistakes)
             if known is not None and key not in known:
-                item.complain(f"unknown key {quoted(key)}{unusual_character_note(key)}{suggestion(key, known)}")
+                item.complain(f"unknown key {quoted(key)}{unusual_character_note(key)}", suggestion(key, known))
             elif with_nulls or item.blank != "null":
                 entries[key] = item
         return entries

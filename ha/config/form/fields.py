@@ -50,7 +50,7 @@ def record_of(properties: JsonSchema) -> JsonSchema:
 
 def cannot_export(element: Element, reason: str) -> FormError:
     return FormError(
-        Mistake(Place(""), f"cannot write {describe(element)} as YAML: {reason}; correct it with cibadmin")
+        Mistake(Place(""), f"cannot write {describe(element)} as YAML: {reason}", "correct it with cibadmin")
     )
 
 

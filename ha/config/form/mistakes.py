@@ -7,7 +7,8 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from ha.config.spelling import nearest, with_suggestion
+from ha.config.spelling import did_you_mean, nearest
+from ha.errors import with_remedy
 from ha.escaping import printable
 from ha.saved_text import ConfigError
 
@@ -31,20 +32,19 @@ class Place(Struct, frozen=True):
 class Mistake(Struct, frozen=True):
     place: Place
     text: str
+    remedy: str = ""
 
     def __str__(self) -> str:
-        return printable(": ".join(part for part in (str(self.place), self.text) if part))
+        return printable(": ".join(part for part in (str(self.place), with_remedy(self.text, self.remedy)) if part))
 
 
 class FormError(ConfigError):
     """The file cannot be used. The text has one line for each of `mistakes`."""
 
     def __init__(self, *mistakes: Mistake) -> None:
-        super().__init__(*mistakes)
+        super().__init__("\n".join(map(str, mistakes)))
+        self.quoting(printable(each.remedy) for each in mistakes)
         self.mistakes = mistakes
-
-    def __str__(self) -> str:
-        return "\n".join(map(str, self.mistakes))
 
 
 def shortened(text: str) -> str:
@@ -56,8 +56,8 @@ def quoted(text: str) -> str:
 
 
 def suggestion(word: str, known: Iterable[str], *, or_list: bool = True) -> str:
-    """Return the end of a message about an unknown word: the nearest valid word or, if none is near, all of them."""
+    """Return the remedy for an unknown word: the nearest valid word or, if none is near, all of them."""
     words = list(dict.fromkeys(known))
     if like := nearest(word, words):
-        return with_suggestion("", like)
-    return f"; expected one of: {', '.join(words)}" if or_list and words else ""
+        return did_you_mean(like)
+    return f"expected one of: {', '.join(words)}" if or_list and words else ""

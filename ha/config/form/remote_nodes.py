@@ -34,7 +34,7 @@ class _Address(Field):
         others = entries.get("params")
         for key, item in given.items():
             if others is not None and (isinstance(others.value, list) or _PARAMETERS[key] in others.given_keys()):
-                item.complain(f"'params' sets this too, or is a list of sets: write {_PARAMETERS[key]} only there")
+                item.complain("'params' sets this too, or is a list of sets: ", f"write {_PARAMETERS[key]} only there")
         if not given:
             return
         sets = [each for each in draft.children if each.tag == "instance_attributes"]

@@ -319,7 +319,7 @@ def _read_clone(word: str, item: Item, content: Draft) -> Draft:
             values = {"name": "promotable", "value": "true"}
             pairs.insert(0, Draft("nvpair", item.place, values, id_words=("promotable",), is_ordered=False))
         elif not boolean(entries["promotable"].text()):
-            entries["promotable"].complain("a promotable clone cannot turn 'promotable' off; use 'clone'")
+            entries["promotable"].complain("a promotable clone cannot turn 'promotable' off", "use 'clone'")
     if pairs:
         clone.children.append(Draft("meta_attributes", item.place, children=pairs, id_words=("meta",)))
     clone.children.append(content)

@@ -91,12 +91,13 @@ class Updater:
         allowed = attribute_type(draft.tag, name)
         if allowed.allows(value):
             return
+        remedy = ""
         if allowed.words:
-            text = f"invalid value {quoted(value)}{suggestion(value, allowed.words)}"
+            text, remedy = f"invalid value {quoted(value)}", suggestion(value, allowed.words)
         else:
             noun, expected = _EXPECTED[allowed.name or name]
             text = f"invalid {noun} {quoted(value)}: expected {expected}{unusual_character_note(value)}"
-        self.mistakes.append(Mistake(draft.places.get(name, draft.place), text))
+        self.mistakes.append(Mistake(draft.places.get(name, draft.place), text, remedy))
 
     def _add_children(
         self, element: Element, draft: Draft, old: Element | None, stem: str, kept: Collection[Element]

@@ -7,7 +7,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ha.config.spelling import with_suggestion
+from ha.config.spelling import did_you_mean, with_suggestion
 
 Severity = Literal["error", "warning"]
 Kind = Literal[
@@ -49,7 +49,12 @@ class Finding(Struct, frozen=True):
     remedy: str = ""
 
     def __str__(self) -> str:
-        return f"{self.text}; {self.remedy}" if self.remedy and not self.suggestion else self.problem
+        return f"{self.text}; {self.advice}" if self.advice else self.text
+
+    @property
+    def advice(self) -> str:
+        """Return the suggestion as a question, or else the remedy."""
+        return did_you_mean(self.suggestion) or self.remedy
 
     @property
     def problem(self) -> str:

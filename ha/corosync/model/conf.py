@@ -10,11 +10,12 @@ Sources: corosync.conf(5), and the behaviour of corosync 3.1.7 to 3.1.10.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from msgspec import Struct
 
 from ha.corosync.model.host import Host
+from ha.errors import Error, Mistakes
 from ha.saved_text import ConfigError
 
 MAX_COROSYNC_CONF_BYTES = 1024 * 1024
@@ -29,12 +30,8 @@ _LINE = re.compile(rb"[^\n]{0,%d}\n|[^\n]{1,%d}" % (MAX_LINE_BYTES, MAX_LINE_BYT
 _TRAILING_COMMENT = re.compile(r"\s#.*", re.DOTALL)
 
 
-class CorosyncConfError(ConfigError):
+class CorosyncConfError(Mistakes, ConfigError):
     """corosync.conf cannot be used. `problems` lists every mistake as "FILE:LINE: TEXT"."""
-
-    def __init__(self, problems: Iterable[str]) -> None:
-        self.problems = tuple(problems)
-        super().__init__("\n".join(self.problems))
 
 
 class Setting(Struct, frozen=True):
@@ -140,10 +137,10 @@ class _Tree:
         self._filename, self._blanks, self._is_lenient = filename, blanks, is_lenient
         self._open = [(Section("", 1), 0)]
         """Each open section, with the length of its name together with those of the sections around it."""
-        self._problems: list[str] = []
+        self._problems: list[Error] = []
 
-    def refuse(self, number: int, problem: str) -> None:
-        self._problems.append(f"{self._filename}:{number}: {problem}")
+    def refuse(self, number: int, problem: str, remedy: str = "") -> None:
+        self._problems.append(Error(f"{self._filename}:{number}: {problem}", remedy))
 
     def finish(self) -> Section:
         for section, _ in self._open[1:]:
@@ -176,7 +173,7 @@ class _Tree:
             if b"}" in rest:
                 return
         elif not name:
-            self.refuse(number, "a { without a section name: write it on the line of the name")
+            self.refuse(number, "a { without a section name: ", "write it on the line of the name")
         section = Section(self._text(name), number)
         self._open.append((section, self._add("section name", name, section)))
 

@@ -9,6 +9,7 @@ import pwd
 import stat
 from collections.abc import Mapping
 
+from ha.errors import Error
 from ha.heartbeat.io import cut_keys
 from ha.heartbeat.model.api import DEFAULT_APIAUTH
 from ha.heartbeat.model.authkeys import (
@@ -60,7 +61,7 @@ def check_membership(root: Root, ha_cf: HaCf) -> None:
     node = root.node_name()
     if node not in ha_cf.nodes and ha_cf.autojoin != "any":
         raise HaCfError(
-            (f"{root.ha_cf}: this node, {node!r}, is not in any node line: add it, or correct the host name",)
+            [Error(f"{root.ha_cf}: this node, {node!r}, is not in any node line: ", "add it, or correct the host name")]
         )
 
 

@@ -41,6 +41,7 @@ from ha.heartbeat.model.medium import Medium, MediumKind
 from ha.heartbeat.model.tie_breaker import parse as parse_tie_breaker
 from ha.heartbeat.model.time import parse_boolean, parse_number, parse_time_ms
 from ha.heartbeat.model.wire import FRAMINGS
+from ha.saved_text import ConfigError
 
 _OCTAL = re.compile(r"(^|\.)0+[1-9][0-9]")
 DEFAULT_GROUP = "225.0.0.1"  # of mcast, in Heartbeat 3.0.6
@@ -164,7 +165,7 @@ def _time(name: str) -> Reader:
 def _read_detector(draft: Draft, words: list[str]) -> None:
     if _one_of(words[0], ("fixed", "adaptive")) == "fixed":
         if len(words) > 1:
-            raise ValueError("fixed takes no time: set deadtime instead")
+            raise ConfigError("fixed takes no time: ", "set deadtime instead")
         return
     least_deadtime_ms = parse_time_ms(words[1]) if len(words) > 1 else 0
     if len(words) > 1 and not least_deadtime_ms:
@@ -262,7 +263,7 @@ def _read_mcast6(draft: Draft, words: list[str]) -> None:
 def _read_ucast(draft: Draft, words: list[str]) -> None:
     address, port = parse_host_and_port(words[1])
     if ":" in address:
-        raise ValueError(f"invalid IPv4 address {words[1]!r}: write ucast6")
+        raise ConfigError(f"invalid IPv4 address {words[1]!r}: ", "write ucast6")
     _warn_of_octal(draft, words[1], address)
     udpport = draft.ports.setdefault("ucast", draft.udpport)
     _add_medium(draft, "ucast", _interface(words[0]), address=address, port=port or udpport)
@@ -381,9 +382,10 @@ def _read_stonith(draft: Draft, words: list[str]) -> None:
 def _read_stonith_host(draft: Draft, words: list[str]) -> None:
     parameters = " ".join(words[2:])
     if len(parameters.encode()) > MAX_STONITH_PARAMETERS_BYTES:
-        raise ValueError(
+        raise ConfigError(
             f"the parameters have more than {MAX_STONITH_PARAMETERS_BYTES} bytes, of which the program stonith would "
-            "lose the rest: write a line for each node that is to be fenced"
+            "lose the rest: ",
+            "write a line for each node that is to be fenced",
         )
     draft.stonith_hosts.append(StonithHost(words[0].lower(), words[1], parameters))
 

@@ -25,6 +25,7 @@ from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
+from ha.errors import Mistakes
 from ha.heartbeat.model.medium import Medium
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
 from ha.heartbeat.model.wire import Framing
@@ -194,9 +195,5 @@ class WatchHaCf(Struct, frozen=True):
     """
 
 
-class HaCfError(ValueError):
+class HaCfError(Mistakes):
     """The file cannot be used. `problems` lists every mistake as "FILE:LINE: TEXT"."""
-
-    def __init__(self, problems: tuple[str, ...]) -> None:
-        super().__init__("\n".join(problems))
-        self.problems = problems

@@ -8,8 +8,10 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from ha.errors import Error, remedy_of
 from ha.heartbeat.model.directives import DIRECTIVES, REPLACED_ON_COROSYNC, Directive, Draft
 from ha.heartbeat.model.ha_cf import MAX_HA_CF_BYTES, PROFILES, HaCf, HaCfError, Times
+from ha.saved_text import ConfigError
 
 SAFE_INITDEAD_MS = 10_000  # below this a node that is slow to boot may be taken for dead
 HEARTBEAT_DEADTIME_MS = 30_000  # the default of Heartbeat 3.0.6
@@ -25,7 +27,7 @@ def parse(text: str, filename: str) -> HaCf:
     if len(text) > MAX_HA_CF_BYTES:
         raise HaCfError((f"{filename}: longer than {MAX_HA_CF_BYTES} bytes",))
     draft = Draft()
-    problems: list[str] = []
+    problems: list[str | Error] = []
     warnings: list[str] = []
     lines: dict[str, int] = {}
     values: dict[str, list[str]] = {}
@@ -39,7 +41,7 @@ def parse(text: str, filename: str) -> HaCf:
         try:
             words = _read_line(draft, name, words[1:], lines)
         except ValueError as error:
-            problems.append(f"{where}: {name}: {error}")
+            problems.append(Error(f"{where}: {name}: {error}").quoting([remedy_of(error)]))
             continue
         finally:
             warnings += [f"{where}: {name}: {warning}" for warning in dict.fromkeys(draft.warnings)]
@@ -110,7 +112,7 @@ def _read_line(draft: Draft, name: str, words: list[str], lines: dict[str, int])
     """Read one line into the draft, and return the words that counted."""
     directive = DIRECTIVES.get(name)
     if name in UNSUPPORTED_MEDIA:
-        raise ValueError("this medium is not supported: use ucast, mcast or bcast")
+        raise ConfigError("this medium is not supported: ", "use ucast, mcast or bcast")
     if directive is None:
         raise ValueError("no such directive")
     if directive.once and name in lines:
@@ -206,16 +208,19 @@ def _times(draft: Draft) -> Times:
     )
 
 
-def _check_times(times: Times, draft: Draft, filename: str, lines: dict[str, int]) -> list[str]:
+def _check_times(times: Times, draft: Draft, filename: str, lines: dict[str, int]) -> list[str | Error]:
     def where(*names: str) -> str:
         """Return the file name and the number of the last line that has one of these directives."""
         return f"{filename}:{max(lines.get(name, 0) for name in names)}"
 
-    problems = []
+    problems: list[str | Error] = []
     if times.deadtime_ms <= 2 * times.keepalive_ms:
         problems.append(
-            f"{where('deadtime', 'keepalive', 'profile')}: deadtime ({times.deadtime_ms} ms) must be more than twice "
-            f"keepalive ({times.keepalive_ms} ms): set both"
+            Error(
+                f"{where('deadtime', 'keepalive', 'profile')}: deadtime ({times.deadtime_ms} ms) must be more than "
+                f"twice keepalive ({times.keepalive_ms} ms): ",
+                "set both",
+            )
         )
     if times.initdead_ms < times.deadtime_ms:
         problems.append(
@@ -233,27 +238,24 @@ def _check_times(times: Times, draft: Draft, filename: str, lines: dict[str, int
     return problems
 
 
-def _check_for_corosync(draft: Draft, filename: str, lines: dict[str, int]) -> list[str]:
-    problems = []
+def _check_for_corosync(draft: Draft, filename: str, lines: dict[str, int]) -> list[str | Error]:
+    problems: list[str | Error] = []
     if draft.settings["crm"] == "off":
-        problems.append(
-            f"{filename}:{lines.get('crm') or lines['pacemaker']}: corosync needs the CRM, and cannot run haresources "
-            "mode: remove this line, or the cluster_layer line"
-        )
+        where = f"{filename}:{lines.get('crm') or lines['pacemaker']}"
+        text = f"{where}: corosync needs the CRM, and cannot run haresources mode: "
+        problems.append(Error(text, "remove this line, or the cluster_layer line"))
     if "tie_breaker" in lines:
-        problems.append(
-            f"{filename}:{lines['tie_breaker']}: tie_breaker does not work on corosync: remove this line, and use a "
-            "quorum device (corosync-qdevice)"
-        )
+        text = f"{filename}:{lines['tie_breaker']}: tie_breaker does not work on corosync: "
+        problems.append(Error(text, "remove this line, and use a quorum device (corosync-qdevice)"))
     return problems
 
 
-def _check_whole(draft: Draft, filename: str, lines: dict[str, int]) -> list[str]:
-    problems = []
+def _check_whole(draft: Draft, filename: str, lines: dict[str, int]) -> list[str | Error]:
+    problems: list[str | Error] = []
     if not draft.media:
-        problems.append(f"{filename}: no medium: add a line ucast, mcast or bcast")
+        problems.append(Error(f"{filename}: no medium: ", "add a line ucast, mcast or bcast"))
     if not draft.nodes and draft.settings.get("autojoin") != "any":
-        problems.append(f"{filename}: no nodes: add a line `node NAME...`, or `autojoin any`")
+        problems.append(Error(f"{filename}: no nodes: ", "add a line `node NAME...`, or `autojoin any`"))
     weights = draft.settings.get("weights", {})
     unknown = [name for name in weights if name not in draft.nodes]
     if unknown:

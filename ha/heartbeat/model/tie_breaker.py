@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 from msgspec import Struct
 
 from ha.heartbeat.model.time import parse_time_ms
+from ha.saved_text import ConfigError
 
 MAX_TARGET_LENGTH = 1000
 MAX_ENDPOINTS = 9
@@ -67,7 +68,7 @@ def parse(words: list[str]) -> TieBreakerConfig:
     target, rest = words[1], words[2:]
     if kind == "ping":
         if rest:
-            raise ValueError("ping takes no time: set deadping instead")
+            raise ConfigError("ping takes no time: ", "set deadping instead")
         return TieBreakerConfig("ping", target, 0)
     while kind == "etcd" and rest and rest[0].lower().startswith(("http://", "https://", ",")):
         target += f",{rest.pop(0)}"
@@ -138,4 +139,4 @@ def _check_url(kind: str, url: str) -> None:
     if parts.username is not None or parts.fragment or not url.isascii() or not url.isprintable():
         raise ValueError(f"{shown}: user names, fragments and letters outside ASCII are not allowed")
     if parts.query and kind != "http":
-        raise ValueError(f"{shown}: {kind} takes no query in its URL; use credentials=FILE")
+        raise ConfigError(f"{shown}: {kind} takes no query in its URL", "use credentials=FILE")

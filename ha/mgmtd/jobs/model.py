@@ -149,6 +149,7 @@ class Refused(Struct, frozen=True, tag=True):
     text: str
     fields: dict[str, str] = {}
     """Those of a FieldError."""
+    remedy: str = ""
 
 
 Message = Writing | Held | Written | Answer | Exported | Document | Progress | Rehearsed | Refused

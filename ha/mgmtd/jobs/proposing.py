@@ -70,7 +70,7 @@ def fence(root: Root, name: str, action: Literal["reboot", "off"] | None) -> Int
     target = by_hand.target(root, name)
     node, chosen = target.node, action or target.action
     if not target.levels:
-        raise ClientError(Exit.UNSATISFIED, f"no device can fence {node}; add a fence device first")
+        raise ClientError(Exit.UNSATISFIED, f"no device can fence {node}", "add a fence device first")
     devices = ", else ".join(" + ".join(each) for each in target.levels)
     warning = f"{node} will be fenced ({chosen}) by {devices}. Data that it has not written to disk is lost."
     if node == root.node_name():

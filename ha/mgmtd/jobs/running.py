@@ -46,7 +46,8 @@ class Child:
             raise ApiError(500, "internal", cause) from error
         message: Message = msgspec.json.decode(line, type=Message)
         if isinstance(message, Refused):
-            raise FieldError(message.fields) if message.fields else ClientError(message.code, message.text)
+            refusal = FieldError(message.fields) if message.fields else ClientError(message.code, message.text)
+            raise refusal.quoting([message.remedy])
         return message
 
 

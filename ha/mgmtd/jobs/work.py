@@ -82,7 +82,7 @@ class Work:
         except ClientError as error:
             fields = error.fields if isinstance(error, FieldError) else {}
             masked = {key: self._masked(text) for key, text in fields.items()}
-            self._send(model.Refused(error.code, self._masked(str(error)), masked))
+            self._send(model.Refused(error.code, self._masked(str(error)), masked, self._masked(error.remedy)))
 
     def _read(self, job: PlanJob | model.ExportJob | model.ReadJob | model.RehearsalJob) -> Message:
         self._end_with_mgmtd()
@@ -168,8 +168,8 @@ class Work:
         cib = changes.current_cib(self._root)
         self._stored_secrets |= masked_cib.secrets_of(cib, declared_secrets(None, cib))
         if tags is not None and etag_of(cib) not in tags:
-            text = "the configuration is not the one that If-Match names; nothing was changed. Read or plan it again"
-            raise ClientError(Exit.OLD, text)
+            text = "the configuration is not the one that If-Match names; nothing was changed. "
+            raise ClientError(Exit.OLD, text, "Read or plan it again")
         return cib
 
     def _subject(self, subject: Operation | Yaml, cib: Element) -> Operation | Form:
@@ -227,4 +227,4 @@ class Work:
 
 
 def _keeps_changing() -> ClientError:
-    return ClientError(Exit.TRY_AGAIN, "others keep changing the configuration; nothing was changed. Try again")
+    return ClientError(Exit.TRY_AGAIN, "others keep changing the configuration; nothing was changed. ", "Try again")

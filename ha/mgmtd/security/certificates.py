@@ -49,7 +49,7 @@ def create_certificate(
         if _subject_name(name) is None:
             raise ClientError(Exit.USAGE, f"invalid name {name[:260]!r}: expected a host name or an IP address")
     if not force and (existing := next(filter(os.path.lexists, files), None)):
-        raise ClientError(Exit.EXISTS, f"{existing} exists already; to replace certificate and key, add --force")
+        raise ClientError(Exit.EXISTS, f"{existing} exists already", "to replace certificate and key, add --force")
     own = [root.node_name(), socket.gethostname(), *settings.hosts, settings.listen.host]
     found = map(_subject_name, [*names, *own, "localhost", "127.0.0.1", "::1"])
     subjects = list(dict.fromkeys(each for each in found if each is not None))
@@ -117,9 +117,10 @@ def _write(root: Root, files: CertificateFiles, certificate: bytes, key: bytes) 
         if not is_one_file:
             whole_file.replace(files.certificate, certificate, mode=0o644)
     except OSError as error:
-        remedy = "; run this as root" if isinstance(error, PermissionError) else ""
-        problem = f"cannot write to {files.key.parent}: {error.strerror}{remedy}"
-        raise ClientError(Exit.CANNOT_CREATE, problem) from error
+        remedy = "run this as root" if isinstance(error, PermissionError) else ""
+        raise ClientError(
+            Exit.CANNOT_CREATE, f"cannot write to {files.key.parent}: {error.strerror}", remedy
+        ) from error
 
 
 def _make_folder(folder: Path) -> None:

@@ -51,7 +51,7 @@ class Logins:
         if not self._failures.admits(address, time.monotonic()):
             raise too_many("too-many-logins", f"too many invalid tokens from {address}; a valid token still works")
         problem = "the token is unknown or revoked" if token_hash is None else "the token has expired"
-        raise unauthorized(f"{problem}; to get a new one, run as root on a node: ha web token create")
+        raise unauthorized(f"{problem}; to get a new one, run as root on a node: ha web token create NAME --role ROLE")
 
     async def by_cookie(self, cookie: str) -> Login:
         """Raises ApiError."""

@@ -72,6 +72,7 @@ class Attempts:
         request.plan = make_plan(self._registry, request.target, request.action, is_running=self._is_running(request))
         request.failures += [f"device {name} of the topology is not configured" for name in request.plan.missing]
         if not request.plan.levels and not request.failures:
+            request.has_no_device = True
             request.failures.append(self._no_device(request))
             if request.remote and request.action != "on" and self._registry.configuration.options.watchdog_wait_ms:
                 request.failures.append(NO_REMOTE_WATCHDOG)
@@ -107,6 +108,7 @@ class Attempts:
         assert request.plan is not None
         if request.level >= len(request.plan.levels):
             if request.attempts and request.attempts == request.unable_attempts:
+                request.has_no_device = True
                 request.failures = [self._no_device(request), *request.failures[1 - MAX_REPORTED_FAILURES :]]
             self._on_finished(request, False)
             return

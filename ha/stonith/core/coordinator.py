@@ -307,7 +307,7 @@ class Coordinator:
         result = Fenced(
             request_id=request.requesters[0][1], target=request.target, action=request.action, ok=ok, is_back=is_back,
             life=request.life, device=devices if ok else "", executor=executor, reason=reason, at_s=at_s,
-            exec_ms=request.exec_ms,
+            exec_ms=request.exec_ms, has_no_device=request.has_no_device,
         )  # fmt: skip
         outcome = f"confirmed by {shown_device(devices)} on {executor}" if ok else f"failed: {reason}"
         ended = NodeFenced(request.target, request.exec_ms) if ok else FencingFailed(request.target)

@@ -59,6 +59,7 @@ class Request(Struct, eq=False):
     attempts: int = 0
     unable_attempts: int = 0
     """The attempts in which the device did not have the target."""
+    has_no_device: bool = False
     skips_delays: bool = False
     skips_random_delay: bool = False
     is_handed_over: bool = False

@@ -15,7 +15,6 @@ from click.testing import CliRunner
 
 from ha.cli.ha.conventions import Duration
 from ha.cli.ha.root_group import main
-from ha.cli.render.remedies import remedy_for
 from tests.unit.cli.test_verbs import CHANGES, file  # noqa: F401 (a fixture)
 
 HA = str(Path(sys.executable).with_name("ha"))
@@ -94,17 +93,6 @@ def test_an_error_has_its_remedy_and_keeps_its_text_on_standard_error():
     done = subprocess.run([HA, *JSON, "resource", "ban", "a", "n11"], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (105, f"ha resource: {text}\n")
     assert json.loads(done.stdout)["error"]["text"] == text
-
-
-@pytest.mark.parametrize(("text", "code", "remedy"), [
-    ("nothing was changed, because this stops a. To go ahead, add --yes", 107, "To go ahead, add --yes"),
-    ("a is not running; for the reason, run: ha explain a", 1, "for the reason, run: ha explain a"),
-    ("a is not running: name the node to move it to", 64, "name the node to move it to"),
-    ("a is not promotable", 64, "see ha resource ban --help"),
-    ("the CIB is not published", 102, "if this node is stopped, start it: ha cluster start"),
-])  # fmt: skip
-def test_the_remedy_is_the_advice_of_the_message_if_it_has_one(text, code, remedy):
-    assert remedy_for(text, code, "ha resource ban") == remedy
 
 
 @pytest.mark.usefixtures("file")

@@ -31,8 +31,8 @@ def breaches(root: Element, line: Callable[[Element], int] = line_of) -> dict[tu
     found: dict[tuple[str, ...], Refusal] = {}
     for key, element, misfit in _found(root):
         schema = root.get("validate-with")
-        rule = f"the CIB's schema, {schema}, does not allow {misfit.describe(element)}: {misfit.remedy}"
-        found[key] = Refusal(Rc.CONFIG, rule, describe(element), line(element))
+        text = f"the CIB's schema, {schema}, does not allow {misfit.describe(element)}: "
+        found[key] = Refusal(Rc.CONFIG, text, describe(element), line(element), misfit.remedy)
     return found
 
 
@@ -46,7 +46,8 @@ def new_breach(transaction: Transaction, before: Snapshot) -> Refusal | None:
     new = next((refusal for key, refusal in found.items() if key not in old), None)
     if new is None or "validate-with" not in transaction.root_changes():
         return new
-    return Refusal(new.rc, f'{new.rule}. To keep it, use validate-with="{SCHEMA_DEFAULT}"', new.element, new.line)
+    remedy = f'{new.remedy}. To keep it, use validate-with="{SCHEMA_DEFAULT}"'
+    return Refusal(new.rc, new.text, new.element, new.line, remedy)
 
 
 def respell(root: Element, old_root: Element) -> None:

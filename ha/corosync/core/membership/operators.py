@@ -70,15 +70,16 @@ def go_on_without(
     if running := [node for node in named if agreement.is_heard(node)]:
         return GoingOn(refused=f"still running: {_list(running)}")
     if view is None or not agreement.is_settled:
-        is_pending = view is not None and not request.dry_run
-        return GoingOn(refused="" if is_pending else "the nodes are still waiting for others; try again in a moment")
+        if view is not None and not request.dry_run:
+            return GoingOn()
+        return GoingOn.refusal("the nodes are still waiting for others", "try again in a moment")
     if view.quorate:
         is_done = not request.dry_run or named <= set(context.state.without)
         return GoingOn(done=is_done, refused="" if is_done else "the cluster has quorum, so nothing has to be forced")
     if ring.settings.two_node and not ring.verdict and quorum.needs_proof(agreement.standings()):
         return GoingOn()  # the client confirms that the peer is down, which ends corosync's wait_for_all
-    if refused := _why_still_no_quorum(named, agreement.standings(), ring.settings.two_node):
-        return GoingOn(refused=refused)
+    if refusal := _why_still_no_quorum(named, agreement.standings(), ring.settings.two_node):
+        return refusal
     if not request.dry_run:
         text = f"{by} has forced quorum: continuing with {_list(view.names())}, without {_list(named)}"
         context.log("warning", text)
@@ -87,16 +88,16 @@ def go_on_without(
     return GoingOn()
 
 
-def _why_still_no_quorum(named: Set[str], standings: Mapping[str, Standing], two_node: bool) -> str:
+def _why_still_no_quorum(named: Set[str], standings: Mapping[str, Standing], two_node: bool) -> GoingOn | None:
     if reason := quorum.why_no_quorum(
         {node: replace(standing, has_verdict=True, without=tuple(named)) for node, standing in standings.items()}
     ):
-        return f"naming {_list(named)} is not enough: {reason} {' '.join(sorted(named))}"
+        return GoingOn.refusal(f"naming {_list(named)} is not enough: {reason} {' '.join(sorted(named))}")
     if all(standing.has_verdict for standing in standings.values()):
-        return ""
+        return None
     held = sum(standing.votes.get(node, 0) for node, standing in standings.items())
     command = "pcs quorum unblock" if two_node else f"corosync-quorumtool -e {held}"
-    return f"{quorum.NO_VERDICT}. Give it quorum first, and then repeat this command: {command}"
+    return GoingOn.refusal(f"{quorum.NO_VERDICT}. ", f"Give it quorum first, and then repeat this command: {command}")
 
 
 def _list(nodes: Iterable[str]) -> str:
