@@ -9,12 +9,11 @@ from __future__ import annotations
 import argparse
 import os
 import sys
-from collections.abc import Sequence
 
 from ha import __version__
 from ha.attrd.msg import Attribute, Refresh, UpdateAttribute
 from ha.cib.language.node_names import node_key
-from ha.cli.compat.tool_options import HIDDEN, ToolParser, duration_or_none, exit_code_of, for_terminal
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, duration_or_none, for_terminal, tool_main
 from ha.cli.render.result import emit
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
@@ -70,20 +69,15 @@ def parser() -> argparse.ArgumentParser:
     return parser
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    arguments = list(sys.argv[1:] if argv is None else argv)
-    try:
-        options = parser().parse_args(arguments)
-    except SystemExit as ended:
-        return exit_code_of(ended)
-    request = [PROGRAM, *arguments]
+@tool_main(parser)
+def main(options: argparse.Namespace) -> int:
     try:
         found = _run(options)
     except SourceError as failure:
-        return emit(options, request, [], code=failure.code, errors=[str(failure)])
+        return emit(options, options.request, [], code=failure.code, errors=[str(failure)])
     lines = [for_terminal(f'name="{each.name}" host="{each.node}" value="{each.value}"') for each in found]
     items = [("attribute", {"name": each.name, "value": each.value, "host": each.node}) for each in found]
-    return emit(options, request, lines if options.output_as == "text" else [], items)
+    return emit(options, options.request, lines if options.output_as == "text" else [], items)
 
 
 def _run(options: argparse.Namespace) -> list[Attribute]:

@@ -7,11 +7,9 @@ Options and output are those of Pacemaker, which crmsh, pcs and agents rely on.
 from __future__ import annotations
 
 import argparse
-import sys
-from collections.abc import Sequence
 
 from ha.cli.compat.attribute_request import LIFETIMES, run
-from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, tool_main
 from ha.cli.render import option_lists
 from ha.cli.render.result import add_version, emit
 from ha.client.exit_codes import Exit
@@ -79,13 +77,8 @@ class _Lifetimes(tuple[str, ...]):
         return True
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    arguments = list(sys.argv[1:] if argv is None else argv)
-    try:
-        options = parser().parse_args(arguments)
-    except SystemExit as ended:
-        return exit_code_of(ended)
-    options.request = [PROGRAM, *arguments]
+@tool_main(parser)
+def main(options: argparse.Namespace) -> int:
     return _list_options(options) if options.command == "list" else run(options)
 
 

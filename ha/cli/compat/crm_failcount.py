@@ -5,10 +5,9 @@ from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Sequence
 
 from ha.cib.language.scores import INFINITY, parse, readable
-from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, tool_main
 from ha.cli.render.result import add_version
 from ha.client.editing import failures
 from ha.client.editing.editor import Editor
@@ -40,11 +39,8 @@ def parser() -> argparse.ArgumentParser:
     return p
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    try:
-        options = parser().parse_args(argv)
-    except SystemExit as ended:
-        return exit_code_of(ended)
+@tool_main(parser)
+def main(options: argparse.Namespace) -> int:
     if options.update == "0":
         options.command = "delete"
     elif options.update is not None:

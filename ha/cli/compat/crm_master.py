@@ -6,10 +6,9 @@ from __future__ import annotations
 import argparse
 import os
 import sys
-from collections.abc import Sequence
 
 from ha.cli.compat.attribute_request import run_on_attribute
-from ha.cli.compat.tool_options import ToolParser, exit_code_of
+from ha.cli.compat.tool_options import ToolParser, tool_main
 from ha.cli.render.result import add_version
 from ha.client.exit_codes import Exit
 
@@ -32,12 +31,9 @@ def parser() -> argparse.ArgumentParser:
     return p
 
 
-def main(argv: Sequence[str] | None = None) -> int:
+@tool_main(parser)
+def main(options: argparse.Namespace) -> int:
     """Run crm_master. The exit codes are those of crm_attribute, except 1 for bad usage, as in Pacemaker."""
-    try:
-        options = parser().parse_args(argv)
-    except SystemExit as ended:
-        return exit_code_of(ended)
     resource = os.environ.get("OCF_RESOURCE_INSTANCE") if options.resource is None else options.resource
     if not resource:
         print(

@@ -6,10 +6,9 @@ from __future__ import annotations
 import argparse
 import contextlib
 import io
-from collections.abc import Sequence
 
 from ha.cli.compat.attribute_request import run_on_attribute
-from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, tool_main
 from ha.cli.render.result import add_version
 from ha.client.exit_codes import Exit
 
@@ -33,11 +32,8 @@ def parser() -> argparse.ArgumentParser:
     return p
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    try:
-        options = parser().parse_args(argv)
-    except SystemExit as ended:
-        return exit_code_of(ended)
+@tool_main(parser)
+def main(options: argparse.Namespace) -> int:
     options.node = options.node or None  # unlike crm_attribute, Pacemaker's script takes "" for the local node
     if options.command == "update":
         return _call(options, options.lifetime or "forever", "update")

@@ -8,15 +8,13 @@ when the DC is idle, and the last word of `crmadmin -D` is the DC's name.
 from __future__ import annotations
 
 import argparse
-import sys
 import time
-from collections.abc import Sequence
 
 from lxml import etree
 
 from ha import __version__
 from ha.cib.language.node_names import node_key
-from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, tool_main
 from ha.cli.render.result import Item, emit
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
@@ -56,13 +54,8 @@ def parser() -> argparse.ArgumentParser:
     return parser
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    arguments = list(sys.argv[1:] if argv is None else argv)
-    try:
-        options = parser().parse_args(arguments)
-    except SystemExit as ended:
-        return exit_code_of(ended)
-    request = [PROGRAM, *arguments]
+@tool_main(parser)
+def main(options: argparse.Namespace) -> int:
     try:
         lines, items = _report(Root.choose(options.root), options)
     except SourceError as error:
@@ -74,8 +67,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     except NotConnected as error:
         code, text = Exit.NOT_CONNECTED, str(error)
     else:
-        return emit(options, request, lines if options.output_as == "text" else [], items)
-    return emit(options, request, [], code=code, errors=[text])
+        return emit(options, options.request, lines if options.output_as == "text" else [], items)
+    return emit(options, options.request, [], code=code, errors=[text])
 
 
 def _report(root: Root, options: argparse.Namespace) -> Report:

@@ -4,8 +4,6 @@
 from __future__ import annotations
 
 import argparse
-import sys
-from collections.abc import Sequence
 
 from ha.cli.render.result import add_output_options, add_version, emit
 from ha.client.exit_codes import Exit
@@ -36,14 +34,9 @@ def request_parser(program: str, description: str) -> argparse.ArgumentParser:
     return p
 
 
-def run(p: argparse.ArgumentParser, argv: Sequence[str] | None) -> int:
-    try:
-        options = p.parse_args(argv)
-    except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
-    request = [p.prog, *(sys.argv[1:] if argv is None else argv)]
-    code, error = _ask(p.prog, options)
-    return emit(options, request, (), code=code, errors=[error] if error else [])
+def run(options: argparse.Namespace) -> int:
+    code, error = _ask(options.request[0], options)
+    return emit(options, options.request, (), code=code, errors=[error] if error else [])
 
 
 def _ask(program: str, options: argparse.Namespace) -> tuple[int, str]:

@@ -4,14 +4,13 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Sequence
 
 from ha.cli.compat.handover_request import request_parser, run
+from ha.cli.compat.tool_options import tool_main
 
 
 def parser() -> argparse.ArgumentParser:
     return request_parser("hb_standby", "Hand resource groups over to the other node.")
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    return run(parser(), argv)
+main = tool_main(parser)(run)

@@ -4,9 +4,9 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Sequence
 
 from ha.cli.compat.handover_request import request_parser, run
+from ha.cli.compat.tool_options import tool_main
 
 
 def parser() -> argparse.ArgumentParser:
@@ -17,5 +17,4 @@ def parser() -> argparse.ArgumentParser:
     return p
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    return run(parser(), argv)
+main = tool_main(parser)(run)

@@ -9,15 +9,13 @@ from __future__ import annotations
 import argparse
 import os
 import signal
-import sys
-from collections.abc import Sequence
 
 from lxml import etree
 
 from ha import __version__
 from ha.cib.model.document import FEATURE_SET
 from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION, FEATURES
-from ha.cli.compat.tool_options import ToolParser, exit_code_of
+from ha.cli.compat.tool_options import ToolParser, tool_main
 from ha.cli.render.result import emit
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
@@ -43,41 +41,36 @@ def parser() -> argparse.ArgumentParser:
     return p
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    request = list(sys.argv[1:] if argv is None else argv)
-    try:
-        options = parser().parse_args(request)
-    except SystemExit as ended:
-        return exit_code_of(ended)
-    request = [PROGRAM, *request]
+@tool_main(parser)
+def main(options: argparse.Namespace) -> int:
     build = f"heartbeat-{__version__}"
     if options.version:
         item = {"program": "Pacemaker", "version": COMPATIBLE_VERSION, "author": "Heartbeat", "build": build,
                 "features": " ".join(FEATURES)}  # fmt: skip
-        return emit(options, request, [f"Pacemaker {COMPATIBLE_VERSION}", f"Heartbeat {__version__}"],
+        return emit(options, options.request, [f"Pacemaker {COMPATIBLE_VERSION}", f"Heartbeat {__version__}"],
                     [("version", item)])  # fmt: skip
     if options.features:
-        return features(options, request, build)
+        return features(options, build)
     if options.shutdown:
-        return shutdown(options, request)
+        return shutdown(options)
     mistake = (
         "Heartbeat is started by init (systemctl start heartbeat) or as rmd; see --help for what this command does"
     )
-    return emit(options, request, [], code=Exit.USAGE, errors=[mistake])
+    return emit(options, options.request, [], code=Exit.USAGE, errors=[mistake])
 
 
-def features(options: argparse.Namespace, request: Sequence[str], build: str) -> int:
+def features(options: argparse.Namespace, build: str) -> int:
     lines = [f"Pacemaker {COMPATIBLE_VERSION} (Build: {build})", f" Supporting v{FEATURE_SET}: {' '.join(FEATURES)}"]
     if options.output_as != "xml":
-        return emit(options, request, lines)
+        return emit(options, options.request, lines)
     element = etree.Element("pacemakerd", version=COMPATIBLE_VERSION, build=build, feature_set=FEATURE_SET)
     listed = etree.SubElement(element, "features")
     for feature in FEATURES:
         etree.SubElement(listed, "feature").text = feature
-    return emit(options, request, lines, [element])
+    return emit(options, options.request, lines, [element])
 
 
-def shutdown(options: argparse.Namespace, request: Sequence[str]) -> int:
+def shutdown(options: argparse.Namespace) -> int:
     """Ask rmd to shut down, which first moves the resources away. Like Pacemaker's, it does not wait for completion."""
     try:
         require_local_cluster()
@@ -86,11 +79,13 @@ def shutdown(options: argparse.Namespace, request: Sequence[str]) -> int:
             raise ProcessLookupError
         os.kill(pid, signal.SIGTERM)
     except SourceError as error:
-        return emit(options, request, [], code=error.code, errors=[str(error)])
+        code, text = error.code, str(error)
     except RootError as error:
-        return emit(options, request, [], code=Exit.USAGE, errors=[str(error)])
+        code, text = Exit.USAGE, str(error)
     except ProcessLookupError:
-        return emit(options, request, [], code=Exit.NOT_CONNECTED, errors=["Heartbeat is not running on this node"])
+        code, text = Exit.NOT_CONNECTED, "Heartbeat is not running on this node"
     except PermissionError:
-        return emit(options, request, [], code=Exit.NO_PERMISSION, errors=["only root may stop Heartbeat"])
-    return emit(options, request, [])
+        code, text = Exit.NO_PERMISSION, "only root may stop Heartbeat"
+    else:
+        return emit(options, options.request, [])
+    return emit(options, options.request, [], code=code, errors=[text])

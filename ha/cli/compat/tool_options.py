@@ -16,6 +16,7 @@ from ha.client.source.durations import DurationError, parse_duration
 from ha.escaping import printable
 from ha.root import RootError
 
+Main = Callable[..., int]
 HIDDEN = argparse.SUPPRESS
 _LATER_OPTIONS = ("--output-as", "--output-to", "--score", "--update-status", "--xml-simple-list", "--xml-substitute")
 """Options that must not make an abbreviation ambiguous, such as --sco, which scripts for earlier releases may use."""
@@ -51,10 +52,9 @@ class ToolParser(Parser):
 
     def run(self, work: Callable[[argparse.Namespace], Result], argv: Sequence[str] | None) -> int:
         """Call `work` with the options, print its result or error as add_output() selects, and return the exit code."""
-        try:
-            options = self.parse_args(argv)
-        except SystemExit as ended:
-            return exit_code_of(ended)
+        return _parse_and_call(self, lambda options: self._report(work, options), argv)
+
+    def _report(self, work: Callable[[argparse.Namespace], Result], options: argparse.Namespace) -> int:
         if code := check_target(options.output_to, self.prog):
             return code
         try:
@@ -91,9 +91,20 @@ class _Command(argparse.Action):
         namespace.command, namespace.operand = self.dest, None if self.nargs == 0 else values
 
 
-def exit_code_of(ended: SystemExit) -> int:
-    """Return the code with which a parser ended: 0 after --help or --version."""
-    return ended.code if isinstance(ended.code, int) else Exit.OK
+def tool_main(parser: Callable[[], argparse.ArgumentParser]) -> Callable[[Callable[[argparse.Namespace], int]], Main]:
+    """Turn a function of the parsed options into `main(argv)`. `options.request` is the whole command line."""
+    return lambda work: lambda argv=None: _parse_and_call(parser(), work, argv)
+
+
+def _parse_and_call(
+    parser: argparse.ArgumentParser, work: Callable[[argparse.Namespace], int], argv: Sequence[str] | None
+) -> int:
+    try:
+        options = parser.parse_args(argv)
+    except SystemExit as ended:  # after --help or --version, the code is 0
+        return Exit.USAGE if ended.code and not isinstance(parser, ToolParser) else int(ended.code or Exit.OK)
+    options.request = [parser.prog, *(sys.argv[1:] if argv is None else argv)]
+    return work(options)
 
 
 def duration_or_none(text: str) -> float | None:

@@ -7,7 +7,7 @@ import argparse
 import os
 import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 from copy import copy
 from typing import TextIO
@@ -17,6 +17,7 @@ from ha.cib.language.node_names import is_same_node
 from ha.cli.compat.crm_mon.background import keep_up_to_date
 from ha.cli.compat.crm_mon.changes import changes_of_cluster, changes_of_file
 from ha.cli.compat.crm_mon.external_agent import ExternalAgent
+from ha.cli.compat.tool_options import tool_main
 from ha.cli.option_syntax import Parser
 from ha.cli.render.monitor import xml_report
 from ha.cli.render.monitor.fences import Fences
@@ -39,7 +40,6 @@ from ha.pe.view import is_there, view_of
 from ha.root import Root, RootError
 
 PROGRAM = "crm_mon"
-DEFAULT_INTERVAL_S = 5.0
 NAGIOS_CRITICAL = 2
 CLEAR_SCREEN = "\033[H\033[J"
 
@@ -187,12 +187,10 @@ def filter_sections(sections: Sections, options: argparse.Namespace, cluster: Cl
     return found
 
 
-def main(argv: Sequence[str] | None = None) -> int:
+@tool_main(parser)
+def main(options: argparse.Namespace) -> int:
     try:
-        options = parser().parse_args(argv)
         interval_s = parse_duration(options.interval)
-    except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
     except DurationError as error:
         print(f"{PROGRAM}: --interval: {error}", file=sys.stderr)
         return Exit.USAGE
@@ -216,18 +214,17 @@ def main(argv: Sequence[str] | None = None) -> int:
     options.caller = _external_agent(options)
     if options.simple_status:
         return simple_status(root)
-    request = list(argv if argv is not None else sys.argv[1:])
     if options.daemonize:
         if (options.as_html or options.output_to) == "-" and not options.external_agent:
             print(f"{PROGRAM}: --daemonize needs --as-html=FILE, --output-to=FILE or --external-agent", file=sys.stderr)
             return Exit.USAGE
-        keep_up_to_date(root, options.pid_file, interval_s, lambda: show_once(root, options, form, request))
+        keep_up_to_date(root, options.pid_file, interval_s, lambda: show_once(root, options, form))
     is_once = options.one_shot or options.output_to != "-"
     if form == "console" and not is_once and (chosen_file() is None or sys.stdout.isatty()):
         with suppress(KeyboardInterrupt):
             watch(root, options, interval_s)
         return Exit.OK
-    return show_once(root, options, form, request)
+    return show_once(root, options, form)
 
 
 def _external_agent(options: argparse.Namespace) -> ExternalAgent | None:
@@ -255,7 +252,7 @@ def read_cluster(root: Root, options: argparse.Namespace) -> Cluster:
     return without_hidden_operations(cluster)
 
 
-def show_once(root: Root, options: argparse.Namespace, form: str, request: list[str]) -> int:
+def show_once(root: Root, options: argparse.Namespace, form: str) -> int:
     code, errors, cluster = Exit.OK, [], None
     try:
         options.origin = root.node_name() if form == "xml" and chosen_file() is None else ""
@@ -268,10 +265,10 @@ def show_once(root: Root, options: argparse.Namespace, form: str, request: list[
     target = options.as_html or options.output_to
     try:
         if target == "-":
-            print_result(sys.stdout, cluster, options, form, request, code, errors, fences)
+            print_result(sys.stdout, cluster, options, form, code, errors, fences)
         else:
             with open(target, "w") as out:
-                print_result(out, cluster, options, form, request, code, errors, fences)
+                print_result(out, cluster, options, form, code, errors, fences)
     except BrokenPipeError:
         raise  # ha.cli.entry handles a closed pipe
     except OSError as error:
@@ -284,12 +281,12 @@ def show_once(root: Root, options: argparse.Namespace, form: str, request: list[
 
 
 def print_result(
-    out: TextIO, cluster: Cluster | None, options: argparse.Namespace, form: str, request: list[str], code: int,
+    out: TextIO, cluster: Cluster | None, options: argparse.Namespace, form: str, code: int,
     errors: list[str], fences: Fences,
 ) -> None:  # fmt: skip
     sections = options.sections if cluster is None else filter_sections(options.sections, options, cluster)
     if form == "xml":
-        result = XmlResult([PROGRAM, *request])
+        result = XmlResult(options.request)
         if cluster is not None:
             xml_report.report(result.root, cluster, sections, fences, options.origin)
         out.write(xml_report.legacy(result.root) if _is_legacy(options) else result.finish(code, words(code), errors))

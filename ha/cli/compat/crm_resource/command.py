@@ -5,8 +5,7 @@ from __future__ import annotations
 
 import argparse
 import os
-import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import redirect_stdout
 
 from ha import __version__
@@ -24,6 +23,7 @@ from ha.cli.compat.crm_resource import (
 )
 from ha.cli.compat.crm_resource.in_xml import FORMS
 from ha.cli.compat.crm_resource.session import CommandError, Session, print_note
+from ha.cli.compat.tool_options import tool_main
 from ha.cli.option_syntax import Parser
 from ha.cli.render.result import emit
 from ha.client.errors import ClientError
@@ -40,11 +40,11 @@ COMMANDS: dict[str, Handler] = {
     "list_cts": listing.list_raw,
     "locate": listing.locate,
     "query_xml": listing.query_xml,
-    "query_xml_raw": listing.query_xml_raw,
+    "query_xml_raw": listing.query_xml,
     "list_operations": listing.list_operations,
     "list_all_operations": listing.list_operations,
-    "constraints": relations.direct,
-    "stack": relations.chained,
+    "constraints": relations.list_constraints,
+    "stack": relations.list_constraints,
     "list_standards": agents.list_standards,
     "list_ocf_providers": agents.list_ocf_providers,
     "list_ocf_alternatives": agents.list_alternatives,
@@ -59,8 +59,8 @@ COMMANDS: dict[str, Handler] = {
     "move": constraints.move,
     "ban": constraints.ban,
     "clear": constraints.clear,
-    "cleanup": operations.cleanup,
-    "refresh": operations.refresh,
+    "cleanup": operations.forget,
+    "refresh": operations.forget,
     "delete": operations.delete,
     "fail": operations.fail,
     "restart": restart.restart,
@@ -202,19 +202,15 @@ def _output_options(p: argparse.ArgumentParser) -> None:
     p.add_argument("-?", *(f"--help-{topic}" for topic in topics), action="help", help=argparse.SUPPRESS)
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    try:
-        options = parser().parse_args(argv)
-    except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
-    request = ["crm_resource", *(sys.argv[1:] if argv is None else argv)]
+@tool_main(parser)
+def main(options: argparse.Namespace) -> int:
     target = os.devnull if options.output_as == "none" else options.output_to
     if target == "-":
-        return _run(options, request)
+        return _run(options)
     options.output_to = "-"
     try:
         with open(target, "w") as file, redirect_stdout(file):
-            return _run(options, request)
+            return _run(options)
     except OSError as error:
         print_note(f"crm_resource: {error.filename or target}: {error.strerror}")
         return Exit.CANNOT_CREATE
@@ -250,24 +246,26 @@ def _refuse_empty_names(options: argparse.Namespace) -> None:
             raise CommandError(Exit.NO_SUCH_OBJECT, f"--{option} is empty: name a {option}, or leave the option out")
 
 
-def _run(options: argparse.Namespace, request: list[str]) -> int:
+def _run(options: argparse.Namespace) -> int:
     try:
         name = options.order = _checked_command(options)
         _refuse_empty_names(options)
         if options.xml_file is not None:
             os.environ["CIB_file"] = options.xml_file
             os.environ.pop("CIB_shadow", None)
-        session = Session(Root.choose(options.root), options, request)
+        session = Session(Root.choose(options.root), options)
         if options.output_as == "xml" and name not in IN_XML:
-            return emit(options, request, [], [FORMS[name](session)])
+            return emit(options, options.request, [], [FORMS[name](session)])
         code = COMMANDS[name](session)
-        return emit(options, request, [], session.results) if options.output_as == "xml" and name in SILENT else code
+        if options.output_as == "xml" and name in SILENT:
+            return emit(options, options.request, [], session.results)
+        return code
     except ClientError as error:
         code, text = error.code, str(error)
     except RootError as error:
         code, text = Exit.DATA_ERROR, str(error)
     if options.output_as == "xml":
-        return emit(options, request, [], code=code, errors=[text])
+        return emit(options, options.request, [], code=code, errors=[text])
     print_note(f"crm_resource: {text}")
     if code != Exit.USAGE:
         print_note(f"Error performing operation: {words(code)}")

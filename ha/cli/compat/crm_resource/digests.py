@@ -46,7 +46,7 @@ def digests(session: Session) -> int:
                 with suppress(ValueError):  # a name such as a#b cannot be an XML attribute
                     listed.set(name, as_xml(value))
     lines = [f"{text} ({KINDS[kind]})" for kind, text in hashes.items() if text is not None]
-    return emit(options, session.request, lines, [element])
+    return emit(options, options.request, lines, [element])
 
 
 def pair(word: str) -> tuple[str, str]:

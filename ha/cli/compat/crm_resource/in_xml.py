@@ -74,8 +74,7 @@ def _definition(session: Session) -> etree._Element:
     resource = session.resource()
     element = etree.Element("resource_config")
     append_resource(element, resource, EVERYTHING, installed_form())
-    source = resource.orig_xml if session.options.query_xml_raw else resource.xml
-    etree.SubElement(element, "xml").text = etree.CDATA(definition_text(source))
+    etree.SubElement(element, "xml").text = etree.CDATA(definition_text(session))
     return element
 
 

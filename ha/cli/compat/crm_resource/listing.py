@@ -89,32 +89,25 @@ def _within(resource: Resource) -> Iterator[Resource]:
 
 
 def query_xml(session: Session) -> int:
-    """Run --query-xml: print the resource's definition, merged with its template."""
-    return _print_definition(session.resource(), session.resource().xml)
-
-
-def query_xml_raw(session: Session) -> int:
-    """Run --query-xml-raw: print the resource's definition as it is configured."""
-    return _print_definition(session.resource(), session.resource().orig_xml)
-
-
-def _print_definition(resource: Resource, element: Element) -> int:
+    """Run --query-xml: print the resource's definition. With --query-xml-raw, its template is not merged in."""
+    resource = session.resource()
     lines = list(resource_lines(resource, Style(inactive=False)))
     for line in lines[1:] if resource.children else lines:
         print(line.strip().removeprefix("* "))
     print("Resource XML:")
-    print(definition_text(element), end="")
+    print(definition_text(session), end="")
     return Exit.OK
 
 
-def definition_text(element: Element) -> str:
-    """Return the XML with standard indentation, whatever its layout in the CIB."""
+def definition_text(session: Session) -> str:
+    """Return the XML of --resource with standard indentation, whatever its layout in the CIB."""
 
     def copy(element: Element) -> etree._Element:
         copied = etree.Element(element.tag, attribute_values(element))
         copied.extend(map(copy, element))
         return copied
 
+    element = session.resource().orig_xml if session.options.query_xml_raw else session.resource().xml
     return etree.tostring(copy(element), encoding="unicode", pretty_print=True)
 
 

@@ -49,7 +49,7 @@ def run(session: Session) -> int:
     lines = [] if options.quiet else report_lines(action, options.resource, agent, outcome)
     element = report_element(action, options.resource, agent, overrides, outcome)
     errors = [f"Error performing operation: {words(outcome.code)}"] if outcome.code else []
-    return emit(options, session.request, lines, [element], code=outcome.code, errors=errors)
+    return emit(options, options.request, lines, [element], code=outcome.code, errors=errors)
 
 
 def _check_level(session: Session) -> dict[str, str]:

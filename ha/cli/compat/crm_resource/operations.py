@@ -9,22 +9,12 @@ from ha.cib.language.xml_text import quoteattr
 from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.client.editing import failures
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import chosen_file
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.idle import await_idle
+from ha.client.source.workers import require_running_cluster
 from ha.ipc.client import NotConnected
 
 DEFAULT_WAIT_S = 3600.0
-
-
-def cleanup(session: Session) -> int:
-    """Run --cleanup: clear the history of failed resources, so that they are probed again."""
-    return _forget(session, only_failed=True)
-
-
-def refresh(session: Session) -> int:
-    """Run --refresh: clear the history of resources whether or not they failed, so that they are probed again."""
-    return _forget(session, only_failed=False)
 
 
 def delete(session: Session) -> int:
@@ -40,8 +30,9 @@ def delete(session: Session) -> int:
     return Exit.OK
 
 
-def _forget(session: Session, *, only_failed: bool) -> int:
-    options = session.options
+def forget(session: Session) -> int:
+    """Run --refresh or --cleanup: clear the history of all or of the failed resources, so that they are probed."""
+    options, only_failed = session.options, session.options.cleanup
     failures.forget(
         session.root, session.editor, options.resource, options.node, operation=options.operation or "",
         interval_ms=int(_seconds(options.interval or "0") * 1000), only_failed=only_failed, alone=options.force,
@@ -68,8 +59,7 @@ def wait(session: Session) -> int:
 
 
 def settle(session: Session) -> None:
-    if (file := chosen_file()) is not None:
-        raise CommandError(Exit.UNIMPLEMENTED, f"waiting needs a running cluster, but the CIB is the file {file}")
+    require_running_cluster("waiting")
     timeout_s = _seconds(session.options.timeout) if session.options.timeout else DEFAULT_WAIT_S
     deadline = time.monotonic() + timeout_s
     try:

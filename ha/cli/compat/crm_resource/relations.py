@@ -14,18 +14,9 @@ from ha.pe.model.cluster import Colocation, Resource
 from ha.pe.model.roles import Role
 
 
-def direct(session: Session) -> int:
-    """Run --constraints: print the constraints of --resource and its direct partners. --recursive acts as --stack."""
-    return _constraints(session, recursive=session.options.recursive)
-
-
-def chained(session: Session) -> int:
-    """Run --stack: print the constraints along the whole chain of colocations."""
-    return _constraints(session, recursive=True)
-
-
-def _constraints(session: Session, *, recursive: bool) -> int:
-    resource = subject(session)
+def list_constraints(session: Session) -> int:
+    """Run --constraints: print those of --resource and its partners. --stack and --recursive follow the whole chain."""
+    resource, recursive = subject(session), session.options.recursive or session.options.stack
     read_constraints(session.cluster)
     for line in (
         *_locations(resource),

@@ -9,7 +9,7 @@ from functools import cached_property
 from ha.cli.render.people import echo
 from ha.cli.render.result import Item
 from ha.client.editing.editor import Editor
-from ha.client.errors import ClientError, SourceError
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import CibSource, open_cib
 from ha.pe.model.cluster import Cluster, Resource
@@ -23,11 +23,9 @@ class CommandError(ClientError):
 
 
 class Session:
-    def __init__(self, root: Root, options: Namespace, request: list[str] | None = None) -> None:
-        """`request` is the whole command line, which the XML output repeats."""
+    def __init__(self, root: Root, options: Namespace) -> None:
         self.root = root
         self.options = options
-        self.request = request or [PROGRAM]
         self.results: list[Item] = []
         """What a command that changes something reports in the XML output."""
 
@@ -71,6 +69,3 @@ class Session:
 def print_note(text: str) -> None:
     """Print a note to standard error, so that standard output holds only the result."""
     echo(text, err=True)
-
-
-__all__ = ["CommandError", "Session", "SourceError", "print_note"]

@@ -172,10 +172,9 @@ def _resources(cluster: Cluster, sections: Sections) -> Iterator[str]:
     style = sections.style
     listed = [resource for resource in cluster.resources if is_listed(resource, style)]
     if sections.group_by_node:
-        listed = [resource for resource in listed if not resource.is_active(True)] if style.inactive else []
         if not style.inactive:
             return
-    if sections.group_by_node:
+        listed = [resource for resource in listed if not resource.is_active(True)]
         yield "Inactive Resources:"
     else:
         yield "Full List of Resources:" if style.inactive else "Active Resources:"
