@@ -17,6 +17,7 @@ from ha.corosync.model.keys import InvalidKey, Keys, node_prefixes, settings_of
 from ha.corosync.model.local_node import local_entry
 from ha.corosync.model.names import with_names
 from ha.corosync.model.settings import Node, Settings
+from ha.errors import Error
 from ha.root import Root
 from ha.saved_text import ConfigError, decoded_with_raw_bytes
 
@@ -109,7 +110,7 @@ def read(root: Root) -> Conf:
             data = file.read(MAX_COROSYNC_CONF_BYTES + 1)
     except FileNotFoundError as error:
         remedy = f"install corosync, then copy the file from another node, or run: {_CREATE}"
-        raise CorosyncConfError([f"{path}: {error.strerror}: {remedy}"]) from error
+        raise CorosyncConfError([Error(f"{path}: {error.strerror}: ", remedy)]) from error
     except OSError as error:
         raise CorosyncConfError([f"{path}: {error.strerror}"]) from error
     return Conf(data, str(path), ThisHost(root.prefix))
@@ -146,9 +147,10 @@ def own_name(root: Root) -> str:
     if name := conf.find_node(host, is_exact=nodeinfo.exists() or conf.is_example):
         return name
     if conf.is_example:
-        problem = f"this is Debian's example, with node1 on 127.0.0.1: replace it, for example with: {_CREATE}"
+        text, remedy = "this is Debian's example, with node1 on 127.0.0.1", f"replace it, for example with: {_CREATE}"
     else:
         names = ", ".join(node.name for node in conf.settings().nodes)
         wrong = nodeinfo if nodeinfo.exists() else "the host name"
-        problem = f"this node, {host!r}, is not in the node list ({names}): add it on every node, or correct {wrong}"
-    raise CorosyncConfError([f"{root.corosync_conf}: {problem}"])
+        text = f"this node, {host!r}, is not in the node list ({names})"
+        remedy = f"add it on every node, or correct {wrong}"
+    raise CorosyncConfError([Error(f"{root.corosync_conf}: {text}: ", remedy)])

@@ -21,6 +21,8 @@ from typing import Literal, Protocol, TypeAlias
 
 from msgspec import Struct
 
+from ha.errors import Error
+
 MAX_KEYS = 16  # numbers 0 to 15, as in Heartbeat 3.0.6
 MAX_SECRET_BYTES = 4096
 MAX_AUTHKEYS_BYTES = 128 * 1024
@@ -48,7 +50,7 @@ _AUTH_LINE = re.compile(r"auth\s*\+?([0-9]{1,9})(?:[\s#].*)?")
 _KEY_LINE = re.compile(r"\s*\+?([0-9]{1,9})\s*([^\s#]*)(\s*)([^ \t\f\v]*)(.*)")
 
 
-class AuthKeysError(ValueError):
+class AuthKeysError(Error, ValueError):
     """The authkeys file cannot be used; the text says where and why, and quotes no secret."""
 
 
@@ -232,8 +234,8 @@ def _cut_key(key: Key, line: str) -> Key | None:
 
 def _parse_random(word: str, method: Method, where: str) -> bytes:
     if len(word) != 2 * SECRET_BYTES or not set(word) <= set("0123456789abcdefABCDEF"):
-        what = f"{method} takes {SECRET_BYTES} random bytes in hexadecimal"
-        raise AuthKeysError(f"{where}: {what}: copy another node's file, or for a new key: ha keys generate --force")
+        remedy = "copy another node's file, or for a new cluster run: ha keys generate --force"
+        raise AuthKeysError(f"{where}: {method} takes {SECRET_BYTES} random bytes in hexadecimal: ", remedy)
     return bytes.fromhex(word)
 
 

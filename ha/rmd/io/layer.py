@@ -42,13 +42,14 @@ def check_layer(root: Root) -> None:
         running = None
     if running not in (None, configured):
         raise ConfigError(
-            f"{root.ha_cf}: this node runs on {running}, and a reload cannot move it to {configured}: restore the "
-            "file, or stop every node and then start them again"
+            f"{root.ha_cf}: this node runs on {running}, and a reload cannot move it to {configured}: ",
+            "restore the file, or stop every node and then start them again",
         )
     if configured == "corosync" and asks_for_haresources(root):
         raise ConfigError(
-            f"{root.config_dir / 'haresources'}: haresources mode does not work on corosync: convert the file with "
-            "`ha config convert haresources` and write `crm on` in ha.cf, or remove the cluster_layer line"
+            f"{root.config_dir / 'haresources'}: haresources mode does not work on corosync: ",
+            "convert the file with `ha config convert haresources` and write `crm on` in ha.cf, or remove the "
+            "cluster_layer line",
         )
     if configured == "corosync" and running is None:
         node_name_at_start(root)
@@ -63,6 +64,6 @@ def check_entry_points(root: Root, commands: Mapping[str, str]) -> None:
         if function is not None and function.module.startswith(_PACKAGES[other]):
             source = shipped("supervisor.d") / ("corosync" if layer == "corosync" else "")
             raise ConfigError(
-                f"{root.supervisor_dir}: the stanza {name} runs {command}, but this node's cluster layer is {layer}: "
-                f"copy 030-heartbeat.conf and 040-ccm.conf from {source}, or write `cluster_layer {other}` in ha.cf"
+                f"{root.supervisor_dir}: the stanza {name} runs {command}, but this node's cluster layer is {layer}: ",
+                f"copy 030-heartbeat.conf and 040-ccm.conf from {source}, or write `cluster_layer {other}` in ha.cf",
             )
