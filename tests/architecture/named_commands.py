@@ -62,12 +62,22 @@ NEEDS_ONE_OF = {
 }
 """What commands demand after their parser has accepted the arguments."""
 
-_INSTRUCTS = re.compile(r"""(^|[:|&;(]|\s--|\w=\S+ |\b(run|see|try|type|then)( t?here)?|[=,] (?="))\s*[`'"]?$""", re.I)
+_INSTRUCTS = re.compile(
+    r"""(   ^ | [:|&;(] | \s--                        # the start, a colon, or the shell's syntax
+          | \w=\S+\s                                  # a variable for the command
+          | \b(run|see|try|type|then)(\st?here)?
+          | [=,]\s(?=")                               # the start of a string in JavaScript
+        ) \s*[`'"]?$""",
+    re.IGNORECASE | re.VERBOSE,
+)
+"""Matches the text before an instruction."""
 _PREDICATE = re.compile(rf" ({'|'.join(_VERBS)})\b")
 _AUTHOR = re.compile(r"""\b(written|made|installed) by [`'"]$""", re.I)
 _ARTICLE = re.compile(r"\b(an?|the) $", re.I)
 _WORD = re.compile(r"""(?:"[^"\n]*"(?!\w)|'[^'\n]*'(?!\w)|\$\([^)]*\)|[^\s"'`()<>|&;])+""")
+"""Matches one word of the shell, which may have quoted parts."""
 _PLACEHOLDER = re.compile(r"‹\w*›|^[A-Z][A-Z_]*(\.\.\.)?$|^\$\(")
+"""Matches a value that the message, the operator or the shell fills in."""
 
 Kind = Literal["instruction", "mention", "name"]
 
@@ -114,7 +124,7 @@ def _words(text: str, opening: str) -> tuple[list[str], str]:
     end = 0
     while found := _WORD.match(text, end + bool(words)):
         word = found[0] if is_quoted or found[0].endswith("...") else found[0].rstrip(".,:?")
-        is_value = bool(words) and words[-1].startswith("-") and word == "on" and found.end() == len(text)
+        is_value = word == "on" and found.end() == len(text) and words[-1].startswith("-")  # as in --update on
         if word in ("", "#", "\\") or (word in PROSE and not is_quoted and not is_value):
             break
         words += [word] if word.startswith("$(") else shlex.split(word)
