@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The examples of README.md and the manual.
+"""The examples of README.md, the manual and the pages beside the tests.
 
 A ```console block shows commands, each after `$ ` or, where root types it, `# `. Other lines are the output of the
 command above them. Comments on the lines directly above a block say how it is tested:
@@ -26,6 +26,7 @@ REPOSITORY = Path(__file__).resolve().parents[1]
 DOCUMENTS = [
     *(REPOSITORY / name for name in ("README.md", "CONTRIBUTING.md", "SECURITY.md")),
     *sorted((REPOSITORY / "docs").rglob("*.md")),
+    *sorted((REPOSITORY / "tests").rglob("*.md")),
 ]
 COMMENT = re.compile(r"\s*<!-- (not run|file|before|wait for|exit status|any node|release check): (.+) -->")
 FENCE = re.compile(r"(\s*)```(\S*)\s*$")

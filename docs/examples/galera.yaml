@@ -1,4 +1,4 @@
-# Three Galera servers that all take writes, and an address on one of them. See docs/howto/databases.md.
+# Three Galera servers that all take writes, and an address on one of them. See docs/howto/galera.md.
 resources:
   galera:
     agent: galera

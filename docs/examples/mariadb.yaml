@@ -1,4 +1,4 @@
-# A replicated MariaDB on three nodes, and an address that follows the primary. See docs/howto/databases.md.
+# A replicated MariaDB on three nodes, and an address that follows the primary. See docs/howto/mariadb.md.
 resources:
   mariadb:
     agent: mariadb

@@ -1,5 +1,5 @@
 # A replicated PostgreSQL 15 on three nodes with the PAF agent, and an address that follows the primary.
-# See docs/howto/databases.md.
+# See docs/howto/postgresql.md.
 resources:
   postgresql:
     agent: ocf:heartbeat:pgsqlms

@@ -1,5 +1,5 @@
 # A replicated PostgreSQL 15 on three nodes with the pgsql agent, one address for clients and one for the standbys.
-# See docs/howto/databases.md.
+# See docs/howto/postgresql.md.
 resources:
   postgresql:
     agent: pgsql

@@ -1,4 +1,4 @@
-# A replicated Redis on three nodes, and an address that follows the primary. See docs/howto/databases.md.
+# A replicated Redis on three nodes, and an address that follows the primary. See docs/howto/redis.md.
 resources:
   redis:
     agent: redis

@@ -102,9 +102,13 @@ class Cluster:
         self.settle()
 
     def follow(self, page: Path, section: str) -> str:
-        """Run the commands below a heading on the nodes that the page names, and return their output. alpha is n1."""
+        """Run the commands below a heading on the nodes that the page names, and return their output."""
+        return self.take_steps(steps(page, section))
+
+    def take_steps(self, typed: Iterable[tuple[str, str]]) -> str:
+        """Run each command on the nodes that its step names, and return the output. alpha is n1."""
         output = ""
-        for where, command in steps(page, section):
+        for where, command in typed:
             names = {"alpha": self.nodes[:1], "the others": self.nodes[1:], "every node": self.nodes}[where]
             if command.startswith(("systemctl stop pacemaker", "systemctl disable --now pacemaker")):
                 # Pacemaker can hang in an election on a node that stops at the same moment as the DC.

@@ -8,12 +8,30 @@ from __future__ import annotations
 
 import pytest
 
-from tests.documents import REPOSITORY
+from tests.documents import REPOSITORY, steps
 from tests.lab.machines import images
 from tests.machines.cluster import deliver_package
 from tests.machines.pacemaker import ALPHA, under_pacemaker
 
 PAGE = REPOSITORY / "docs" / "howto" / "from-pacemaker.md"
+TO_THE_BUILT_IN_LAYER = (
+    ("alpha", "ha config convert corosync --to new"),
+    ("alpha", "cp new/ha.cf /etc/ha.d/ha.cf"),
+    ("alpha", "ha keys generate"),
+    ("alpha", "crm_attribute --name maintenance-mode --update true"),
+    ("alpha", "cibadmin --query | ha config convert cib - --to new"),
+    ("alpha", "cibadmin --query | ha config convert attributes - --to new"),
+    ("the others", "ha cluster join --from alpha"),
+    ("every node", "systemctl disable --now pacemaker corosync"),
+    ("every node", "ha commands switch"),
+    ("every node", "systemctl enable --now heartbeat"),
+    ("alpha", "cibadmin --replace --xml-file new/cib.xml"),
+    ("alpha", "crm_resource --wait"),
+    ("alpha", "sh new/attributes.sh"),
+    ("alpha", "crm_mon -1r"),
+    ("alpha", "crm_attribute --name maintenance-mode --delete"),
+)
+"""Replaces Pacemaker and corosync at once. The manual takes two moves for that: it adopts, then changes the layer."""
 
 
 def install(cluster):
@@ -22,10 +40,10 @@ def install(cluster):
     cluster.follow(PAGE, "Install")
 
 
-def follow(cluster, section, *, ends_with_heartbeat):
-    """Follow a section of the page, check that no service was touched, and return the commands' output."""
+def follow(cluster, typed, *, ends_with_heartbeat):
+    """Take the steps, check that no service was touched, and return the commands' output."""
     events = cluster.machines.events()
-    output = cluster.follow(PAGE, section)
+    output = cluster.take_steps(typed)
     cluster.check_services()
     assert cluster.machines.events() == events
     assert 'name="maintenance-mode"' not in cluster.run(ALPHA, "cibadmin --query --scope crm_config")
@@ -40,12 +58,12 @@ def test_a_running_cluster_swaps_its_manager_and_back_without_stopping_resources
     with under_pacemaker(images.pacemaker(), count) as cluster:
         install(cluster)
         corosyncs = cluster.run_on_all("pidof corosync")
-        output = follow(cluster, "By hand", ends_with_heartbeat=True)
+        output = follow(cluster, steps(PAGE, "By hand"), ends_with_heartbeat=True)
         assert "replica" not in output.partition("The cluster would do")[2], "the plan leaves it alone"
         cluster.run(ALPHA, f"{rack} --update seven")
-        follow(cluster, "Back by hand", ends_with_heartbeat=False)
+        follow(cluster, steps(PAGE, "Back by hand"), ends_with_heartbeat=False)
         assert cluster.run(ALPHA, f"{rack} --query --quiet && {rack} --update eight") == "seven\n"
-        follow(cluster, "By hand", ends_with_heartbeat=True)
+        follow(cluster, steps(PAGE, "By hand"), ends_with_heartbeat=True)
         assert cluster.run(ALPHA, f"{rack} --query --quiet") == "eight\n"
         assert cluster.run_on_all("pidof corosync") == corosyncs
 
@@ -62,7 +80,7 @@ def test_a_running_cluster_moves_to_the_built_in_layer_and_back_without_stopping
     with under_pacemaker(images.pacemaker()) as cluster:
         install(cluster)
         cluster.remove_token_rounds()
-        follow(cluster, "To the built-in layer instead", ends_with_heartbeat=True)
+        follow(cluster, TO_THE_BUILT_IN_LAYER, ends_with_heartbeat=True)
         events = cluster.machines.events()
         cluster.run(ALPHA, "crm_attribute --name maintenance-mode --update true && crm_resource --wait")
         cluster.run_on_all("systemctl stop heartbeat")
@@ -70,4 +88,4 @@ def test_a_running_cluster_moves_to_the_built_in_layer_and_back_without_stopping
         cluster.settle()
         cluster.run(ALPHA, "crm_attribute --name maintenance-mode --delete && crm_resource --wait")
         assert cluster.machines.events() == events
-        follow(cluster, "Back from the built-in layer", ends_with_heartbeat=False)
+        follow(cluster, steps(PAGE, "Back from the built-in layer"), ends_with_heartbeat=False)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Twin runs: one scenario is played on lab hosts against Pacemaker and against us, and the outcomes are compared.
 
-docs/internals/twin-runs.md describes the files in scenarios/ and the commands.
+docs/internals/twin-runs.md describes the commands, and README.md the files in scenarios/.
 
 scenario    reads a scenario's file
 script      the language of its steps

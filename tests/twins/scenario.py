@@ -27,7 +27,7 @@ LAYERS: tuple[Layer, ...] = ("builtin", "corosync")
 
 
 class Scenario(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
-    """docs/internals/twin-runs.md describes the keys."""
+    """tests/twins/README.md describes the keys."""
 
     name: str
     about: str

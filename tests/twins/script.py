@@ -59,4 +59,4 @@ def _instruction(line: str) -> Instruction:
     for verb, pattern in GRAMMAR.items():
         if found := re.fullmatch(pattern, line):
             return Instruction(line, verb, found.groups(""))
-    raise ScenarioError(f"invalid instruction {line!r}: see docs/internals/twin-runs.md")
+    raise ScenarioError(f"invalid instruction {line!r}: see tests/twins/README.md")

@@ -5,7 +5,7 @@ import pytest
 
 from tests.bench.__main__ import names
 from tests.bench.headline import SECTIONS, idle
-from tests.bench.headline.page import OTHER_BENCHMARKS, render_page, row_cells
+from tests.bench.headline.page import HEADLINE_PAGE, OTHER_BENCHMARKS, PARTS_PAGE, render_pages, row_cells
 from tests.bench.headline.results import Result, Results
 from tests.bench.headline.section import Row
 
@@ -37,7 +37,9 @@ def test_saved_sections_are_shown_beside_missing_ones(tmp_path):
     results.save("dc_loss", Result("One machine.", DC_LOSS))
     results.save("idle", Result("One machine.", "from an earlier run"))
     results.discard("idle")
-    page = render_page({name: results.load(name) for name in SECTIONS})
+    pages = render_pages({name: results.load(name) for name in SECTIONS})
+    page = pages[HEADLINE_PAGE]
+    assert "ONLY=scheduler" in pages[PARTS_PAGE] and "ONLY=scheduler" not in page
     assert "| From the loss being seen to the last start | 2.00 s | 25.0 s | 0.08 |" in page
     assert "Not measured. Run `make benchmarks ONLY=idle`." in page
     assert page.count("One machine.") == 1
@@ -45,7 +47,7 @@ def test_saved_sections_are_shown_beside_missing_ones(tmp_path):
 
 def test_a_section_from_another_machine_names_it():
     gaps = {stack: {"restart": [1.0], "move": [1.0]} for stack in ("ours", "pacemaker")}
-    page = render_page({"dc_loss": Result("First.", DC_LOSS), "service_gaps": Result("Second.", gaps)})
+    page = render_pages({"dc_loss": Result("First.", DC_LOSS), "service_gaps": Result("Second.", gaps)})[HEADLINE_PAGE]
     assert page.index("First.") < page.index("## Loss of the DC") < page.index("## Restarts") < page.index("Second.")
 
 

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Measures the headline figures beside Pacemaker, and writes docs/benchmarks.md: `make benchmarks`.
 
-  __main__    the command: runs each section in a process of its own, then renders the page
+  __main__    the command: runs each section in a process of its own, then renders the pages
   section     what a section provides and receives
   results     the saved measurements
   machine     describes the machine and the software under test
-  page        renders the page
+  page        renders the two pages
 
 Every other module is a section. To add one, write its module and list it in `SECTIONS`. A section only chooses sizes
 and words; the measurement itself belongs to a benchmark in `tests.bench`.
@@ -15,4 +15,6 @@ SECTIONS = (
     "failover", "vm_failover", "on_corosync", "dc_loss", "service_gaps", "idle", "burst", "burst_power_off",
     "large_cluster", "remote_nodes", "workers", "scheduler", "commands", "large_files",
 )  # fmt: skip
-"""The sections' module names, in the order of the page."""
+"""The sections' module names, in the order of the pages."""
+PARTS = ("workers", "scheduler", "commands", "large_files")
+"""The sections that measure a single part of the product. They go to docs/internals/benchmarks.md."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Measures the headline figures beside Pacemaker, prints them as a page, and writes that to docs/benchmarks.md.
+"""Measures the headline figures beside Pacemaker, prints them as two pages, and writes those into docs/.
 
 Progress goes to standard error. Each section's figures are saved, so a section that fails does not lose the others.
 The file is written only when every section has figures, and never with --quick.
@@ -15,12 +15,11 @@ import time
 
 from tests.bench.headline import SECTIONS
 from tests.bench.headline.machine import describe_machine, find_peer
-from tests.bench.headline.page import render_page, row_cells
+from tests.bench.headline.page import render_pages, row_cells
 from tests.bench.headline.results import Result, Results
 from tests.bench.headline.section import Run, load_section
 from tests.bench.lab_stack import HOUSE, prepare
 
-PAGE = HOUSE / "docs" / "benchmarks.md"
 SECTION_LIMIT_S = 900
 CLEANUP_LIMIT_S = 30
 TIMED_OUT = (124, -9, 137)
@@ -87,12 +86,13 @@ def main() -> int:
     for name in names:
         runner.run(name)
     saved = {name: results.load(name) for name in SECTIONS}
-    page = render_page(saved)
-    print(page, end="")
+    pages = render_pages(saved)
+    print(*pages.values(), sep="\n", end="")
     if missing := [name for name, result in saved.items() if result is None]:
-        print(f"{PAGE.name} is unchanged, because these sections have no figures: {' '.join(missing)}", file=sys.stderr)
+        print(f"the pages are unchanged, because these sections have no figures: {' '.join(missing)}", file=sys.stderr)
     elif not options.quick:
-        PAGE.write_text(page, encoding="utf-8")
+        for path, text in pages.items():
+            (HOUSE / path).write_text(text, encoding="utf-8")
     return 1 if runner.failed else 0
 
 

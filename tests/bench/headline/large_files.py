@@ -52,10 +52,6 @@ def _figure(cost: list | str | None, field: str) -> float | str | None:
     return getattr(growth.Cost(*cost), field)
 
 
-def _growth(small: float | str | None, large: float | str | None) -> str | None:
-    return f"{large / small:.1f} times" if isinstance(small, float) and isinstance(large, float) else None
-
-
 def describe(figures: list) -> tuple[str, list[Row]]:
     method = (
         "one run of each command on a file with three nodes and fencing. All resources run, in groups of three and in "
@@ -69,7 +65,6 @@ def describe(figures: list) -> tuple[str, list[Row]]:
             label = f"`ha {name}`, {words}"
             pairs = {size: [_figure(cost, field) for cost in costs[name]] for size, costs in figures}
             rows += [Row(f"{label}, {size:,} resources", *pair, unit) for size, pair in pairs.items()]
-            rows.append(Row(f"{label}, growth", *map(_growth, *pairs.values())))
     for size, costs in figures:
         rows.append(
             Row(f"`ha rehearse`, wall time, {size:,} resources", _figure(costs["rehearse"][0], "wall_s"), unit="s")

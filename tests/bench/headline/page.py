@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Renders docs/benchmarks.md from the saved measurements."""
+"""Renders the two pages of benchmarks from the saved measurements."""
 
 from __future__ import annotations
 
@@ -7,17 +7,22 @@ import textwrap
 from collections import Counter
 from collections.abc import Mapping
 
+from tests.bench.headline import PARTS
 from tests.bench.headline.results import Result
 from tests.bench.headline.section import Row, load_section
 
+HEADLINE_PAGE, PARTS_PAGE = "docs/benchmarks.md", "docs/internals/benchmarks.md"
 WIDTH = 130
 INTRODUCTION = (
     "This page is the output of `make benchmarks`, which needs root and takes about 40 minutes. "
     "`make benchmarks ONLY=idle` measures one section again. Each ratio is Heartbeat's figure divided by Pacemaker's."
 )
-SECOND_PAGE = (
-    "[Long runs and further measurements](long-runs.md) has the results of fault injection, and the figures that "
-    "`make benchmarks` leaves out."
+OTHER_PAGES = (
+    "The internals have [benchmarks of single parts](internals/benchmarks.md), and "
+    "[long runs](internals/long-runs.md) with injected faults."
+)
+PARTS_INTRODUCTION = (
+    "`make benchmarks` also writes this page. [Benchmarks](../benchmarks.md) describes the machine and the method."
 )
 METHOD = (
     "Hosts are network namespaces that share these cores. Unless a section says otherwise, both stacks have their "
@@ -71,24 +76,27 @@ def _paragraph(text: str) -> str:
     return textwrap.fill(text, WIDTH, break_on_hyphens=False, break_long_words=False)
 
 
-def render_page(results: Mapping[str, Result | None]) -> str:
-    """Return the page for these sections. One that was measured on another machine than most of them says so."""
+def _section(name: str, result: Result | None, machine: str) -> list[str]:
+    section = load_section(name)
+    if result is None:
+        return [f"## {section.title}", f"Not measured. Run `make benchmarks ONLY={name}`."]
+    method, rows = section.describe(result.figures)
+    exception = "" if result.machine == machine else f" This section was measured elsewhere. {result.machine}"
+    return [f"## {section.title}", _paragraph(f"`{name}`: {method}{exception}"), _figures_table(rows)]
+
+
+def render_pages(results: Mapping[str, Result | None]) -> dict[str, str]:
+    """Return the text of each page by its path. A section from another machine than most of them says so."""
     machines = Counter(result.machine for result in results.values() if result is not None)
     machine = max(machines, key=machines.__getitem__, default="")
-    parts = ["# Benchmarks", *map(_paragraph, (INTRODUCTION, SECOND_PAGE, f"{machine} {METHOD}".strip()))]
+    headline = ["# Benchmarks", *map(_paragraph, (INTRODUCTION, OTHER_PAGES, f"{machine} {METHOD}".strip()))]
+    parts = ["# Benchmarks of single parts", PARTS_INTRODUCTION]
     for name, result in results.items():
-        section = load_section(name)
-        parts.append(f"## {section.title}")
-        if result is None:
-            parts.append(f"Not measured. Run `make benchmarks ONLY={name}`.")
-            continue
-        method, rows = section.describe(result.figures)
-        exception = "" if result.machine == machine else f" This section was measured elsewhere. {result.machine}"
-        parts += [_paragraph(f"`{name}`: {method}{exception}"), _figures_table(rows)]
+        (parts if name in PARTS else headline).extend(_section(name, result, machine))
     others = [[what, ", ".join(f"`{name}`" for name in names)] for what, names in OTHER_BENCHMARKS.items()]
     parts += [
         "## Other benchmarks",
         "Run each as `python -m tests.bench.NAME`.",
         _table([["Subject", "Name"], *others]),
     ]
-    return "\n\n".join(parts) + "\n"
+    return {HEADLINE_PAGE: "\n\n".join(headline) + "\n", PARTS_PAGE: "\n\n".join(parts) + "\n"}

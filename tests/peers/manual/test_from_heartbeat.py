@@ -11,12 +11,12 @@ from tests.real.support.migration_lab import ALPHA, BETA, Move, started_pair
 HOSTS = {"alpha": ALPHA, "beta": BETA}
 
 
-def follow(move: Move, section: str) -> None:
-    """Run the commands below the heading, on the nodes that the page names."""
+def follow(move: Move, section: str, on: str = "") -> None:
+    """Run the commands below the heading on the node `on`, or else on the nodes that the page names."""
     typed = list(steps(REPOSITORY / "docs" / "howto" / "from-heartbeat.md", section))
     assert typed
     for node, command in typed:
-        move.type(HOSTS[node], command)
+        move.type(HOSTS[on or node], command)
         move.await_page()  # or the next step may move it on before its server has started
 
 
@@ -28,7 +28,8 @@ def test_nodes_migrate_one_at_a_time_and_back(auto_failback: str) -> None:
         assert all(move.runs_ours(name) for name in (ALPHA, BETA))
         assert (move.holders("web"), move.holders("data")) == ([ALPHA], [BETA])
         there = move.page_moves()
-        follow(move, "The way back")
+        follow(move, "The way back", on="beta")
+        follow(move, "The way back", on="alpha")
         assert not any(move.runs_ours(name) for name in (ALPHA, BETA))
         assert (move.holders("web"), move.holders("data")) == ([ALPHA], [BETA])
         back = move.page_moves()[len(there) :]

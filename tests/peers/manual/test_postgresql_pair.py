@@ -90,7 +90,7 @@ class Database:
 
 
 class PgsqlOnPair(PostgreSQL):
-    """The recipe of docs/howto/databases.md for two nodes, with a shorter timeout for the monitors."""
+    """The recipe of docs/howto/postgresql.md for two nodes, with a shorter timeout for the monitors."""
 
     def configured(self) -> str:
         configuration = etree.fromstring(super().configured().replace("n1 n2 n3", "n1 n2"))

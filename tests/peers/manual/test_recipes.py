@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Follows databases.md, web-and-files.md and corosync.md of docs/howto on hosts with systemd and from the package."""
+"""Follows the recipes for databases, web and file servers and corosync on hosts with systemd and from the package."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ SHARED_FOLDER = {"device: /dev/disk/by-id/DISK, fstype: ext4": "device: /lab/fil
 """These hosts reach no disk. test_web_and_files.py mounts a real file system."""
 SLOW_GALERA = {"wsrep_provider_options=": "#wsrep_provider_options="}
 """The page advises this for machines that stall, and these hosts share a few processors."""
-DATABASES = "databases.md"
+POSTGRESQL = "postgresql.md"
 SWITCHOVER, REPAIR = "Switch over to another node", "Bring back a primary that failed"
 
 
@@ -76,27 +76,27 @@ def await_output(cluster: Cluster, node: str, command: str, text: str) -> None:
 
 def test_postgresql_keeps_a_row_through_a_switchover_and_a_crash() -> None:
     with with_servers("postgresql") as (cluster, reader):
-        reader.follow(section(DATABASES, "PostgreSQL 15", SWITCHOVER))
+        reader.follow(section(POSTGRESQL, "PostgreSQL 15", SWITCHOVER))
         assert holders(cluster, "192.0.2.200") == ["n1"]
         cluster.run("n1", "su - postgres -c \"psql -c 'CREATE TABLE numbers AS SELECT 41 AS number'\"")
-        reader.follow(section(DATABASES, SWITCHOVER, REPAIR))
+        reader.follow(section(POSTGRESQL, SWITCHOVER, REPAIR))
         (second,) = holders(cluster, "192.0.2.200")
         assert second != "n1"
 
         await_output(cluster, "n1", "crm_mon -1A", "HS:sync")
         cluster.cut_power(second)
         cluster.settle()
-        reader.follow(section(DATABASES, REPAIR, "MariaDB 10.11"), on=second)
+        reader.follow(section(POSTGRESQL, REPAIR, "PostgreSQL on two nodes"), on=second)
         (third,) = holders(cluster, "192.0.2.200")
         cluster.run(third, "su - postgres -c \"psql -c 'UPDATE numbers SET number = number + 1'\"")
         for node in cluster.nodes:
             await_output(cluster, node, "su - postgres -c \"psql -Atc 'TABLE numbers'\"", "42")
 
 
-@pytest.mark.parametrize(("heading", "until"), [("MariaDB 10.11", "Galera"), ("Galera", "Redis 7")])
-def test_a_write_on_n2_reaches_every_mariadb_server(heading: str, until: str) -> None:
+@pytest.mark.parametrize("page", ["mariadb.md", "galera.md"])
+def test_a_write_on_n2_reaches_every_mariadb_server(page: str) -> None:
     with with_servers("mariadb") as (cluster, reader):
-        reader.follow(section(DATABASES, heading, until))
+        reader.follow(section(page, "Prepare the servers"))
         await_output(cluster, "n2", "mariadb -BNe 'SELECT @@read_only'", "0")
         cluster.settle()
         cluster.run("n2", "mariadb -e 'CREATE DATABASE shop'")
@@ -106,7 +106,7 @@ def test_a_write_on_n2_reaches_every_mariadb_server(heading: str, until: str) ->
 
 def test_redis_keeps_a_key_through_a_switchover() -> None:
     with with_servers("redis-server") as (cluster, reader):
-        reader.follow(section(DATABASES, "Redis 7"))
+        reader.follow(section("redis.md", "Prepare the servers"))
         assert holders(cluster, "192.0.2.102") == ["n2"]
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Database servers for the `replicated_databases` program, each set up as in docs/howto/databases.md."""
+"""Database servers for the `replicated_databases` program, each set up as on its page in docs/howto."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.real.support.legacy_lab import why_no_lab
 PATIENCE_S = 180
 
 
-def shown(kind: str, page: str = "databases.md") -> str:
+def shown(kind: str, page: str) -> str:
     """Return the text that a page of the docs tells the operator to write, with the lab's addresses."""
     there = blocks(REPOSITORY / "docs" / "howto" / page)
     return with_lab_addresses(next(block.text for block in there if block.kind == kind) + "\n")
@@ -103,9 +103,9 @@ CREATE TABLE test.numbers (number INT PRIMARY KEY, server INT);
         host.run("install -d -o mysql /var/log/mysql")
         host.write(
             "/etc/mysql/mariadb.conf.d/90-cluster.cnf",
-            shown("my.cnf").replace("server_id=1", f"server_id={host.number}"),
+            shown("my.cnf", "mariadb.md").replace("server_id=1", f"server_id={host.number}"),
         )
-        host.run("mariadbd --bootstrap --user=mysql", input=shown("sql") + self.accounts)
+        host.run("mariadbd --bootstrap --user=mysql", input=shown("sql", "mariadb.md") + self.accounts)
 
     def write(self, number: int) -> list[str]:
         order = f"INSERT INTO numbers VALUES ({number}, @@server_id); SELECT 'written'"
@@ -130,7 +130,10 @@ class Galera(MariaDB):
     def prepare(self, host: Any) -> None:
         host.run("install -d -o mysql /var/log/mysql")
         host.run("mariadbd --bootstrap --user=mysql", input="FLUSH PRIVILEGES;\n" + self.accounts)
-        host.write("/etc/mysql/mariadb.conf.d/90-galera.cnf", shown("galera.cnf").replace("10.77.0.1", host.address))
+        host.write(
+            "/etc/mysql/mariadb.conf.d/90-galera.cnf",
+            shown("galera.cnf", "galera.md").replace("10.77.0.1", host.address),
+        )
 
     def takes_writes(self, host: Any) -> bool:
         return bool(host.run(f"ip -o address show to {self.address}", check=False).stdout)
@@ -149,7 +152,7 @@ class Redis(Server):
     waits_for_copies = False
 
     def prepare(self, host: Any) -> None:
-        host.write("/etc/redis/redis.conf", shown("redis.conf"))
+        host.write("/etc/redis/redis.conf", shown("redis.conf", "redis.md"))
 
     def write(self, number: int) -> list[str]:
         order = f"redis.call('SET', '{number}', 1) return 'written'"
@@ -203,7 +206,7 @@ GRANT ALL ON numbers TO client;
         for host in (first, *others):
             self.boot(host)
             host.write(f"{self.settings}/conf.d/replication.conf", self._replication(host))
-            host.run(f"cat >> {self.settings}/pg_hba.conf", input=shown("pg_hba.conf"))
+            host.run(f"cat >> {self.settings}/pg_hba.conf", input=shown("pg_hba.conf", "postgresql.md"))
             passwords = "install -o postgres -g postgres -m 600 /dev/stdin /var/lib/postgresql/.pgpass"
             host.run(passwords, input="*:*:*:*:secret\n")
         first.run("pg_ctlcluster 15 main start")
@@ -213,7 +216,7 @@ GRANT ALL ON numbers TO client;
         first.run("pg_ctlcluster 15 main stop")
 
     def _replication(self, host: Any) -> str:
-        return shown("postgresql.conf")
+        return shown("postgresql.conf", "postgresql.md")
 
     def boot(self, host: Any) -> None:
         """Do what systemd-tmpfiles does."""
@@ -264,7 +267,7 @@ class PAF(PostgreSQL):
 
     def _replication(self, host: Any) -> str:
         others = ", ".join(other.name for other in host.lab if other is not host)
-        for_n1 = shown("paf.conf", "../reference/databases.md")
+        for_n1 = shown("paf.conf", "postgresql.md")
         own = for_n1.replace("application_name=n1", f"application_name={host.name}")
         return super()._replication(host) + own.replace("n2, n3", others)
 

@@ -10,7 +10,8 @@ from tests.twins import scenario
 from tests.twins.script import ScenarioError
 from tests.twins.subjects import SUBJECTS, WITHOUT_SCENARIO
 
-PAGE = Path(__file__).parents[3] / "docs/reference/compatibility.md"
+DOCS = Path(__file__).parents[3] / "docs"
+LISTS = {"reference/compatibility.md": "## The daemons", "internals/pacemaker.md": "## Differences that cost nothing"}
 FAILURES_OF_THE_RUN = re.compile(r"^  (it does not happen|the cluster does not settle|does not end)$", re.MULTILINE)
 GOOD = "about: It stops.\nconfig:\n  resources:\n    app: {}\nsteps: |\n  stop n2\n\n  start n2\n  sleep 1\n"
 
@@ -36,10 +37,11 @@ def test_every_scenario_has_the_outcomes_of_its_current_steps_and_no_other_file_
     assert {path for path in scenario.FOLDER.glob("*/*") if path.suffix != ".yaml"} == files
 
 
-def test_each_deliberate_difference_exists_and_is_on_the_page_on_compatibility(scenarios):
+def test_each_deliberate_difference_exists_and_is_in_the_manual(scenarios):
     different = [each for each in scenarios if each.difference]
     assert [each.name for each in different if each.expected.read_text() == each.recorded.read_text()] == []
-    listed = re.findall(r"^\| `([a-z-]+)` \|", PAGE.read_text().partition("## The daemons")[2], re.MULTILINE)
+    tables = "".join((DOCS / page).read_text().partition(heading)[2] for page, heading in LISTS.items())
+    listed = re.findall(r"^\| `([a-z-]+)` \|", tables, re.MULTILINE)
     assert sorted(listed) == sorted({each.difference for each in different})
 
 
