@@ -29,10 +29,8 @@ This is the program for fence_all in /etc/dlm/dlm.conf."""
 
 def parse_request(data: bytes) -> tuple[int, int]:
     """Return the node id and the failure time. Other names are ignored, as in any fence agent. Raises ClientError."""
-    try:
+    with ClientError.wrapping(ConfigError, Exit.USAGE):
         pairs = [line.partition("=") for line in decoded(data, "standard input", MAX_INPUT_BYTES).splitlines()]
-    except ConfigError as error:
-        raise ClientError(Exit.USAGE, str(error)) from error
 
     def number(wanted: str) -> int:
         values = {value.strip() for name, _, value in pairs if name.strip() == wanted}

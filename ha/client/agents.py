@@ -51,17 +51,13 @@ def describe(root: Root, name: str) -> AgentDescription:
 def metadata_of(root: Root, name: str) -> tuple[Agent, Metadata]:
     """Return the installed agent with this short or full name, and all that is known about it."""
     catalog = installed_catalog(root)
-    try:
+    with ClientError.wrapping(AgentError, Exit.USAGE):
         agent = catalog.resolve(name)
-    except AgentError as error:
-        raise ClientError(Exit.USAGE, str(error)) from error
     if not catalog.has(agent):
         suggestion = catalog.nearest(agent) or nearest(name, (each.type for each in catalog.agents("stonith")))
         raise ClientError(Exit.NO_SUCH_OBJECT, f"agent {name!r} is not installed", did_you_mean(suggestion))
-    try:
+    with ClientError.wrapping(AgentError, Exit.ERROR):
         return agent, catalog.metadata(agent)
-    except AgentError as error:
-        raise ClientError(Exit.ERROR, str(error)) from error
 
 
 def _short_name(agent: Agent, catalog: Catalog) -> str:

@@ -13,7 +13,6 @@ from __future__ import annotations
 import contextlib
 import copy
 import os
-import pwd
 import socket
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -46,6 +45,7 @@ from ha.client.plan.three_way import Conflict, merged_cib
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import CibSource, LiveCib, chosen_file, open_cib, read_cib
 from ha.client.source.idle import STALLED_AFTER_S, Stalled, await_idle, is_idle_at
+from ha.ipc.accounts import name_of
 from ha.ipc.admission import MAX_NAME_LENGTH
 from ha.ipc.client import NotConnected
 from ha.pe.io.collector import paused_collector
@@ -318,10 +318,8 @@ def _write_edit(root: Root, edited: Callable[[Element], Element]) -> str:
     def planned() -> Plan:
         cib = current_cib(root)
         after = etree.tostring(edited(cib))
-        try:
+        with PlanError.wrapping(PlanError, Exit.OLD, "the configuration was changed while resources stopped: "):
             edit = edits.edit_between(etree.tostring(cib), after)
-        except PlanError as error:
-            raise PlanError(Exit.OLD, f"the configuration was changed while resources stopped: {error}") from error
         return Plan(revision=edit.revision, patch=edit.patch, summary=(), steps=(), rests=True,
                     configuration=configuration_digest(cib))  # fmt: skip
 
@@ -335,10 +333,8 @@ def history_folder(file: Path) -> Path:
 
 def _add_to_history(file: Path, cib: Element) -> None:
     snapshot = Document(cib).snapshot()
-    try:
+    with PlanError.wrapping(OSError, Exit.IO_ERROR, "the change is written, but its history is not: "):
         history.keep(history_folder(file), snapshot.version, snapshot.parts)
-    except OSError as error:
-        raise PlanError(Exit.IO_ERROR, f"the change is written, but its history is not: {error}") from error
 
 
 def _remove_stopped(root: Root, ids: tuple[str, ...], deadline: float) -> str:
@@ -413,18 +409,12 @@ def _patch_for(plan: Plan, cib: Element) -> str:
         etree.SubElement(version, "source", {**counters(version_of(cib)), "ignore-status": "true"})
     if not is_live():  # a cluster records the author itself
         items = etree.SubElement(etree.SubElement(diff, "change", operation="modify", path="/cib"), "change-list")
+        user = os.environ.get("CIB_user") or name_of(os.getuid())
         stamps = {"cib-last-written": time.asctime(time.gmtime()), "update-origin": socket.gethostname(),
-                  "update-client": author(), "update-user": os.environ.get("CIB_user") or _user_name()}  # fmt: skip
+                  "update-client": author(), "update-user": user}  # fmt: skip
         for name, value in stamps.items():
             etree.SubElement(items, "change-attr", name=name, operation="set", value=value)
     return etree.tostring(diff, encoding="unicode")
-
-
-def _user_name() -> str:
-    try:
-        return pwd.getpwuid(os.getuid()).pw_name
-    except KeyError:
-        return str(os.getuid())
 
 
 def wait(
@@ -469,10 +459,8 @@ def wait(
 
 
 def _await_idle(root: Root, deadline: float, while_busy: Callable[[], None] | None = None) -> bool:
-    try:
+    with PlanError.wrapping(NotConnected, Exit.NOT_CONNECTED):
         return await_idle(root, deadline, while_busy, unless_stalled=True)
-    except NotConnected as error:
-        raise PlanError(Exit.NOT_CONNECTED, str(error)) from error
 
 
 @contextlib.contextmanager
@@ -486,7 +474,5 @@ def _opened(root: Root) -> Iterator[CibSource]:
 
 
 def _parsed(xml: bytes) -> Element:
-    try:
+    with PlanError.wrapping(Refusal, prefix="the CIB cannot be read: "):
         return parse(xml)
-    except Refusal as refusal:
-        raise PlanError(refusal.rc, f"the CIB cannot be read: {refusal}") from refusal

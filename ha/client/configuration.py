@@ -105,7 +105,7 @@ def read(path: Path) -> Form | Plan | bytes:
 
 def parse_form(data: bytes, name: str) -> Form:
     """Return the Form of YAML text. `name` names it in messages."""
-    with _mistakes_reported(), paused_collector():
+    with ClientError.wrapping(ConfigError, Exit.DATA_ERROR), paused_collector():
         return read_form(data, name)
 
 
@@ -120,7 +120,7 @@ def merge_form(
     With `is_initial`, the form begins a cluster, and a whole export is taken with the mistakes of its former cluster.
     """
     catalog = installed_catalog(root)
-    with _mistakes_reported(), paused_collector():
+    with ClientError.wrapping(ConfigError, Exit.DATA_ERROR), paused_collector():
         if form.is_remote:
             merged = merge_remote(form, cib, catalog, declared_secrets(root, cib), for_writing=for_writing)
         else:
@@ -177,7 +177,7 @@ def plan_form(root: Root, form: Form, *, for_writing: bool = False, nodes: Seque
     yet to be added.
     """
     cib = changes.current_cib(root)
-    base = handover.released(cib) if "resources" in form.sections else cib
+    base = handover.without_overrides(cib) if "resources" in form.sections else cib
     compiled = compile_form(root, form, base, nodes=nodes, offline=not changes.is_live(), for_writing=for_writing)
     warnings = list(compiled.warnings)
     new = [each for each in compiled.secrets if _stored(root, each) != value_of(each)]
@@ -285,11 +285,3 @@ def _located(finding: Finding, merged: Merged) -> str:
     place = merged.place(finding.source_id) if finding.source_id else None
     place = place or merged.place(finding.element, finding.key or None) or merged.place(finding.element)
     return f"{place}: {finding}" if place is not None else str(finding)
-
-
-@contextlib.contextmanager
-def _mistakes_reported() -> Iterator[None]:
-    try:
-        yield
-    except ConfigError as error:
-        raise ClientError(Exit.DATA_ERROR, str(error)) from error

@@ -20,9 +20,9 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, proposes
 from ha.client.source.names import unknown_name
+from ha.config.validation.names import RESOURCE_ATTRIBUTES
 from ha.root import Root
 
-_RESOURCE_ATTRIBUTES = ("rsc", "with-rsc", "first", "then")
 _TOLD_IN_THE_TEXT = ("id", "rsc", "rsc-pattern", "with-rsc", "first", "then", "node", "ticket")
 
 
@@ -149,7 +149,7 @@ def set_attributes(root: Root, name: str, attributes: Mapping[str, str | None]) 
             element.attrib.pop(key, "")
         else:
             element.set(key, value)
-    _require_distinct([value for key in _RESOURCE_ATTRIBUTES if (value := element.get(key))])
+    _require_distinct([value for key in RESOURCE_ATTRIBUTES if (value := element.get(key))])
     return proposer.propose(configuration=cib.find("configuration"), check=True)
 
 
@@ -169,7 +169,7 @@ def described(element: Element) -> Constraint:
     """Return the record for a constraint's element."""
     attributes = {str(key): str(value) for key, value in element.items()}
     kind = str(element.tag).removeprefix("rsc_")
-    named = [attributes[key] for key in _RESOURCE_ATTRIBUTES if key in attributes]
+    named = [attributes[key] for key in RESOURCE_ATTRIBUTES if key in attributes]
     sets = [[str(each.get("id")) for each in one.iterfind("resource_ref")] for one in element.iterfind("resource_set")]
     parts = [f"({' '.join(each)})" for each in sets] or named or [f"/{attributes.get('rsc-pattern', '')}/"]
     is_negative = attributes.get("score", "").startswith("-")

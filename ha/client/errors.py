@@ -3,7 +3,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import contextlib
+from collections.abc import Iterator, Sequence
 
 from ha.errors import Error
 
@@ -14,6 +15,18 @@ class ClientError(Error):
     def __init__(self, code: int, text: str, remedy: str = "") -> None:
         super().__init__(text, remedy)
         self.code = code
+
+    @classmethod
+    @contextlib.contextmanager
+    def wrapping(cls, kind: type[Exception], code: int | None = None, prefix: str = "") -> Iterator[None]:
+        """Turn an exception of this kind into this error, with its message after `prefix`, and with its remedy.
+
+        The default `code` is the exception's `rc`, which a refusal of the CIB has.
+        """
+        try:
+            yield
+        except kind as error:
+            raise cls(getattr(error, "rc", 1) if code is None else code, f"{prefix}{error}") from error
 
     def __reduce__(self) -> tuple[object, ...]:
         """Let the error pass to another process. Its cause stays behind, so the remedy becomes its own."""

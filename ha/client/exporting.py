@@ -42,7 +42,5 @@ def _yaml_of(cib: Element, group_lists: bool) -> str:
 
 
 def _data_of(cib: Element) -> dict[str, Any]:
-    try:
+    with ClientError.wrapping(FormError, Exit.CONFIGURATION):
         return export.export_data(cib)
-    except FormError as error:
-        raise ClientError(Exit.CONFIGURATION, str(error)) from error

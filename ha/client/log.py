@@ -17,8 +17,9 @@ from ha.client.exit_codes import Exit
 from ha.client.source.durations import MAX_SECONDS
 from ha.client.source.log_lines import LogFile, LogLine, lines_of, own_logs, read_from, read_log
 from ha.client.source.member_evidence import evidence_of_members
+from ha.client.source.workers import connected
 from ha.directives import ConfigError
-from ha.ipc.client import Connection, NotConnected, TimedOut
+from ha.ipc.client import Connection, NotConnected
 from ha.logd.msg import GetLevels, Levels, Reopen, SetLevel
 from ha.machine import Level, Message
 from ha.root import Root
@@ -189,19 +190,13 @@ def set_level(root: Root, level: Level, module: str = "") -> Levels:
 
 def reopen(root: Root) -> None:
     """Make logd close its files and open them again. Raises ClientError."""
-    try:
-        with Connection.open(root, "logd", program="ha") as logd:
-            logd.send(Reopen())
-    except NotConnected as error:
-        raise ClientError(Exit.NOT_CONNECTED, str(error)) from error
+    with ClientError.wrapping(NotConnected, Exit.NOT_CONNECTED), Connection.open(root, "logd", program="ha") as logd:
+        logd.send(Reopen())
 
 
 def _ask(root: Root, request: Message) -> Levels:
-    try:
-        with Connection.open(root, "logd", program="ha") as logd:
-            answer = logd.ask(request, ASK_TIMEOUT_MS)
-    except NotConnected as error:
-        raise ClientError(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED, str(error)) from error
+    with connected(root, "logd") as logd:
+        answer = logd.ask(request, ASK_TIMEOUT_MS)
     if not isinstance(answer, Levels):
         raise ClientError(Exit.PROTOCOL, f"unexpected reply {type(answer).__name__} from logd")
     return answer

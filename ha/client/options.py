@@ -9,17 +9,15 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Mapping
 
-from lxml.etree import _Element as Element
 from msgspec import Struct
 
 from ha.cib.language.option_sets import cluster_options
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.client import changes
 from ha.client.editing.definitions import Value, as_text
-from ha.client.editing.draft import Draft
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.proposals import Proposal, Proposer, proposes
+from ha.client.proposals import Proposal, Proposer, proposes, readable_configuration
 from ha.client.source.option_pairs import OptionPairs
 from ha.config.cluster_options import BY_ANY_NAME, CLUSTER_OPTIONS, ClusterOption
 from ha.config.spelling import did_you_mean, nearest
@@ -61,30 +59,28 @@ def get(root: Root, name: str) -> OptionValue:
 def set_options(root: Root, values: Mapping[str, Value], *, force: bool = False) -> Proposal:
     """Propose to set options. Without `force`, an unknown name or an invalid value is refused."""
     proposer = Proposer(root)
-    draft = Draft(proposer.before)
-    pairs = OptionPairs(draft)
+    pairs = OptionPairs(proposer.editor.cib)
     for name, value in values.items():
         if name not in BY_ANY_NAME and not force and not pairs.find(name):
             raise _unknown(name, ())
         pairs.set(name, as_text(value))
-    return proposer.propose(configuration=_configuration(draft.root), check=not force)
+    return proposer.propose(check=not force)
 
 
 @proposes
 def unset_options(root: Root, names: Iterable[str]) -> Proposal:
     """Propose to remove options, so that their defaults apply."""
     proposer = Proposer(root)
-    draft = Draft(proposer.before)
-    pairs = OptionPairs(draft)
+    pairs = OptionPairs(proposer.editor.cib)
     for name in dict.fromkeys(names):
         if name not in BY_ANY_NAME and not pairs.find(name):
             raise _unknown(name, pairs.names())
         pairs.unset(name)
-    return proposer.propose(configuration=_configuration(draft.root))
+    return proposer.propose()
 
 
 def _configured(root: Root) -> ClusterOptions:
-    return cluster_options(_configuration(changes.current_cib(root)), int(time.time()))
+    return cluster_options(readable_configuration(changes.current_cib(root)), int(time.time()))
 
 
 def _value(name: str, configured: ClusterOptions) -> OptionValue:
@@ -94,13 +90,6 @@ def _value(name: str, configured: ClusterOptions) -> OptionValue:
     value = configured.given(option)
     is_set = configured.given_name(option) == name if name == option.older else value is not None
     return OptionValue(name, option.default if value is None else value, option.default, is_set)
-
-
-def _configuration(cib: Element) -> Element:
-    found = cib.find("configuration")
-    if found is None:
-        raise ClientError(Exit.NO_SUCH_OBJECT, "the CIB has no configuration that this user may read")
-    return found
 
 
 def _unknown(name: str, configured: Iterable[str]) -> ClientError:

@@ -142,9 +142,7 @@ class Proposer:
         check: bool = False,
     ) -> Proposal:  # fmt: skip
         """Plan the editor's writes, or the given <configuration>. With `check`, refuse (78) new mistakes in it."""
-        after = self._draft.root.find("configuration") if configuration is None else configuration
-        if after is None:
-            raise ClientError(Exit.NO_SUCH_OBJECT, "the CIB has no configuration that this user may read")
+        after = readable_configuration(self._draft.root) if configuration is None else configuration
         warnings = self._check(after) if check else ()
         assumed = Draft(self.before)
         for value in transient:
@@ -220,6 +218,13 @@ def commit(
     changed = tuple(each for each in placements if each.before != each.after and each.resource not in blocked)
     remedies = tuple(filter(None, failures.values()))
     return Result(changed, tuple(failures), outcome.stopped, outcome.notes, replanned, remedies)
+
+
+def readable_configuration(cib: Element) -> Element:
+    """Return the <configuration> of a <cib>. Fails (105) if ACLs hide it."""
+    if (found := cib.find("configuration")) is None:
+        raise ClientError(Exit.NO_SUCH_OBJECT, "the CIB has no configuration that this user may read")
+    return found
 
 
 def read_cluster(root: Root) -> Cluster:

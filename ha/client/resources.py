@@ -35,15 +35,15 @@ from ha.client.status.model import ResourceStatus
 from ha.client.status.remote_nodes import is_implicit
 from ha.client.status.resources import resource_statuses
 from ha.client.trial import settings as trial_settings
-from ha.client.trial.planning import ended_claims, parts_of, primitive_ids
+from ha.client.trial.planning import ended_locks, parts_of, primitive_ids
 from ha.config.agents import Catalog
 from ha.config.form.export import configuration_of, resource_data
 from ha.config.without_effect import ONLY_FOR_CLONES
+from ha.masking import STORED
 from ha.pe import view
 from ha.pe.model.cluster import Resource
 from ha.root import Root
 
-SECRET_MARK = "lrm://"
 _CLONE_OPTIONS = ONLY_FOR_CLONES | {"ordered"}
 
 
@@ -180,10 +180,10 @@ def _edited(proposer: Proposer) -> Element:
 def _clear_trials(proposer: Proposer, names: Iterable[str]) -> None:
     """Remove what ended trials have left in the groups and clones of these resources. Refuse (75) if one still runs."""
     editor, before = proposer.editor, configuration_of(proposer.before)
-    if ended := [each for name in names for each in ended_claims(proposer.root, before, _configured(editor, name))]:
+    if ended := [each for name in names for each in ended_locks(proposer.root, before, _configured(editor, name))]:
         configuration = _edited(proposer)
-        for claim in ended:
-            trial_settings.clear(configuration, claim.id)
+        for lock in ended:
+            trial_settings.clear(configuration, lock.id)
         editor.write("replace", etree.tostring(configuration, encoding="unicode"), scope="configuration")
         editor.reload()
 
@@ -232,7 +232,7 @@ def set_values(
             if tag == META and key in ONLY_FOR_CLONES and resource.outermost.is_clone:
                 holders = _with_clone(holders, resource, key)
             pairs = [pair for each in holders if (pair := find_pair(each, tag, key)) is not None]
-            if any(pair.get("value") == SECRET_MARK for pair in pairs):
+            if any(pair.get("value") == STORED for pair in pairs):
                 verb = "delete" if value is None else "set"
                 raise ClientError(Exit.UNSAFE, f"{key} of {name} is a secret", f"run: cibsecret {verb} {name} {key}")
             if value is None and not pairs:
@@ -362,10 +362,8 @@ def _subject(resource: Resource, name: str) -> str:
 
 
 def _end(lifetime: str | None) -> str | None:
-    try:
+    with ClientError.wrapping(DurationError, Exit.USAGE, f"invalid duration {lifetime!r}: "):
         return None if lifetime is None else moves.end_of_lifetime(lifetime)
-    except DurationError as error:
-        raise ClientError(Exit.USAGE, f"invalid duration {lifetime!r}: {error}") from error
 
 
 @proposes

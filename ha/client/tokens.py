@@ -26,7 +26,7 @@ from ha.client.exit_codes import Exit
 from ha.client.process.audit import AuditLog
 from ha.client.source.cib import DEFAULT_TIMEOUT_MS, connect
 from ha.client.source.durations import MAX_SECONDS
-from ha.ipc.client import Connection, NotConnected, TimedOut
+from ha.client.source.workers import connected
 from ha.log_events import LogEvent, TokenCreated, TokenRevoked
 from ha.root import Root
 
@@ -72,7 +72,7 @@ def create_token(root: Root, name: str, role: Role | str, *, expires_in_s: float
             Exit.EXISTS, f"token {name} exists already", f"to replace it, run: ha web token revoke {name}"
         )
     if len(known) >= MAX_TOKENS:
-        raise ClientError(Exit.CANNOT_CREATE, f"the cluster has {MAX_TOKENS} tokens, which is the limit; revoke one")
+        raise ClientError(Exit.CANNOT_CREATE, f"the cluster has {MAX_TOKENS} tokens, which is the limit", "revoke one")
     secret = SECRET_PREFIX + secrets.token_hex(_RANDOM_BYTES)
     tickets = etree.Element("tickets")
     entry = etree.SubElement(tickets, "ticket_state", id=ID_PREFIX + name, sha256=hash_of(secret))
@@ -155,12 +155,9 @@ def _require_root(root: Root, verb: str) -> None:
 
 
 def _write(root: Root, operation: Operation, xpath: str, xml: str = "") -> None:
-    try:
-        with Connection.open(root, "cib", program=_PROGRAM) as cib:
-            write = Write(request_id=cib.new_request_id(), operation=operation, xpath=xpath, xml=xml, durable=True)
-            answer = cib.ask_with_retry(write, DEFAULT_TIMEOUT_MS)
-    except NotConnected as error:
-        raise ClientError(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED, str(error)) from error
+    with connected(root, "cib", _PROGRAM) as cib:
+        write = Write(request_id=cib.new_request_id(), operation=operation, xpath=xpath, xml=xml, durable=True)
+        answer = cib.ask_with_retry(write, DEFAULT_TIMEOUT_MS)
     if not isinstance(answer, Written):
         raise ClientError(Exit.PROTOCOL, f"unexpected reply {type(answer).__name__} from the cib")
     if answer.outcome == "unknown":

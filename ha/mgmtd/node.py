@@ -22,8 +22,7 @@ class Node:
 
     def roots(self) -> tuple[Root, ...]:
         """Return the nodes whose files are on this machine, beginning with that of `root`."""
-        place = self.playground
-        return tuple(dict.fromkeys([self._root, *(map(place.root, place.nodes) if place else ())]))
+        return tuple(dict.fromkeys([self._root, *(self.playground.roots() if self.playground else ())]))
 
     def switch_to(self, root: Root) -> None:
         """Use another node of the playground from now on."""

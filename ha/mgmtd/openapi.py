@@ -50,13 +50,8 @@ class YamlBody(Operation):
         self.request_body = RequestBody(content, "The YAML form; `ha config schema` describes it.", required=True)
 
 
-class OptionalYamlBody(YamlBody):
+class OptionalYamlBody(OptionalBody, YamlBody):
     """The `operation_class` of a route that takes a configuration, or else uses the live one."""
-
-    def __init__(self, **fields: Any) -> None:
-        super().__init__(**fields)
-        assert isinstance(self.request_body, RequestBody)
-        self.request_body.required = False
 
 
 def openapi_routes(routers: Sequence[Router]) -> Router:

@@ -51,8 +51,8 @@ def require_libraries() -> None:
     if missing := [name for name in LIBRARIES if importlib.util.find_spec(name) is None]:
         raise ClientError(
             Exit.NOT_INSTALLED,
-            f"mgmtd needs {' and '.join(missing)}: in Heartbeat's source directory, run "
-            f"{sys.executable} -m pip install '.[web]'",
+            f"mgmtd needs {' and '.join(missing)}: ",
+            f"in Heartbeat's source directory, run {sys.executable} -m pip install '.[web]'",
         )
 
 

@@ -52,6 +52,9 @@ class Layout(msgspec.Struct, frozen=True):
     def hub_log(self) -> Path:
         return Path(self.folder) / "hub.log"
 
+    def roots(self) -> list[Root]:
+        return [self.root(node) for node in self.nodes]
+
     def root(self, node: str) -> Root:
         if node_key(node) not in self.nodes:
             raise PlaygroundError(f"there is no node {node!r}: the nodes are {' '.join(self.nodes)}")

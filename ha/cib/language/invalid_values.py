@@ -34,6 +34,9 @@ class InvalidValue(NamedTuple):
     expected: str
     element: str = ""
     """The id of that element, or the tag of a section."""
+    tag: str = ""
+    words: tuple[str, ...] = ()
+    """The valid values, if they are a list of words."""
 
     def __str__(self) -> str:
         shown = self.value if len(self.value) <= MAX_SHOWN_CHARACTERS else self.value[:MAX_SHOWN_CHARACTERS] + "..."
@@ -135,4 +138,5 @@ def _check(holder: Element, place: str, name: str, value: str, value_type: Value
     if value_type is not None and not value_type.accepts(value):
         label = holder.get("uname") or holder.get("id")
         place = place or (f"{holder.tag} {label}" if label else holder.tag)
-        yield InvalidValue(place, name, value, value_type.expected, holder.get("id") or holder.tag)
+        identity = holder.get("id") or holder.tag
+        yield InvalidValue(place, name, value, value_type.expected, identity, holder.tag, value_type.words)

@@ -19,10 +19,12 @@ class ValueType(NamedTuple):
     expected: str
     """A description of the valid values, to follow the word "expected" in a message."""
     accepts: Callable[[str], bool]
+    words: tuple[str, ...] = ()
+    """The valid values, if they are a list of words."""
 
 
 def one_of(*words: str) -> ValueType:
-    return ValueType(f"one of {', '.join(words)}", lambda text: text.lower() in words)
+    return ValueType(f"one of {', '.join(words)}", lambda text: text.lower() in words, words)
 
 
 def or_word(word: str, other: ValueType) -> ValueType:
@@ -31,7 +33,7 @@ def or_word(word: str, other: ValueType) -> ValueType:
 
 def _or_default(other: ValueType) -> ValueType:
     """Also accept the obsolete word "default", without recommending it."""
-    return ValueType(other.expected, or_word("default", other).accepts)
+    return ValueType(other.expected, or_word("default", other).accepts, other.words)
 
 
 def _is_duration(text: str) -> bool:

@@ -220,10 +220,8 @@ def show_access(cib: CibSource, options: argparse.Namespace) -> Result:
         raise SourceError(Exit.USAGE, "--show-access needs --user")
     form = options.show_access if options.show_access != "auto" else "color" if sys.stdout.isatty() else "text"
     root = _parsed(cib.read())
-    try:
+    with SourceError.wrapping(Refusal):
         parts = select(root, options.xpath) if options.xpath else [section(root, options.scope)]
-    except Refusal as refusal:
-        raise SourceError(refusal.rc, str(refusal)) from refusal
     user = named_user(options.user)
     lines = [line for part in parts if part is not None for line in marked_lines(root, part, user, form)]
     if not lines:
@@ -233,10 +231,8 @@ def show_access(cib: CibSource, options: argparse.Namespace) -> Result:
 
 
 def _parsed(xml: bytes | str) -> Element:
-    try:
+    with SourceError.wrapping(Refusal):
         return parse(xml)
-    except Refusal as refusal:
-        raise SourceError(refusal.rc, str(refusal)) from refusal
 
 
 def write(cib: CibSource, order: str, xml: str, options: argparse.Namespace) -> Result:

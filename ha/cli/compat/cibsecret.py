@@ -185,7 +185,5 @@ class Command:
             )
 
     def _cib(self) -> Element:
-        try:
+        with ClientError.wrapping(Refusal):
             return parse(read_cib(self.root, PROGRAM), comments=False)
-        except Refusal as refusal:
-            raise ClientError(refusal.rc, str(refusal)) from refusal

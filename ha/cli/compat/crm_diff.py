@@ -90,10 +90,8 @@ def _input(file: str | None, text: str | None, name: str, *, from_stdin: bool) -
         data = read_file(file)
     else:
         raise SourceError(Exit.DATA_ERROR, f"the {name} XML is missing", "see --help")
-    try:
+    with SourceError.wrapping(Refusal, prefix=f"the {name} XML: "):
         return parse(data)
-    except Refusal as refusal:
-        raise SourceError(refusal.rc, f"the {name} XML: {refusal}") from refusal
 
 
 def _as_document(root: Element) -> Document:

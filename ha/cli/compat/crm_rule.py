@@ -70,10 +70,8 @@ def _run(options: argparse.Namespace) -> Result:
     now = parse_moment(options.date, int(time.time())) if options.date is not None else int(time.time())
     if now is None:
         raise ClientError(Exit.DATA_ERROR, f"Invalid date specified: '{options.date}'")
-    try:
+    with ClientError.wrapping(Refusal, Exit.DATA_ERROR):
         root = parse(_configuration(options), comments=False)
-    except Refusal as refusal:
-        raise ClientError(Exit.DATA_ERROR, str(refusal)) from refusal
     return check(root, now, options)
 
 

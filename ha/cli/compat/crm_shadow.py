@@ -110,10 +110,8 @@ def edit(options: argparse.Namespace) -> Result:
 
 def diff(options: argparse.Namespace) -> Result:
     name = _active()
-    try:
+    with ClientError.wrapping(Refusal, Exit.DATA_ERROR):
         patch = diff_of(Document.from_bytes(_cluster(options)), Document.from_bytes(_read(name)), True)
-    except Refusal as refusal:
-        raise ClientError(Exit.DATA_ERROR, str(refusal)) from refusal
     if patch is None:
         reason = "the configurations differ in elements that a patch cannot address"
         return Result([reason], [_shadow_element()], Exit.ERROR, [reason] if options.output_as == "xml" else [])
@@ -172,10 +170,8 @@ def switch(options: argparse.Namespace) -> Result:
 
 def commit(options: argparse.Namespace) -> Result:
     _require_force(options)
-    try:
+    with ClientError.wrapping(Refusal, Exit.DATA_ERROR):
         whole = Document.from_bytes(_read(options.commit)).root
-    except Refusal as refusal:
-        raise ClientError(Exit.DATA_ERROR, str(refusal)) from refusal
     part = whole if options.all else whole.find("configuration")
     if part is None:
         raise ClientError(Exit.DATA_ERROR, f"shadow copy {options.commit!r} has no configuration")

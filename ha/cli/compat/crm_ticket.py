@@ -153,10 +153,8 @@ def query(root: etree._Element, options: argparse.Namespace) -> Result:
 
 
 def _parsed(data: bytes) -> etree._Element:
-    try:
+    with ClientError.wrapping(Refusal):
         return parse(data, comments=False)
-    except Refusal as refusal:
-        raise ClientError(refusal.rc, str(refusal)) from refusal
 
 
 def constraints(root: etree._Element, options: argparse.Namespace) -> Result:

@@ -30,13 +30,8 @@ def list_command(wanted: str, root: Root, as_json: bool) -> None:
     The classes are ocf, stonith (fence agents), systemd, lsb, service and heartbeat.
     """
     found = agents.list_agents(root, wanted)
-    if as_json:
-        terminal.print_json({"agents": found})
-    elif found:
-        rows = ((each.name, each.short_name if each.short_name != each.name else "") for each in found)
-        terminal.table(("Agent", "Short name"), rows)
-    else:
-        terminal.line(f"No installed agent matches {wanted!r}.")
+    rows = ((each.name, each.short_name if each.short_name != each.name else "") for each in found)
+    terminal.listing(as_json, "agents", found, ("Agent", "Short name"), rows, f"No installed agent matches {wanted!r}.")
 
 
 @agent.command(epilog=examples("ha agent describe IPaddr2", "ha agent describe fence_ipmilan --full"))

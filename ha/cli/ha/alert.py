@@ -65,13 +65,8 @@ def add(
 def list_alerts(as_json: bool, root: Root) -> None:
     """List the alerts and their recipients, without secrets."""
     found = configuration.configured(root)
-    if as_json:
-        terminal.print_json({"alerts": found})
-    elif found:
-        rows = ((each.id, each.agent, "yes" if each.enabled else "no", ", ".join(each.recipients)) for each in found)
-        terminal.table(("NAME", "AGENT", "ENABLED", "RECIPIENTS"), rows)
-    else:
-        terminal.line("there are no alerts")
+    rows = ((each.id, each.agent, "yes" if each.enabled else "no", ", ".join(each.recipients)) for each in found)
+    terminal.listing(as_json, "alerts", found, ("NAME", "AGENT", "ENABLED", "RECIPIENTS"), rows, "there are no alerts")
 
 
 @alert.command(epilog=examples("ha alert delete pager"))

@@ -21,10 +21,11 @@ from itertools import takewhile
 import click
 
 from ha.cli.ha import foreign_words
-from ha.cli.ha.conventions import OUTPUT_HELP, UsageError
+from ha.cli.ha.conventions import OUTPUT_HELP
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.json_answer import OPTION
 from ha.client.source.cib import require_local_cluster
+from ha.errors import with_remedy
 from ha.ipc.other_cluster import forget_other_cluster
 
 _NEGATIVE = re.compile(r"-(\d.*|inf|infinity)", re.IGNORECASE)
@@ -47,6 +48,14 @@ _ON_THE_NODE = (
     "web",
 )
 """The commands that use the node's files or services. The others are refused when they choose their CIB."""
+
+
+class UsageError(click.UsageError):
+    """A usage error that knows its remedy. The message is put together like that of a ClientError."""
+
+    def __init__(self, text: str, remedy: str, context: click.Context | None = None) -> None:
+        super().__init__(with_remedy(text, remedy), context)
+        self.remedy = remedy
 
 
 def add_output_option(command: click.Command, path: tuple[str, ...]) -> None:

@@ -8,16 +8,8 @@ import re
 import click
 
 from ha.cli.ha.changing import carry_out, deleted
-from ha.cli.ha.conventions import (
-    Mode,
-    UsageError,
-    Verbs,
-    change_options,
-    examples,
-    is_given,
-    output_option,
-    root_option,
-)
+from ha.cli.ha.command_line import UsageError
+from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, is_given, output_option, root_option
 from ha.cli.render import terminal
 from ha.client import constraints
 from ha.client.proposals import Proposal
@@ -134,12 +126,14 @@ def _add(root: Root, proposal: Proposal, mode: Mode) -> None:
 def list_constraints(resource: str | None, as_json: bool, root: Root) -> None:
     """List all constraints, or those of RESOURCE."""
     found = constraints.configured(root, resource)
-    if as_json:
-        terminal.print_json({"constraints": found})
-    elif found:
-        terminal.table(("ID", "KIND", "MEANING"), ((each.id, each.kind, each.text) for each in found))
-    else:
-        terminal.line(f"{resource} has no constraints" if resource else "there are no constraints")
+    terminal.listing(
+        as_json,
+        "constraints",
+        found,
+        ("ID", "KIND", "MEANING"),
+        ((each.id, each.kind, each.text) for each in found),
+        f"{resource} has no constraints" if resource else "there are no constraints",
+    )
 
 
 @constraint.command(epilog=examples("ha constraint delete cli-prefer-web"))

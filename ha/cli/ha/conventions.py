@@ -14,21 +14,12 @@ from click.core import ParameterSource
 from ha.cli.ha.failure import exit_on_error
 from ha.cli.render import terminal
 from ha.client.source.durations import DurationError, parse_duration
-from ha.errors import with_remedy
 from ha.root import Root
 
 DEFAULT_TIMEOUT = "5min"
 OUTPUT_HELP = "Print text for people, or JSON for programs."
 
 Command = Callable[..., Any]
-
-
-class UsageError(click.UsageError):
-    """A usage error that knows its remedy. The message is put together like that of a ClientError."""
-
-    def __init__(self, text: str, remedy: str, context: click.Context | None = None) -> None:
-        super().__init__(with_remedy(text, remedy), context)
-        self.remedy = remedy
 
 
 class Duration(click.ParamType):  # type: ignore[type-arg, unused-ignore]

@@ -8,11 +8,13 @@ from pathlib import Path
 import click
 
 from ha.cli.ha.conventions import examples
+from ha.cli.ha.failure import exit_on_error
 from ha.cli.manuals.completion import for_bash
 from ha.cli.manuals.content import commands, manual
 from ha.cli.manuals.man_page import SECTION, man_page
 from ha.cli.manuals.overview import overview as overview_page
 from ha.cli.render import terminal
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 
 
@@ -23,6 +25,7 @@ def docs() -> None:
 
 @docs.command(epilog=examples("ha docs man /tmp/man8"))
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
+@exit_on_error("ha docs")
 def man(folder: Path) -> None:
     """Write a man page of every command into FOLDER."""
     try:
@@ -30,9 +33,7 @@ def man(folder: Path) -> None:
         for name in commands():
             (folder / f"{name}.{SECTION}").write_text(man_page(manual(name)))
     except OSError as error:
-        raise SystemExit(
-            terminal.error("ha docs", f"{error.filename}: {error.strerror}", Exit.CANNOT_CREATE)
-        ) from error
+        raise ClientError(Exit.CANNOT_CREATE, f"{error.filename}: {error.strerror}") from error
     click.echo(f"{len(commands())} man pages in {folder}: man {folder}/ha.{SECTION}")
 
 

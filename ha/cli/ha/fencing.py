@@ -5,13 +5,13 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Literal
 
 import click
 
 from ha import __version__
-from ha.cli.ha.changing import carry_out, deleted, show_result, waiting, warn_of_idle_timeout
+from ha.cli.ha.changing import WAITING, carry_out, deleted, show_result, waiting, warn_of_idle_timeout
 from ha.cli.ha.conventions import (
     Mode,
     Verbs,
@@ -142,13 +142,15 @@ def level(
     else:
         warn_of_change_options("without DEVICE or --delete")
         found = devices.levels(root, node, index)
-        if as_json:
-            terminal.print_json({"levels": found})
-        elif found:
-            rows = ((each.target, str(each.index), " + ".join(each.devices)) for each in found)
-            terminal.table(("NODE", "LEVEL", "DEVICES"), rows)
-        else:
-            terminal.line("no such levels are configured; without levels, any device that can fence a node is used")
+        rows = ((each.target, str(each.index), " + ".join(each.devices)) for each in found)
+        terminal.listing(
+            as_json,
+            "levels",
+            found,
+            ("NODE", "LEVEL", "DEVICES"),
+            rows,
+            "no such levels are configured; without levels, any device that can fence a node is used",
+        )
 
 
 @fencing.command(epilog=examples("ha fencing drill", "ha fencing drill ipmi-n1"))
@@ -192,16 +194,7 @@ def fence(node: str, action: Literal["reboot", "off"] | None, mode: Mode, root: 
         done = requests.fence(root, target.node, action, timeout_s=mode.timeout_s)
         terminal.line(f"{target.node} is fenced ({action}) by {done.device}")
 
-    with waiting(f"fencing {target.node}") as on_progress:
-        result = commit(
-            root,
-            Proposer(root).propose(),
-            wait=mode.wait,
-            timeout_s=mode.timeout_s,
-            on_progress=on_progress,
-            action=act,
-        )
-    show_result(result, has_waited=mode.wait)
+    _act_and_wait(root, act, mode, f"fencing {target.node}")
 
 
 @fencing.command(epilog=examples("ha fencing confirm n2"))
@@ -226,15 +219,14 @@ def confirm(node: str, mode: Mode, root: Root) -> None:
         requests.confirm(root, target.node)
         terminal.line(f"{target.node} is confirmed as powered off")
 
-    with waiting() as on_progress:
-        result = commit(
-            root,
-            Proposer(root).propose(),
-            wait=mode.wait,
-            timeout_s=mode.timeout_s,
-            on_progress=on_progress,
-            action=act,
-        )
+    _act_and_wait(root, act, mode, WAITING)
+
+
+def _act_and_wait(root: Root, act: Callable[[], None], mode: Mode, text: str) -> None:
+    """Send a request that changes no configuration, and report the recovery that follows."""
+    with waiting(text) as on_progress:
+        nothing = Proposer(root).propose()
+        result = commit(root, nothing, wait=mode.wait, timeout_s=mode.timeout_s, on_progress=on_progress, action=act)
     show_result(result, has_waited=mode.wait)
 
 
@@ -250,12 +242,14 @@ def _show_recovery(target: by_hand.Target) -> None:
 def history(node: str, as_json: bool, root: Root) -> None:
     """Show the fencing of NODE, or of all nodes, oldest first."""
     events = by_hand.history(root, node)
-    if as_json:
-        terminal.print_json({"events": events})
-    elif events:
-        terminal.table(("TIME", "NODE", "ACTION", "RESULT", "DETAILS"), map(_history_row, events))
-    else:
-        terminal.line(f"{node} has not been fenced" if node else "no node has been fenced")
+    terminal.listing(
+        as_json,
+        "events",
+        events,
+        ("TIME", "NODE", "ACTION", "RESULT", "DETAILS"),
+        map(_history_row, events),
+        f"{node} has not been fenced" if node else "no node has been fenced",
+    )
 
 
 def _history_row(event: FenceEvent) -> tuple[str | Styled, ...]:
@@ -308,10 +302,8 @@ def _set_arming(root: Root, until_s: int | None, mode: Mode) -> None:
 
 
 def _seconds(text: str, option: str) -> float:
-    try:
+    with ClientError.wrapping(DurationError, Exit.USAGE, f"{option} {text}: "):
         return parse_duration(text)
-    except DurationError as error:
-        raise ClientError(Exit.USAGE, f"{option} {text}: {error}") from error
 
 
 def _finish(answer: FencingStatus, form: str, device: str = "", survivals: Sequence[Survival] = ()) -> None:

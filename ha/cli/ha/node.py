@@ -9,9 +9,9 @@ import click
 
 from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import carry_out
+from ha.cli.ha.command_line import UsageError
 from ha.cli.ha.conventions import (
     Mode,
-    UsageError,
     Verbs,
     change_options,
     changed_values,
@@ -150,13 +150,10 @@ def attribute(
         if all(each.name != key for each in found):
             raise unknown_name("attribute", key, (each.name for each in found))
     found = [each for each in found if not words or each.name in words]
-    if as_json:
-        terminal.print_json({"attributes": found})
-    elif found:
-        rows = ((each.node, each.name, each.value, "transient" if each.transient else "permanent") for each in found)
-        terminal.table(("NODE", "ATTRIBUTE", "VALUE", "LIFETIME"), rows)
-    else:
-        terminal.line("no attributes are set")
+    rows = ((each.node, each.name, each.value, "transient" if each.transient else "permanent") for each in found)
+    terminal.listing(
+        as_json, "attributes", found, ("NODE", "ATTRIBUTE", "VALUE", "LIFETIME"), rows, "no attributes are set"
+    )
 
 
 @node.command(epilog=examples("ha node add n4", "ha node add --remote r1 --address 192.0.2.11"))

@@ -28,13 +28,15 @@ def option() -> None:
 def list_command(show_all: bool, root: Root, as_json: bool) -> None:
     """List the options that are set, with their defaults."""
     shown = [each for each in options.list_options(root) if show_all or each.is_set]
-    if as_json:
-        terminal.print_json({"options": shown})
-    elif shown:
-        rows = ((each.name, Styled(each.value, "bold" if each.is_set else "dim"), each.default) for each in shown)
-        terminal.table(("Option", "Value", "Default"), rows)
-    else:
-        terminal.line("No option is set. To see the defaults, run: ha option list --all")
+    rows = ((each.name, Styled(each.value, "bold" if each.is_set else "dim"), each.default) for each in shown)
+    terminal.listing(
+        as_json,
+        "options",
+        shown,
+        ("Option", "Value", "Default"),
+        rows,
+        "No option is set. To see the defaults, run: ha option list --all",
+    )
 
 
 @option.command(epilog=examples("ha option get no-quorum-policy"))

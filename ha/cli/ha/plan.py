@@ -10,7 +10,8 @@ import click
 
 from ha.cib.language.node_names import node_key
 from ha.cli.ha import applying
-from ha.cli.ha.conventions import Mode, UsageError, examples, output_option, root_option, warn_if_given
+from ha.cli.ha.command_line import UsageError
+from ha.cli.ha.conventions import Mode, examples, output_option, root_option, warn_if_given
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.change_fields import record_plan, record_written
 from ha.cli.render.plan import show_plan
@@ -96,7 +97,7 @@ def _plan_of_form(
 ) -> configuration.Proposal:
     if isinstance(content, bytes):
         remedy = "Plan a whole CIB with 'ha plan --cib FILE', or convert it with 'CIB_file=FILE ha config export'"
-        raise ClientError(Exit.DATA_ERROR, f"{file} is XML, not YAML. {remedy}")
+        raise ClientError(Exit.DATA_ERROR, f"{file} is XML, not YAML. ", remedy)
     with terminal.progress("planning"):
         return configuration.plan_form(root, content, nodes=[node_key(name) for name in new_nodes])
 
@@ -138,10 +139,8 @@ def apply(
       107  --yes is needed, or a deleted resource cannot be stopped
       124  the cluster is still busy after --timeout
     """
-    try:
+    with ClientError.wrapping(DurationError, Exit.USAGE, "--timeout: "):
         mode = Mode(dry_run, not no_wait, parse_duration(timeout))
-    except DurationError as error:
-        raise ClientError(Exit.USAGE, f"--timeout: {error}") from error
     if new_nodes and (secrets_only or not dry_run):
         raise UsageError("--new-node needs --dry-run, and excludes --secrets-only. ", "Add the node first")
     content = configuration.read(file)

@@ -48,12 +48,7 @@ def report(
         warn_if_given("--here", "--root", because="with --playground, which collects from all of its nodes")
     try:
         seconds = parse_duration(since)
-        roots = _playground(playground) if playground is not None else [Root.choose(prefix)]
+        roots = load(playground).roots() if playground is not None else [Root.choose(prefix)]
     except (DurationError, RootError, PlaygroundError) as error:
         raise SystemExit(terminal.error("ha report", str(error), Exit.USAGE, remedy_of(error))) from error
     make(target, roots, Wanted(seconds, logs_only, is_of_all=not here and playground is None, hosts=hosts, given=given))
-
-
-def _playground(folder: Path) -> list[Root]:
-    place = load(folder)
-    return [place.root(node) for node in place.nodes]

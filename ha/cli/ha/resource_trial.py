@@ -38,18 +38,22 @@ def try_resource(name: str, node: str | None, no_validate: bool, dry_run: bool, 
     trial = Trial(root, name, node, timeout_s=timeout)
     if dry_run:
         setup, _ = trial.plan()
-        json_answer.add_fields(node=setup.node, kept_stopped=setup.held)
+        json_answer.add_fields(node=setup.node, kept_stopped=setup.kept_stopped)
         if not no_validate:
             terminal.line(f"The cluster would validate {name} on every node that may run it.")
         terminal.line(f"The cluster would start, monitor and stop {enumerate_names(setup.primitives)} on {setup.node}.")
-        if setup.held:
-            terminal.line(f"These resources depend on it, and would stay stopped: {enumerate_names(setup.held)}")
+        if setup.kept_stopped:
+            terminal.line(
+                f"These resources depend on it, and would stay stopped: {enumerate_names(setup.kept_stopped)}"
+            )
         return
     try:
         with unwound_by_signals(), terminal.progress(f"trying {name}; after Ctrl-C, it is stopped first"):
             trial.run(validate=not no_validate, on_action=_show)
     finally:
-        json_answer.add_fields(node=trial.setup.node or None, kept_stopped=trial.setup.held, actions=trial.actions)
+        json_answer.add_fields(
+            node=trial.setup.node or None, kept_stopped=trial.setup.kept_stopped, actions=trial.actions
+        )
     terminal.line(f"{name} has passed the trial, and is stopped. To start it, run: ha resource start {name}")
 
 

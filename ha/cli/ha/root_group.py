@@ -16,7 +16,7 @@ from ha.cli.ha import command_line
 from ha.cli.ha.failure import exit_on_error
 from ha.cli.render import json_answer, terminal
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import noting_held_writes
+from ha.client.source.cib import noting_delayed_writes
 from ha.errors import remedy_of
 
 
@@ -83,7 +83,7 @@ class LazyGroup(click.Group):
             return super().parse_args(context, command_line.normalized(context, args))
 
     def invoke(self, context: click.Context) -> object:
-        with _errors_recorded(), exit_on_error("ha"), noting_held_writes(_warn_of_held_write):
+        with _errors_recorded(), exit_on_error("ha"), noting_delayed_writes(_warn_of_delayed_write):
             return super().invoke(context)
 
     def list_commands(self, context: click.Context) -> list[str]:
@@ -103,7 +103,7 @@ class LazyGroup(click.Group):
             formatter.write_dl([(name, self.COMMANDS[name][2]) for name in sorted(self.COMMANDS)])
 
 
-def _warn_of_held_write() -> None:
+def _warn_of_delayed_write() -> None:
     terminal.warn("the change waits until the lost node is fenced or back, even if you interrupt this command")
 
 

@@ -41,11 +41,10 @@ def timeline(
     """
     if folder is not None:
         warn_if_given("--here", "--root", because="with --playground, which reads all of its nodes")
-    try:
+    with ClientError.wrapping(DurationError, Exit.USAGE, f"--since {since}: "):
         since_s = None if since is None else parse_duration(since)
-    except DurationError as error:
-        raise ClientError(Exit.USAGE, f"--since {since}: {error}") from error
-    roots = [root] if folder is None else _playground_roots(folder)
+    with ClientError.wrapping(PlaygroundError, Exit.NO_INPUT):
+        roots = [root] if folder is None else load(folder).roots()
     found = read_timeline(roots, ask_members=not here and folder is None, files=given, since_s=since_s)
     for problem in found.logs.unreadable:
         terminal.warn(problem)
@@ -54,11 +53,3 @@ def timeline(
         terminal.print_json(as_document(shown))
     else:
         print_timeline(shown, len(found.incidents))
-
-
-def _playground_roots(folder: Path) -> list[Root]:
-    try:
-        place = load(folder)
-        return [place.root(node) for node in place.nodes]
-    except PlaygroundError as error:
-        raise ClientError(Exit.NO_INPUT, str(error)) from error

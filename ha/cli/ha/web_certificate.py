@@ -27,10 +27,8 @@ def certificate(names: tuple[str, ...], days: int, force: bool, root: Root) -> N
 
     It is valid for the host names and IP addresses in NAMES, the node's name, the names in mgmtd.cf, and localhost.
     """
-    try:
+    with ClientError.wrapping(ConfigError, Exit.CONFIGURATION):
         made = create_certificate(root, read_settings(root), names, days=days, force=force)
-    except ConfigError as error:
-        raise ClientError(Exit.CONFIGURATION, str(error)) from error
     json_answer.add_fields(certificate=str(made.files.certificate), fingerprint=made.fingerprint)
     terminal.line(f"Certificate: {made.files.certificate}")
     terminal.line(f"Key: {made.files.key}")

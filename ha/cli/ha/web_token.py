@@ -43,13 +43,15 @@ def create(name: str, role: str, expires: float | None, root: Root) -> None:
 def list_tokens(as_json: bool, root: Root) -> None:
     """List the tokens, without their secrets."""
     found = tokens.list_tokens(root)
-    if as_json:
-        terminal.print_json({"tokens": found})
-    elif found:
-        rows = [(each.name, str(each.role), _date(each.created), _expiry(each)) for each in found]
-        terminal.table(("Name", "Role", "Created", "Expires"), rows)
-    else:
-        terminal.line("No tokens. To create one, run: ha web token create NAME --role viewer")
+    rows = [(each.name, str(each.role), _date(each.created), _expiry(each)) for each in found]
+    terminal.listing(
+        as_json,
+        "tokens",
+        found,
+        ("Name", "Role", "Created", "Expires"),
+        rows,
+        "No tokens. To create one, run: ha web token create NAME --role viewer",
+    )
 
 
 @token.command(epilog=examples("ha web token revoke alice"))

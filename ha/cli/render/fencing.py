@@ -82,12 +82,11 @@ def _rows(answer: FencingStatus, now_s: float) -> Iterator[tuple[str | Styled, .
     for node in answer.nodes:
         for number, level in enumerate(node.levels, 1):
             drills = [drill for drill in answer.drills if drill.device in level]
-            proved, takes = _proved(level, drills, node.node, now_s), _takes(node, level, drills)
+            tested, takes = _proved(level, drills, node.node, now_s), _takes(node, level, drills)
             if level == [WATCHDOG]:
-                proved, takes = "its watchdog is active", f"{answer.watchdogs.get(node.node, 0) / 1000:.0f} s"
+                tested, takes = "its watchdog is active", f"{answer.watchdogs.get(node.node, 0) / 1000:.0f} s"
             if _lacks_sbd(answer, node.node, level):
-                proved = "FAILED: no sbd daemon"
-            tested = Styled(proved, "bad" if proved.startswith(("FAILED", "never")) else "plain")
+                tested = Styled("FAILED: no sbd daemon", "bad")
             yield node.node if number == 1 else "", str(number), " + ".join(level), tested, takes
         if not node.levels:
             yield node.node, "-", Styled("none", "bad"), "never", ""
@@ -109,12 +108,12 @@ def proved_s(level: Sequence[str], drills: Sequence[DeviceDrill], target: str) -
     return min(moments, default=0)
 
 
-def _proved(level: Sequence[str], drills: Sequence[DeviceDrill], target: str, now_s: float) -> str:
+def _proved(level: Sequence[str], drills: Sequence[DeviceDrill], target: str, now_s: float) -> str | Styled:
     at_s = proved_s(level, drills, target)
     if at_s:
         return f"{moment(at_s)} ({_ago(now_s - at_s)})"
     failed = any(drill.device in level and not drill.ok for drill in drills)
-    return "FAILED" if failed else "never"
+    return Styled("FAILED" if failed else "never", "bad")
 
 
 def _ago(seconds: float) -> str:

@@ -12,7 +12,7 @@ from __future__ import annotations
 import contextlib
 import sys
 import unicodedata
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence, Sized
 from typing import TYPE_CHECKING, Literal, TextIO
 
 import msgspec
@@ -102,6 +102,18 @@ def table(headers: Sequence[str], rows: Iterable[Sequence[Cell]], *, indent: int
         (text + " " * (width - text_width(text)) for text, width in zip(row, widths, strict=True)) for row in texts
     )
     print("\n".join((" " * indent + _GAP.join(row)).rstrip() for row in padded), flush=True)
+
+
+def listing(
+    as_json: bool, key: str, found: Sized, headers: Sequence[str], rows: Iterable[Sequence[Cell]], if_empty: str
+) -> None:
+    """Print what a verb has found: in JSON under `key`, else as a table of `rows`, or else the line `if_empty`."""
+    if as_json:
+        print_json({key: found})
+    elif found:
+        table(headers, rows)
+    else:
+        line(if_empty)
 
 
 def print_file(text: str) -> None:

@@ -20,10 +20,8 @@ Value = str | int | float | bool
 
 def with_added(cib: Element, data: Mapping[str, object], catalog: Catalog) -> Element:
     """Return a new <configuration> with what `data`, a part of the YAML form, defines. Raises ClientError (78)."""
-    try:
+    with ClientError.wrapping(FormError, Exit.CONFIGURATION):
         return add(form_of(dict(data)), cib, catalog).configuration
-    except FormError as error:
-        raise ClientError(Exit.CONFIGURATION, str(error)) from error
 
 
 def require_unused(cib: Element, name: str) -> None:

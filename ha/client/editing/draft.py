@@ -23,10 +23,8 @@ class Draft:
     """A CibSource. ACLs are not applied: the cluster does that when the finished change is written."""
 
     def __init__(self, cib: Element) -> None:
-        try:
+        with SourceError.wrapping(Refusal):
             self._document = Document(copy.deepcopy(cib))
-        except Refusal as refusal:
-            raise SourceError(refusal.rc, str(refusal)) from refusal
 
     @property
     def root(self) -> Element:
@@ -37,10 +35,8 @@ class Draft:
         return etree.tostring(self.root)
 
     def query(self, *, scope: str = "", xpath: str = "", no_children: bool = False) -> str:
-        try:
+        with SourceError.wrapping(Refusal):
             return etree.tostring(answer(self.root, scope, xpath, no_children), encoding="unicode", with_tail=False)
-        except Refusal as refusal:
-            raise SourceError(refusal.rc, str(refusal)) from refusal
 
     def write(
         self, operation: Operation, *, scope: str = "", xpath: str = "", xml: str = "", allow_create: bool = False,

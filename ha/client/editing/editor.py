@@ -8,7 +8,6 @@ from collections.abc import Iterable, Iterator
 from functools import cached_property
 from itertools import chain, count
 
-from ha.cib.language.element import Element
 from ha.cib.language.ids import derive_id
 from ha.cib.msg import Operation
 from ha.client.errors import ClientError
@@ -32,10 +31,8 @@ class Editor:
 
     @cached_property
     def cluster(self) -> Cluster:
-        try:
+        with ClientError.wrapping(CibError, Exit.DATA_ERROR):
             return view_of(self._given or self.cib.read(), int(time.time()))
-        except CibError as error:
-            raise ClientError(Exit.DATA_ERROR, str(error)) from error
 
     def reload(self, cib: bytes | None = None) -> Editor:
         """Read the CIB again when it is next needed, or use the given one. Returns the editor."""
@@ -69,7 +66,7 @@ class Editor:
     def unused_id(self, *parts: str) -> str:
         """Derive a valid id that the configuration does not have yet: different names can derive the same one."""
         configuration = self.cluster.document.root.find("configuration")
-        used = set(_ids(configuration)) if configuration is not None else set()
+        used = {each.get("id") for each in configuration.iter("*")} if configuration is not None else set()
         base = derive_id(*parts)
         candidates = chain([base], (f"{base}-{number}" for number in count(1)))
         return next(each for each in candidates if each not in used)
@@ -79,12 +76,6 @@ class Editor:
         written = self.cib.write(operation, scope=scope, xpath=xpath, xml=xml, allow_create=operation == "modify")
         if written.outcome != "committed":
             raise ClientError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")
-
-
-def _ids(element: Element) -> Iterator[str | None]:
-    yield element.get("id")
-    for child in element:
-        yield from _ids(child)
 
 
 def _all(resources: Iterable[Resource]) -> Iterator[Resource]:

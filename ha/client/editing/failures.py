@@ -9,9 +9,8 @@ from ha.cib.language.node_names import node_key
 from ha.client.editing.editor import Editor
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import chosen_file
+from ha.client.source.workers import connected, require_running_cluster
 from ha.crm.msg import Cleanup, Done, FailResource
-from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.pe.model.cluster import Resource
 from ha.pe.view import primitives
 from ha.root import Root
@@ -68,13 +67,9 @@ def inject_failure(root: Root, editor: Editor, name: str, node: str) -> None:
 
 def send(root: Root, request: Cleanup | FailResource) -> None:
     """Send a request to crmd. Raises ClientError unless it was carried out."""
-    if (file := chosen_file()) is not None:
-        raise ClientError(Exit.UNIMPLEMENTED, f"this needs a running cluster, but the CIB is the file {file}")
-    try:
-        with Connection.open(root, "crmd", program=PROGRAM) as crmd:
-            answer = crmd.ask(request, ASK_TIMEOUT_MS)
-    except NotConnected as error:
-        raise ClientError(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED, str(error)) from error
+    require_running_cluster("this")
+    with connected(root, "crmd", PROGRAM) as crmd:
+        answer = crmd.ask(request, ASK_TIMEOUT_MS)
     if not isinstance(answer, Done):
         raise ClientError(Exit.PROTOCOL, f"crmd answered {type(answer).__name__}")
     if answer.rc:

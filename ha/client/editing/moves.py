@@ -36,7 +36,7 @@ def only_node(resource: Resource, name: str, remedy: str) -> str:
     found = running if len(running) == 1 else promoted_nodes(resource)
     if len(found) != 1:
         # pcs looks for the first half of this sentence.
-        raise ClientError(Exit.USAGE, f"Resource '{name}' not moved: active in {len(running)} locations. {remedy}")
+        raise ClientError(Exit.USAGE, f"Resource '{name}' not moved: active in {len(running)} locations. ", remedy)
     return found[0]
 
 

@@ -25,18 +25,18 @@ def set_transient(
     The value None deletes. With `awaits_members`, it returns only when every member has the change.
     """
     node = node_key(node)
-    try:
-        with Connection.open(root, "attrd", program=program) as attrd:
-            if isinstance(name, str):
-                names = [name]
-            else:
-                names = [each.name for each in query(attrd, node, name, ASK_TIMEOUT_MS, utilization=utilization)]
-            for each in names:
-                request = UpdateAttribute(
-                    request_id=attrd.new_request_id(), name=each, value=value, node=node, set_id=set_id,
-                    utilization=utilization,
-                )  # fmt: skip
-                update(attrd, request, ASK_TIMEOUT_MS, awaits_members=awaits_members)
-    except NotConnected as error:
-        raise ClientError(Exit.NOT_CONNECTED, str(error)) from error
+    with (
+        ClientError.wrapping(NotConnected, Exit.NOT_CONNECTED),
+        Connection.open(root, "attrd", program=program) as attrd,
+    ):
+        if isinstance(name, str):
+            names = [name]
+        else:
+            names = [each.name for each in query(attrd, node, name, ASK_TIMEOUT_MS, utilization=utilization)]
+        for each in names:
+            request = UpdateAttribute(
+                request_id=attrd.new_request_id(), name=each, value=value, node=node, set_id=set_id,
+                utilization=utilization,
+            )  # fmt: skip
+            update(attrd, request, ASK_TIMEOUT_MS, awaits_members=awaits_members)
     return names

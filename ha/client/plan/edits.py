@@ -79,10 +79,8 @@ def run_editor(file: Path) -> None:
     """Open the file in $VISUAL, $EDITOR or vi, and wait. Raises PlanError if the editor cannot be run or fails."""
     editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or "vi"
     name = f"the editor {editor!r}"
-    try:
+    with PlanError.wrapping(ValueError, Exit.NOT_INSTALLED, f"{name} cannot be run: "):
         command = [*shlex.split(editor), str(file)]
-    except ValueError as error:
-        raise PlanError(Exit.NOT_INSTALLED, f"{name} cannot be run: {error}") from error
     _run(lambda: subprocess.run(command, check=False).returncode, name)
 
 
@@ -125,7 +123,7 @@ class Edit(Struct, frozen=True):
 
 def edit_between(before: bytes, after: bytes) -> Edit:
     """Return the change from `before` to `after`. Raises PlanError if no patch expresses it or it would be refused."""
-    try:
+    with PlanError.wrapping(Refusal, prefix="the cluster would refuse it: "):
         old, new = Document.from_bytes(before), Document.from_bytes(after)
         revision = str(old.version)
         if (new.version.admin_epoch, new.version.epoch) < (old.version.admin_epoch, old.version.epoch):
@@ -145,8 +143,6 @@ def edit_between(before: bytes, after: bytes) -> Edit:
         patch = etree.tostring(diff, encoding="unicode")
         apply_write(old, Write(request_id=REQUEST_ID, operation="patch", xml=patch), load_schema())
         return Edit(revision, patch, old.snapshot().to_bytes())
-    except Refusal as refusal:
-        raise PlanError(refusal.rc, f"the cluster would refuse it: {refusal}") from refusal
 
 
 def _copy_version_attributes(old: etree._Element, new: etree._Element) -> None:

@@ -5,8 +5,8 @@ Problem. An agent knows its service by its parameters, not by the resource's nam
 `data`, the probe of `data` finds the file system that `fs` is about to unmount. The cluster then takes `data` for
 running, and never starts it. Two resources that swap their parameters start each other's service before it has stopped.
 
-Rule. Such a change takes two writes. The first keeps the old definitions and holds the resources that give up a
-service: it disables them, so that they stop with their own parameters and in their own order. The second is the change.
+Rule. Such a change takes two writes. The first keeps the old definitions and disables the resources that give up a
+service, so that they stop with their own parameters and in their own order. The second is the change.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from ha.pe import view
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.model.cluster import Cluster, Resource
 
-HOLD_SUFFIX = "-held-for-change"
-"""Ends the id of each set of meta attributes that the first write adds."""
+OVERRIDE_SUFFIX = "-held-for-change"
+"""Ends the id of each override, which is a set of meta attributes that the first write adds."""
 
 
 class Service(NamedTuple):
@@ -113,7 +113,7 @@ def _values(service: Service | None) -> set[str]:
     return set() if service is None else set(service.parameters.values())
 
 
-def held(
+def with_disabled(
     before: Element, names: Collection[str], *, alone: Collection[str] = (), sticky: Iterable[str] = ()
 ) -> Element:
     """Return a copy of the CIB in which the resources `names` are disabled.
@@ -126,13 +126,13 @@ def held(
         deletion.keep_disabled(before, cib, set(alone))
     settings = dict.fromkeys(sticky, ("resource-stickiness", "INFINITY"))
     settings |= {name: ("target-role", "Stopped") for name in names if name not in alone}
-    _remove_holds(cib, settings)
+    _remove_overrides(cib, settings)
     for element in list(_units(cib)):
         if (name := element.get("id", "")) in settings:
             key, value = settings[name]
-            hold = etree.Element("meta_attributes", id=name + HOLD_SUFFIX, score="INFINITY")
-            etree.SubElement(hold, "nvpair", id=f"{name}{HOLD_SUFFIX}-{key}", name=key, value=value)
-            element.insert(0, hold)
+            override = etree.Element("meta_attributes", id=name + OVERRIDE_SUFFIX, score="INFINITY")
+            etree.SubElement(override, "nvpair", id=f"{name}{OVERRIDE_SUFFIX}-{key}", name=key, value=value)
+            element.insert(0, override)
     return cib
 
 
@@ -144,12 +144,12 @@ def without(cib: Element, names: Collection[str]) -> Element:
     return reduced
 
 
-def released(cib: Element) -> Element:
-    """Return the CIB without the holds that an interrupted change has left. `cib` itself is not changed."""
-    if not any(_holds(cib)):
+def without_overrides(cib: Element) -> Element:
+    """Return the CIB without the overrides that an interrupted change has left. `cib` itself is not changed."""
+    if not any(_overrides(cib)):
         return cib
     cib = copy.deepcopy(cib)
-    _remove_holds(cib, {unit.get("id", "") for unit, _ in _holds(cib)})
+    _remove_overrides(cib, {unit.get("id", "") for unit, _ in _overrides(cib)})
     return cib
 
 
@@ -157,14 +157,14 @@ def _units(cib: Element) -> Iterator[Element]:
     return (each for part in cib.iterfind("configuration/resources") for each in part.iter("primitive", "bundle"))
 
 
-def _holds(cib: Element) -> Iterator[tuple[Element, Element]]:
+def _overrides(cib: Element) -> Iterator[tuple[Element, Element]]:
     for unit in _units(cib):
         for each in unit.iterchildren("meta_attributes"):
-            if each.get("id", "").endswith(HOLD_SUFFIX):
+            if each.get("id", "").endswith(OVERRIDE_SUFFIX):
                 yield unit, each
 
 
-def _remove_holds(cib: Element, names: Collection[str]) -> None:
-    for unit, hold in list(_holds(cib)):
+def _remove_overrides(cib: Element, names: Collection[str]) -> None:
+    for unit, override in list(_overrides(cib)):
         if unit.get("id") in names:
-            unit.remove(hold)
+            unit.remove(override)

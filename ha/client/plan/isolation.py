@@ -44,8 +44,8 @@ def run_on_copy(command: Sequence[str], copy: Path, root: Root, output: int | No
         if not is_pcs and not _is_editing_tool(command, environment["PATH"]):
             raise PlanError(
                 Exit.ERROR,
-                f"cannot isolate {command[0]} from the running cluster ({error}), so it was not run. Plan with pcs, "
-                f"{', '.join(_EDITING_TOOLS)}, --edit or --cib FILE",
+                f"cannot isolate {command[0]} from the running cluster ({error}), so it was not run. ",
+                f"Plan with pcs, {', '.join(_EDITING_TOOLS)}, --edit or --cib FILE",
             ) from error
     return subprocess.run(command, env=environment, stdout=output, stderr=output, check=False).returncode
 

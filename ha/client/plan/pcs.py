@@ -37,7 +37,7 @@ def on_file(arguments: Sequence[str], path: str) -> list[str]:
     words, options = _split(arguments)
     if _names_a_file(options):
         raise PlanError(
-            Exit.USAGE, "pcs -f would change that file; omit -f, or plan the file with 'ha plan --cib FILE'"
+            Exit.USAGE, "pcs -f would change that file", "omit -f, or plan the file with 'ha plan --cib FILE'"
         )
     noun, verb, third = [*words, "", "", ""][:3]
     is_on_cib = verb in _ONLY[noun] if noun in _ONLY else noun in ("", *_ON_THE_CIB)

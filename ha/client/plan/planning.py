@@ -46,14 +46,12 @@ class Planner:
 
         `stops_deleted` applies the rule of `deletion`, and `hands_over` that of `handover`. Both need a cluster.
         """
-        try:
+        with PlanError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
             running = deletion.deleted_but_running(self._before, after, self._now_s) if stops_deleted else {}
             direct = self._in_one_write(after, running)
             if not hands_over or not direct.patch or handover.keeps_definitions(self._before, after):
                 return direct
             return self._with_handover(after, running, direct)
-        except CibError as error:
-            raise PlanError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
 
     def is_settled(self) -> bool:
         """Return True if the cluster has nothing left to do before the change."""
@@ -95,7 +93,7 @@ class Planner:
         if not (leaving := handover.leaving(old, new, stopped)):
             return direct
         deleted = [name for name in leaving if name not in new]
-        hold, first = self._hold(cluster, after, leaving, deleted, stopped)
+        disabling, first = self._first_write(cluster, after, leaving, deleted, stopped)
         remaining = handover.services(self._view(first.cib))
         if stuck := {name: list(remaining[name].nodes) for name in leaving if remaining[name].nodes}:
             _require_stops({name: nodes for name, nodes in stuck.items() if name in running}, ())
@@ -108,17 +106,17 @@ class Planner:
             second, steps=(*first.steps, *(replace(step, write=2) for step in second.steps)),
             summary=(*first.summary, *second.summary), is_firm=first.is_firm and second.is_firm,
         )  # fmt: skip
-        held = parse_own(hold.cib, comments=True)
+        disabled = parse_own(disabling.cib, comments=True)
         changed = parse_own(edit.cib, comments=True)
-        changed.set("epoch", held.get("epoch", "0"))
+        changed.set("epoch", disabled.get("epoch", "0"))
         preparation = Preparation(
-            resources=tuple(leaving), patch=hold.patch, configuration=configuration_digest(held),
-            completion=edits.edit_between(hold.cib, etree.tostring(changed)).patch,
+            resources=tuple(leaving), patch=disabling.patch, configuration=configuration_digest(disabled),
+            completion=edits.edit_between(disabling.cib, etree.tostring(changed)).patch,
         )  # fmt: skip
-        plan = self._plan(edit, stop_first, seen, writes=1 + bool(hold.patch))
+        plan = self._plan(edit, stop_first, seen, writes=1 + bool(disabling.patch))
         return replace(plan, differences=direct.differences, preparation=preparation)
 
-    def _hold(
+    def _first_write(
         self, cluster: Cluster, after: Element, leaving: list[str], deleted: list[str], stopped: set[str]
     ) -> tuple[edits.Edit, Prediction]:
         """Return the first write and its actions. It disturbs as few other resources as it can.
@@ -127,7 +125,7 @@ class Planner:
         """
 
         def tried(names: list[str], alone: Collection[str] = (), sticky: Iterable[str] = ()) -> _Trial:
-            cib = handover.held(self._before, names, alone=alone, sticky=sticky)
+            cib = handover.with_disabled(self._before, names, alone=alone, sticky=sticky)
             edit = edits.edit_between(self._text, etree.tostring(cib))
             return edit, predict(edit.cib, self._now_s)
 
@@ -186,6 +184,6 @@ def _require_stops(running: dict[str, list[str]], steps: Iterable[Step]) -> None
             raise PlanError(
                 Exit.UNSAFE,
                 f"cannot delete {name}: it runs on {', '.join(nodes)} and the cluster cannot stop it, because it is "
-                f"unmanaged, in maintenance or blocked. ",
+                "unmanaged, in maintenance or blocked. ",
                 f"For details, run: ha explain {name}",
             )

@@ -80,16 +80,16 @@ def _send_to(root: Root, node: str, entries: Sequence[Entry], replace_all: bool)
     if (neighbour := playground_node(root, node)) is not None:
         store(neighbour, entries, replace_all=replace_all)
     else:
-        parcel = json.dumps({"secrets": entries, "everything": replace_all}).encode()
-        run_on(node, "cibsecret", "receive", data=parcel)
+        payload = json.dumps({"secrets": entries, "everything": replace_all}).encode()
+        run_on(node, "cibsecret", "receive", data=payload)
 
 
-def receive(root: Root, parcel: bytes) -> None:
+def receive(root: Root, payload: bytes) -> None:
     """Store what `send` wrote to the remote shell."""
-    if len(parcel) > MAX_RECEIVED_BYTES:
+    if len(payload) > MAX_RECEIVED_BYTES:
         raise ClientError(Exit.DATA_ERROR, f"more than {MAX_RECEIVED_BYTES} bytes were sent")
     try:
-        content = json.loads(parcel)
+        content = json.loads(payload)
         entries = [(str(r), str(p), v if v is None else str(v)) for r, p, v in content["secrets"]]
         replace_all = content["everything"] is True
     except (ValueError, KeyError, TypeError) as error:

@@ -37,17 +37,17 @@ QUICK_QUERY_TIMEOUT_MS = 300
 MAX_SHARED_BYTES = 1024 * 1024
 """The largest CIB that is read from shared memory. A larger one is faster to request from the cib worker."""
 
-_on_held: ContextVar[Callable[[], None]] = ContextVar("on_held", default=lambda: None)
+_on_delayed: ContextVar[Callable[[], None]] = ContextVar("on_delayed", default=lambda: None)
 
 
 @contextlib.contextmanager
-def noting_held_writes(on_held: Callable[[], None]) -> Iterator[None]:
-    """Within this context, call `on_held` once for each write that waits for the fencing of this node's only peer."""
-    earlier = _on_held.set(on_held)
+def noting_delayed_writes(on_delayed: Callable[[], None]) -> Iterator[None]:
+    """Within this context, call `on_delayed` once for each write that waits until this node's only peer is fenced."""
+    earlier = _on_delayed.set(on_delayed)
     try:
         yield
     finally:
-        _on_held.reset(earlier)
+        _on_delayed.reset(earlier)
 
 
 class CibSource(Protocol):
@@ -170,13 +170,13 @@ class LiveCib:
 
         If the worker restarts, the request is resent with the same id, so a write is not applied twice.
         """
-        link, is_held = self._connection(timeout_ms), False
+        link, is_delayed = self._connection(timeout_ms), False
 
         def is_progress(answer: Message) -> bool:
-            nonlocal is_held
-            if isinstance(answer, StillWaiting) and answer.for_fencing and not is_held:
-                is_held = True
-                _on_held.get()()
+            nonlocal is_delayed
+            if isinstance(answer, StillWaiting) and answer.for_fencing and not is_delayed:
+                is_delayed = True
+                _on_delayed.get()()
             return isinstance(answer, StillWaiting)
 
         message = request(link.new_request_id())
@@ -190,30 +190,24 @@ class LiveCib:
             raise SourceError(Exit.NOT_CONNECTED, str(error)) from error
 
     def _connection(self, timeout_ms: int) -> Connection:
-        try:
+        with SourceError.wrapping(NotConnected, Exit.NOT_CONNECTED):
             if self._link is None:
                 wait_ms = min(timeout_ms, CONNECT_TIMEOUT_MS)
                 self._link = Connection.open(self._root, "cib", program=self._program, timeout_ms=wait_ms)
-        except NotConnected as error:
-            raise SourceError(Exit.NOT_CONNECTED, str(error)) from error
         return self._link
 
 
 def part_of(cib: bytes, scope: str, xpath: str, no_children: bool) -> str:
     """Evaluate a query on the text of the cluster's CIB, as the cib worker would. Raises SourceError."""
-    try:
+    with SourceError.wrapping(Refusal):
         found = answer(parse(cib, is_own=True), scope, xpath, no_children)
-    except Refusal as refusal:
-        raise SourceError(refusal.rc, str(refusal)) from refusal
     return etree.tostring(found, encoding="unicode", with_tail=False)
 
 
 def places(cib: bytes, xpath: str) -> list[str]:
     """Return a simple absolute XPath, by ids where possible, for each match of `xpath`. Raises SourceError."""
-    try:
+    with SourceError.wrapping(Refusal):
         found = select(Document.from_bytes(cib).root, xpath)
-    except Refusal as refusal:
-        raise SourceError(refusal.rc, str(refusal)) from refusal
     return [address_of(match) for match in found]
 
 

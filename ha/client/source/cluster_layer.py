@@ -52,10 +52,8 @@ def refuse_on_corosync(root: Root, refusal: tuple[str, str]) -> None:
 
 def node_settings(root: Root) -> HaCf:
     """Return the nodes, votes and timings in the node's files, on either layer. Raises ClientError (78)."""
-    try:
+    with ClientError.wrapping(HaCfError, Exit.CONFIGURATION):
         return node_config.load(root)
-    except HaCfError as error:
-        raise ClientError(Exit.CONFIGURATION, str(error)) from error
 
 
 def node_ids(root: Root, program: str = "ha") -> dict[str, int]:

@@ -37,10 +37,8 @@ class CibFile:
         return self.query().encode() if os.environ.get("CIB_user") else read_file(self._path)
 
     def query(self, *, scope: str = "", xpath: str = "", no_children: bool = False) -> str:
-        try:
+        with SourceError.wrapping(Refusal):
             found = answer(_visible_part(self._tree()), scope, xpath, no_children)
-        except Refusal as refusal:
-            raise SourceError(refusal.rc, str(refusal)) from refusal
         return etree.tostring(found, encoding="unicode", with_tail=False)
 
     def write(
@@ -61,19 +59,15 @@ class CibFile:
         return Written(request_id=order.request_id, outcome="committed", version=document.version)
 
     def _tree(self) -> Element:
-        try:
+        with SourceError.wrapping(Refusal, prefix=f"{self._path}: "):
             tree = parse(read_file(self._path))
-        except Refusal as refusal:
-            raise SourceError(refusal.rc, f"{self._path}: {refusal}") from refusal
         if tree.tag != "cib":
             raise SourceError(Exit.DATA_ERROR, f"{self._path}: a CIB begins with <cib>, not <{tree.tag}>")
         return tree
 
     def _document(self) -> Document:
-        try:
+        with SourceError.wrapping(Refusal, prefix=f"{self._path}: "):
             return Document(self._tree())
-        except Refusal as refusal:
-            raise SourceError(refusal.rc, f"{self._path}: {refusal}") from refusal
 
 
 def _acl_user(name: str = "") -> User:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from ha.cib.msg import Answer, Query, Version
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.source.waits import dc_state
 from ha.crm.msg import GetState, State
 from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.root import Root
@@ -17,7 +18,6 @@ from ha.root import Root
 PROGRAM = "wait"
 EVERY_S = 0.01
 ASK_TIMEOUT_MS = 5_000
-QUICK_TIMEOUT_MS = 500
 BUSY_TIMEOUT_S = 60
 """How long a worker may be busy with one step on a large CIB."""
 STALLED_AFTER_S = 2.0
@@ -46,10 +46,9 @@ def await_idle(
         while time.monotonic() < deadline:
             with contextlib.suppress(TimedOut):  # for example, if the DC has just failed
                 state = crmd.ask_with_retry(GetState(request_id=crmd.new_request_id(), node="dc"), ASK_TIMEOUT_MS)
-                if isinstance(state, State) and state.idle and state.version is not None:
-                    decided = _number(state.version)
-                    if wanted <= decided <= _version_here(cib, timeout_ms):
-                        return True
+                decided = state.version if isinstance(state, State) and state.idle else None
+                if decided is not None and wanted <= decided <= _version_here(cib, timeout_ms):
+                    return True
                 if not isinstance(state, State) or not state.is_backing_off:
                     active_at = time.monotonic()
                 elif unless_stalled and time.monotonic() - active_at > STALLED_AFTER_S:
@@ -62,20 +61,12 @@ def await_idle(
 
 def is_idle_at(root: Root, epoch: int) -> bool:
     """Return True if the DC answers at once that it is idle, and has scheduled this epoch of the configuration."""
-    try:
-        with Connection.open(root, "crmd", program=PROGRAM, timeout_ms=QUICK_TIMEOUT_MS) as crmd:
-            state = crmd.ask(GetState(request_id=crmd.new_request_id(), node="dc"), QUICK_TIMEOUT_MS)
-    except NotConnected:
-        return False
-    return isinstance(state, State) and state.idle and state.version is not None and state.version.epoch == epoch
+    state = dc_state(root, PROGRAM)
+    return state is not None and state.idle and state.version is not None and state.version.epoch == epoch
 
 
-def _version_here(cib: Connection, timeout_ms: int) -> tuple[int, int, int]:
+def _version_here(cib: Connection, timeout_ms: int) -> Version:
     answer = cib.ask_with_retry(Query(request_id=cib.new_request_id(), xpath="/cib", no_children=True), timeout_ms)
     if not isinstance(answer, Answer) or answer.version is None:
         raise NotConnected(f"the cib answered {type(answer).__name__} without a version")
-    return _number(answer.version)
-
-
-def _number(version: Version) -> tuple[int, int, int]:
-    return version.admin_epoch, version.epoch, version.num_updates
+    return answer.version

@@ -9,10 +9,11 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from ha.cib.language.node_names import find_node_name
+from ha.cib.language.parse import parse_own
+from ha.cib.model.document import attributes_of
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import CibSource
-from ha.client.source.elements import elements
 
 
 class KnownNode(Struct, frozen=True):
@@ -28,14 +29,14 @@ class KnownNode(Struct, frozen=True):
 def query_elements(
     cib: CibSource, *, scope: str = "", xpath: str = "", no_children: bool = False
 ) -> list[tuple[str, dict[str, str]]]:
-    """Return the result of a query as a flat list, empty if nothing matches. Raises SourceError."""
+    """Return (tag, attributes) of each element that a query finds, in document order. Raises SourceError."""
     try:
-        found = elements(cib.query(scope=scope, xpath=xpath, no_children=no_children))
+        found = parse_own(cib.query(scope=scope, xpath=xpath, no_children=no_children))
     except SourceError as error:
         if error.code != Exit.NO_SUCH_OBJECT:
             raise
         return []
-    return [element for element in found if element[0] != "xpath-query"]
+    return [(str(each.tag), attributes_of(each)) for each in found.iter("*") if each.tag != "xpath-query"]
 
 
 def node_entries(cib: CibSource) -> Iterator[KnownNode]:

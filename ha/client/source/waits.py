@@ -12,16 +12,20 @@ ANSWER_TIMEOUT_MS = 500
 """Short, because the DC may just have been lost."""
 
 
-def dc_waits(root: Root) -> tuple[str, ...]:
-    """Return what keeps the DC from being idle. Empty if it does not answer, or a file is read instead."""
-    if chosen_file() is not None:
-        return ()
+def dc_state(root: Root, program: str = "ha") -> State | None:
+    """Return the state of the DC, or None unless it answers at once."""
     try:
-        with Connection.open(root, "crmd", program="ha", timeout_ms=ANSWER_TIMEOUT_MS) as crmd:
+        with Connection.open(root, "crmd", program=program, timeout_ms=ANSWER_TIMEOUT_MS) as crmd:
             state = crmd.ask(GetState(request_id=crmd.new_request_id(), node="dc"), ANSWER_TIMEOUT_MS)
     except NotConnected:
-        return ()
-    return tuple(state.waits) if isinstance(state, State) else ()
+        return None
+    return state if isinstance(state, State) else None
+
+
+def dc_waits(root: Root) -> tuple[str, ...]:
+    """Return what keeps the DC from being idle. Empty if it does not answer, or a file is read instead."""
+    state = dc_state(root) if chosen_file() is None else None
+    return () if state is None else tuple(state.waits)
 
 
 def told_waits(root: Root) -> list[str]:

@@ -29,7 +29,7 @@ def ask(
 
     Raises ClientError: 102 if the worker does not run, 124 if it does not answer, 76 for another answer.
     """
-    with _connected(root, worker, program, min(timeout_ms, CONNECT_TIMEOUT_MS)) as link:
+    with connected(root, worker, program, min(timeout_ms, CONNECT_TIMEOUT_MS)) as link:
         return _checked(worker, kind, link.ask(request(link.new_request_id()), timeout_ms))
 
 
@@ -41,7 +41,7 @@ def ask_while_responsive(
 
     `if_unanswered` is the consequence and the remedy, for the error if the worker dies or hangs after the request.
     """
-    with _connected(root, worker, program, CONNECT_TIMEOUT_MS) as link:
+    with connected(root, worker, program) as link:
         request_id = link.new_request_id()
         link.send(request(request_id))
         is_probing = False
@@ -60,7 +60,9 @@ def ask_while_responsive(
 
 
 @contextlib.contextmanager
-def _connected(root: Root, worker: str, program: str, timeout_ms: int) -> Iterator[Connection]:
+def connected(
+    root: Root, worker: str, program: str = "ha", timeout_ms: int = CONNECT_TIMEOUT_MS
+) -> Iterator[Connection]:
     """Yield a connection, and turn its failures into ClientError."""
     try:
         with Connection.open(root, worker, program=program, timeout_ms=timeout_ms) as link:

@@ -67,7 +67,5 @@ def read_argument(text: str) -> bytes:
 
 
 def _as_utf8(data: bytes, name: str) -> bytes:
-    try:
+    with SourceError.wrapping(Refusal, prefix=f"{name}: "):
         return to_utf8(data)
-    except Refusal as refusal:
-        raise SourceError(refusal.rc, f"{name}: {refusal}") from refusal

@@ -20,7 +20,7 @@ from ha.client.exit_codes import Exit
 from ha.client.plan.model import Plan, configured_name
 from ha.client.proposals import enumerate_names
 from ha.client.trial import settings
-from ha.client.trial.settings import Claim, Setup
+from ha.client.trial.settings import Lock, Setup
 from ha.config.form.export import configuration_of
 from ha.errors import with_remedy
 from ha.pe import view
@@ -42,22 +42,22 @@ def parts_of(cluster: Cluster, primitives: Collection[str]) -> list[Resource]:
     return [each for each in view.primitives(cluster.resources) if each.xml_id in primitives]
 
 
-def is_alive(root: Root, cluster: Cluster, claim: Claim) -> bool:
+def is_alive(root: Root, cluster: Cluster, lock: Lock) -> bool:
     """Return True unless the trial's lease has expired, or its process or node is known to be gone."""
-    node = cluster.node(claim.node)
-    if claim.until_s <= time.time() or node is None or not view.is_there(node):
+    node = cluster.node(lock.node)
+    if lock.until_s <= time.time() or node is None or not view.is_there(node):
         return False
-    return node is not cluster.node(root.node_name()) or os.path.exists(f"/proc/{claim.pid}")
+    return node is not cluster.node(root.node_name()) or os.path.exists(f"/proc/{lock.pid}")
 
 
-def ended_claims(root: Root, configuration: Element, resource: Resource) -> set[Claim]:
-    """Return the claims that earlier trials have left in a resource's group or clone. Fails (75) if one still runs."""
-    found = settings.claims(configuration, primitive_ids(resource.outermost))
-    for claim in found:
-        if is_alive(root, resource.cluster, claim):
+def ended_locks(root: Root, configuration: Element, resource: Resource) -> set[Lock]:
+    """Return the locks that earlier trials have left in a resource's group or clone. Fails (75) if one still runs."""
+    found = settings.locks(configuration, primitive_ids(resource.outermost))
+    for lock in found:
+        if is_alive(root, resource.cluster, lock):
             raise ClientError(
                 Exit.TRY_AGAIN,
-                f"{resource.outermost.id} is on trial, by process {claim.pid} on {claim.node}",
+                f"{resource.outermost.id} is on trial, by process {lock.pid} on {lock.node}",
                 f"try again when that has ended. If it was killed, the trial ends within {settings.LEASE_S} s",
             )
     return found
@@ -75,7 +75,7 @@ def setup_for(root: Root, cib: Element, resource: Resource) -> Setup:
         raise ClientError(Exit.UNIMPLEMENTED, text)
     if resource.removed or not parts:
         raise ClientError(Exit.NO_SUCH_OBJECT, f"cannot try {name}: it is deleted or has no instances")
-    is_abandoned = bool(ended_claims(root, configuration_of(cib), resource))
+    is_abandoned = bool(ended_locks(root, configuration_of(cib), resource))
     require_unblocked(parts, Exit.UNSAFE)
     if not all(each.managed for each in parts):
         raise ClientError(
@@ -117,16 +117,16 @@ def allowed_nodes(cib: Element, setup: Setup) -> list[tuple[Resource, Node]]:
     return found
 
 
-def place(root: Root, cib: Element, claim: Claim, setup: Setup, node: str | None) -> tuple[Setup, Plan]:
+def place(root: Root, cib: Element, lock: Lock, setup: Setup, node: str | None) -> tuple[Setup, Plan]:
     """Return the complete setup and the plan of the start, on `node` or else on the best one that disturbs nothing."""
-    free = _judged(cib, claim, setup)
+    free = _judged(cib, lock, setup)
     chosen = [name for each in parts_of(free.cluster, setup.primitives) for name in planned_nodes(free.cluster, each)]
     if node is None and not chosen:
-        raise _no_start(free, claim, setup)
+        raise _no_start(free, lock, setup)
     refusals = []
     for name in [node] if node else dict.fromkeys((*chosen, *(each.name for each in free.cluster.nodes))):
         try:
-            return _place_on(root, cib, claim, replace(setup, node=name))
+            return _place_on(root, cib, lock, replace(setup, node=name))
         except ClientError as error:
             if error.code not in (Exit.UNSATISFIED, Exit.UNSAFE):
                 raise
@@ -134,19 +134,19 @@ def place(root: Root, cib: Element, claim: Claim, setup: Setup, node: str | None
     raise refusals[0]
 
 
-def _place_on(root: Root, cib: Element, claim: Claim, setup: Setup) -> tuple[Setup, Plan]:
+def _place_on(root: Root, cib: Element, lock: Lock, setup: Setup) -> tuple[Setup, Plan]:
     def planned(wanted: Setup) -> Plan:
         return changes.plan_edit(
-            root, lambda new: settings.put(configuration_of(new), claim, wanted, "running"), cib=cib
+            root, lambda new: settings.put(configuration_of(new), lock, wanted, "running"), cib=cib
         )
 
     plan = planned(setup)
     started = {configured_name(step.resource) for step in plan.steps if step.operation == "start"}
     if not started.issuperset(setup.primitives):
-        raise _no_start(_judged(cib, claim, setup), claim, setup)
+        raise _no_start(_judged(cib, lock, setup), lock, setup)
     if others := started.difference(setup.primitives):
         parts = parts_of(view.view_of(etree.tostring(cib), int(time.time())), others)
-        setup = replace(setup, held=tuple(sorted(others - {each.xml_id for each in parts if each.active})))
+        setup = replace(setup, kept_stopped=tuple(sorted(others - {each.xml_id for each in parts if each.active})))
         plan = planned(setup)
     if effects := [
         " ".join(filter(None, (step.operation, step.resource, "on", step.node)))
@@ -158,19 +158,19 @@ def _place_on(root: Root, cib: Element, claim: Claim, setup: Setup) -> tuple[Set
     return setup, plan
 
 
-def _judged(cib: Element, claim: Claim, setup: Setup) -> Judgement:
+def _judged(cib: Element, lock: Lock, setup: Setup) -> Judgement:
     after = copy.deepcopy(cib)
-    settings.put(configuration_of(after), claim, setup, "running")
+    settings.put(configuration_of(after), lock, setup, "running")
     return judge(etree.tostring(after), int(time.time()))
 
 
-def _no_start(judged: Judgement, claim: Claim, setup: Setup) -> ClientError:
+def _no_start(judged: Judgement, lock: Lock, setup: Setup) -> ClientError:
     """Return the error for a resource that would not start, with the causes other than the trial's own ban."""
     causes = {
         with_remedy(sentence(part.xml_id, cause), cause.remedy): cause.remedy
         for part in parts_of(judged.cluster, setup.primitives)
         for cause in root_causes(judged, part)
-        if claim.id not in cause.text and (not setup.node or not cause.nodes or setup.node in cause.nodes)
+        if lock.id not in cause.text and (not setup.node or not cause.nodes or setup.node in cause.nodes)
     }
     if not causes and (node := judged.cluster.node(setup.node)) is not None:
         account = node_account(judged, parts_of(judged.cluster, setup.primitives)[0], node)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The phases of a trial: claim the resource, validate it, let it run, let it stop, and remove the trial's settings."""
+"""The phases of a trial: lock the resource, validate it, let it run, let it stop, and remove the trial's settings."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from ha.client.source.idle import await_idle
 from ha.client.source.workers import require_running_cluster
 from ha.client.trial import planning, settings
 from ha.client.trial.actions import VALIDATE, Action, Members
-from ha.client.trial.settings import LEASE_S, Claim, Phase, Setup
+from ha.client.trial.settings import LEASE_S, Lock, Phase, Setup
 from ha.config.form.export import configuration_of
 from ha.ipc.client import NotConnected
 from ha.pe.model.cluster import Resource
@@ -63,13 +63,13 @@ class Trial:
 
     def plan(self) -> tuple[Setup, Plan]:
         """Return where the trial would run, and the plan of the start."""
-        return planning.place(self._root, changes.current_cib(self._root), self._claim(), self.setup, self._node)
+        return planning.place(self._root, changes.current_cib(self._root), self._lock(), self.setup, self._node)
 
     def run(self, *, validate: bool = True, on_action: Callable[[Action], None] | None = None) -> None:
         """Run the trial, and fail (1) if an action does. After any exception, the resource is stopped first."""
         require_running_cluster("a trial")
         self._settle()
-        if not self._has_failures() and not self._claims():
+        if not self._has_failures() and not self._locks():
             self.plan()  # a refusal should come before the first write
         self._members = members = Members(self._root, self._editor().cluster, self._id, self.setup.primitives)
         self._on_action = on_action
@@ -88,15 +88,15 @@ class Trial:
         self._require_success()
 
     def _begin(self) -> None:
-        """Claim the resource. That stops what an abandoned trial still runs. Then forget earlier failures."""
+        """Lock the resource. That stops what an abandoned trial still runs. Then forget earlier failures."""
 
-        def claimed() -> Plan:
+        def locked() -> Plan:
             cib = changes.current_cib(self._root)
             self.setup = planning.setup_for(self._root, cib, Editor(Draft(cib)).whole_resource(self._name))
-            return self._plan_phase("claimed", cib)
+            return self._plan_phase("locked", cib)
 
-        self._phase = "claimed"  # the write may take effect although it raises
-        self._write(claimed)
+        self._phase = "locked"  # the write may take effect although it raises
+        self._write(locked)
         self._settle()
         planning.require_unblocked(self._parts(), Exit.ERROR)
         planning.require_disabled(self._name, self._parts())
@@ -118,7 +118,7 @@ class Trial:
         unplaced = self.setup
 
         def started() -> Plan:
-            self.setup, plan = planning.place(self._root, self._claimed_cib(), self._claim(), unplaced, self._node)
+            self.setup, plan = planning.place(self._root, self._locked_cib(), self._lock(), unplaced, self._node)
             members.require(self.setup.node)
             return plan
 
@@ -128,7 +128,7 @@ class Trial:
 
     def _end(self) -> None:
         """Let the resource stop, and remove the settings, unless a failure still needs them. It may be repeated."""
-        if self._phase is None or self._id not in {each.id for each in self._claims()}:
+        if self._phase is None or self._id not in {each.id for each in self._locks()}:
             return
         try:
             if self._phase == "running":
@@ -147,7 +147,7 @@ class Trial:
             )
         except ClientError as error:
             self._phase = None
-            self._write(lambda: self._plan_phase("left", self._claimed_cib()))
+            self._write(lambda: self._plan_phase("left", self._locked_cib()))
             raise ClientError(error.code, "\n".join([*self._failed(), str(error)])) from error
 
     def _require_success(self) -> None:
@@ -179,10 +179,8 @@ class Trial:
             if self._clock.monotonic() > self._polled_at + POLL_EVERY_S:
                 self._poll()
 
-        try:
+        with ClientError.wrapping(NotConnected, Exit.NOT_CONNECTED):
             is_idle = self._await_idle(self._root, self._clock.monotonic() + self._timeout_s, while_busy)
-        except NotConnected as error:
-            raise ClientError(Exit.NOT_CONNECTED, str(error)) from error
         if not is_idle:
             text = f"the cluster was still busy after {self._timeout_s:g} s, so the trial is given up"
             raise ClientError(Exit.TIMEOUT, f"{text}. {self._name} stays disabled", "see ha status")
@@ -199,27 +197,27 @@ class Trial:
             self._enter(self._phase)
 
     def _enter(self, phase: Phase) -> None:
-        self._write(lambda: self._plan_phase(phase, self._claimed_cib()))
+        self._write(lambda: self._plan_phase(phase, self._locked_cib()))
         self._phase = phase
 
     def _plan_phase(self, phase: Phase, cib: Element) -> Plan:
         return changes.plan_edit(
-            self._root, lambda new: settings.put(configuration_of(new), self._claim(), self.setup, phase), cib=cib
+            self._root, lambda new: settings.put(configuration_of(new), self._lock(), self.setup, phase), cib=cib
         )
 
     def _write(self, planned: Callable[[], Plan]) -> None:
         changes.write_replanned(planned(), planned, partial(changes.write, self._root))
         self._written_at = self._clock.monotonic()
 
-    def _claim(self) -> Claim:
-        return Claim(self._id, self._root.node_name(), os.getpid(), int(self._clock.time()) + LEASE_S)
+    def _lock(self) -> Lock:
+        return Lock(self._id, self._root.node_name(), os.getpid(), int(self._clock.time()) + LEASE_S)
 
-    def _claims(self) -> set[Claim]:
-        return settings.claims(configuration_of(changes.current_cib(self._root)), self.setup.primitives)
+    def _locks(self) -> set[Lock]:
+        return settings.locks(configuration_of(changes.current_cib(self._root)), self.setup.primitives)
 
-    def _claimed_cib(self) -> Element:
+    def _locked_cib(self) -> Element:
         cib = changes.current_cib(self._root)
-        if all(each.id != self._id for each in settings.claims(configuration_of(cib), self.setup.primitives)):
+        if all(each.id != self._id for each in settings.locks(configuration_of(cib), self.setup.primitives)):
             raise ClientError(
                 Exit.ERROR, f"another change has ended the trial of {self._name}", "see ha config history"
             )

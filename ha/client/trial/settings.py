@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What a trial adds to the configuration. The resource's own target-role is never changed.
 
-* The claim, a set of meta attributes on each primitive, names the trial's process. It also keeps the resource's
+* The lock, a set of meta attributes on each primitive, names the trial's process. It also keeps the resource's
   failures from moving other resources.
 * The fence guard.
 * The lease: rules that enable the resource, ban it from all nodes but one, and disable its dependents. They expire
   unless the trial renews them, so the cluster stops the resource even if the trial's process or node dies.
 
-The ids of the claim and the lease begin with the trial's id.
+The ids of the lock and the lease begin with the trial's id.
 """
 
 from __future__ import annotations
@@ -27,15 +27,15 @@ from ha.client.editing.values import META, TRIAL_ID_PREFIX
 from ha.pe.model.operation_rules import TRIAL, is_enabled
 
 LEASE_S = 30
-Phase = Literal["claimed", "running", "stopping", "left"]
+Phase = Literal["locked", "running", "stopping", "left"]
 """A trial is "left" if it has ended, but its settings are still needed because the resource has failed."""
 
-_CLAIM = re.compile(rf"({TRIAL_ID_PREFIX}[0-9a-f]+) node=(\S+) pid=([0-9]{{1,9}}) until=([0-9]{{1,12}})")
+_LOCK = re.compile(rf"({TRIAL_ID_PREFIX}[0-9a-f]+) node=(\S+) pid=([0-9]{{1,9}}) until=([0-9]{{1,12}})")
 _OWN_GUARD = "-claim-and-guard"
-"""Ends the id of a claim whose primitive had no fence guard before the trial."""
+"""Ends the id of a lock whose primitive had no fence guard before the trial."""
 
 
-class Claim(Struct, frozen=True):
+class Lock(Struct, frozen=True):
     """The id of a trial, its process, and the Unix time at which it counts as abandoned."""
 
     id: str
@@ -52,15 +52,15 @@ class Setup(Struct, frozen=True):
     """The resource that a location constraint must name."""
     role: str
     node: str = ""
-    held: tuple[str, ...] = ()
+    kept_stopped: tuple[str, ...] = ()
     """The enabled primitives that only wait for those on trial, and must stay stopped."""
 
 
-def claims(configuration: Element, primitives: Collection[str]) -> set[Claim]:
-    """Return the claims on any of these primitives."""
+def locks(configuration: Element, primitives: Collection[str]) -> set[Lock]:
+    """Return the locks on any of these primitives."""
     pairs = (pair for each in _named(configuration, primitives) for pair in each.iterfind(f"{META}/nvpair"))
-    matches = (_CLAIM.fullmatch(pair.get("value", "")) for pair in pairs if pair.get("name") == TRIAL)
-    return {Claim(each[1], each[2], int(each[3]), int(each[4])) for each in matches if each}
+    matches = (_LOCK.fullmatch(pair.get("value", "")) for pair in pairs if pair.get("name") == TRIAL)
+    return {Lock(each[1], each[2], int(each[3]), int(each[4])) for each in matches if each}
 
 
 def clear(configuration: Element, trial_id: str) -> None:
@@ -75,31 +75,29 @@ def clear(configuration: Element, trial_id: str) -> None:
                 fence_guard.release(configuration, parent)
 
 
-def put(configuration: Element, claim: Claim, setup: Setup, phase: Phase) -> None:
+def put(configuration: Element, lock: Lock, setup: Setup, phase: Phase) -> None:
     """Write the settings of a phase in place of those that any trial has for these primitives."""
-    for each in claims(configuration, setup.primitives):
+    for each in locks(configuration, setup.primitives):
         clear(configuration, each.id)
-    owner = f"{claim.id} node={claim.node} pid={claim.pid} until={0 if phase == 'left' else claim.until_s}"
+    owner = f"{lock.id} node={lock.node} pid={lock.pid} until={0 if phase == 'left' else lock.until_s}"
     values = {TRIAL: owner, "critical": "false", "migration-threshold": "1", "failure-timeout": "0"}
     for number, primitive in enumerate(_named(configuration, setup.primitives)):
-        stem = f"{claim.id}-{number}"
+        stem = f"{lock.id}-{number}"
         _add_set(primitive, stem + ("-claim" if fence_guard.is_guarded(primitive) else _OWN_GUARD), values)
         fence_guard.add(configuration, primitive)
-        if phase != "claimed":
-            _add_monitor(Operations(configuration, primitive), claim.id)
+        if phase != "locked":
+            _add_monitor(Operations(configuration, primitive), lock.id)
         if phase == "running":
-            _add_rule(_add_set(primitive, f"{stem}-start", {"target-role": setup.role}), claim.until_s)
-    for number, primitive in enumerate(_named(configuration, setup.held)):
-        hold = _add_set(primitive, f"{claim.id}-{number}-hold", {"target-role": "Stopped"})
+            _add_rule(_add_set(primitive, f"{stem}-start", {"target-role": setup.role}), lock.until_s)
+    for number, primitive in enumerate(_named(configuration, setup.kept_stopped)):
+        disabling = _add_set(primitive, f"{lock.id}-{number}-hold", {"target-role": "Stopped"})
         if phase != "left":
-            _add_rule(hold, claim.until_s)
+            _add_rule(disabling, lock.until_s)
     if setup.node and phase != "left":
         (constraints,) = configuration.findall("constraints")
-        ban = etree.SubElement(constraints, "rsc_location", id=f"{claim.id}-ban", rsc=setup.placed)
-        rule = _add_rule(ban, claim.until_s, "-INFINITY")
-        etree.SubElement(
-            rule, "expression", id=f"{claim.id}-node", attribute="#uname", operation="ne", value=setup.node
-        )
+        ban = etree.SubElement(constraints, "rsc_location", id=f"{lock.id}-ban", rsc=setup.placed)
+        rule = _add_rule(ban, lock.until_s, "-INFINITY")
+        etree.SubElement(rule, "expression", id=f"{lock.id}-node", attribute="#uname", operation="ne", value=setup.node)
 
 
 def _named(configuration: Element, names: Collection[str]) -> Iterator[Element]:

@@ -70,8 +70,7 @@ def meta_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
 def value_findings(tree: Tree) -> Iterator[Finding]:
     """Yield the values that cannot be read as their type."""
     for invalid in invalid_configuration_values(tree.configuration):
-        words = invalid.expected.removeprefix("one of ").split(", ") if invalid.expected.startswith("one of ") else []
-        yield _invalid(invalid, words)
+        yield _invalid(invalid, invalid.words)
     for holder in within(tree.configuration, *RESOURCE_TAGS, "rsc_defaults"):
         for pair in tree.pairs(holder, META):
             if pair.value.lower() not in ("default", "#default"):
@@ -102,7 +101,7 @@ def _invalid(invalid: InvalidValue, words: Collection[str]) -> Finding:
 
 def _is_valid_in_pacemaker(invalid: InvalidValue) -> bool:
     """Return True for a rule's operand, which is truncated or compared as text."""
-    return invalid.place.startswith("expression ")
+    return invalid.tag == "expression"
 
 
 def _unknown(kind: Kind, holder: Element, pair: Pair, text: str, known: Collection[str]) -> Finding:

@@ -10,8 +10,8 @@ import asyncio
 import contextlib
 import logging
 
-from ha.mgmtd.jobs.model import Answer, ChangeJob, Held, Operation, PlanJob, Writing, Written
-from ha.mgmtd.jobs.running import Turns, answer_of, receive_in_time, started
+from ha.mgmtd.jobs.model import Answer, ChangeJob, Delayed, Operation, PlanJob, Writing, Written
+from ha.mgmtd.jobs.running import Slots, answer_of, receive_in_time, started
 from ha.mgmtd.node import Node
 
 MAX_PLANS = 2
@@ -25,15 +25,15 @@ class Changes:
 
     def __init__(self, node: Node) -> None:
         self._node = node
-        self._planning = Turns(MAX_PLANS, "too many plans are being made")
-        self._changing = Turns(MAX_CHANGES, f"{MAX_CHANGES} changes are in progress, and nothing was changed", 409)
-        self._writing = Turns(1, "another change is being written, and nothing was changed", 409)
-        self._fencing = Turns(MAX_CHANGES, f"{MAX_CHANGES} fencing requests are in progress", 409)
+        self._planning = Slots(MAX_PLANS, "too many plans are being made")
+        self._changing = Slots(MAX_CHANGES, f"{MAX_CHANGES} changes are in progress, and nothing was changed", 409)
+        self._writing = Slots(1, "another change is being written, and nothing was changed", 409)
+        self._fencing = Slots(MAX_CHANGES, f"{MAX_CHANGES} fencing requests are in progress", 409)
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def plan(self, job: PlanJob) -> Answer:
         """Return the plan of a change."""
-        async with self._planning.turn():
+        async with self._planning.slot():
             return await answer_of(self._node.root(), job, Answer)
 
     async def make(self, job: ChangeJob) -> Answer:
@@ -59,13 +59,13 @@ class Changes:
 
     async def _follow(self, job: ChangeJob, answer: asyncio.Future[Answer]) -> Answer:
         fences = isinstance(job.subject, Operation) and job.subject.fences
-        async with (self._fencing if fences else self._changing).turn(), contextlib.AsyncExitStack() as writing:
+        async with (self._fencing if fences else self._changing).slot(), contextlib.AsyncExitStack() as writing:
             if not fences:
-                await writing.enter_async_context(self._writing.turn())
+                await writing.enter_async_context(self._writing.slot())
             async with started(self._node.root(), job) as child:
                 message = await receive_in_time(child)
-                while isinstance(message, Writing | Held):  # again if it lost a race with another writer
-                    if isinstance(message, Held):
+                while isinstance(message, Writing | Delayed):  # again if it lost a race with another writer
+                    if isinstance(message, Delayed):
                         await writing.aclose()
                     elif message.awaits_stop:
                         pending = Answer(message.change, "")

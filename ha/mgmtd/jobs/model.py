@@ -109,7 +109,7 @@ class Writing(Struct, frozen=True, tag=True):
     """Resources must stop before the last write, as in a restart or a deletion."""
 
 
-class Held(Struct, frozen=True, tag=True):
+class Delayed(Struct, frozen=True, tag=True):
     """A write waits for the fencing of the peer in a two-node cluster. The next change need not wait for it."""
 
 
@@ -152,4 +152,4 @@ class Refused(Struct, frozen=True, tag=True):
     remedy: str = ""
 
 
-Message = Writing | Held | Written | Answer | Exported | Document | Progress | Rehearsed | Refused
+Message = Writing | Delayed | Written | Answer | Exported | Document | Progress | Rehearsed | Refused

@@ -24,7 +24,7 @@ from ha.root import Root
 MAX_MESSAGE_BYTES = 256 * 1024 * 1024
 MAX_WAITING_JOBS = 16
 QUEUE_TIMEOUT_S = 30
-"""How long a request waits for its turn."""
+"""How long a request waits for a slot."""
 PLAN_TIMEOUT_S = 120
 """How long a plan or an export may take."""
 
@@ -77,7 +77,7 @@ def _reap(process: subprocess.Popen[bytes]) -> None:
         asyncio.get_running_loop().call_later(0.1, _reap, process)
 
 
-class Turns:
+class Slots:
     """Lets a fixed number of requests work at once, and a bounded number wait."""
 
     def __init__(self, count: int, refusal: str, status: int = 503) -> None:
@@ -87,8 +87,8 @@ class Turns:
         self._status = status
 
     @contextlib.asynccontextmanager
-    async def turn(self) -> AsyncIterator[None]:
-        """Wait for a turn. Raises ApiError if too many wait, or for too long."""
+    async def slot(self) -> AsyncIterator[None]:
+        """Wait for a slot. Raises ApiError if too many wait, or for too long."""
         busy = ApiError(self._status, "busy", f"{self._refusal}; try again", {"Retry-After": "5"})
         if self._waiting >= MAX_WAITING_JOBS:
             raise busy

@@ -30,7 +30,7 @@ from ha.client.proposals import commit
 from ha.client.rehearsal.run import rehearse
 from ha.client.secrets import masked_cib
 from ha.client.secrets.declared import declared_secrets
-from ha.client.source.cib import noting_held_writes
+from ha.client.source.cib import noting_delayed_writes
 from ha.client.source.idle import Stalled
 from ha.config.form.reading import Form
 from ha.masking import mask, mask_output
@@ -113,7 +113,7 @@ class Work:
         def attempt(plan: Plan) -> Change:
             return self._commit(intent._replace(proposal=replace(intent.proposal, plan=plan)), job)
 
-        with changes.written_by(job.author), noting_held_writes(self._on_held), unwound_by_signals():
+        with changes.written_by(job.author), noting_delayed_writes(self._on_delayed), unwound_by_signals():
             plan = intent.proposal.plan
             change = changes.write_replanned(plan, again, attempt) if job.tags is None else attempt(plan)
         return Answer(change, etag_of(changes.current_cib(self._root)))
@@ -146,9 +146,9 @@ class Work:
             stopped=result.stopped, notes=shown.notes + self._about_failures(result.notes),
         )  # fmt: skip
 
-    def _on_held(self) -> None:
+    def _on_delayed(self) -> None:
         with contextlib.suppress(ConnectionError):  # a change that has begun to write goes on without mgmtd
-            self._send(model.Held())
+            self._send(model.Delayed())
 
     def _on_written(self) -> None:
         self._is_written = True

@@ -14,7 +14,7 @@ from ha.client.tokens import Role
 from ha.mgmtd.errors import ApiError, Failure
 from ha.mgmtd.jobs.changing import Changes
 from ha.mgmtd.jobs.model import Change, Exported, ExportJob, PlanJob, Yaml
-from ha.mgmtd.jobs.running import Turns, answer_of
+from ha.mgmtd.jobs.running import Slots, answer_of
 from ha.mgmtd.node import Node
 from ha.mgmtd.openapi import YAML, YamlBody
 from ha.mgmtd.routes import changing
@@ -39,11 +39,11 @@ def require_if_match(mode: Mode, source: str) -> None:
 
 def configuration_routes(node: Node, changes: Changes) -> Router:
     """Return /v1/config and /v1/plan."""
-    exporting = Turns(1, "too many requests are waiting for the configuration")
+    exporting = Slots(1, "too many requests are waiting for the configuration")
 
     @get("/v1/config", summary="The configuration, with masks for secrets", media_type=YAML, opt=needs(Role.VIEWER))
     async def export(groups: GroupForm = "mapping") -> Response[str]:
-        async with exporting.turn():
+        async with exporting.slot():
             exported = await answer_of(node.root(), ExportJob(group_lists=groups == "list"), Exported)
         return Response(exported.text, media_type=f"{YAML}; charset=utf-8", headers={"ETag": exported.etag})
 

@@ -9,7 +9,7 @@ from litestar import MediaType, Response
 from litestar.openapi import ResponseSpec
 
 from ha.mgmtd.jobs.model import Document, ReadJob
-from ha.mgmtd.jobs.running import Turns, answer_of
+from ha.mgmtd.jobs.running import Slots, answer_of
 from ha.mgmtd.node import Node
 
 
@@ -18,11 +18,11 @@ class JobReader:
 
     def __init__(self, node: Node, subject: str) -> None:
         self._node = node
-        self._turns = Turns(1, f"too many requests are waiting for {subject}")
+        self._slots = Slots(1, f"too many requests are waiting for {subject}")
 
     async def answer(self, reader: str, *arguments: object) -> Response[bytes]:
         """Return the document of a ReadJob, with the ETag of the configuration."""
-        async with self._turns.turn():
+        async with self._slots.slot():
             found = await answer_of(self._node.root(), ReadJob(reader, arguments), Document)
         return Response(bytes(found.json), media_type=MediaType.JSON, headers={"ETag": found.etag})
 

@@ -18,7 +18,6 @@ ROLE_OPTION = "needed_role"
 PUBLIC: dict[str, Any] = {ROLE_OPTION: None}
 CHANGES_OPTION = "changes_cluster"
 CALLER_STATE = "caller"
-DETAIL_STATE = "change_detail"
 
 
 class Caller(Struct, frozen=True):
@@ -46,8 +45,3 @@ def caller_of(request: ASGIConnection[Any, Any, Any, Any]) -> Caller:
     """Return the caller of a route that needs a role."""
     caller: Caller = request.scope["state"][CALLER_STATE]
     return caller
-
-
-def describe_change(request: ASGIConnection[Any, Any, Any, Any], sentence: str) -> None:
-    """Add a sentence without secrets to the log line that reports the request's outcome."""
-    request.scope["state"][DETAIL_STATE] = sentence

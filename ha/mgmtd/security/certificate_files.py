@@ -35,6 +35,6 @@ def require_tls_beyond_loopback(address: Address, files: CertificateFiles | None
     if files is None and not address.is_loopback:
         raise ClientError(
             Exit.CONFIGURATION,
-            f"refusing to listen on {address} without TLS, because tokens would cross the network unencrypted. "
+            f"refusing to listen on {address} without TLS, because tokens would cross the network unencrypted. ",
             "Listen on loopback, or create a certificate first: ha web certificate",
         )

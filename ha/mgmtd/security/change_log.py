@@ -30,12 +30,11 @@ class ChangeLog:
         event = ChangeRequested(name, exchange.method, _loggable(exchange.path), exchange.address)
         self._log().write(f"token {name} from {event.client} requests {event.method} {event.path}", event)
 
-    def answered(self, name: str, exchange: Exchange, detail: str) -> None:
+    def answered(self, name: str, exchange: Exchange) -> None:
         status = exchange.status or HTTPStatus.INTERNAL_SERVER_ERROR.value
         event = ChangeAnswered(name, exchange.method, _loggable(exchange.path), status)
         outcome = "succeeded" if status < HTTPStatus.BAD_REQUEST else "failed"
-        text = f"token {name}: {event.method} {event.path} {outcome} with status {status}"
-        self._log().write(f"{text}: {_loggable(detail)}" if detail else text, event)
+        self._log().write(f"token {name}: {event.method} {event.path} {outcome} with status {status}", event)
 
     def _log(self) -> AuditLog:
         root = self._root()

@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from ha.client.tokens import Role
 from ha.mgmtd.errors import ApiError
-from ha.mgmtd.security.access import CALLER_STATE, CHANGES_OPTION, DETAIL_STATE, ROLE_OPTION, Caller, needed_role
+from ha.mgmtd.security.access import CALLER_STATE, CHANGES_OPTION, ROLE_OPTION, Caller, needed_role
 from ha.mgmtd.security.change_log import ChangeLog
 from ha.mgmtd.security.exchange import Exchange
 from ha.mgmtd.security.limits import MAX_BODY_BYTES, MAX_SMALL_BODY_BYTES
@@ -66,7 +66,7 @@ class Gate:
                 await self._streams.supervise(exchange, login, lambda out: app(scope, exchange.receive, out))
             finally:
                 if visit.is_change:
-                    self._changes.answered(login.token.name, exchange, scope["state"].get(DETAIL_STATE, ""))
+                    self._changes.answered(login.token.name, exchange)
 
         return protected
 

@@ -113,9 +113,9 @@ def test_a_rename_in_maintenance_is_refused():
 
 def test_releasing_undoes_holding():
     before = etree.fromstring(cib(resources=r("a", "x", target_role="Started") + r("b", "y")))
-    held = handover.held(before, ["a"], sticky=["b"])
-    assert not handover.services(view_of(etree.tostring(held), NOW))["a"].is_enabled
-    assert etree.tostring(handover.released(held)) == etree.tostring(before)
+    disabled = handover.with_disabled(before, ["a"], sticky=["b"])
+    assert not handover.services(view_of(etree.tostring(disabled), NOW))["a"].is_enabled
+    assert etree.tostring(handover.without_overrides(disabled)) == etree.tostring(before)
 
 
 def ban(name, node):

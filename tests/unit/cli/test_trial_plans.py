@@ -9,7 +9,7 @@ from lxml import etree
 from ha.client.editing import fence_guard
 from ha.client.trial import settings
 from ha.client.trial.planning import allowed_nodes
-from ha.client.trial.settings import Claim, Setup
+from ha.client.trial.settings import Lock, Setup
 from ha.config.agents import installed_catalog
 from ha.config.validation import validate
 from ha.pe.view import view_of
@@ -24,7 +24,7 @@ GROUP = f'<group id="g">{primitive("a")}{X}{primitive("z")}</group>'
 PROBED = [running("a", "n1"), absent("a", ["n2"]), absent("x", NODES), absent("z", NODES)]
 DEVICE = '<primitive id="f" class="stonith" type="fence_dummy"/>'
 BAN = '<rsc_location id="never" rsc="x" node="n2" score="-INFINITY"/>'
-CLAIM = Claim("ha-trial-0a", "n2", 1, NOW + 30)
+LOCK = Lock("ha-trial-0a", "n2", 1, NOW + 30)
 SETUP = Setup(("x",), "x", "Started", "n1")
 
 
@@ -81,14 +81,14 @@ def test_no_change_lets_a_blocked_resource_cause_the_fence_after_all(file, line)
 
 def test_the_resource_stops_when_the_lease_expires():
     tree = etree.fromstring(cib(resources=X, history=[running("x", "n1"), absent("x", ["n2"])]))
-    settings.put(tree[0], CLAIM, SETUP, "running")
+    settings.put(tree[0], LOCK, SETUP, "running")
     assert not plan(etree.tostring(tree)).executed()
-    assert plan(etree.tostring(tree), CLAIM.until_s).executed() == {"x_stop_0@n1"}
+    assert plan(etree.tostring(tree), LOCK.until_s).executed() == {"x_stop_0@n1"}
 
 
 def test_the_guard_of_a_killed_trial_stays_until_the_resource_has_stopped(file):
     tree = etree.fromstring(cib(resources=X, history=[running("x", "n1"), absent("x", ["n2"])]))
-    settings.put(tree[0], Claim(CLAIM.id, "n2", 1, 0), SETUP, "running")
+    settings.put(tree[0], Lock(LOCK.id, "n2", 1, 0), SETUP, "running")
     file.write_bytes(etree.tostring(tree))
     assert "still active from a trial" in ha("resource delete x", 75)
     assert any("settings of a trial" in str(each) for each in validate(tree[0], installed_catalog(Root.choose(None))))
@@ -105,9 +105,9 @@ TEMPLATE = (
 def test_the_settings_are_removed_without_a_trace(resources, has_guard):
     tree = etree.fromstring(cib(resources=resources))
     before = etree.tostring(guarded(tree) if has_guard else tree)
-    for phase in ("claimed", "running", "stopping", "left"):
-        settings.put(tree[0], CLAIM, SETUP, phase)
-    settings.clear(tree[0], CLAIM.id)
+    for phase in ("locked", "running", "stopping", "left"):
+        settings.put(tree[0], LOCK, SETUP, phase)
+    settings.clear(tree[0], LOCK.id)
     assert etree.tostring(tree) == before
 
 
@@ -144,9 +144,9 @@ def test_a_trial_is_planned_first(file, arguments, given, code, text):
 
 
 @pytest.mark.parametrize(("left_s", "down", "code"), [(600, [], 75), (-1, [], 0), (600, ["n2"], 0)])
-def test_a_claim_counts_while_its_lease_and_its_node_last(file, left_s, down, code):
+def test_a_lock_counts_while_its_lease_and_its_node_last(file, left_s, down, code):
     tree = etree.fromstring(cib(resources=X, down=down))
-    settings.put(tree[0], Claim(CLAIM.id, "n2", 1, int(time.time()) + left_s), SETUP, "running")
+    settings.put(tree[0], Lock(LOCK.id, "n2", 1, int(time.time()) + left_s), SETUP, "running")
     file.write_bytes(etree.tostring(tree))
     ha("resource start x", code)
     assert (b"ha-trial" in file.read_bytes()) == (b"on-fail" in file.read_bytes()) == bool(code)

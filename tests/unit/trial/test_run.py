@@ -35,7 +35,7 @@ def test_a_trial_reports_each_action_disturbs_no_other_resource_and_leaves_nothi
     trial.run(on_action=shown.append)
     assert listed(shown) == VALIDATED + TRIED and shown == trial.actions
     assert all((each.result, each.output) == ("ok", f"output of {each.action}") for each in shown)
-    assert (trial.setup.node, trial.setup.held) == ("n1", ("z",))
+    assert (trial.setup.node, trial.setup.kept_stopped) == ("n1", ("z",))
     assert cluster.changes() == START_AND_STOP and cluster.is_as_before
 
 
@@ -80,7 +80,7 @@ def test_a_trial_runs_on_the_chosen_node_and_may_skip_the_validation(cluster):
 
 @pytest.mark.parametrize("score", ["0", "-INFINITY"])
 def test_a_failed_probe_counts_only_on_a_node_that_may_run_the_resource(short_path, score):
-    def probe_after_the_claim():
+    def probe_after_the_lock():
         if cluster.waits == 2:
             cib = etree.fromstring(cluster.node.cib)
             etree.strip_elements(cib.find("status/node_state[@id='n2']"), "lrm")
@@ -88,7 +88,7 @@ def test_a_failed_probe_counts_only_on_a_node_that_may_run_the_resource(short_pa
             cluster.node.settle()
 
     with running_cluster(short_path, X, f'<rsc_location id="l" rsc="x" node="n2" score="{score}"/>') as cluster:
-        cluster.node.exit_codes["probe x n2"], cluster.on_wait = 1, probe_after_the_claim
+        cluster.node.exit_codes["probe x n2"], cluster.on_wait = 1, probe_after_the_lock
         if score == "0":
             assert "probe of x failed on n2" in cluster.failure()[1]
         else:
@@ -200,7 +200,7 @@ def test_a_trial_whose_terminal_is_gone_stops_the_resource(cluster):
     assert cluster.changes() == START_AND_STOP and cluster.is_as_before
 
 
-@pytest.mark.parametrize("lost", [1, 2], ids=["claim", "start"])
+@pytest.mark.parametrize("lost", [1, 2], ids=["lock", "start"])
 def test_a_write_that_takes_effect_without_a_confirmation_is_undone(cluster, lost):
     writes = itertools.count(1)
 

@@ -76,9 +76,7 @@ def end_of_lifetime(session: Session) -> str | None:
     lifetime = session.options.lifetime
     if lifetime is None:
         return None
-    try:
+    with CommandError.wrapping(DurationError, Exit.USAGE, f"--lifetime {lifetime!r}: "):
         end = moves.end_of_lifetime(lifetime)
-    except DurationError as error:
-        raise CommandError(Exit.USAGE, f"--lifetime {lifetime!r}: {error}") from error
     session.inform(f"Migration will take effect until: {end}", err=True)
     return end

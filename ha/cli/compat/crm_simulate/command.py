@@ -235,11 +235,9 @@ def profile(options: argparse.Namespace, report: Report) -> int:
     for path in sorted(folder.glob("*.xml")):
         text = read_file(path)
         began = time.process_time()
-        try:
+        with SourceError.wrapping(CibError, Exit.DATA_ERROR, f"{path}: the CIB cannot be used: "):
             for _ in range(options.repeat):
                 schedule(text, int(time.time()))
-        except CibError as error:
-            raise SourceError(Exit.DATA_ERROR, f"{path}: the CIB cannot be used: {error}") from error
         took_s = time.process_time() - began
         attributes = {"file": os.fsencode(path).decode(errors="backslashreplace"), "duration": f"{took_s:.6f}"}
         report.item(Item(f"Testing {path} ... {took_s:.2f} secs", "timing", attributes))

@@ -66,7 +66,5 @@ def store_in_place(options: argparse.Namespace, xml: bytes, warn: Callable[[str]
 
 
 def _root(options: argparse.Namespace) -> Root:
-    try:
+    with SourceError.wrapping(RootError, Exit.USAGE):
         return Root.choose(options.root)
-    except RootError as error:
-        raise SourceError(Exit.USAGE, str(error)) from error
