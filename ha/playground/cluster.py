@@ -17,6 +17,7 @@ from ha.cib.msg import Write, Written
 from ha.client.errors import SourceError
 from ha.client.source.cib import connect
 from ha.client.source.idle import await_idle
+from ha.client.source.workers import ask_if_running
 from ha.crm.msg import GetState, Phase, State, Timeline, WatchTimeline
 from ha.heartbeat.model.ha_cf import Profile
 from ha.ipc.client import Connection, NotConnected
@@ -57,7 +58,9 @@ def up(folder: Path, count: int, profile: Profile, report: Callable[[str], None]
     except PlaygroundError:
         running = False
     if running:
-        raise PlaygroundError(f"a playground runs in {folder} already: end it with 'ha playground down --dir {folder}'")
+        raise PlaygroundError(
+            f"a playground runs in {folder} already: ", f"end it with 'ha playground down --dir {folder}'"
+        )
     place = layout.create(folder, count, profile)
     start(place, report)
     return place
@@ -108,12 +111,8 @@ def are_in_one_cluster(place: Layout, nodes: tuple[str, ...]) -> bool:
 
 def state(place: Layout, node: str) -> State | None:
     """Return the state of the node's crmd, or None if it does not answer."""
-    try:
-        with Connection.open(place.root(node), "crmd", program="playground", timeout_ms=CRMD_TIMEOUT_MS) as crmd:
-            answer = crmd.ask(GetState(request_id=crmd.new_request_id()), CRMD_TIMEOUT_MS)
-    except NotConnected:
-        return None
-    return answer if isinstance(answer, State) else None
+    root = place.root(node)
+    return ask_if_running(root, "crmd", State, lambda n: GetState(request_id=n), CRMD_TIMEOUT_MS, "playground")
 
 
 def dc(place: Layout) -> str:

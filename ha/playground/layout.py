@@ -30,7 +30,7 @@ MAX_DESCRIPTION_BYTES = 64 * 1024
 
 
 class PlaygroundError(Error):
-    """A playground operation failed. The message gives the cause and the remedy."""
+    """A playground operation failed."""
 
 
 class Layout(msgspec.Struct, frozen=True):
@@ -122,7 +122,7 @@ def load(folder: Path) -> Layout:
             raise PlaygroundError(f"{path} is too large for the description of a playground")
         return msgspec.json.decode(path.read_bytes(), type=Layout)
     except FileNotFoundError:
-        raise PlaygroundError(f"there is no playground in {folder}: begin with 'ha playground up'") from None
+        raise PlaygroundError(f"there is no playground in {folder}: ", "begin with 'ha playground up'") from None
     except msgspec.DecodeError as error:
         raise PlaygroundError(f"{path} is damaged ({error}): ", f"remove {folder} and start again") from error
     except (OSError, RootError) as error:

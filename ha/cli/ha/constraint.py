@@ -126,14 +126,9 @@ def _add(root: Root, proposal: Proposal, mode: Mode) -> None:
 def list_constraints(resource: str | None, as_json: bool, root: Root) -> None:
     """List all constraints, or those of RESOURCE."""
     found = constraints.configured(root, resource)
-    terminal.listing(
-        as_json,
-        "constraints",
-        found,
-        ("ID", "KIND", "MEANING"),
-        ((each.id, each.kind, each.text) for each in found),
-        f"{resource} has no constraints" if resource else "there are no constraints",
-    )
+    rows = ((each.id, each.kind, each.text) for each in found)
+    if_empty = f"{resource} has no constraints" if resource else "there are no constraints"
+    terminal.listing(as_json, "constraints", found, ("ID", "KIND", "MEANING"), rows, if_empty)
 
 
 @constraint.command(epilog=examples("ha constraint delete cli-prefer-web"))

@@ -143,14 +143,8 @@ def level(
         warn_of_change_options("without DEVICE or --delete")
         found = devices.levels(root, node, index)
         rows = ((each.target, str(each.index), " + ".join(each.devices)) for each in found)
-        terminal.listing(
-            as_json,
-            "levels",
-            found,
-            ("NODE", "LEVEL", "DEVICES"),
-            rows,
-            "no such levels are configured; without levels, any device that can fence a node is used",
-        )
+        if_empty = "no such levels are configured; without levels, any device that can fence a node is used"
+        terminal.listing(as_json, "levels", found, ("NODE", "LEVEL", "DEVICES"), rows, if_empty)
 
 
 @fencing.command(epilog=examples("ha fencing drill", "ha fencing drill ipmi-n1"))
@@ -242,14 +236,9 @@ def _show_recovery(target: by_hand.Target) -> None:
 def history(node: str, as_json: bool, root: Root) -> None:
     """Show the fencing of NODE, or of all nodes, oldest first."""
     events = by_hand.history(root, node)
-    terminal.listing(
-        as_json,
-        "events",
-        events,
-        ("TIME", "NODE", "ACTION", "RESULT", "DETAILS"),
-        map(_history_row, events),
-        f"{node} has not been fenced" if node else "no node has been fenced",
-    )
+    headers, rows = ("TIME", "NODE", "ACTION", "RESULT", "DETAILS"), map(_history_row, events)
+    if_empty = f"{node} has not been fenced" if node else "no node has been fenced"
+    terminal.listing(as_json, "events", events, headers, rows, if_empty)
 
 
 def _history_row(event: FenceEvent) -> tuple[str | Styled, ...]:

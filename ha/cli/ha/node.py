@@ -151,9 +151,8 @@ def attribute(
             raise unknown_name("attribute", key, (each.name for each in found))
     found = [each for each in found if not words or each.name in words]
     rows = ((each.node, each.name, each.value, "transient" if each.transient else "permanent") for each in found)
-    terminal.listing(
-        as_json, "attributes", found, ("NODE", "ATTRIBUTE", "VALUE", "LIFETIME"), rows, "no attributes are set"
-    )
+    if_empty = "no attributes are set"
+    terminal.listing(as_json, "attributes", found, ("NODE", "ATTRIBUTE", "VALUE", "LIFETIME"), rows, if_empty)
 
 
 @node.command(epilog=examples("ha node add n4", "ha node add --remote r1 --address 192.0.2.11"))

@@ -29,14 +29,8 @@ def list_command(show_all: bool, root: Root, as_json: bool) -> None:
     """List the options that are set, with their defaults."""
     shown = [each for each in options.list_options(root) if show_all or each.is_set]
     rows = ((each.name, Styled(each.value, "bold" if each.is_set else "dim"), each.default) for each in shown)
-    terminal.listing(
-        as_json,
-        "options",
-        shown,
-        ("Option", "Value", "Default"),
-        rows,
-        "No option is set. To see the defaults, run: ha option list --all",
-    )
+    if_empty = "No option is set. To see the defaults, run: ha option list --all"
+    terminal.listing(as_json, "options", shown, ("Option", "Value", "Default"), rows, if_empty)
 
 
 @option.command(epilog=examples("ha option get no-quorum-policy"))

@@ -44,14 +44,8 @@ def list_tokens(as_json: bool, root: Root) -> None:
     """List the tokens, without their secrets."""
     found = tokens.list_tokens(root)
     rows = [(each.name, str(each.role), _date(each.created), _expiry(each)) for each in found]
-    terminal.listing(
-        as_json,
-        "tokens",
-        found,
-        ("Name", "Role", "Created", "Expires"),
-        rows,
-        "No tokens. To create one, run: ha web token create NAME --role viewer",
-    )
+    if_empty = "No tokens. To create one, run: ha web token create NAME --role viewer"
+    terminal.listing(as_json, "tokens", found, ("Name", "Role", "Created", "Expires"), rows, if_empty)
 
 
 @token.command(epilog=examples("ha web token revoke alice"))

@@ -4,8 +4,8 @@
 from __future__ import annotations
 
 from ha.client.source.cib import chosen_file
+from ha.client.source.workers import ask_if_running
 from ha.crm.msg import GetState, State
-from ha.ipc.client import Connection, NotConnected
 from ha.root import Root
 
 ANSWER_TIMEOUT_MS = 500
@@ -14,12 +14,7 @@ ANSWER_TIMEOUT_MS = 500
 
 def dc_state(root: Root, program: str = "ha") -> State | None:
     """Return the state of the DC, or None unless it answers at once."""
-    try:
-        with Connection.open(root, "crmd", program=program, timeout_ms=ANSWER_TIMEOUT_MS) as crmd:
-            state = crmd.ask(GetState(request_id=crmd.new_request_id(), node="dc"), ANSWER_TIMEOUT_MS)
-    except NotConnected:
-        return None
-    return state if isinstance(state, State) else None
+    return ask_if_running(root, "crmd", State, lambda n: GetState(request_id=n, node="dc"), ANSWER_TIMEOUT_MS, program)
 
 
 def dc_waits(root: Root) -> tuple[str, ...]:

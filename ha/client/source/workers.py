@@ -33,6 +33,16 @@ def ask(
         return _checked(worker, kind, link.ask(request(link.new_request_id()), timeout_ms))
 
 
+def ask_if_running(
+    root: Root, worker: str, kind: type[T], request: Callable[[str], Message], timeout_ms: int, program: str = "ha"
+) -> T | None:
+    """Like `ask`, but return None if the worker does not run, or gives no such answer in time."""
+    try:
+        return ask(root, worker, kind, request, timeout_ms=timeout_ms, program=program)
+    except ClientError:
+        return None
+
+
 def ask_while_responsive(
     root: Root, worker: str, kind: type[T], request: Callable[[str], Message], probe: Callable[[str], Message], *,
     if_unanswered: tuple[str, str], program: str = "ha",

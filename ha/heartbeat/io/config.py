@@ -88,7 +88,7 @@ def read_key_file(root: Root) -> KeyFileContent:
     except OSError as error:
         raise AuthKeysError(f"{path}: {error.strerror}") from error
     if mode & FORBIDDEN_MODE:
-        raise AuthKeysError(f"{path}: mode {mode:04o} gives other users access to the keys; run: chmod 600 {path}")
+        raise AuthKeysError(f"{path}: mode {mode:04o} gives other users access to the keys", f"run: chmod 600 {path}")
     try:
         return parse_file(decoded_with_raw_bytes(data, str(path), MAX_AUTHKEYS_BYTES), str(path))
     except ConfigError as error:

@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from ha.ccm.msg import GetMembership, MembershipEvent
-from ha.ipc.client import Connection, NotConnected
+from ha.client.source.workers import ask_if_running
 from ha.mgmtd.node import Node
 from ha.playground import faults
 from ha.playground.faults import NodeFaults
@@ -86,9 +86,6 @@ class Chooser:
         return nodes
 
     def _has_quorum(self, name: str) -> bool:
-        try:
-            with Connection.open(self._place.root(name), "ccm", program="mgmtd", timeout_ms=ASK_TIMEOUT_MS) as ccm:
-                answer = ccm.ask(GetMembership(), ASK_TIMEOUT_MS)
-        except NotConnected:
-            return False
-        return isinstance(answer, MembershipEvent) and answer.view is not None and answer.view.quorate
+        root = self._place.root(name)
+        answer = ask_if_running(root, "ccm", MembershipEvent, lambda _: GetMembership(), ASK_TIMEOUT_MS, "mgmtd")
+        return answer is not None and answer.view is not None and answer.view.quorate

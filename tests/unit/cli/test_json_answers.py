@@ -96,6 +96,37 @@ def test_an_error_has_its_remedy_and_keeps_its_text_on_standard_error():
 
 
 @pytest.mark.usefixtures("file")
+@pytest.mark.parametrize(("line", "remedy"), [
+    ("resource move b", "name the node to move it to"),
+    ("resource enable a", "Use: ha resource start NAME"),
+    ("node add r1 --remote --votes 2", "leave out --votes"),
+    ("option set no-quorum-policy=freez", "did you mean 'freeze'?"),
+    ("apply misspelt.yaml", "did you mean 'resources'?\ndid you mean 'options'?"),
+    ("apply unknown.yaml", "did you mean 'a'?"),
+    ("config convert corosync corosync.conf", "add one, because ha.cf must list the nodes"),
+    (f"metrics --root /{'x' * 80}", "choose a shorter one"),
+    (f"report --root /{'x' * 80}", "choose a shorter one"),
+    (f"apphb status --root /{'x' * 80}", "choose a shorter one"),
+    ("playground status", "begin with 'ha playground up'"),
+    ("web token create ci", "Choose from: viewer, operator, admin"),
+    ("resource ban a --promoted", "see ha resource ban --help"),
+    ("resource show 'a; run: reboot'", "see ha resource show --help"),
+    ("log levels", "if this node is stopped, start it: ha cluster start"),
+])  # fmt: skip
+def test_the_remedy_comes_from_where_the_error_is_raised_and_never_from_its_text(line, remedy):
+    Path("misspelt.yaml").write_text("resourcs: {}\noptons: {}\n")
+    Path("unknown.yaml").write_text("constraints:\n  - location: {resource: aa, node: n1, score: 1}\n")
+    Path("corosync.conf").write_text("totem {\nversion: 2\n}\n")
+    result = CliRunner().invoke(main, [*shlex.split(line), *JSON], catch_exceptions=False)
+    assert json.loads(result.stdout)["error"]["remedy"] == remedy
+
+
+def test_the_suggestion_for_a_misspelt_option_is_the_remedy():
+    remedy = answer("resource stop a --dry-ru", 2)["error"]["remedy"]
+    assert "--dry-run" in remedy and "--dry-ru " not in remedy and "--help" not in remedy
+
+
+@pytest.mark.usefixtures("file")
 @pytest.mark.parametrize("line", CHANGES)
 def test_a_change_reports_its_plan_and_whether_it_was_made(line):
     planned, made = answer(f"{line} --dry-run", 0), answer(line, 0)

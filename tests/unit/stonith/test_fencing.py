@@ -274,6 +274,7 @@ def test_the_requester_gets_the_reasons_when_all_attempts_fail() -> None:
     assert not told.ok
     assert "power on n1: failed (exit code 1)" in told.reason
     assert "power on n2" in told.reason
+    assert told.has_no_device is False
     assert world.nodes["n2"].fenced() == [told]
 
 
@@ -282,7 +283,7 @@ def test_fencing_fails_if_no_device_covers_the_target() -> None:
     world.lose("n3")
     world.nodes["n1"].fences("n3")
     (told,) = world.nodes["n1"].fenced()
-    assert told.reason == "none of 1 fence devices can fence n3"
+    assert (told.reason, told.has_no_device) == ("none of 1 fence devices can fence n3", True)
 
 
 def test_an_attempt_fails_immediately_when_its_executor_leaves() -> None:

@@ -51,6 +51,7 @@ def test_the_device_decides_whether_it_has_the_target(check, answers, is_used):
     world = world_with(answers, pcmk_host_check=check)
     result = fence(world)
     assert (result.ok, world.called()) == (is_used, ["n1: host reboot n3"] if is_used else [])
+    assert result.has_no_device is not is_used
     assert is_used or result.reason.startswith("none of 1 fence devices can fence n3; host on n1: the device")
 
 

@@ -51,7 +51,7 @@ def of_class(session: Session) -> list[str]:
     """Return the names of the installed agents that --list-agents CLASS[:PROVIDER] selects."""
     agent_class, _, provider = session.options.list_agents.partition(":")
     if agent_class not in CLASSES:
-        raise CommandError(Exit.ERROR, f"unknown class {agent_class!r}; see --list-standards")
+        raise CommandError(Exit.ERROR, f"unknown class {agent_class!r}", "see --list-standards")
     installed = AgentFiles(session.root).installed(agent_class)
     found = sorted({each.type for each in installed if not provider or each.provider in ("", provider)})
     if not found:
