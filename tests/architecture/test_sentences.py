@@ -34,7 +34,7 @@ def is_search(node):
 
 
 def searches(node):
-    if isinstance(node, ast.FunctionDef) and RELEASE.search(f"{node.name} {ast.get_docstring(node)}"):
+    if isinstance(node, ast.FunctionDef) and RELEASE.search(ast.unparse(node)):
         return
     if is_search(node):
         yield node.lineno

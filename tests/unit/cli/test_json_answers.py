@@ -87,9 +87,9 @@ def test_an_incomplete_or_unknown_command_is_an_error(line):
 
 
 @pytest.mark.usefixtures("file")
-def test_an_error_has_its_remedy_and_keeps_its_text_on_standard_error():
+def test_an_error_has_the_same_text_on_standard_error():
     text = "node 'n11' is not configured; did you mean 'n1'?"
-    assert answer("resource ban a n11") == {"error": {"code": 105, "text": text, "remedy": "did you mean 'n1'?"}}
+    assert list(answer("resource ban a n11", 105)) == ["error"]
     done = subprocess.run([HA, *JSON, "resource", "ban", "a", "n11"], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (105, f"ha resource: {text}\n")
     assert json.loads(done.stdout)["error"]["text"] == text
@@ -97,6 +97,7 @@ def test_an_error_has_its_remedy_and_keeps_its_text_on_standard_error():
 
 @pytest.mark.usefixtures("file")
 @pytest.mark.parametrize(("line", "remedy"), [
+    ("resource ban a n11", "did you mean 'n1'?"),
     ("resource move b", "name the node to move it to"),
     ("resource enable a", "Use: ha resource start NAME"),
     ("node add r1 --remote --votes 2", "leave out --votes"),
