@@ -23,6 +23,10 @@ class Error(Exception):
         """
         return self._remedy or remedy_of(self.__cause__)
 
+    @remedy.setter
+    def remedy(self, remedy: str) -> None:
+        self._remedy = remedy
+
     def quoting(self, remedies: Iterable[str]) -> Self:
         """Add the remedies that the message contains already, as a list of mistakes does. Return this error."""
         lines = (line for remedy in (*remedies, self._remedy) for line in remedy.splitlines())
