@@ -1,2 +1,32 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Administers the nodes' machines as root."""
+"""Administers the nodes' machines as root. This is the map. Imports point down it, which pyproject.toml enforces.
+
+    adoption, backup, roll, rotation    the commands that coordinate several nodes; none imports another
+    swap_attributes                     carries transient attributes between Pacemaker and Heartbeat
+    command_names                       gives the names of Pacemaker's tools to Heartbeat, and back
+    keys, lifecycle, pacemaker_unit     this node's authkeys; start and stop; the unit by which pcs does that
+    setup                               the files of a new node
+    kit                                 what all work on several nodes needs
+
+To add a command that runs steps on the nodes, follow `rotation`:
+
+1. Write a module with its requests, a class `Node(kit.server.Server)` that serves them, and a function that sends them
+   with `kit.peers.Peers` under `kit.lock.cluster_lock`. Each request must be safe to repeat.
+2. Enter it in the map, in SERVERS, and in the contract in pyproject.toml.
+3. Call the function from a verb in ha/cli/ha.
+"""
+
+SERVERS = {
+    "adoption": "ha.admin.adoption.node",
+    "backup": "ha.admin.backup.node",
+    "roll": "ha.admin.roll.handover",
+    "rotation": "ha.admin.rotation.node",
+}
+"""The module whose class `Node` answers the hidden verb `ha cluster serve NAME`."""
+VERBS_OF_0_3_0 = {
+    "adoption": ("cluster", "serve-move"),
+    "backup": ("cluster", "serve-backup"),
+    "roll": ("cluster", "finish-roll"),
+    "rotation": ("keys", "serve-rotation"),
+}
+"""Release 0.3.0 calls and answers only these verbs, so their servers are still reached by them."""

@@ -18,7 +18,6 @@ import contextlib
 import os
 import re
 import shutil
-import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path, PurePosixPath
@@ -27,6 +26,7 @@ from typing import Literal
 from msgspec import Struct
 
 from ha.admin import pacemaker_unit
+from ha.admin.kit.programs import execute
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.rmd.io.pacemaker import running_pacemaker
@@ -55,6 +55,7 @@ SUPERVISORCTL = f"{SBIN}/supervisorctl"
 OTHER_FOLDERS = ("/usr/bin", "/usr/share/heartbeat", "/usr/libexec/pacemaker")
 """Where Heartbeat 3, and Pacemaker on other distributions, have commands. Only existing names are switched there."""
 FOLDERS = (SBIN, DAEMON_FOLDER, *OTHER_FOLDERS, f"{MAN}/man1", f"{MAN}/man8", COMPLETIONS)
+_STOP = "Stop it first: systemctl stop pacemaker"
 
 Provider = Literal["heartbeat", "other", "none"]
 
@@ -93,12 +94,11 @@ def switch(installation: Installation, *, dry_run: bool = False) -> list[str]:
     """Point the system's names at this installation. Return the paths that change. Raises ClientError."""
     root = installation.root
     if not (installation.program / "bin" / "crm_mon").exists():
-        raise ClientError(Exit.ERROR, f"no commands in {installation.program}/bin: install into a virtual environment")
+        text = f"no commands in {installation.program}/bin: "
+        raise ClientError(Exit.ERROR, text, "install into a virtual environment")
     if not root.prefix and (pid := running_pacemaker()) is not None:
         raise ClientError(
-            Exit.ERROR,
-            f"Pacemaker is running (pid {pid}), and its agents need its own commands. "
-            "Stop it first: systemctl stop pacemaker",
+            Exit.ERROR, f"Pacemaker is running (pid {pid}), and its agents need its own commands. ", _STOP
         )
     with _reported():
         targets, diversions = _targets(installation), _Diversions(root)
@@ -134,9 +134,7 @@ def restore(installation: Installation, *, dry_run: bool = False) -> list[str]:
         early = _early_names(installation)
         unit = [pacemaker_unit.UNIT] if pacemaker_unit.has_traces(root) else []
         if pacemaker_unit.runs_node(root, installation.program):
-            raise ClientError(
-                Exit.ERROR, "pacemaker.service is running Heartbeat. Stop it first: systemctl stop pacemaker"
-            )
+            raise ClientError(Exit.ERROR, "pacemaker.service is running Heartbeat. ", _STOP)
         if dry_run:
             return [*unit, *paths, *early]
         if unit:
@@ -268,11 +266,10 @@ def _reported() -> Iterator[None]:
     try:
         yield
     except PermissionError as error:
-        raise ClientError(Exit.NO_PRIVILEGE, f"cannot change {error.filename}: run this as root") from error
+        raise ClientError(Exit.NO_PRIVILEGE, f"cannot change {error.filename}: ", "run this as root") from error
     except OSError as error:
-        raise ClientError(
-            Exit.ERROR, f"cannot change {error.filename}: {error.strerror}. Remove the cause and repeat the command"
-        ) from error
+        text = f"cannot change {error.filename}: {error.strerror}. "
+        raise ClientError(Exit.ERROR, text, "Remove the cause and repeat the command") from error
 
 
 class _Diversions:
@@ -290,16 +287,13 @@ class _Diversions:
         """Raise ClientError if changing one of the paths would lose somebody's file."""
         for path in paths:
             if path in self._foreign:
-                raise ClientError(
-                    Exit.ERROR, f"{path} is already diverted, so nothing was changed. See: dpkg-divert --list {path}"
-                )
+                text = f"{path} is already diverted, so nothing was changed. "
+                raise ClientError(Exit.ERROR, text, f"See: dpkg-divert --list {path}")
             place, kept = self._root.path(path), self._root.path(_kept(path))
             has_both = path in self.own and _provider(self._root, path) == "other" and os.path.lexists(kept)
             if has_both and not os.path.samestat(place.lstat(), kept.lstat()):
-                raise ClientError(
-                    Exit.ERROR,
-                    f"{path} was replaced by hand, so nothing was changed. Move it away and repeat the command",
-                )
+                text = f"{path} was replaced by hand, so nothing was changed. "
+                raise ClientError(Exit.ERROR, text, "Move it away and repeat the command")
 
     def add(self, path: str) -> None:
         if path not in self.own:
@@ -312,8 +306,8 @@ class _Diversions:
     def _run(self, *arguments: str) -> str:
         if self._program is None:
             return ""
-        command = [self._program, "--admindir", str(self._root.path("/var/lib/dpkg")), *arguments]
-        done = subprocess.run(command, env={"LC_ALL": "C"}, capture_output=True, text=True, check=False)
+        database = self._root.path("/var/lib/dpkg")
+        done = execute(self._program, "--admindir", database, *arguments, environment={"LC_ALL": "C"})
         if done.returncode:
             raise ClientError(Exit.ERROR, done.stderr.strip())
         return done.stdout

@@ -49,7 +49,7 @@ def free_number(taken: Collection[int], source: str) -> int:
     for number in chain(range(max(taken) + 1, MAX_KEYS), range(1, max(taken))):
         if number not in taken:
             return number
-    raise ClientError(Exit.EXISTS, f"{source}: all {MAX_KEYS - 1} numbers are taken: remove an old key first")
+    raise ClientError(Exit.EXISTS, f"{source}: all {MAX_KEYS - 1} numbers are taken: ", "remove an old key first")
 
 
 def use(root: Root, number: int, *, dry_run: bool = False) -> int:
@@ -64,7 +64,8 @@ def remove(root: Root, number: int, *, dry_run: bool = False) -> None:
     """Remove a key that does not sign."""
     known = load(root, number)
     if number == known.signing:
-        raise ClientError(Exit.USAGE, f"{root.authkeys}: key {number} signs: choose another one by `ha keys use` first")
+        remedy = "choose another one by `ha keys use` first"
+        raise ClientError(Exit.USAGE, f"{root.authkeys}: key {number} signs: ", remedy)
     if not dry_run:
         write(root.authkeys, replace(known, keys=tuple(key for key in known.keys if key.number != number)))
 

@@ -7,11 +7,12 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable
-from pathlib import Path
 from typing import Protocol
 
+from ha.admin.kit import systemd
 from ha.admin.kit.peers import on_all
-from ha.ccm.msg import View
+from ha.admin.kit.programs import execute
+from ha.admin.kit.progress import wait_while
 from ha.cib.language.ids import derive_id
 from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import quoteattr
@@ -33,8 +34,6 @@ from ha.pe.view import is_there
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 
-UNIT = "heartbeat.service"
-POLL_S = 0.1
 REPEAT_S = 2.0
 PROOF_WAIT_S = 5
 """How long a node that ran last is given to gain quorum, as it does without fencing or if its peer is off."""
@@ -61,7 +60,9 @@ class Hosts:
         if node != self._root.node_name():
             run_on(node, "ha", "cluster", "start", "--no-wait")
         elif not is_running(self._root):
-            _check(_run(["systemctl", "start", UNIT] if _has_unit(self._root) else _rmd(self._root)), "start")
+            # The unit stops the node cleanly when the machine shuts down.
+            has_unit = systemd.has_units(self._root) and not execute("systemctl", "cat", systemd.HEARTBEAT).returncode
+            _run("start", ["systemctl", "start", systemd.HEARTBEAT] if has_unit else _rmd(self._root))
 
     def stop(self, node: str) -> None:
         run_on(node, "rmd", "--stop")
@@ -69,10 +70,7 @@ class Hosts:
 
 def is_running(root: Root) -> bool:
     """Return True if the cluster software runs on this node."""
-    status = _run(_rmd(root, "--status"))
-    if status.returncode != _NOT_RUNNING:
-        _check(status, "find the state of")
-    return status.returncode != _NOT_RUNNING
+    return _run("find the state of", _rmd(root, "--status"), _NOT_RUNNING) != _NOT_RUNNING
 
 
 def configured_nodes(root: Root) -> list[str]:
@@ -107,33 +105,32 @@ def await_online(root: Root, names: Iterable[str], timeout_s: float) -> bool:
     Without quorum nothing can be started, so this returns as soon as the nodes are members. Without `names` it
     waits only for a membership.
     """
-    deadline, wanted = time.monotonic() + timeout_s, set(names)
-    while True:
+    deadline, wanted, has_quorum = time.monotonic() + timeout_s, set(names), False
+
+    def obstacle() -> str:
+        nonlocal has_quorum
         try:
-            view = _view_after_proof(root) if wanted == {root.node_name()} else nodes.current_view(root)
+            if wanted == {root.node_name()}:
+                wait_while(lambda: (view := nodes.current_view(root)) and view.needs_proof, PROOF_WAIT_S)
+            view = nodes.current_view(root)
             missing = wanted if view is None else (wanted & view.votes.keys()) - set(view.names())
             if view is not None and not missing:
+                has_quorum = view.quorate
                 if not wanted or not view.quorate or haresources_mode(root):
-                    return view.quorate
+                    return ""
                 online = {node_key(each.name) for each in read_cluster(root).nodes if is_there(each)}
                 missing = (wanted & view.votes.keys()) - online
                 if not missing and await_idle(root, deadline, unless_stalled=True):
-                    return True
-            state = f"{', '.join(sorted(missing))} did not join" if missing else "the cluster is still busy"
+                    return ""
         except Stalled:
             raise
         except (ClientError, NotConnected) as error:  # the workers are still starting
-            state = str(error)
-        if time.monotonic() > deadline:
-            raise ClientError(Exit.TIMEOUT, f"after {timeout_s:g} s: {state}; see ha status and ha log show")
-        time.sleep(POLL_S)
+            return str(error)
+        return f"{', '.join(sorted(missing))} did not join" if missing else "the cluster is still busy"
 
-
-def _view_after_proof(root: Root) -> View | None:
-    deadline = time.monotonic() + PROOF_WAIT_S
-    while (view := nodes.current_view(root)) is not None and view.needs_proof and time.monotonic() < deadline:
-        time.sleep(POLL_S)
-    return view
+    if state := wait_while(obstacle, timeout_s):
+        raise ClientError(Exit.TIMEOUT, f"after {timeout_s:g} s: {state}", "see ha status and ha log show")
+    return has_quorum
 
 
 def stop_local(root: Root, *, wait: bool = True, timeout_s: float | None = None) -> str:
@@ -151,7 +148,7 @@ def stop_local(root: Root, *, wait: bool = True, timeout_s: float | None = None)
     try:
         _, messages = stopper.communicate(timeout=timeout_s)
     except subprocess.TimeoutExpired as error:
-        raise ClientError(Exit.TIMEOUT, f"the node is still stopping after {timeout_s:g} s; see ha status") from error
+        raise ClientError(Exit.TIMEOUT, f"the node is still stopping after {timeout_s:g} s", "see ha status") from error
     if stopper.returncode:
         raise ClientError(Exit.ERROR, f"cannot stop this node: {messages.strip()}")
     return messages.strip()
@@ -199,13 +196,11 @@ def _standby_state(node_id: str) -> str:
 
 def stop_others(root: Root, machines: Machines, *, timeout_s: float) -> list[str]:
     """Stop the other members through the cluster, and return their names. `machines` ends those that stay up."""
-    others = [name for name in _active(root) if name != root.node_name()]
+    others = [name for name in active_nodes(root) if name != root.node_name()]
     if not haresources_mode(root):
         _shut_down(root, others, timeout_s)
-        deadline = time.monotonic() + EXIT_TIMEOUT_S
-        while set(others) & set(_active(root)) and time.monotonic() < deadline:
-            time.sleep(POLL_S)
-    on_all(machines.stop, sorted(set(others) & set(_active(root))))
+        wait_while(lambda: set(others) & set(active_nodes(root)), EXIT_TIMEOUT_S)
+    on_all(machines.stop, sorted(set(others) & set(active_nodes(root))))
     return others
 
 
@@ -214,23 +209,24 @@ def _shut_down(root: Root, names: list[str], timeout_s: float) -> None:
 
     A new DC cancels the requests that were made for other nodes, so one that is missing from the CIB is repeated.
     """
-    deadline, unrequested, due_at = time.monotonic() + timeout_s, names, time.monotonic()
-    while True:
+    unrequested, due_at = names, time.monotonic()
+
+    def still_online() -> str:
+        nonlocal unrequested, due_at
         if unrequested and time.monotonic() >= due_at:
             for name in unrequested:
                 set_transient(root, name, "shutdown", str(int(time.time())))
             due_at = time.monotonic() + REPEAT_S
         left = [each for each in read_cluster(root).nodes if node_key(each.name) in names and each.online]
-        if not left:
-            return
-        if time.monotonic() > deadline:
-            late = ", ".join(each.name for each in left)
-            raise ClientError(Exit.TIMEOUT, f"{late} did not leave within {timeout_s:g} s; see ha status")
         unrequested = [each.name for each in left if not each.shutdown]
-        time.sleep(POLL_S)
+        return ", ".join(each.name for each in left)
+
+    if late := wait_while(still_online, timeout_s):
+        raise ClientError(Exit.TIMEOUT, f"{late} did not leave within {timeout_s:g} s", "see ha status")
 
 
-def _active(root: Root) -> list[str]:
+def active_nodes(root: Root) -> list[str]:
+    """Return the nodes from which heartbeats arrive, with this one."""
     lines = ask(root, "heartbeat", Nodes, lambda _: GetNodes()).nodes
     return [line.node for line in lines if line.kind == "normal" and line.state in ("up", "active")]
 
@@ -239,16 +235,8 @@ def _rmd(root: Root, *options: str) -> list[str]:
     return [sys.executable, "-m", "ha.rmd", *(["--root", root.prefix] if root.prefix else []), *options]
 
 
-def _has_unit(root: Root) -> bool:
-    """Return True if systemd has a unit for the node. The unit stops it cleanly when the machine shuts down."""
-    return not root.prefix and Path("/run/systemd/system").is_dir() and not _run(["systemctl", "cat", UNIT]).returncode
-
-
-def _run(command: list[str]) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", cwd="/",
-                          check=False)  # fmt: skip
-
-
-def _check(done: subprocess.CompletedProcess[str], verb: str) -> None:
-    if done.returncode:
-        raise ClientError(Exit.ERROR, f"cannot {verb} this node: {done.stderr.strip()}")
+def _run(purpose: str, command: list[str], *harmless_codes: int) -> int:
+    done = execute(*command)
+    if done.returncode not in (0, *harmless_codes):
+        raise ClientError(Exit.ERROR, f"cannot {purpose} this node: {done.stderr.strip()}")
+    return done.returncode

@@ -9,10 +9,11 @@ While heartbeat.service runs the node, this unit is active only as its follower:
 from __future__ import annotations
 
 import os
-import subprocess
 from pathlib import Path
 
 from ha import whole_file
+from ha.admin.kit import systemd
+from ha.admin.kit.programs import execute
 from ha.root import Root
 
 UNIT = "/etc/systemd/system/pacemaker.service"
@@ -75,26 +76,18 @@ def remove(root: Root, program: Path) -> None:
 
 def runs_node(root: Root, program: Path) -> bool:
     """Return True if this unit is active, and not as a follower."""
-    if not _has_systemd(root) or not is_installed(root):
+    if not systemd.has_units(root) or not is_installed(root):
         return False
-    is_active = _run("systemctl", "is-active", "pacemaker.service").returncode == 0
-    return is_active and _run("sh", program / FOLLOWER, "is-follower").returncode != 0
+    is_active = execute("systemctl", "is-active", systemd.PACEMAKER).returncode == 0
+    return is_active and execute("sh", program / FOLLOWER, "is-follower").returncode != 0
 
 
 def _change_follower(root: Root, program: Path, verb: str) -> None:
     script = program / FOLLOWER
-    if _has_systemd(root) and script.exists() and (done := _run("sh", script, verb)).returncode:
+    if systemd.has_units(root) and script.exists() and (done := execute("sh", script, verb)).returncode:
         raise OSError(0, done.stderr.strip(), UNIT)
 
 
 def _reload(root: Root) -> None:
-    if _has_systemd(root) and (done := _run("systemctl", "daemon-reload")).returncode:
+    if systemd.has_units(root) and (done := execute("systemctl", "daemon-reload")).returncode:
         raise OSError(0, f"systemctl daemon-reload failed: {done.stderr.strip()}", UNIT)
-
-
-def _has_systemd(root: Root) -> bool:
-    return not root.prefix and os.path.isdir("/run/systemd/system")
-
-
-def _run(*command: str | Path) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)

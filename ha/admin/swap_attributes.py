@@ -15,10 +15,14 @@ import os
 import subprocess
 import time
 from collections.abc import Iterator
+from functools import partial
 
 import msgspec
 
 from ha.admin.command_names import SBIN
+from ha.admin.kit.cib_text import parsed
+from ha.admin.kit.programs import execute
+from ha.admin.kit.progress import wait_while
 from ha.attrd.core.saved_attributes import STORAGE_KEY, Saved
 from ha.attrd.model import UTILIZATION, plain_name
 from ha.attrd.msg import Entry, Stamp
@@ -26,8 +30,6 @@ from ha.cib.language.node_names import node_key
 from ha.cib.language.option_sets import cluster_options
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.config.convert.cib_text import read
-from ha.config.convert.model import ConversionError
 from ha.config.convert.node_attributes import agent_attributes
 from ha.machine import Persist
 from ha.rmd.io.directories import DirectoryError, cluster_owner, prepare
@@ -41,14 +43,11 @@ RETRY_S = 0.5
 
 def keep(root: Root) -> int:
     """Save this node's attributes if Pacemaker is in maintenance mode, and return their number. Raises ClientError."""
-    try:
-        cib = read(("Pacemaker's CIB", _run(root, "cibadmin", "--query", "--local")))
-    except ConversionError as error:
-        raise ClientError(Exit.DATA_ERROR, str(error)) from error
+    cib = parsed(_run(root, "cibadmin", "--query", "--local").encode(), "Pacemaker's CIB")
     configuration = cib.find("configuration")
     if configuration is None or not cluster_options(configuration, int(time.time())).maintenance_mode:
         return 0
-    own = node_key(_run(root, "crm_node", "--name").decode().strip())
+    own = node_key(_run(root, "crm_node", "--name").strip())
     entries = [Entry(node, name, value, Stamp()) for node, name, value in agent_attributes(cib) if node == own]
     for state in cib.iterfind("status/node_state"):
         if node_key(state.get("uname", "")) == own:
@@ -71,7 +70,8 @@ def resume(root: Root) -> int:
     _save(root, b"")  # values that cannot be set now would be stale at a later start
     deadline = time.monotonic() + TIMEOUT_S
     for entry in sorted(entries, key=_is_utilization):  # Pacemaker 2.1.5 refuses a utilization, so those come last
-        _set_attribute(root, entry, deadline)
+        if error := wait_while(partial(_try_to_set, root, entry), deadline - time.monotonic(), RETRY_S):
+            raise error
     return len(entries)
 
 
@@ -79,16 +79,13 @@ def _is_utilization(entry: Entry) -> bool:
     return entry.name.startswith(UTILIZATION)
 
 
-def _set_attribute(root: Root, entry: Entry, deadline: float) -> None:
+def _try_to_set(root: Root, entry: Entry) -> ClientError | None:
     kind = ["--utilization"] if _is_utilization(entry) else []
-    while True:
-        try:
-            _run(root, "attrd_updater", f"--name={plain_name(entry.name)}", f"--update={entry.value}", *kind)
-            return
-        except ClientError:
-            if time.monotonic() >= deadline:
-                raise
-        time.sleep(RETRY_S)
+    try:
+        _run(root, "attrd_updater", f"--name={plain_name(entry.name)}", f"--update={entry.value}", *kind)
+    except ClientError as error:
+        return error
+    return None
 
 
 def _save(root: Root, data: bytes) -> None:
@@ -112,12 +109,11 @@ def _as_attrd(root: Root) -> Iterator[None]:
             os.seteuid(0)
 
 
-def _run(root: Root, tool: str, *arguments: str) -> bytes:
-    command = [str(root.path(f"{SBIN}/{tool}")), *arguments]
+def _run(root: Root, tool: str, *arguments: str) -> str:
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_S, check=False)
+        done = execute(str(root.path(f"{SBIN}/{tool}")), *arguments, timeout_s=TIMEOUT_S)
     except (OSError, subprocess.TimeoutExpired) as error:
         raise ClientError(Exit.ERROR, f"cannot run Pacemaker's {tool}: {error}") from error
     if done.returncode:
-        raise ClientError(Exit.ERROR, f"Pacemaker's {tool} failed: {done.stderr.decode(errors='replace').strip()}")
+        raise ClientError(Exit.ERROR, f"Pacemaker's {tool} failed: {done.stderr.strip()}")
     return done.stdout

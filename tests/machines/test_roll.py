@@ -7,7 +7,7 @@ import ha
 from tests.lab.hosts import wait_until
 from tests.lab.machines import images
 from tests.machines.cases import LAYERS
-from tests.machines.cluster import TIMEOUT_S, deliver_package, image_for
+from tests.machines.cluster import INSTALL, TIMEOUT_S, deliver_package, image_for
 from tests.machines.page import FETCH_TIMEOUT_S, fetching, serving
 
 ROLL_TIMEOUT_S = 600
@@ -15,6 +15,8 @@ NOTE_TIME = "date +%s.%N >>/lab/times"
 PATCH = f"hostname >>/lab/patched && test ! -e /root/broken && ! pgrep nginx && {NOTE_TIME} && apt-get --yes upgrade"
 READY = f"hostname >>/lab/ready && {NOTE_TIME}"
 ROLL = f"ha cluster roll --reboot --ready '{READY}' -- '{PATCH}'"
+FREEZING_SHELL = "#!/bin/sh\nkill -STOP $PPID && echo $PPID >/lab/holder\n"
+"""A remote shell that suspends its command, which has taken the lock by then."""
 
 
 def lines_of(cluster, name):
@@ -36,8 +38,19 @@ def assert_gaps_are_moves(cluster, client):
         assert not [at for at in map(float, lines_of(cluster, "times")) if gap.began < at < gap.ended]
 
 
+def assert_a_roll_excludes_others_until_it_is_killed(cluster):
+    cluster["n1"].write("/root/freezing-shell", FREEZING_SHELL, 0o755)
+    cluster.run("n1", "HA_SSH=/root/freezing-shell setsid --fork ha cluster roll </dev/null >/dev/null 2>&1")
+    pid = cluster.run("n1", "until test -s /lab/holder; do sleep 0.1; done; cat /lab/holder").strip()
+    for command in ("ha cluster destroy --yes", "ha keys rotate"):
+        assert f"`ha cluster roll` is running on n1 (pid {pid}," in cluster.run("n2", f"{command}; test $? = 75")
+    cluster.run("n1", f"kill -KILL {pid}")
+    cluster.run("n2", "ha keys rotate")
+
+
 def test_two_nodes_reboot_after_a_failed_command():
     with serving("heartbeat", count=2) as cluster:
+        assert_a_roll_excludes_others_until_it_is_killed(cluster)
         cluster.run("n2", "touch /root/broken")
         with fetching(cluster) as client, cluster.disturbing(*cluster.nodes):
             output = cluster.run("n1", f"! {ROLL}", ROLL_TIMEOUT_S)
@@ -96,3 +109,20 @@ def test_the_package_is_upgraded_in_place(release):
         assert client.gaps() == [] and len(client.servers()) == 1
         status = cluster.status("n1")
         assert [each["release"] for each in status["nodes"]] == [ha.__version__] * 2 and status["problems"] == []
+
+
+@pytest.mark.release  # The gate has the records in tests/unit/roll, and both releases in test_upgrades.py.
+def test_a_roll_is_continued_by_release_0_3_0_and_the_other_way_round():
+    roll = "ha cluster roll --in-place -- 'test -e /lab/fixed-$(hostname)'"
+    with serving("heartbeat", image_for("heartbeat", "0.3.0"), count=2) as cluster:
+        deliver_package(cluster["n1"])
+        with fetching(cluster) as client, cluster.disturbing():
+            cluster.run("n1", f"{INSTALL} && ha resource set nginx --meta is-managed=false")  # a problem that lasts
+            assert "stopped at n1" in cluster.run("n2", f"! {roll}")
+            cluster.run("n1", "touch /lab/fixed-n1")
+            output = cluster.run("n1", f"! {roll}", ROLL_TIMEOUT_S)
+            assert "n2 takes over" in output and "stopped at n2" in output
+            cluster.run("n1", "touch /lab/fixed-n2")
+            output = cluster.run("n2", roll, ROLL_TIMEOUT_S)
+            assert "n1 takes over" in output and "All nodes are done" in output
+        assert client.gaps() == []

@@ -58,7 +58,11 @@ def test_from_the_package(release, layer):
         for machine in cluster.machines:
             deliver_package(machine)
         with cluster.disturbing():
-            cluster.run_on_all(INSTALL)
+            cluster.run("n1", INSTALL)
+            if release == "0.3.0":  # the first with requests between nodes
+                for name in cluster.nodes:
+                    cluster.run(name, "ha keys rotate && ha cluster backup saved")
+            cluster.run("n2", INSTALL)
         assert cluster.run("n1", "dpkg --verify heartbeat-ha") == ""
         cluster.run_on_all("systemctl is-active pacemaker")  # which crmsh asks
         reload_one_at_a_time(cluster, release, layer)

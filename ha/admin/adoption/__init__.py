@@ -8,6 +8,7 @@ step looks at the present state first. So an interrupted move can be repeated or
     differences   the check's findings about the cluster as a whole                           pure
     outages       its findings about the differences that can cost an outage                  pure
     dlm           the finding about DLM's fence program                                       pure
+    sbd           the findings about sbd and watchdogs
     maintenance   the changes of the CIB that keep the cluster from acting                    pure
     carried       what neither manager stores on disk, and how it is restored                 pure
     readiness     when the new manager may act                                                pure

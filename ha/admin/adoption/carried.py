@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from ha.admin.adoption import maintenance, readiness
 from ha.admin.adoption.model import Carried, Epochs, Record
+from ha.admin.kit.cib_text import absent_nodes
 from ha.cib.language.node_names import node_key
 from ha.cib.language.tickets import is_ticket, visible_state
 from ha.cib.language.values import integer, is_true
@@ -83,7 +84,7 @@ def missing_attributes(record: Record, cib: Element, cluster: Cluster) -> Iterat
     running = readiness.running_services(cluster)
     for node, values in record.carried.remote_attributes.items() if record.carried else ():
         is_unchanged = running.get(node_key(node)) == record.running.get(node_key(node))
-        if is_unchanged and not readiness.absent_nodes(cluster, [node]):
+        if is_unchanged and not absent_nodes(cluster, [node]):
             yield from ((node, name, value) for name, value in values.items() if (node, name) not in present)
 
 

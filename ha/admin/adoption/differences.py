@@ -9,9 +9,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.admin import sbd_move
 from ha.admin.adoption import maintenance, outages, readiness
 from ha.admin.adoption.model import Concern, Manager, Membership, NodeReport, blocker, difference
+from ha.admin.adoption.sbd.adoption import adoption_findings
+from ha.admin.adoption.sbd.hand_back import hand_back_findings
+from ha.admin.kit.cib_text import absent_nodes
 from ha.attrd.model import is_of_agents
 from ha.cib.language.node_names import node_key
 from ha.cib.language.options import ClusterOptions
@@ -29,7 +31,9 @@ def concerns(target: Manager, cib: Element, cluster: Cluster, reports: Mapping[s
     """Yield the concerns of a move to `target`, given the old manager's CIB and the nodes' reports."""
     membership = next((each.membership for each in reports.values() if each.membership), None)
     yield from _members(cluster, membership)
-    yield from _sbd(target, cib, cluster, reports)
+    of_sbd = adoption_findings if target == "Heartbeat" else hand_back_findings
+    facts = {name: report.sbd for name, report in reports.items()}
+    yield from of_sbd(facts, etree.tostring(cib), _covered_by_devices(cib, cluster), cluster.now)
     if target == "Heartbeat":
         yield from _conversion(cib)
         yield from _node_case(cib)
@@ -59,9 +63,11 @@ def due_actions(cib: Element, cluster: Cluster) -> Iterator[Concern]:
     """Yield what would keep a new move from ending maintenance. It does not end one that the operator has set."""
     concern = difference if maintenance.is_on(cib, cluster.now) else blocker
     remote = [node.name for node in cluster.nodes if node.is_remote and node.remote and not disabled(node.remote)]
-    if offline := readiness.absent_nodes(cluster, remote):
+    if offline := absent_nodes(cluster, remote):
         text = f"these remote nodes are offline, and are fenced if a new connection fails: {', '.join(offline)}"
-        yield concern("remote-offline", text, "bring them online, or set target-role=Stopped on their connections")
+        yield concern(
+            "remote-offline", text, "bring them online, or set target-role=Stopped on their connections", offline
+        )
     after = maintenance.ended(cib)
     for pair in after.findall("status/node_state/transient_attributes/instance_attributes/nvpair"):
         if not is_of_agents(pair.get("name", "")):
@@ -84,10 +90,10 @@ def _conversion(cib: Element) -> Iterator[Concern]:
 
 
 def of_remarks(remarks: Iterable[Remark], code: str, *, blocks: bool) -> Iterator[Concern]:
-    """Yield a conversion's remarks, except that on watchdog fencing, which `sbd_move` judges with the nodes' facts."""
+    """Yield a conversion's remarks, except that on watchdog fencing, which `sbd` judges with the nodes' facts."""
     for each in remarks:
         if not each.where.endswith(tuple(ClusterOptions.fencing_watchdog_timeout_ms.names)):
-            yield Concern(blocks=blocks, code=code, text=f"{each.where}: {each.what}", remedy=each.advice)
+            yield (blocker if blocks else difference)(code, f"{each.where}: {each.what}", each.advice, [each.where])
 
 
 def _node_case(cib: Element) -> Iterator[Concern]:
@@ -96,19 +102,13 @@ def _node_case(cib: Element) -> Iterator[Concern]:
     yield difference(
         "node-names", f"Heartbeat writes these node names in lower case: {', '.join(renamed.values())}",
         "check agents' parameters, patterns of fencing levels and your scripts for comparisons with these names",
+        renamed,
     )  # fmt: skip
     for device in cib.iterfind("configuration/resources//*[@class='stonith']"):
         if entries := node_case.missing_outlets(device, renamed):
-            text = f"the fence device {device.get('id')} would get node names in lower case, and may not know them"
-            yield blocker("node-names", text, f"add these entries to its parameter pcmk_host_map: {entries}")
-
-
-def _sbd(target: Manager, cib: Element, cluster: Cluster, reports: Mapping[str, NodeReport]) -> Iterator[Concern]:
-    findings = sbd_move.adoption_findings if target == "Heartbeat" else sbd_move.hand_back_findings
-    facts = {name: report.sbd for name, report in reports.items()}
-    for each in findings(facts, etree.tostring(cib), _covered_by_devices(cib, cluster), cluster.now):
-        text = f"{each.subject}: {each.text}"
-        yield Concern(blocks=each.blocks, code="sbd", text=text, remedy=each.remedy, steps=each.steps)
+            name = device.get("id", "")
+            text = f"the fence device {name} would get node names in lower case, and may not know them"
+            yield blocker("node-names", text, f"add these entries to its parameter pcmk_host_map: {entries}", [name])
 
 
 def _covered_by_devices(cib: Element, cluster: Cluster) -> set[str]:

@@ -4,7 +4,7 @@
 Problem. In maintenance mode, a new manager does not connect to remote nodes, so their resources seem to be stopped. If
 maintenance ended then, it would restart what depends on them, and promote another instance.
 
-Rule. While the connections start, maintenance mode is replaced by *holds*: meta attributes that put each other
+Rule. While the connections start, maintenance mode is replaced by *overrides*: meta attributes that put each other
 primitive into maintenance.
 """
 
@@ -22,8 +22,8 @@ from ha.cib.language.options import ClusterOptions
 OPTION = ClusterOptions.maintenance_mode.name
 PAIR = f"/cib/configuration/crm_config/{SET_TAG}[@id='{BOOTSTRAP_SET}']/nvpair[@name='{OPTION}']"
 """The XPath of the nvpair that a move sets. Its set takes precedence over all others."""
-_HOLD = "ha-move-hold"
-HOLDS = f"/cib/configuration/resources//meta_attributes[starts-with(@id,'{_HOLD}-')]"
+_OVERRIDE = "ha-move-hold"
+OVERRIDES = f"/cib/configuration/resources//meta_attributes[starts-with(@id,'{_OVERRIDE}-')]"
 
 
 def is_on(cib: Element, now_s: int | None) -> bool:
@@ -31,8 +31,8 @@ def is_on(cib: Element, now_s: int | None) -> bool:
     return any(cluster_options(each, now_s).maintenance_mode for each in cib.iterfind("configuration"))
 
 
-def has_holds(cib: Element) -> bool:
-    return bool(cib.xpath(HOLDS))
+def has_overrides(cib: Element) -> bool:
+    return bool(cib.xpath(OVERRIDES))
 
 
 def text_of(cib: Element) -> str | None:
@@ -57,24 +57,24 @@ def ended(cib: Element) -> Element:
     return result
 
 
-def holds(cib: Element, connections: Collection[str]) -> Element:
+def overrides(cib: Element, connections: Collection[str]) -> Element:
     """Return the <resources> with which `cibadmin --modify` leaves only these connections managed."""
     section = etree.Element("resources")
-    _add_holds(section, cib.iterfind("configuration/resources/*"), connections)
+    _add_overrides(section, cib.iterfind("configuration/resources/*"), connections)
     return section
 
 
-def _add_holds(parent: Element, elements: Iterable[Element], connections: Collection[str]) -> None:
+def _add_overrides(parent: Element, elements: Iterable[Element], connections: Collection[str]) -> None:
     for element in elements:
         name = element.get("id", "")
         if element.tag in ("group", "clone", "master", "bundle"):
-            _add_holds(etree.SubElement(parent, element.tag, id=name), element, connections)
+            _add_overrides(etree.SubElement(parent, element.tag, id=name), element, connections)
         elif element.tag == "primitive":
             primitive = etree.SubElement(parent, "primitive", id=name)
-            hold = etree.SubElement(primitive, "meta_attributes", id=f"{_HOLD}-{name}", score="INFINITY")
+            meta = etree.SubElement(primitive, "meta_attributes", id=f"{_OVERRIDE}-{name}", score="INFINITY")
             values = {"maintenance": "false", "is-managed": "true"} if name in connections else {"maintenance": "true"}
             for key, value in values.items():
-                etree.SubElement(hold, "nvpair", id=f"{_HOLD}.{key}.{name}", name=key, value=value)
+                etree.SubElement(meta, "nvpair", id=f"{_OVERRIDE}.{key}.{name}", name=key, value=value)
 
 
 def _pairs(cib: Element) -> list[Element]:

@@ -3,11 +3,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
-from ha.admin.sbd_move import SbdFacts
+from ha.admin.adoption.sbd.facts import SbdFacts
 from ha.cib.model.tickets import States
 
 Manager: TypeAlias = Literal["Heartbeat", "Pacemaker"]
@@ -32,14 +33,17 @@ class Concern(Struct, frozen=True, kw_only=True):
     """The remedy's commands in order, each as (where to run it, the command)."""
     nodes: tuple[str, ...] = ()
     """The nodes that have reported it. Empty if it is about the cluster as a whole."""
+    subjects: tuple[str, ...] = ()
+    id: str = ""
+    """Both as in `ha.client.problems.Problem`. The survey adds the nodes to the subjects, and makes the id."""
 
 
-def blocker(code: str, text: str, remedy: str) -> Concern:
-    return Concern(blocks=True, code=code, text=text, remedy=remedy)
+def blocker(code: str, text: str, remedy: str, about: Iterable[str] = ()) -> Concern:
+    return Concern(blocks=True, code=code, text=text, remedy=remedy, subjects=tuple(about))
 
 
-def difference(code: str, text: str, remedy: str) -> Concern:
-    return Concern(blocks=False, code=code, text=text, remedy=remedy)
+def difference(code: str, text: str, remedy: str, about: Iterable[str] = ()) -> Concern:
+    return Concern(blocks=False, code=code, text=text, remedy=remedy, subjects=tuple(about))
 
 
 class Carried(Struct, frozen=True, kw_only=True):

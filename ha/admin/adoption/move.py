@@ -10,23 +10,13 @@ from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
-from ha.admin.adoption import carried, maintenance, readiness
-from ha.admin.adoption.model import (
-    COMMAND,
-    OTHER,
-    GetCib,
-    Manager,
-    Record,
-    Request,
-    Start,
-    Stop,
-    Store,
-    Switch,
-    TryConnection,
-)
+from ha.admin.adoption import carried, maintenance, model, readiness
+from ha.admin.adoption.model import COMMAND, OTHER, Manager, Record, Store
 from ha.admin.adoption.survey import Survey
-from ha.admin.adoption.tools import Tools, parsed, view
+from ha.admin.adoption.tools import Tools
+from ha.admin.kit.cib_text import absent_nodes, parsed, view
 from ha.admin.kit.peers import Peers
+from ha.admin.kit.progress import Report, wait_while
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -36,15 +26,15 @@ from ha.pe.model.cluster import Cluster
 
 POLL_S = 0.5
 END_MAINTENANCE = f"crm_attribute --name {maintenance.OPTION} --delete"
+UNFINISHED = (
+    "The move is unfinished. Services keep running, but in maintenance mode nothing monitors or recovers them.\n"
+)
 
 
 def way_out(target: Manager) -> str:
-    """Return what an operator must know about an unfinished move to this manager."""
-    return (
-        "The move is unfinished. Services keep running, but in maintenance mode nothing monitors or recovers them.\n"
-        f"To go on, remove the cause and run: {COMMAND[target]}\n"
-        f"To return to {OTHER[target]}, run: {COMMAND[OTHER[target]]}"
-    )
+    """Return the remedy for an unfinished move to this manager."""
+    back = OTHER[target]
+    return f"To go on, remove the cause and run: {COMMAND[target]}\nTo return to {back}, run: {COMMAND[back]}"
 
 
 class Move:
@@ -54,12 +44,10 @@ class Move:
     """
 
     def __init__(
-        self, survey: Survey, peers: Peers, tools: Mapping[Manager, Tools], *, report: Callable[[str], None],
-        timeout_s: float,
-    ) -> None:  # fmt: skip
+        self, survey: Survey, peers: Peers, tools: Mapping[Manager, Tools], *, report: Report, timeout_s: float
+    ) -> None:
         assert not survey.is_blocked
-        self._survey, self._peers, self._report = survey, peers, report
-        self._timeout_s = timeout_s
+        self._survey, self._peers, self._report, self._timeout_s = survey, peers, report, timeout_s
         self._target, self._source = survey.target, OTHER[survey.target]
         self._old, self._new = tools[self._source], tools[self._target]
         self.is_unfinished = survey.record is not None
@@ -68,24 +56,24 @@ class Move:
     def run(self) -> bool:
         """Move the cluster, and return True if it stays in a maintenance that was set before. Raises ClientError."""
         if self._survey.is_done:
-            self._send(Store(None), [name for name, state in self._survey.states.items() if state.record])
+            self._peers.send(Store(None), [name for name, state in self._survey.states.items() if state.record])
             return False
         record = self._swap(self._prepare())
         self._report("waiting for all nodes to join and to probe their resources")
-        self._await(lambda _, cluster: readiness.absent_nodes(cluster, record.nodes), "these nodes have not joined")
+        self._await(lambda _, cluster: absent_nodes(cluster, record.nodes), "these nodes have not joined")
         self._enter_maintenance(self._new)
         self._restore_status(record)
         self._await_probes()
         self._connect_remote_nodes(record)
         self._restore_remote_attributes(record)
-        self._send(Store(replace(record, serial=record.serial + 1, carried=None)), record.nodes)
+        self._peers.send(Store(replace(record, serial=record.serial + 1, carried=None)), record.nodes)
         if not record.was_in_maintenance:
             self._harmless_plan()
             self._require_services(record)
             self._report("ending maintenance mode: the plan disturbs no service")
         self._restore_maintenance(record)
         self.is_unfinished = False
-        self._send(Store(None), record.nodes)
+        self._peers.send(Store(None), record.nodes)
         self._new.await_idle(self._timeout_s)
         return record.was_in_maintenance
 
@@ -94,7 +82,7 @@ class Move:
         record = self._survey.record
         if not self._survey.is_whole:
             assert record is not None, "only an unfinished move begins on a part of the cluster"
-            self._send(Store(record), record.nodes)
+            self._peers.send(Store(record), record.nodes)
             if self._survey.states[self._peers.own].manager == self._source and self._survey.cib is not None:
                 self._enter_maintenance(self._old)
             return record
@@ -111,7 +99,7 @@ class Move:
     def _store_record(self, earlier: Record | None) -> Record:
         has_start_state = any(state.has_start_state for state in self._survey.states.values())
         record = carried.recorded(*_read(self._old), earlier, has_start_state=has_start_state)
-        self._send(Store(record), record.nodes)
+        self._peers.send(Store(record), record.nodes)
         return record
 
     def _enter_maintenance(self, tools: Tools) -> None:
@@ -119,8 +107,8 @@ class Move:
         if not maintenance.is_on(cib, None):  # one that a rule has set could end during the move
             tools.modify(maintenance.setting(cib, "true"))
         self.is_unfinished = True
-        if maintenance.has_holds(cib):
-            tools.delete(maintenance.HOLDS)
+        if maintenance.has_overrides(cib):
+            tools.delete(maintenance.OVERRIDES)
 
     def _restore_maintenance(self, record: Record) -> None:
         if record.maintenance_text is None:
@@ -141,24 +129,24 @@ class Move:
         dc = view(self._survey.cib).dc if self._survey.cib is not None else None
         last = [name for name in old if dc is not None and name == node_key(dc.name)] or old[:1]
         self._report(f"stopping {self._source} on {', '.join(nodes)}")
-        self._send(Stop(self._source), [name for name in nodes if name not in last])
+        self._peers.send(model.Stop(self._source), [name for name in nodes if name not in last])
         if last and self._survey.cib is not None:
             record = self._update_tickets(record, last[0])
-        self._send(Stop(self._source), last)
+        self._peers.send(model.Stop(self._source), last)
         self._report(f"starting {self._target} on {', '.join(nodes)}")
-        self._send(Switch(self._target), nodes)
-        self._send(Start(self._target), nodes)
+        self._peers.send(model.Switch(self._target), nodes)
+        self._peers.send(model.Start(self._target), nodes)
         return record
 
     def _update_tickets(self, record: Record, node: str) -> Record:
         """Store and return the record with this node's tickets, which may have been revoked since it was made."""
         if record.carried is None or not record.carried.tickets:
             return record
-        cib = parsed(self._peers.ask(node, GetCib(), str).encode())
+        cib = parsed(self._peers.ask(node, model.GetCib(), str).encode())
         updated = carried.with_tickets_of(cib, record.carried, int(time.time()))
         if updated.tickets != record.carried.tickets:
             record = replace(record, serial=record.serial + 1, carried=updated)
-            self._send(Store(record), record.nodes)
+            self._peers.send(Store(record), record.nodes)
         return record
 
     def _restore_status(self, record: Record) -> None:
@@ -178,11 +166,11 @@ class Move:
         if not (wanted := readiness.missing_connections(cluster, record)):
             return
         self._report(f"connecting to the remote nodes {enumerate_names(wanted)}")
-        self._new.modify(maintenance.holds(cib, record.connections))
+        self._new.modify(maintenance.overrides(cib, record.connections))
         try:
             for step in self._harmless_plan():
                 if step.operation == "start" and step.resource in wanted:  # a failed start would get the host fenced
-                    self._send(TryConnection(step.resource), [node_key(step.node)])
+                    self._peers.send(model.TryConnection(step.resource), [node_key(step.node)])
             self._new.modify(maintenance.setting(cib, "false"))
             self._new.await_idle(self._timeout_s)
         finally:
@@ -219,26 +207,20 @@ class Move:
 
     def _refusal(self, problem: str) -> ClientError:
         accept = f"To accept that, run: {END_MAINTENANCE} && {COMMAND[self._target]}"
-        return ClientError(Exit.ERROR, f"{problem}. See: crm_mon -1rf\n{accept}")
+        return ClientError(Exit.ERROR, f"{problem}. ", f"See: crm_mon -1rf\n{accept}")
 
     def _await(self, missing: Callable[[Element, Cluster], Collection[str]], text: str) -> None:
         """Wait until `missing` returns nothing for the new manager's CIB."""
-        deadline = time.monotonic() + self._timeout_s
-        while True:
-            try:
-                if not (names := missing(*_read(self._new))):
-                    return
-                problem = f"{text}: {', '.join(names)}"
-            except ClientError as error:  # the manager is still starting
-                problem = str(error)
-            if time.monotonic() > deadline:
-                raise ClientError(Exit.TIMEOUT, f"after {self._timeout_s:g} s, {problem}")
-            time.sleep(POLL_S)
 
-    def _send(self, request: Request, nodes: Collection[str]) -> None:
-        _, failures = self._peers.ask_each(dict.fromkeys(nodes, request), type(None))
-        if failures:
-            raise ClientError(failures[0].code, "\n".join(map(str, failures)))
+        def obstacle() -> str:
+            try:
+                names = missing(*_read(self._new))
+            except ClientError as error:  # the manager is still starting
+                return str(error)
+            return f"{text}: {', '.join(names)}" if names else ""
+
+        if problem := wait_while(obstacle, self._timeout_s, POLL_S):
+            raise ClientError(Exit.TIMEOUT, f"after {self._timeout_s:g} s, {problem}")
 
 
 def _read(tools: Tools) -> tuple[Element, Cluster]:

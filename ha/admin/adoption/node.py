@@ -7,11 +7,9 @@ cib.xml that both managers load is current and in maintenance mode.
 
 from __future__ import annotations
 
-import contextlib
-import fcntl
 import os
 import time
-from collections.abc import Iterator
+from contextlib import AbstractContextManager
 from pathlib import Path
 
 import msgspec
@@ -22,9 +20,14 @@ from ha.admin import command_names, lifecycle
 from ha.admin.adoption import leftovers, maintenance, model, node_check
 from ha.admin.adoption.carried import epochs_of
 from ha.admin.adoption.model import Epochs, Manager, NodeState, Record, Request
-from ha.admin.adoption.tools import TIMEOUT_S, Tools, parsed, run, view
+from ha.admin.adoption.tools import Tools
 from ha.admin.command_names import Installation
-from ha.admin.kit.peers import reply_to
+from ha.admin.kit import systemd
+from ha.admin.kit.cib_text import parsed, view
+from ha.admin.kit.programs import TIMEOUT_S
+from ha.admin.kit.progress import wait_while
+from ha.admin.kit.server import Server, load_record, store_record
+from ha.admin.kit.systemd import HEARTBEAT, PACEMAKER
 from ha.cib.io import history
 from ha.cib.io.pacemaker_folder import FOLDER
 from ha.client import remote_nodes
@@ -37,8 +40,7 @@ from ha.pe.model.cluster import Resource
 from ha.rmd.io.pacemaker import running_pacemaker
 from ha.root import Root
 
-UNIT = "pacemaker.service"
-UNITS = (UNIT, lifecycle.UNIT)
+UNITS = (PACEMAKER, HEARTBEAT)
 WRITE_TIMEOUT_S = 30
 """How long a manager may take to write its CIB to the disk."""
 POLL_S = 0.2
@@ -51,6 +53,8 @@ class _Stored(msgspec.Struct, frozen=True):
 
 class Machine:
     """Everything of the node's machine that is not a file. The methods raise ClientError."""
+
+    systemctl = staticmethod(systemd.systemctl)
 
     def __init__(self, root: Root, clock: Clock = time) -> None:
         self._root, self.clock = root, clock
@@ -67,11 +71,8 @@ class Machine:
     def query(self, manager: Manager) -> bytes:
         return Tools(self._root, manager).query()
 
-    def systemctl(self, *arguments: str, timeout_s: float | None = TIMEOUT_S) -> bytes:
-        return run("systemctl", *arguments, timeout_s=timeout_s)
-
     def is_enabled(self, unit: str) -> bool:
-        return node_check.unit_file_state(unit) == "enabled"
+        return systemd.show(unit, "UnitFileState") == "enabled"
 
     def stop_heartbeat(self) -> None:
         """Stop a Heartbeat that was started without systemd."""
@@ -81,70 +82,58 @@ class Machine:
         remote_nodes.check_connection(self._root, connection)
 
 
-def answer(root: Root, machine: Machine, data: bytes) -> str:
-    """Serve a request in JSON, and return the reply. Raises ClientError for an invalid call."""
-
-    def serve(request: Request) -> object:
-        machine.require_own()
-        with _one_at_a_time(root, machine):
-            return _serve(root, machine, request)
-
-    return reply_to(data, Request, serve)
-
-
 def require_own_machine(root: Root) -> None:
     """Raise ClientError unless this process may stop and start the machine's services for this node."""
     if root.prefix:
         raise ClientError(Exit.USAGE, f"only a machine's own node can change its cluster manager, not {root.prefix}")
     if os.geteuid() != 0:
-        raise ClientError(Exit.NO_PRIVILEGE, "only root can check or change the cluster manager: run this as root")
+        raise ClientError(Exit.NO_PRIVILEGE, "only root can check or change the cluster manager: ", "run this as root")
 
 
-@contextlib.contextmanager
-def _one_at_a_time(root: Root, machine: Machine) -> Iterator[None]:
-    """Wait for the request of an interrupted move, which may still run, and for a stop that it has left to systemd."""
-    root.run_dir.mkdir(mode=0o751, exist_ok=True)
-    descriptor = os.open(root.run_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX)
-        deadline = machine.clock.monotonic() + TIMEOUT_S
-        while node_check.has_systemd(root) and _is_stopping(machine):
-            if machine.clock.monotonic() > deadline:
-                raise ClientError(Exit.TRY_AGAIN, "the cluster is still stopping; see: systemctl list-jobs")
-            machine.clock.sleep(POLL_S)
-        yield
-    finally:
-        os.close(descriptor)
+class Node(Server):
+    REQUESTS = Request
 
+    def __init__(self, root: Root, machine: Machine | None = None) -> None:
+        super().__init__(root)
+        self._machine = machine or Machine(root)
 
-def _is_stopping(machine: Machine) -> bool:
-    return b"stop" in machine.systemctl("list-jobs", "--no-legend", *UNITS).split()
+    def admitted(self) -> AbstractContextManager[None]:
+        self._machine.require_own()
+        return super().admitted()
 
+    def serve(self, request: Request) -> object:
+        root, machine = self._root, self._machine
+        # An interrupted move may have left a stop to systemd.
+        if systemd.is_booted(root) and wait_while(self._is_stopping, TIMEOUT_S, POLL_S, machine.clock):
+            raise ClientError(Exit.TRY_AGAIN, "the cluster is still stopping", "see: systemctl list-jobs")
+        match request:
+            case model.GetState():
+                return NodeState(
+                    release=__version__, manager=machine.manager(), record=_record(root),
+                    stored_epochs=_stored_epochs(root),
+                    has_start_state=bool(value_of(read_environment(root).variables, START_STATE)),
+                )  # fmt: skip
+            case model.GetCib():
+                return _cib(machine).decode(errors="replace")
+            case model.Check(target, name, cib):
+                return node_check.report(root, target, name, cib.encode())
+            case model.Store(record) if record is not None:
+                store_record(_record_file(root), _Stored(root.boot_id(), record))
+            case model.Store():
+                _record_file(root).unlink(missing_ok=True)
+            case model.Stop(manager):
+                _stop(root, machine, manager)
+            case model.Switch(manager):
+                _switch(root, machine, manager)
+            case model.Start(manager):
+                _start(root, machine, manager)
+            case model.TryConnection(resource):
+                if (connection := view(_cib(machine)).find(resource)) is not None and not connection.active:
+                    machine.check_connection(connection)
+        return None
 
-def _serve(root: Root, machine: Machine, request: Request) -> object:
-    match request:
-        case model.GetState():
-            return NodeState(
-                release=__version__, manager=machine.manager(), record=_record(root),
-                stored_epochs=_stored_epochs(root),
-                has_start_state=bool(value_of(read_environment(root).variables, START_STATE)),
-            )  # fmt: skip
-        case model.GetCib():
-            return _cib(machine).decode(errors="replace")
-        case model.Check(target, name, cib):
-            return node_check.report(root, target, name, cib.encode())
-        case model.Store(record):
-            _store(root, record)
-        case model.Stop(manager):
-            _stop(root, machine, manager)
-        case model.Switch(manager):
-            _switch(root, machine, manager)
-        case model.Start(manager):
-            _start(root, machine, manager)
-        case model.TryConnection(resource):
-            if (connection := view(_cib(machine)).find(resource)) is not None and not connection.active:
-                machine.check_connection(connection)
-    return None
+    def _is_stopping(self) -> bool:
+        return "stop" in self._machine.systemctl("list-jobs", "--no-legend", *UNITS).split()
 
 
 def _cib(machine: Machine) -> bytes:
@@ -165,22 +154,9 @@ def _record_file(root: Root) -> Path:
 
 def _record(root: Root) -> Record | None:
     """Return the stored record. A site forgets its tickets when it reboots, and so does the record."""
-    path = _record_file(root)
-    if not whole_file.exists(path):
+    if (stored := load_record(_record_file(root), _Stored, "Remove it; every node has a copy")) is None:
         return None
-    try:
-        stored = msgspec.json.decode(path.read_bytes(), type=_Stored)
-    except msgspec.MsgspecError as error:
-        raise ClientError(Exit.DATA_ERROR, f"{path} is damaged: {error}. Remove it; every node has a copy") from error
     return stored.record if stored.boot_id == root.boot_id() else replace(stored.record, carried=None)
-
-
-def _store(root: Root, record: Record | None) -> None:
-    if record is None:
-        _record_file(root).unlink(missing_ok=True)
-    else:
-        root.state_dir.mkdir(mode=0o750, exist_ok=True)
-        whole_file.replace(_record_file(root), msgspec.json.encode(_Stored(root.boot_id(), record)))
 
 
 def _stop(root: Root, machine: Machine, manager: Manager) -> None:
@@ -193,7 +169,7 @@ def _stop(root: Root, machine: Machine, manager: Manager) -> None:
     if machine.manager() == "Heartbeat":
         machine.stop_heartbeat()
     if machine.manager() is not None:
-        raise ClientError(Exit.ERROR, f"{manager} runs outside {UNIT}: stop it as it was started")
+        raise ClientError(Exit.ERROR, f"{manager} runs outside {PACEMAKER}: ", "stop it as it was started")
 
 
 def _switch(root: Root, machine: Machine, manager: Manager) -> None:
@@ -202,9 +178,9 @@ def _switch(root: Root, machine: Machine, manager: Manager) -> None:
         return
     leftovers.leave_units_to_pacemaker(root)
     command_names.restore(Installation.running(root))
-    if machine.is_enabled(lifecycle.UNIT):
-        machine.systemctl("enable", UNIT)
-        machine.systemctl("disable", lifecycle.UNIT)
+    if machine.is_enabled(HEARTBEAT):
+        machine.systemctl("enable", PACEMAKER)
+        machine.systemctl("disable", HEARTBEAT)
     machine.systemctl("daemon-reload")
 
 
@@ -213,9 +189,9 @@ def _start(root: Root, machine: Machine, manager: Manager) -> None:
         return
     _await_maintenance_on_disk(root, machine.clock)
     try:
-        machine.systemctl("start", UNIT, timeout_s=None)
+        machine.systemctl("start", PACEMAKER, timeout_s=None)
     except ClientError:
-        machine.systemctl("stop", UNIT, timeout_s=None)  # systemd's retries could succeed during the way back
+        machine.systemctl("stop", PACEMAKER, timeout_s=None)  # systemd's retries could succeed during the way back
         raise
 
 
@@ -223,15 +199,11 @@ def _await_maintenance_on_disk(root: Root, clock: Clock) -> None:
     path, record = root.path(FOLDER) / "cib.xml", _record(root)
     if record is None:
         raise ClientError(Exit.ERROR, f"no move has begun on this node: {_record_file(root)} is missing")
-    deadline = clock.monotonic() + WRITE_TIMEOUT_S
-    while clock.monotonic() < deadline:
-        if whole_file.exists(path):
-            cib = parsed(path.read_bytes())
-            if epochs_of(cib) >= record.epochs and maintenance.is_on(cib, int(clock.time())):
-                return
-        clock.sleep(POLL_S)
-    raise ClientError(
-        Exit.ERROR,
-        f"{path} does not have the current configuration with maintenance-mode=true. "
-        "Check that the disk has space, and that hacluster may write to the folder",
-    )
+
+    def is_outdated() -> bool:
+        cib = parsed(path.read_bytes()) if whole_file.exists(path) else None
+        return cib is None or epochs_of(cib) < record.epochs or not maintenance.is_on(cib, int(clock.time()))
+
+    if wait_while(is_outdated, WRITE_TIMEOUT_S, POLL_S, clock):
+        text = f"{path} does not have the current configuration with maintenance-mode=true. "
+        raise ClientError(Exit.ERROR, text, "Check that the disk has space, and that hacluster may write to the folder")

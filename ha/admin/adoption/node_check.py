@@ -6,6 +6,7 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Iterator
+from typing import get_args
 
 from lxml.etree import _Element as Element
 
@@ -14,8 +15,9 @@ from ha.admin import pacemaker_unit
 from ha.admin.adoption import dlm, outages
 from ha.admin.adoption.differences import of_remarks
 from ha.admin.adoption.model import MANUAL, Concern, Manager, Membership, NodeReport, blocker, difference
-from ha.admin.adoption.tools import parsed, run, view
-from ha.admin.sbd_move import read_sbd_facts
+from ha.admin.adoption.sbd.facts import read_sbd_facts
+from ha.admin.kit import systemd
+from ha.admin.kit.cib_text import parsed, view
 from ha.cib.io.pacemaker_folder import FOLDER
 from ha.cib.language.node_names import node_key
 from ha.client import check
@@ -24,6 +26,7 @@ from ha.client.rehearsal.fence_devices import fence_agents, fencing_of
 from ha.config.agent_files import AgentFiles
 from ha.config.agent_metadata import Agent
 from ha.config.convert import way_back
+from ha.config.validation.finding import Kind
 from ha.corosync.io import conf
 from ha.corosync.model import votequorum
 from ha.crm.model.takeover import detection_skew_ms
@@ -42,6 +45,9 @@ from ha.saved_text import ConfigError
 from ha.whole_file import config_text
 
 CERTIFICATES = ("PCMK_ca_file", "PCMK_cert_file", "PCMK_key_file")
+_OWN_CODES = {"gnutls", "remote-key", "timing", "environment", "tie-breaker", "worker", "no-fence-device", "check"}
+_OWN_CODES |= {"order-cycle", *get_args(Kind)}
+"""Release 0.3.0 reports the other findings of `ha config check` as "files" or "cib", and a code never changes."""
 _DLM_PID = "/run/dlm_controld/dlm_controld.pid"
 
 
@@ -60,19 +66,10 @@ def report(root: Root, target: Manager, name: str, data: bytes) -> NodeReport:
     return NodeReport(concerns=tuple(concerns), membership=membership, sbd=read_sbd_facts(root))
 
 
-def has_systemd(root: Root) -> bool:
-    return root.path("/run/systemd/system").is_dir()
-
-
-def unit_file_state(unit: str) -> str:
-    """Return whether a unit is "enabled", "masked" and so on. Raises ClientError."""
-    return run("systemctl", "show", "--property=UnitFileState", "--value", unit).decode().strip()
-
-
 def _system(root: Root, target: Manager) -> Iterator[Concern]:
-    if not has_systemd(root):
+    if not systemd.is_booted(root):
         yield blocker("systemd", "systemd does not run", f"move the cluster by hand, as {MANUAL} describes")
-    elif unit_file_state("pacemaker.service").startswith("masked"):
+    elif systemd.show(systemd.PACEMAKER, "UnitFileState").startswith("masked"):
         yield blocker("systemd", "pacemaker.service is masked", "systemctl unmask pacemaker")
     is_installed = root.path(FOLDER).is_dir() and any(root.path(each).exists() for each in pacemaker_unit.PACKAGED)
     if target == "Pacemaker" and not is_installed:
@@ -90,10 +87,11 @@ def _findings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Concern]:
     """Yield the findings of `ha config check`. A mistake in the CIB does not block, since Pacemaker has it too."""
     for each in check.before_start(root, data, cluster):
         concern = blocker if each.weight == "error" else difference
-        yield concern(each.code or "files", each.what, each.remedy or "correct the file")
+        code = each.code if each.code in _OWN_CODES else "files"
+        yield concern(code, each.what, each.remedy or "correct the file")
     for each in check.cib_findings(root, data, cluster):
         if each.code != "no-fencing":  # `differences` has this with the length of the takeover grace
-            yield difference(each.code or "cib", each.what, each.remedy)
+            yield difference(each.code if each.code in _OWN_CODES else "cib", each.what, each.remedy)
 
 
 def _own_name(root: Root, name: str) -> Iterator[Concern]:
@@ -153,13 +151,13 @@ def _remote_settings(root: Root, cluster: Cluster) -> Iterator[Concern]:
         yield blocker(
             "remote-certificates", f"Pacemaker connects to remote nodes with certificates ({', '.join(names)}), and "
             "Heartbeat only with the pre-shared key", "give all hosts the key of `ha keys remote`, remove those "
-            "settings on all hosts, and restart the daemons that run with them",
+            "settings on all hosts, and restart the daemons that run with them", names,
         )  # fmt: skip
     port = value_of(variables, "PCMK_remote_port")
     for each in connections if port not in ("", str(DEFAULT_PORT)) else ():
         if not parameters(each, None).get("port"):
             text = f"only Pacemaker reads PCMK_remote_port, so the port of the remote node {each.id} would change"
-            yield blocker("remote-port", text, "give its connection the parameter `port`")
+            yield blocker("remote-port", text, "give its connection the parameter `port`", [each.id])
 
 
 def _way_back(root: Root, data: bytes) -> Iterator[Concern]:
@@ -176,7 +174,9 @@ def _agents(root: Root, name: str, cluster: Cluster) -> Iterator[Concern]:
         is_checked = agent.agent_class not in ("systemd", "service") and not each.is_remote_connection
         if is_here and is_checked and not files.has(agent):
             text = f"{each.xml_id} is running, and Heartbeat cannot run its agent {agent}"
-            yield blocker("agent", text, "install the agent, or replace it by one that `ha agent list` shows")
+            yield blocker(
+                "agent", text, "install the agent, or replace it by one that `ha agent list` shows", [each.xml_id]
+            )
 
 
 def _agent(primitive: Resource) -> Agent:

@@ -67,7 +67,7 @@ def of_fence_agents(devices: Iterable[Device], metadata: Mapping[str, FenceMetad
         if "nodeid" in declared and "nodeid" not in device.parameters:
             yield difference(
                 "no-nodeid", f"the agent of {device.id} declares the parameter nodeid, which Heartbeat does not pass",
-                "if it needs that, give each node a fence device of its own, and set nodeid there",
+                "if it needs that, give each node a fence device of its own, and set nodeid there", [device.id],
             )  # fmt: skip
 
 
@@ -123,20 +123,20 @@ def _writes(cluster: Cluster, membership: Membership) -> Iterator[Concern]:
     """Yield a finding if agents that change the configuration go on running where that is not possible."""
     if not (writers := _writers(cluster)) or membership.size == 1:
         return
-    harm = f"If the agent of {_names(writers)} records its state there, it can hang or fail meanwhile"
+    harm = f"If the agent of {enumerate_names(_ids(writers))} records its state there, it can hang or fail meanwhile"
     if membership.has_two_node and cluster.fencing_enabled:
         remedy = f"add a second fencing level that works when a node has no power. After a failed fencing, {CONFIRM}"
         if any(each.xml.get("type") == "drbd" for each in writers):
             remedy = f"give DRBD's fence-peer handler the option --timeout 86400, so that it waits. Also {remedy}"
         yield difference(
             "change-waits-for-fencing", "on the survivor of two nodes, a change of the configuration waits until the "
-            f"peer is fenced, and is refused if that fails. {harm}", remedy,
+            f"peer is fenced, and is refused if that fails. {harm}", remedy, _ids(writers),
         )  # fmt: skip
     elif membership.has_two_node or cluster.options.no_quorum_policy in ("freeze", "ignore"):
         yield difference(
             "no-writes-without-quorum", "under Heartbeat, nodes without quorum cannot change the configuration, even "
             f"while they keep their resources. {harm}",
-            f"when that happens, {CONFIRM if membership.has_two_node else GO_ON}",
+            f"when that happens, {CONFIRM if membership.has_two_node else GO_ON}", _ids(writers),
         )  # fmt: skip
 
 
@@ -174,10 +174,11 @@ def _too_few_votes(cluster: Cluster, membership: Membership) -> Iterator[Concern
 
 def _dummy_devices(cluster: Cluster) -> Iterator[Concern]:
     dummies = (each for each in _enabled(cluster) if each.fence_device and each.xml.get("type") == "fence_dummy")
-    if cluster.fencing_enabled and (names := _names(dummies)):
+    if cluster.fencing_enabled and (names := _ids(dummies)):
         yield difference(
-            "target-keeps-running", f"fence_dummy ({names}) switches nothing off. Heartbeat counts such a fencing as "
-            "failed if the node still answers, and does not recover its resources", "use a real fence device",
+            "target-keeps-running", f"fence_dummy ({enumerate_names(names)}) switches nothing off. Heartbeat counts "
+            "such a fencing as failed if the node still answers, and does not recover its resources",
+            "use a real fence device", names,
         )  # fmt: skip
 
 
@@ -185,11 +186,13 @@ def _unprobed_migrations(cluster: Cluster) -> Iterator[Concern]:
     """Yield a finding if a probe that is turned off would precede a live migration. Modifies `cluster`."""
     read_constraints(cluster)
     migrating = (each for each in _enabled(cluster) if each.migratable and not each.is_remote_connection)
-    if names := _names(each for each in migrating if not cluster.probe_resources or _has_unprobed_node(each)):
+    if names := _ids(each for each in migrating if not cluster.probe_resources or _has_unprobed_node(each)):
         yield difference(
-            "migration-target-is-probed", f"Heartbeat probes the target of a live migration of {names}, although "
-            "probes are turned off there. If that probe fails, the resource is restarted",
+            "migration-target-is-probed", f"Heartbeat probes the target of a live migration of "
+            f"{enumerate_names(names)}, although probes are turned off there. If that probe fails, the resource is "
+            "restarted",
             "on each node that may run it and does not, check that this exits with 7: crm_resource --force-check -r ID",
+            names,
         )  # fmt: skip
 
 
@@ -207,5 +210,5 @@ def _enabled(cluster: Cluster) -> Iterator[Resource]:
     return (each for each in primitives(cluster.resources) if not (each.removed or disabled(each)))
 
 
-def _names(resources: Iterable[Resource]) -> str:
-    return enumerate_names(sorted({each.xml_id for each in resources}))
+def _ids(resources: Iterable[Resource]) -> list[str]:
+    return sorted({each.xml_id for each in resources})

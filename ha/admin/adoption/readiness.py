@@ -8,20 +8,15 @@ from collections.abc import Collection, Iterable
 from lxml.etree import _Element as Element
 
 from ha.admin.adoption.model import Record
+from ha.admin.kit.cib_text import absent_nodes
 from ha.cib.language.node_names import node_key
 from ha.client.plan.model import Step, configured_name
 from ha.pe.model.cluster import Cluster, Resource
-from ha.pe.view import disabled, is_there, primitives
+from ha.pe.view import disabled, primitives
 
 
 def cluster_nodes(cluster: Cluster) -> tuple[str, ...]:
     return tuple(sorted({node_key(node.name) for node in cluster.nodes if not node.is_remote_kind}))
-
-
-def absent_nodes(cluster: Cluster, names: Iterable[str]) -> list[str]:
-    """Return those of the nodes that are not online, or have not finished joining."""
-    found = ((name, cluster.node(name)) for name in names)
-    return [name for name, node in found if node is None or not is_there(node) or node.pending or node.unclean]
 
 
 def connections(cluster: Cluster) -> tuple[str, ...]:

@@ -9,24 +9,15 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha import __version__
-from ha.admin.adoption import carried, differences, maintenance, readiness
-from ha.admin.adoption.model import (
-    MANUAL,
-    OTHER,
-    Check,
-    Concern,
-    GetCib,
-    GetState,
-    Manager,
-    NodeReport,
-    NodeState,
-    Record,
-    blocker,
-)
-from ha.admin.adoption.tools import parsed, view
-from ha.admin.kit.peers import Peers
+from ha.admin.adoption import carried, differences, maintenance, model, readiness
+from ha.admin.adoption.model import MANUAL, OTHER, Concern, Manager, NodeReport, NodeState, Record, blocker
+from ha.admin.kit.cib_text import absent_nodes, parsed, view
+from ha.admin.kit.lock import ClusterLock
+from ha.admin.kit.peers import Peers, on_each
+from ha.admin.kit.shell import REACH_TIMEOUT_S
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.problems import problem
 from ha.client.process.remote_shell import SSH_VARIABLE
 from ha.masking import mask
 
@@ -56,21 +47,27 @@ class Survey(Struct, frozen=True, kw_only=True):
         return all(state.manager == manager for state in self.states.values())
 
 
-def survey(peers: Peers, target: Manager) -> Survey:
-    """Check a move to `target`. Raises ClientError if this node cannot be checked.
+def survey(peers: Peers, lock: ClusterLock, target: Manager) -> Survey:
+    """Check a move to `target`. Raises ClientError if this node cannot be checked, or another command holds the lock.
 
     In the middle of a move, the nodes only have to answer. Its own check has passed, and the way back must stay open.
     """
-    own = peers.ask(peers.own, GetState(), NodeState)
+    own = peers.ask(peers.own, model.GetState(), NodeState)
     names = _node_names(peers, own)
-    states, failures = peers.ask_each(dict.fromkeys(names, GetState()), NodeState)
+    unknown_locks = lock.check(names, REACH_TIMEOUT_S)
+    states, failures = on_each(lambda name: peers.ask(name, model.GetState(), NodeState), names)
     found = Survey(target=target, states=states, record=carried.newest(each.record for each in states.values()))
-    concerns = [*map(_failed, failures), *_other_releases(states)]
+    concerns = [*_failed(unknown_locks | failures), *_other_releases(states)]
     found = _with_cib(peers, found, names)
     if found.is_whole or (found.record is None and not found.runs_everywhere(target)):
         concerns += _check(peers, found, names)
-    masked = (replace(each, text=mask(each.text)) for each in concerns)
-    return replace(found, concerns=tuple(sorted(masked, key=lambda each: not each.blocks)))
+    return replace(found, concerns=tuple(sorted(map(_completed, concerns), key=lambda each: not each.blocks)))
+
+
+def _completed(concern: Concern) -> Concern:
+    subjects = (*map(mask, concern.subjects), *concern.nodes)
+    record = problem("error" if concern.blocks else "warning", concern.code, subjects, concern.text)
+    return replace(concern, text=mask(concern.text), subjects=record.subjects, id=record.id)
 
 
 def _node_names(peers: Peers, own: NodeState) -> tuple[str, ...]:
@@ -82,7 +79,7 @@ def _node_names(peers: Peers, own: NodeState) -> tuple[str, ...]:
 
 def _cib_of(peers: Peers, node: str, *, is_optional: bool) -> bytes | None:
     try:
-        return peers.ask(node, GetCib(), str).encode()
+        return peers.ask(node, model.GetCib(), str).encode()
     except ClientError:
         if is_optional:
             return None  # a new manager that does not work must not prevent the way back
@@ -99,25 +96,25 @@ def _with_cib(peers: Peers, found: Survey, names: Iterable[str]) -> Survey:
     if data is None or not found.runs_everywhere(manager):
         return replace(found, cib=data)
     cib, cluster = parsed(data), view(data)
-    is_unfinished = maintenance.is_on(cib, cluster.now) or maintenance.has_holds(cib)
-    is_whole = manager != found.target and not readiness.absent_nodes(cluster, names)
+    is_unfinished = maintenance.is_on(cib, cluster.now) or maintenance.has_overrides(cib)
+    is_whole = manager != found.target and not absent_nodes(cluster, names)
     return replace(found, cib=data, record=found.record if is_unfinished else None, is_whole=is_whole)
 
 
 def _check(peers: Peers, found: Survey, names: Iterable[str]) -> Iterator[Concern]:
     source = OTHER[found.target]
     absent = {name for name, state in found.states.items() if state.manager != source}
-    absent.update(readiness.absent_nodes(view(found.cib), names) if found.cib else ())
+    absent.update(absent_nodes(view(found.cib), names) if found.cib else ())
     if absent:
         yield blocker(
             "node-offline", f"these nodes are not online under {source}: {', '.join(sorted(absent))}",
-            f"start {source} there, or remove them from the cluster. All nodes must move together",
+            f"start {source} there, or remove them from the cluster. All nodes must move together", sorted(absent),
         )  # fmt: skip
     if found.cib is None:
         return
-    requests = {name: Check(found.target, name, found.cib.decode()) for name in found.states}
-    reports, failures = peers.ask_each(requests, NodeReport)
-    yield from map(_failed, failures)
+    requests = {name: model.Check(found.target, name, found.cib.decode()) for name in found.states}
+    reports, failures = on_each(lambda name: peers.ask(name, requests[name], NodeReport), requests)
+    yield from _failed(failures)
     cib, cluster = parsed(found.cib), view(found.cib)
     yield from differences.concerns(found.target, cib, cluster, reports)
     yield from differences.due_actions(cib, cluster) if found.record is None else ()
@@ -133,18 +130,20 @@ def _merged(reports: Mapping[str, NodeReport]) -> Iterator[Concern]:
     return (replace(concern, nodes=tuple(names)) for concern, names in nodes.items())
 
 
-def _failed(error: ClientError) -> Concern:
-    if error.code != Exit.UNAVAILABLE:
-        return blocker("node-error", str(error), "remove the cause, and check again")
+def _failed(failures: Mapping[str, ClientError]) -> Iterator[Concern]:
     remedy = (
         f"every node needs release {__version__} of Heartbeat, and root must reach it by ssh without a password, or by "
         f"the command in {SSH_VARIABLE}. {MANUAL} also has the steps for a move by hand"
     )
-    return blocker("unreachable", str(error), remedy)
+    for name, error in failures.items():
+        if error.code == Exit.UNAVAILABLE:
+            yield blocker("unreachable", str(error), remedy, [name])
+        else:
+            yield blocker("node-error", str(error), "remove the cause, and check again", [name])
 
 
 def _other_releases(states: Mapping[str, NodeState]) -> Iterator[Concern]:
     for name, state in states.items():
         if state.release != __version__:
             text = f"{name} has release {state.release} of Heartbeat, and this node has {__version__}"
-            yield blocker("release", text, "install the same release on all nodes")
+            yield blocker("release", text, "install the same release on all nodes", [name])

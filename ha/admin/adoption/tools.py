@@ -4,10 +4,8 @@
 from __future__ import annotations
 
 import math
-import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
 from lxml import etree
@@ -15,50 +13,10 @@ from lxml.etree import _Element as Element
 
 from ha.admin.adoption.model import Manager
 from ha.admin.command_names import SBIN
-from ha.client.errors import ClientError
-from ha.client.exit_codes import Exit
+from ha.admin.kit.programs import TIMEOUT_S, run
 from ha.client.plan.model import Step
 from ha.client.plan.prediction import step_of
-from ha.config.convert.cib_text import read
-from ha.config.convert.model import ConversionError
-from ha.masking import mask
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.document import CibError
-from ha.pe.view import view_of
 from ha.root import Root
-
-TIMEOUT_S = 120
-
-
-def run(*command: str, data: bytes = b"", timeout_s: float | None = TIMEOUT_S) -> bytes:
-    """Run a program with `data` as its input, and return its output."""
-    name = " ".join((Path(command[0]).name, *command[1:2]))
-    try:
-        done = subprocess.run(command, input=data, capture_output=True, timeout=timeout_s, cwd="/", check=False)
-    except subprocess.TimeoutExpired as error:
-        raise ClientError(Exit.TIMEOUT, f"'{name}' did not end within {timeout_s:g} s") from error
-    except OSError as error:
-        raise ClientError(Exit.ERROR, f"cannot run {command[0]}: {error.strerror}") from error
-    if done.returncode:
-        reason = mask(done.stderr.decode(errors="replace").strip()) or f"exit code {done.returncode}"
-        raise ClientError(Exit.ERROR, f"'{name}' failed: {reason}")
-    return done.stdout
-
-
-def parsed(data: bytes) -> Element:
-    """Return the tree of a CIB."""
-    try:
-        return read(("the CIB", data))
-    except ConversionError as error:
-        raise ClientError(Exit.DATA_ERROR, str(error)) from error
-
-
-def view(data: bytes) -> Cluster:
-    """Return the cluster that a CIB describes now."""
-    try:
-        return view_of(data, int(time.time()))
-    except CibError as error:
-        raise ClientError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
 
 
 class Tools:
@@ -68,11 +26,11 @@ class Tools:
         self._folder = root.path(SBIN) if manager == "Pacemaker" else Path(sys.prefix, "bin")
 
     def query(self) -> bytes:
-        return self._run("cibadmin", "--query")
+        return self._run("cibadmin", "--query").encode()
 
     def modify(self, section: Element) -> None:
         """Merge a section of the CIB, or the attributes of <cib>, into the present one."""
-        self._run("cibadmin", "--modify", "--xml-pipe", data=etree.tostring(section))
+        self._run("cibadmin", "--modify", "--xml-pipe", data=etree.tostring(section, encoding="unicode"))
 
     def delete(self, xpath: str) -> None:
         self._run("cibadmin", "--delete-all", "--force", "--xpath", xpath)
@@ -96,5 +54,5 @@ class Tools:
         wanted = (each for each in actions if each.find("attributes[@CRM_meta_stonith_action='on']") is None)
         return [step for action in wanted if (step := step_of(action, 1)) is not None]
 
-    def _run(self, tool: str, *arguments: str, data: bytes = b"", timeout_s: float = TIMEOUT_S) -> bytes:
+    def _run(self, tool: str, *arguments: str, data: str = "", timeout_s: float = TIMEOUT_S) -> str:
         return run(str(self._folder / tool), *arguments, data=data, timeout_s=timeout_s)

@@ -23,7 +23,7 @@ from typing import Annotated
 
 import msgspec
 
-from ha.admin.adoption.tools import run
+from ha.admin.kit.programs import run
 from ha.admin.setup.own import interface_of, interface_towards
 from ha.admin.setup.plan import Address
 from ha.config.convert.corosync import DEFAULT_PORT as COROSYNC_PORT
@@ -78,7 +78,7 @@ def _on_heartbeat(ha_cf: HaCf) -> Iterator[Endpoint]:
 
 def _addresses_of(medium: Medium) -> list[str]:
     family = "-6" if medium.kind.endswith("6") else "-4"
-    links = msgspec.json.decode(run("ip", "-json", family, "address", "show", "scope", "global") or b"[]")
+    links = msgspec.json.decode(run("ip", "-json", family, "address", "show", "scope", "global") or "[]")
     own = (link for link in links if link.get("ifname") == medium.interface)
     return [each["local"] for link in own for each in link["addr_info"] if "local" in each]
 
@@ -140,8 +140,8 @@ def _other_holder(address: str) -> str:
             probe = _ARP_PACKET.pack(_ETHERNET, _IPV4, 6, 4, 1, hardware, bytes(4), bytes(6), wanted.packed)
             link.sendto(probe, (interface, _ARP, 0, 0, b"\xff" * 6))
             for packet, _sender in _received(link, REPLY_TIMEOUT_S):
-                holder, claimed = _ARP_PACKET.unpack_from(packet.ljust(_ARP_PACKET.size))[5:7]
-                if claimed == wanted.packed and holder.hex(":") not in own:
+                holder, announced = _ARP_PACKET.unpack_from(packet.ljust(_ARP_PACKET.size))[5:7]
+                if announced == wanted.packed and holder.hex(":") not in own:
                     return str(holder.hex(":"))
     return ""
 

@@ -81,16 +81,19 @@ def read(path: Path) -> Backup:
     """Read and validate a backup."""
     try:
         with path.open("rb") as file:
-            return _decode(file.read(MAX_BACKUP_BYTES + 1))
+            return _decode(path, file.read(MAX_BACKUP_BYTES + 1))
     except OSError as error:
         raise ClientError(Exit.NO_INPUT, f"cannot read {path}: {error.strerror}") from error
     except (ValueError, RecursionError, msgspec.MsgspecError) as error:
         raise ClientError(Exit.DATA_ERROR, f"invalid backup {path}: {error}") from error
 
 
-def _decode(data: bytes) -> Backup:
+def _decode(path: Path, data: bytes) -> Backup:
     if (header := _HEADER.match(data)) is None:
-        raise ValueError("it was not written by `ha cluster backup`. For YAML or XML, use: ha cluster init --cib")
+        text = f"invalid backup {path}: it was not written by `ha cluster backup`. "
+        raise ClientError(
+            Exit.DATA_ERROR, text, "For YAML or XML, use: ha cluster init NAME --node NAME=ADDRESS --cib FILE"
+        )
     if int(header[1]) != FORMAT:
         raise ValueError(f"it has format {int(header[1])}, and release {__version__} reads format {FORMAT}")
     if len(data) > MAX_BACKUP_BYTES:
@@ -104,9 +107,9 @@ def _decode(data: bytes) -> Backup:
 def check_target(path: Path, *, replace: bool) -> None:
     """Raise ClientError if a backup must not be written to this path."""
     if os.path.lexists(path) and (os.path.islink(path) or not os.path.isfile(path)):
-        raise ClientError(Exit.CANNOT_CREATE, f"{path} is not a regular file: name a new file")
+        raise ClientError(Exit.CANNOT_CREATE, f"{path} is not a regular file: ", "name a new file")
     if os.path.lexists(path) and not replace:
-        raise ClientError(Exit.EXISTS, f"{path} exists already: name another file, or add --force to replace it")
+        raise ClientError(Exit.EXISTS, f"{path} exists already: ", "name another file, or add --force to replace it")
     if not os.path.isdir(path.parent):
         raise ClientError(Exit.CANNOT_CREATE, f"cannot write {path}: there is no folder {path.parent}")
 
@@ -115,8 +118,8 @@ def write(path: Path, backup: Backup, *, replace: bool = False) -> None:
     """Write a backup atomically and durably, with mode 0600."""
     data = encode(backup)
     if len(data) > MAX_BACKUP_BYTES:
-        text = f"the backup would be larger than {MAX_BACKUP_BYTES} bytes: move large files out of /etc/ha.d"
-        raise ClientError(Exit.CANNOT_CREATE, text)
+        text = f"the backup would be larger than {MAX_BACKUP_BYTES} bytes: "
+        raise ClientError(Exit.CANNOT_CREATE, text, "move large files out of /etc/ha.d")
     try:
         if replace:
             whole_file.replace(path, data)

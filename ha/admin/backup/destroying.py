@@ -7,19 +7,20 @@ on disk. This node is retired first and emptied last, so an interrupted command 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from itertools import count
 from pathlib import Path
 
-from ha.admin.adoption.tools import view
 from ha.admin.backup import archive, saving
 from ha.admin.backup.probing import on_remote_nodes
 from ha.admin.backup.requests import Content, Describe, Description, Destruction, Probe, Remove, Retire, Stop, peers_of
+from ha.admin.kit.cib_text import view
 from ha.admin.kit.peers import on_all, on_each
+from ha.admin.kit.progress import Report
+from ha.admin.kit.shell import Shell
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import Shell
 
 FOLDER = "/var/backups/heartbeat"
 
@@ -31,8 +32,8 @@ class Destroy:
         self._peers = peers = peers_of(shell, timeout_s)
         self._own = own = peers.ask(peers.own, Describe(), Description)
         if everywhere and own.content and own.content.mistake:
-            text = f"cannot find the other nodes: {own.content.mistake}. Correct that, or destroy each node by itself"
-            raise ClientError(Exit.CONFIGURATION, text)
+            text = f"cannot find the other nodes: {own.content.mistake}. "
+            raise ClientError(Exit.CONFIGURATION, text, "Correct that, or destroy each node by itself")
         found = saving.describe_all(shell, own) if everywhere else {own.name: own}
         self._intact = saving.contents_of(found)
         self.nodes = [name for name, each in found.items() if saving.nodes_of(each)]
@@ -44,7 +45,7 @@ class Destroy:
         """Each as NODE:PATH, including those of an interrupted run."""
         self._require_stopped(self._intact)
 
-    def run(self, report: Callable[[str], None]) -> None:
+    def run(self, report: Report) -> None:
         peers = self._peers
         if self._intact:
             self._stop()
@@ -53,12 +54,9 @@ class Destroy:
             self._require_stopped(stopped)
             self._save(stopped, report)
             for name in sorted(stopped, key=lambda name: name != peers.own):
-                cluster = stopped[name].cluster
-                record = Destruction(
-                    name, cluster.name, cluster.layer, (*self.nodes, *self.remaining), (*self.backups,)
-                )
-                peers.ask(name, Retire(record), object)
-        on_all(lambda name: peers.ask(name, Remove(), object), (name for name in self.nodes if name != peers.own))
+                cluster, nodes = stopped[name].cluster, (*self.nodes, *self.remaining)
+                peers.send(Retire(Destruction(name, cluster.name, cluster.layer, nodes, (*self.backups,))), [name])
+        peers.send(Remove(), (name for name in self.nodes if name != peers.own))
         peers.ask(peers.own, Remove(), object)
 
     def _describe(self, name: str) -> Description:
@@ -68,25 +66,22 @@ class Destroy:
         quorate = [name for name, each in self._intact.items() if each.has_quorum]
         if quorate and not self.remaining:  # or the resources would move from node to node
             self._peers.ask(quorate[0], Stop(self._timeout_s, everywhere=True), object)
-        on_all(lambda name: self._peers.ask(name, Stop(self._timeout_s), object), self._intact)
+        self._peers.send(Stop(self._timeout_s), self._intact)
 
     def _require_stopped(self, contents: Mapping[str, Content]) -> None:
-        found = on_all(lambda name: self._peers.ask(name, Probe(), list[str]), contents)
+        found = self._peers.ask_all(dict.fromkeys(contents, Probe()), list[str])
         reasons = [f"on {name}: {text}" for name, texts in found.items() for text in texts]
         if contents and not self.remaining and not self.backups and (cib := saving.newest(contents.values()).cib):
-            reasons += on_remote_nodes(
-                view(cib.encode()), is_running=any(each.is_running for each in contents.values())
-            )
+            is_running = any(each.is_running for each in contents.values())
+            reasons += on_remote_nodes(view(cib.encode()), is_running=is_running)
         if reasons:
-            remedy = (
-                "Nothing was removed, because the cluster does not stop these resources. Stop them by hand, or let it "
-                "manage them: start stopped nodes, end maintenance, and clean up failures"
-            )
-            raise ClientError(Exit.UNSAFE, "\n".join((*reasons, remedy)))
+            text = "\n".join((*reasons, "Nothing was removed, because the cluster does not stop these resources. "))
+            managed = "start stopped nodes, end maintenance, and clean up failures"
+            raise ClientError(Exit.UNSAFE, text, f"Stop them by hand, or let it manage them: {managed}")
 
-    def _save(self, stopped: Mapping[str, Content], report: Callable[[str], None]) -> None:
+    def _save(self, stopped: Mapping[str, Content], report: Report) -> None:
         others, failures = on_each(self._describe, self.remaining)
-        for failure in failures:
+        for failure in failures.values():
             report(f"the backup lacks the files of a node that stays: {failure}")
         stamp = f"destroyed-{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
         paths = (self._folder / f"{stamp}{f'_{number}' if number else ''}.backup" for number in count())

@@ -6,7 +6,9 @@ A restore and a destruction each leave a record before they change a file, so th
 
 from __future__ import annotations
 
+import contextlib
 import os
+from collections.abc import Iterable
 from pathlib import Path
 
 import msgspec
@@ -14,14 +16,13 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha import node_config, whole_file
-from ha.admin.adoption.tools import view
 from ha.admin.backup import addresses, node_files, probing, requests, stored_state
 from ha.admin.backup.archive import NodeCopy, Shared
 from ha.admin.backup.node_files import Entry
-from ha.admin.backup.requests import Content, Description, Destruction, Inspection, Parcel, Request
+from ha.admin.backup.requests import Content, Description, Destruction, Inspection, NodeBackup, Request
 from ha.admin.backup.services import Services
-from ha.admin.kit.node_lock import exclusive
-from ha.admin.kit.peers import reply_to
+from ha.admin.kit.cib_text import view
+from ha.admin.kit.server import Server, load_record, store_record
 from ha.admin.setup.own import with_own_interfaces
 from ha.admin.setup.plan import PlanError
 from ha.cib.io import pacemaker_folder
@@ -38,31 +39,21 @@ from ha.root import Root
 from ha.saved_text import ConfigError
 
 
-class Node:
-    def __init__(self, root: Root, services: Services) -> None:
-        self._root, self._services = root, services
+class Node(Server):
+    REQUESTS = Request
+
+    def __init__(self, root: Root, services: Services | None = None) -> None:
+        super().__init__(root)
+        self._services = services or Services(root)
         self._restore_record = root.state_dir / "restoring"
         self._destruction_record = root.state_dir / "destroying.json"
 
-    def answer(self, data: bytes) -> str:
-        """Serve a request in JSON, and return the reply."""
-
-        def serve(request: Request) -> object:
-            try:
-                with exclusive(self._root):
-                    self._services.require_no_pacemaker()
-                    return self._serve(request)
-            except (
-                ConfigError,
-                DirectoryError,
-                HaCfError,
-                PlanError,
-                node_files.PathError,
-                msgspec.DecodeError,
-            ) as error:
-                raise ClientError(Exit.CONFIGURATION, str(error)) from error
-
-        return reply_to(data, Request, serve)
+    def serve(self, request: Request) -> object:
+        try:
+            self._services.require_no_pacemaker()
+            return self._serve(request)
+        except (ConfigError, DirectoryError, HaCfError, PlanError, node_files.PathError, msgspec.DecodeError) as error:
+            raise ClientError(Exit.CONFIGURATION, str(error)) from error
 
     def name(self) -> str:
         """Return the node's name, also if its settings are invalid or partly removed."""
@@ -73,16 +64,27 @@ class Node:
         except HaCfError:
             return self._root.node_name()
 
+    def known_nodes(self) -> list[str]:
+        """Return this node, and the others that its files name. Unlike a request, this waits for no other command."""
+        others: Iterable[str] = ()
+        with contextlib.suppress(ClientError, ConfigError, HaCfError, OSError):  # the first request reports these
+            if destruction := self._destruction():
+                others = destruction.nodes
+            elif self._cluster_files():
+                listed = stored_state.membership(self._root).nodes if cluster_layer(self._root) == "heartbeat" else None
+                others = listed.votes if listed else node_config.load(self._root).nodes
+        return sorted({self.name(), *others})
+
     def _serve(self, request: Request) -> object:
         match request:
             case requests.Describe():
                 destruction = self._destruction()
                 has_content = destruction is None and bool(self._cluster_files())
                 return Description(self.name(), self._content() if has_content else None, destruction)
-            case requests.Inspect(parcel, seeks_original):
-                return self._inspect(parcel, seeks_original=seeks_original)
-            case requests.Write(parcel):
-                return self._write(parcel)
+            case requests.Inspect(seeks_original, backup):
+                return self._inspect(backup, seeks_original=seeks_original)
+            case requests.Write(backup):
+                return self._write(backup)
             case requests.Start(timeout_s):
                 self._restore_record.unlink(missing_ok=True)
                 if not self._services.is_running():
@@ -127,64 +129,64 @@ class Node:
 
     # Restore ---------------------------------------------------------------------------------------------------------
 
-    def _inspect(self, parcel: Parcel, *, seeks_original: bool) -> Inspection:
-        root, copy, is_running = self._root, parcel.copy, self._services.is_running()
-        if is_running or not self._is_half_written(parcel):
+    def _inspect(self, backup: NodeBackup, *, seeks_original: bool) -> Inspection:
+        root, copy, is_running = self._root, backup.copy, self._services.is_running()
+        if is_running or not self._is_half_written(backup):
             if (
-                restore_maintenance.backup_id_in(stored_state.current_cib(root)) == parcel.backup_id
-                and self.name() == parcel.node
+                restore_maintenance.backup_id_in(stored_state.current_cib(root)) == backup.backup_id
+                and self.name() == backup.node
             ):
                 return Inspection("restored")
             if is_running:
                 return Inspection("running")
-            if found := self._in_the_way(parcel):
+            if found := self._in_the_way(backup):
                 return Inspection("occupied", (f"there is a cluster here already: {', '.join(map(str, found))}",))
         missing = (each.address for each in copy.endpoints if each.is_required and not is_own_address(each.address))
         obstacles = (
             *(f"this machine lacks the node's address {address}: set it up first" for address in missing),
-            *node_files.obstacles(root, self._adapted(parcel)),
-            *self._services.obstacles(parcel.cluster.layer, copy.enabled_units),
+            *node_files.obstacles(root, self._adapted(backup)),
+            *self._services.obstacles(backup.cluster.layer, copy.enabled_units),
         )
         signs = map(addresses.sign_of_original, copy.endpoints if seeks_original else ())
         return Inspection("empty", obstacles, tuple(filter(None, signs)))
 
-    def _is_half_written(self, parcel: Parcel) -> bool:
+    def _is_half_written(self, backup: NodeBackup) -> bool:
         """Return True if this restore has begun here, and the node has not run since."""
         traces = (self._root.cib_dir / "journal", self._root.state("haresources"))
         is_unused = self._restore_record.exists() and not any(map(Path.exists, traces))
-        return is_unused and self._restore_record.read_bytes() == _record_of(parcel)
+        return is_unused and self._restore_record.read_bytes() == _record_of(backup)
 
-    def _in_the_way(self, parcel: Parcel) -> list[Path]:
+    def _in_the_way(self, backup: NodeBackup) -> list[Path]:
         root, paths = self._root, [self._destruction_record]
-        if parcel.cluster.layer == "corosync":  # the node would take over a newer CIB from Pacemaker's folder
+        if backup.cluster.layer == "corosync":  # the node would take over a newer CIB from Pacemaker's folder
             paths += [
                 root.path(pacemaker_folder.FOLDER) / "cib.xml",
                 *([] if is_example(root) else [root.corosync_conf]),
             ]
         return [*self._cluster_files(), *filter(Path.exists, paths)]
 
-    def _adapted(self, parcel: Parcel) -> list[Entry]:
+    def _adapted(self, backup: NodeBackup) -> list[Entry]:
         """Return the node's files for this machine, whose host name and interface names may be new."""
-        entries = {each.path: each for each in parcel.copy.entries}
-        if self._root.node_name(anew=True) != parcel.node:
-            entries[node_files.NODEINFO] = Entry(node_files.NODEINFO, f"{parcel.node}\n".encode())
+        entries = {each.path: each for each in backup.copy.entries}
+        if self._root.node_name(anew=True) != backup.node:
+            entries[node_files.NODEINFO] = Entry(node_files.NODEINFO, f"{backup.node}\n".encode())
         if ha_cf := entries.get(node_files.HA_CF):
             entries[ha_cf.path] = replace(ha_cf, data=with_own_interfaces(self._root, ha_cf.data or b""))
         return list(entries.values())
 
-    def _write(self, parcel: Parcel) -> list[str]:
-        root, cluster = self._root, parcel.cluster
-        if self._inspect(parcel, seeks_original=False).state != "empty":
+    def _write(self, backup: NodeBackup) -> list[str]:
+        root, cluster = self._root, backup.cluster
+        if self._inspect(backup, seeks_original=False).state != "empty":
             raise ClientError(Exit.EXISTS, "the machine is no longer empty: do two node names lead to it?")
         prepare(root)
-        whole_file.replace(self._restore_record, _record_of(parcel))
+        whole_file.replace(self._restore_record, _record_of(backup))
         discard_leftovers(root)
         if cluster.cib is not None:
             stored_state.store_membership(root, cluster.node_list, cluster.view_number)
             stored_state.store_cib(root, cluster.cib)
-        notes = node_files.write(root, self._adapted(parcel))
-        if cluster.cib is not None:  # without a hold, a reboot would start the resources
-            self._services.enable(parcel.copy.enabled_units)
+        notes = node_files.write(root, self._adapted(backup))
+        if cluster.cib is not None:  # without maintenance mode, a reboot would start the resources
+            self._services.enable(backup.copy.enabled_units)
         return notes
 
     # Destroy ---------------------------------------------------------------------------------------------------------
@@ -198,13 +200,8 @@ class Node:
 
     def _destruction(self) -> Destruction | None:
         """Return the record of a retired node. It does not count while the node has the files with which it starts."""
-        if not os.path.exists(self._destruction_record):
-            return None
-        try:
-            record = msgspec.json.decode(self._destruction_record.read_bytes(), type=Destruction)
-        except msgspec.MsgspecError as error:
-            raise ClientError(Exit.DATA_ERROR, f"{self._destruction_record} is damaged: {error}. Remove it") from error
-        return None if any(map(os.path.lexists, self._start_files(record))) else record
+        record = load_record(self._destruction_record, Destruction)
+        return None if record is None or any(map(os.path.lexists, self._start_files(record))) else record
 
     def _start_files(self, destruction: Destruction) -> list[Path]:
         return [self._root.ha_cf, *([self._root.corosync_conf] if destruction.layer == "corosync" else [])]
@@ -212,8 +209,7 @@ class Node:
     def _retire(self, destruction: Destruction) -> None:
         if self._services.is_running():
             raise ClientError(Exit.UNSAFE, "the node has been started again, and keeps its files")
-        self._root.state_dir.mkdir(mode=0o750, parents=True, exist_ok=True)
-        whole_file.replace(self._destruction_record, msgspec.json.encode(destruction))
+        store_record(self._destruction_record, destruction)
         for path in filter(os.path.lexists, self._start_files(destruction)):
             path.unlink()
             whole_file.sync_folder(path.parent)
@@ -225,5 +221,5 @@ class Node:
             self._destruction_record.unlink()
 
 
-def _record_of(parcel: Parcel) -> bytes:
-    return f"{parcel.backup_id} {parcel.node}\n".encode()
+def _record_of(backup: NodeBackup) -> bytes:
+    return f"{backup.backup_id} {backup.node}\n".encode()

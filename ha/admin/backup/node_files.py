@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The files that make a machine a node. Paths in a backup are those of a machine, without the root directory.
 
-A backup holds no links, but what they lead to. Functions raise OSError.
+A backup holds no links, but what they lead to. Functions raise OSError and ClientError.
 """
 
 from __future__ import annotations
@@ -12,16 +12,18 @@ import os
 import pwd
 import re
 import shutil
-import subprocess
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import Path, PurePosixPath
 from typing import Annotated
 
 from msgspec import Meta, Struct
 
+from ha.admin.kit.programs import execute
 from ha.admin.setup.placing import NewFile, in_the_way, place_instead
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.cib.io import pacemaker_folder
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
 from ha.corosync.io import conf as corosync_conf
 from ha.directives import directives
 from ha.environment.files import OWN_FILES, PACEMAKER_FILES, SBD_FILES
@@ -120,9 +122,11 @@ def _walk(paths: Iterable[Path], above: tuple[Path, ...] = ()) -> Iterator[Path]
 def _entry(root: Root, path: Path) -> Entry:
     status, name = path.stat(), str(path).removeprefix(root.prefix)
     if status.st_size > MAX_BACKUP_BYTES:
-        raise OSError(f"{path} is too large for a backup: move it away")
+        raise ClientError(Exit.IO_ERROR, f"{path} is too large for a backup: ", "move it away")
     if not name.isprintable():
-        raise OSError(f"the name {name!a} has control characters or is not UTF-8: rename the file")
+        raise ClientError(
+            Exit.IO_ERROR, f"the name {name!a} has control characters or is not UTF-8: ", "rename the file"
+        )
     user = group = "root"
     with contextlib.suppress(KeyError):  # the account no longer exists
         user, group = path.owner(), path.group()
@@ -135,8 +139,8 @@ def _installed(root: Root) -> set[Path]:
     listed: list[str] = []
     for command in (["dpkg-query", "--search", *(f"{each}*" for each in folders)], ["rpm", "--query", "-al"]):
         if not root.prefix and shutil.which(command[0]):
-            output = subprocess.run(command, capture_output=True, check=False).stdout  # fails if a folder is unlisted
-            listed += [line.rpartition(": ")[2] for line in os.fsdecode(output).splitlines()]
+            output = execute(*command).stdout  # fails if a folder is unlisted
+            listed += [line.rpartition(": ")[2] for line in output.splitlines()]
     found = {root.path(each) for each in (*_INSTALLED, *listed) if each.startswith(folders)}
     return found - {root.ha_cf, root.authkeys}
 

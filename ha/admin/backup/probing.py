@@ -13,8 +13,8 @@ from pathlib import Path
 
 import msgspec
 
-from ha.admin.adoption.node_check import has_systemd
-from ha.admin.adoption.tools import run
+from ha.admin.kit import systemd
+from ha.admin.kit.programs import execute
 from ha.client.errors import ClientError
 from ha.config.agent_files import AgentFiles
 from ha.config.agent_metadata import Agent
@@ -34,6 +34,7 @@ from ha.shell import durable
 
 PROBE_TIMEOUT_S = 60
 _UNIT_CLASSES = ("systemd", "service")
+_INACTIVE = ("inactive", "failed")
 _STOPPED = (codes.NOT_RUNNING, codes.ERR_INSTALLED, codes.ERR_ARGS)
 """The results of a probe that the scheduler takes for a stopped resource."""
 
@@ -101,10 +102,7 @@ def _state(root: Root, resource: Resource, instance: str, node: str) -> str:
 
 
 def _is_unit_active(agent_type: str) -> bool:
-    if not has_systemd(Root("")):
-        return False
-    state = run("systemctl", "show", "--property=ActiveState", "--value", "--", unit_name(agent_type))
-    return state.strip() not in (b"inactive", b"failed")
+    return systemd.is_booted(Root("")) and systemd.show(unit_name(agent_type), "ActiveState") not in _INACTIVE
 
 
 def _probe(root: Root, path: Path, agent: lrm.Resource, resource: Resource, name: str) -> int:
@@ -112,10 +110,7 @@ def _probe(root: Root, path: Path, agent: lrm.Resource, resource: Resource, name
     values = substitute(root, agent.id, parameters(resource, None if node is None else Candidate(node, 0)))
     meta = {"timeout": str(PROBE_TIMEOUT_S * 1000), "interval": "0", "on_node": name, "crm_feature_set": FEATURE_SET}
     made = call(agent, "monitor", values, _meta_of(resource) | meta, Surroundings(agent_environment(root, name)))
-    done = subprocess.run(
-        [path, *made.arguments], env=made.environment, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-        errors="replace", timeout=PROBE_TIMEOUT_S, check=False,
-    )  # fmt: skip
+    done = execute(str(path), *made.arguments, timeout_s=PROBE_TIMEOUT_S, environment=made.environment)
     return ocf_code(agent.agent_class, "monitor", done.returncode, done.stdout)
 
 

@@ -5,19 +5,18 @@ from __future__ import annotations
 
 from typing import Literal, TypeAlias
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from ha.admin.backup.archive import NodeCopy, Shared
 from ha.admin.kit.peers import Peers
-from ha.client.process.remote_shell import TIMEOUT_S, Shell
+from ha.admin.kit.shell import Shell
+from ha.client.process.remote_shell import TIMEOUT_S
 from ha.rmd.io.mode import ClusterLayer
-
-SERVER = ("cluster", "serve-backup")
 
 
 def peers_of(shell: Shell, wait_s: float = 0) -> Peers:
     """Return the nodes' servers, for requests that themselves wait up to `wait_s`."""
-    return Peers(shell, SERVER, wait_s + TIMEOUT_S)
+    return Peers(shell, "backup", wait_s + TIMEOUT_S)
 
 
 class Destruction(Struct, frozen=True):
@@ -53,8 +52,8 @@ class Description(Struct, frozen=True):
     destruction: Destruction | None = None
 
 
-class Parcel(Struct, frozen=True):
-    """One node's part of a backup. The CIB has the hold."""
+class NodeBackup(Struct, frozen=True):
+    """One node's part of a backup. The CIB has the restore's maintenance mode."""
 
     backup_id: str
     node: str
@@ -63,10 +62,10 @@ class Parcel(Struct, frozen=True):
 
 
 class Inspect(Struct, frozen=True, tag=True):
-    """Find out whether the parcel can be restored here. The answer is an Inspection."""
+    """Find out whether the node can be restored here. The answer is an Inspection."""
 
-    parcel: Parcel
     seeks_original: bool
+    backup: NodeBackup = field(name="parcel")
 
 
 class Inspection(Struct, frozen=True):
@@ -79,7 +78,7 @@ class Inspection(Struct, frozen=True):
 class Write(Struct, frozen=True, tag=True):
     """The answer is a list of sentences about files that were in the way."""
 
-    parcel: Parcel
+    backup: NodeBackup = field(name="parcel")
 
 
 class Start(Struct, frozen=True, tag=True):

@@ -14,11 +14,11 @@ from ha.admin.backup.archive import Backup, Shared
 from ha.admin.backup.requests import Content, Describe, Description, peers_of
 from ha.admin.backup.stored_state import lasting_part
 from ha.admin.kit.peers import on_all, require_reachable
+from ha.admin.kit.shell import Shell
 from ha.cib.language.parse import parse_own
 from ha.cib.model.version import numbers_of
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import Shell
 
 
 def collect(shell: Shell) -> Backup:
@@ -30,7 +30,7 @@ def collect(shell: Shell) -> Backup:
 
 def _valid_content(node: Description) -> Content:
     if node.content is None:
-        raise ClientError(Exit.NOT_CONFIGURED, f"there is no cluster on {node.name}: see ha cluster --help")
+        raise ClientError(Exit.NOT_CONFIGURED, f"there is no cluster on {node.name}: ", "see ha cluster --help")
     if node.content.mistake:
         raise ClientError(Exit.CONFIGURATION, f"on {node.name}: {node.content.mistake}")
     return node.content

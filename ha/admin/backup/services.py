@@ -7,12 +7,11 @@ from collections.abc import Iterable, Iterator
 from typing import Literal, TypeAlias
 
 from ha.admin import lifecycle
-from ha.admin.adoption.node_check import has_systemd, unit_file_state
-from ha.admin.adoption.tools import run
+from ha.admin.kit import systemd
+from ha.admin.kit.shell import Shell
 from ha.client import nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import Shell
 from ha.ipc.client import listens
 from ha.rmd.io.mode import ClusterLayer
 from ha.rmd.io.pacemaker import running_pacemaker
@@ -30,11 +29,12 @@ _FOLLOWER = "pacemaker"
 class Services:
     def __init__(self, root: Root) -> None:
         self._root = root
-        self._has_units = not root.prefix and has_systemd(root)
+        self._has_units = systemd.has_units(root)
 
     def require_no_pacemaker(self) -> None:
         if not self._root.prefix and running_pacemaker() is not None:
-            raise ClientError(Exit.UNSAFE, "Pacemaker runs on this machine: stop it, or see: ha cluster adopt --check")
+            remedy = "stop it, or see: ha cluster adopt --check"
+            raise ClientError(Exit.UNSAFE, "Pacemaker runs on this machine: ", remedy)
 
     def is_running(self) -> bool:
         """Return True if rmd runs, or a worker that has outlived it."""
@@ -89,8 +89,8 @@ class Services:
         Shell(self._root, own).run(own, "ha", "cluster", *words, timeout_s=timeout_s)
 
     def _state(self, unit: str) -> str:
-        return unit_file_state(f"{unit}.service") if self._has_units else ""
+        return systemd.show(f"{unit}.service", "UnitFileState") if self._has_units else ""
 
     def _systemctl(self, verb: str, *units: str) -> None:
         if self._has_units and units:
-            run("systemctl", verb, *units, timeout_s=None)
+            systemd.systemctl(verb, *units, timeout_s=None)

@@ -47,7 +47,7 @@ def current_cib(root: Root) -> Element:
 
 
 def lasting_part(cib: str) -> Element:
-    """Return a CIB without a hold, and with only the HTTP API's tokens in its status. So no ticket is granted."""
+    """Return a CIB without a restore's maintenance mode, and with no status but the HTTP API's tokens: no ticket."""
     try:
         result = restore_maintenance.removed(Document.from_bytes(cib.encode()).root)
     except Refusal as refusal:

@@ -1,2 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The kit for work on several nodes."""
+"""What a command needs to work on several nodes. Everything raises ClientError.
+
+On the coordinator, `shell` runs a program on any node, `peers` sends requests, and `lock` excludes other commands.
+On each node, `server` answers a request and keeps its record. Both sides use `progress`, `programs`, `systemd` and
+`cib_text`.
+"""

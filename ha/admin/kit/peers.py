@@ -1,56 +1,36 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Requests of a command that acts on several nodes. On each node, a hidden verb of `ha` answers one request in JSON."""
+"""The side of the coordinator: sends requests to the nodes' servers, to several nodes at the same time."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, TypeVar
+from typing import TypeVar
 
 import msgspec
 
 from ha import __version__
-from ha.client.errors import ClientError
+from ha.admin import VERBS_OF_0_3_0
+from ha.admin.kit.server import Reply
+from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell, last_line
+from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import SSH_VARIABLE, Shell
+from ha.client.process.remote_shell import SSH_VARIABLE, TIMEOUT_S
 
 T = TypeVar("T")
-REACH_TIMEOUT_S = 30
 
 
-class Reply(msgspec.Struct, frozen=True):
-    """The answer to a request, or the exit code and the text of its failure."""
-
-    answer: object = None
-    failure: tuple[int, str] | None = None
-
-
-def reply_to(data: bytes, requests: object, serve: Callable[[Any], object]) -> str:
-    """Serve a request in JSON, whose type is the union `requests`. Return what the hidden verb has to print."""
-    try:
-        request = msgspec.json.decode(data, type=requests)
-    except msgspec.MsgspecError as error:
-        raise ClientError(Exit.PROTOCOL, f"invalid request for release {__version__}: {error}") from error
-    try:
-        reply = Reply(serve(request))
-    except ClientError as error:
-        reply = Reply(failure=(error.code, str(error)))
-    except OSError as error:
-        reply = Reply(failure=(Exit.IO_ERROR, str(error)))
-    return f"\n{msgspec.json.encode(reply).decode()}\n"  # on a line of its own, because a login script may print
-
-
-def on_each(action: Callable[[str], T], nodes: Iterable[str]) -> tuple[dict[str, T], list[ClientError]]:
-    """Call `action` for all nodes at the same time. Return the results by node, and the failures."""
+def on_each(action: Callable[[str], T], nodes: Iterable[str]) -> tuple[dict[str, T], dict[str, ClientError]]:
+    """Call `action` for all nodes at the same time. Return the results and the failures, both by node."""
     names = list(nodes)
     results: dict[str, T] = {}
-    failures: list[ClientError] = []
+    failures: dict[str, ClientError] = {}
     with ThreadPoolExecutor(max(len(names), 1)) as pool:
         for node, call in {name: pool.submit(action, name) for name in names}.items():
             try:
                 results[node] = call.result()
             except ClientError as error:
-                failures.append(error)
+                failures[node] = error
     return results, failures
 
 
@@ -58,7 +38,7 @@ def on_all(action: Callable[[str], T], nodes: Iterable[str]) -> dict[str, T]:
     """Call `action` for all nodes at the same time, and return the results. Raises ClientError with all failures."""
     results, failures = on_each(action, nodes)
     if failures:
-        raise ClientError(failures[0].code, "\n".join(map(str, failures)))
+        raise caused_by([*failures.values()], "\n".join(map(str, failures.values())))
     return results
 
 
@@ -67,36 +47,45 @@ def require_reachable(shell: Shell, nodes: Iterable[str]) -> None:
     try:
         on_all(lambda node: shell.run(node, "ha", "--version", timeout_s=REACH_TIMEOUT_S), nodes)
     except ClientError as error:
-        remedy = f"Root must reach every node by its name, with ssh and without a password, or with {SSH_VARIABLE}"
-        raise ClientError(error.code, f"{error}\nNothing was changed. {remedy}.") from error
+        remedy = f"Root must reach every node by its name, with ssh and without a password, or with {SSH_VARIABLE}."
+        raise caused_by([error], f"{error}\nNothing was changed. ", remedy) from error
+
+
+def refuse(code: int, reasons: Sequence[str], remedy: str) -> None:
+    """Raise ClientError if there are reasons not to begin. Each is a line of the message."""
+    if reasons:
+        raise ClientError(code, "\n".join((*reasons, "Nothing was changed. ")), remedy)
 
 
 class Peers:
-    """Sends requests to `server`, a hidden verb such as ("cluster", "serve-move") that calls `reply_to`."""
+    """Sends requests to the server that has this name in `ha.admin.SERVERS`."""
 
-    def __init__(self, shell: Shell, server: Sequence[str], timeout_s: float) -> None:
-        self.own = shell.own
-        self._shell, self._server, self._timeout_s = shell, server, timeout_s
+    def __init__(self, shell: Shell, server: str, timeout_s: float = TIMEOUT_S) -> None:
+        self.own, self._shell, self._timeout_s = shell.own, shell, timeout_s
+        self._verb = VERBS_OF_0_3_0.get(server, ("cluster", "serve", server))
 
     def ask(self, node: str, request: msgspec.Struct, kind: type[T]) -> T:
         """Return a node's answer. Raises ClientError, which names the node."""
-        output = self._exchange(node, msgspec.json.encode(request))
         try:
-            reply = msgspec.json.decode(output.rstrip().rpartition(b"\n")[2], type=Reply)
-            if reply.failure is not None:
-                raise ClientError(reply.failure[0], f"on {node}: {reply.failure[1]}")
+            reply = msgspec.json.decode(last_line(self._exchange(node, msgspec.json.encode(request))), type=Reply)
+            reply.check(f"on {node}: ")
             return msgspec.convert(reply.answer, kind)
         except msgspec.MsgspecError as error:
             raise ClientError(Exit.PROTOCOL, f"invalid answer from {node}: {error}") from error
 
-    def ask_each(self, requests: Mapping[str, msgspec.Struct], kind: type[T]) -> tuple[dict[str, T], list[ClientError]]:
-        """Send each node its request at the same time. Return the answers by node, and the failures."""
-        return on_each(lambda node: self.ask(node, requests[node], kind), requests)
+    def ask_all(self, requests: Mapping[str, msgspec.Struct], kind: type[T]) -> dict[str, T]:
+        """Send each node its request at the same time, and return the answers by node."""
+        return on_all(lambda node: self.ask(node, requests[node], kind), requests)
+
+    def send(self, request: msgspec.Struct, nodes: Iterable[str]) -> dict[str, object]:
+        """Send these nodes the same request, and return their answers as plain values."""
+        return self.ask_all(dict.fromkeys(nodes, request), object)
 
     def _exchange(self, node: str, data: bytes) -> bytes:
         try:
-            return self._shell.run(node, "ha", *self._server, data=data, timeout_s=self._timeout_s)
+            return self._shell.run(node, "ha", *self._verb, data=data, timeout_s=self._timeout_s)
         except ClientError as error:
-            if f"No such command '{self._server[-1]}'" not in str(error):
+            if f"No such command '{self._verb[1]}'" not in str(error):  # click, under release 0.3.0 or earlier
                 raise
-            raise ClientError(error.code, f"{node} has an earlier release: upgrade it to {__version__}") from error
+            text = f"{node} has an earlier release: "
+            raise ClientError(error.code, text, f"upgrade it to {__version__}") from error

@@ -4,11 +4,12 @@
 The progress is recorded in the cluster (`ha.client.source.roll_record`), and every step can be repeated. So an
 interrupted roll continues from any node.
 
-    job         what the operator has asked for, and the order of the nodes     pure
-    problems    which problems of the status are new                            pure
-    cluster     reads and changes the cluster, through this node's workers
-    hosts       runs commands on the nodes, and reboots them
-    turn        the steps for one node
-    run         the checks before the first node, and all turns
-    finishing   how another node takes the turn of the node that runs the roll
+    job             what the operator has asked for, and the order of the nodes     pure
+    problems        which problems of the status are new                            pure
+    release_0_3_0   how that release recognises a problem                       pure
+    cluster         reads and changes the cluster, through this node's workers
+    hosts           runs commands on the nodes, and reboots them
+    steps           the steps for one node
+    run             the checks before the first node, and the steps for all nodes
+    handover        how another node, the successor, rolls the node that runs the roll
 """

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from ha.admin import lifecycle
-from ha.admin.roll.problems import outages
+from ha.admin.roll.problems import of_status, outages
 from ha.attrd.msg import Attribute
 from ha.cib.language.node_names import node_key
 from ha.cib.language.values import is_true
@@ -17,6 +17,7 @@ from ha.client import nodes
 from ha.client.editing.transient import ASK_TIMEOUT_MS, set_transient
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.problems import Problem
 from ha.client.proposals import commit, read_cluster
 from ha.client.rehearsal.absence import obstacles_to_absence
 from ha.client.rehearsal.baseline import settle
@@ -26,7 +27,6 @@ from ha.client.source.idle import await_idle
 from ha.client.source.roll_record import ATTRIBUTE, Record, newest_record
 from ha.client.status.members import online_members
 from ha.client.status.reading import disk_warnings, read_status
-from ha.client.status.roll import is_about_roll
 from ha.ipc.client import Connection, NotConnected
 from ha.pe.model.document import CibError
 from ha.root import Root
@@ -50,16 +50,16 @@ class LiveCluster:
         except NotConnected as error:
             raise ClientError(Exit.NOT_CONNECTED, str(error)) from error
         if not is_idle:
-            raise ClientError(Exit.TIMEOUT, f"the cluster is still busy after {timeout_s:g} s; see ha status")
+            raise ClientError(Exit.TIMEOUT, f"the cluster is still busy after {timeout_s:g} s", "see ha status")
 
-    def problems(self) -> list[str]:
+    def problems(self) -> list[Problem]:
         """Return the problems that `ha status` shows here, apart from the roll itself."""
-        return [each.text for each in read_status(self._root).problems if not is_about_roll(each)]
+        return list(of_status(read_status(self._root)))
 
     def disk_warnings(self, names: Iterable[str]) -> list[str]:
         return disk_warnings(self._root, names)
 
-    def outages(self) -> list[str]:
+    def outages(self) -> list[Problem]:
         return outages(read_cluster(self._root))
 
     def active_on(self, node: str) -> list[str]:

@@ -6,32 +6,23 @@ A roll may be what upgrades the nodes, so it uses shell scripts and the commands
 
 from __future__ import annotations
 
-import contextlib
-import fcntl
 import shlex
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 import msgspec
 
-from ha.admin.kit.peers import REACH_TIMEOUT_S, on_all, require_reachable
+from ha.admin.kit.lock import COMMAND_LOCK, FOLDER, OUTPUT
+from ha.admin.kit.peers import require_reachable
+from ha.admin.kit.shell import CONNECTION_LOST, REACH_TIMEOUT_S, Shell, last_line, playground_folder
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import CONNECTION_LOST, Shell
-from ha.root import KERNEL_BOOT_ID, Root
+from ha.client.problems import Problem
+from ha.root import KERNEL_BOOT_ID
 
-FOLDER = "/run/ha-roll"
-OUTPUT = f"{FOLDER}/output"
-"""What the operator's command has printed on that node."""
-_ROLL_LOCK, _COMMAND_LOCK = f"{FOLDER}/roll.lock", f"{FOLDER}/command.lock"
-
-_WHAT_RUNS = f"""
-is_held() {{ [ -e "$HA_ROOT$1" ] && ! flock --shared --nonblock "$HA_ROOT$1" true; }}
-echo; ! is_held {_ROLL_LOCK} || printf 'roll '; ! is_held {_COMMAND_LOCK} || printf 'command '; echo end
-"""
 _RUN = f"""
 mkdir -p -m 700 "$HA_ROOT{FOLDER}" && : >"$HA_ROOT{OUTPUT}" || exit
 tail --lines=+1 --follow --sleep-interval=0.1 --pid=$$ "$HA_ROOT{OUTPUT}" &
-exec setsid --fork --wait flock --close "$HA_ROOT{_COMMAND_LOCK}" "$@" </dev/null >>"$HA_ROOT{OUTPUT}" 2>&1
+exec setsid --fork --wait flock --close "$HA_ROOT{COMMAND_LOCK}" "$@" </dev/null >>"$HA_ROOT{OUTPUT}" 2>&1
 """
 """The command writes to a file, so that a lost connection does not end it in the middle of an upgrade."""
 _BOOT_ID = f'echo; cat "$HA_ROOT/run/heartbeat/boot_id" 2>/dev/null || cat {KERNEL_BOOT_ID}'
@@ -46,6 +37,9 @@ _START = "ha cluster start --no-wait"
 class _Problem(msgspec.Struct):
     severity: str
     text: str
+    code: str = ""
+    """Empty from release 0.3.0."""
+    subjects: tuple[str, ...] = ()
 
 
 class _Status(msgspec.Struct):
@@ -55,50 +49,24 @@ class _Status(msgspec.Struct):
 
 
 class Hosts:
-    """`power_cycle` replaces the reboot in a playground, whose nodes share one machine."""
-
-    def __init__(
-        self, root: Root, shell: Shell, timeout_s: float, power_cycle: Callable[[str], None] | None = None
-    ) -> None:
-        self._root, self._shell, self._timeout_s, self._power_cycle = root, shell, timeout_s, power_cycle
-        self.own = shell.own
+    def __init__(self, shell: Shell, timeout_s: float) -> None:
+        self.own, self._shell, self._timeout_s = shell.own, shell, timeout_s
+        self._playground = playground_folder(shell.root)
 
     @property
     def can_reboot(self) -> bool:
         """False for nodes in root directories of their own, which do not own their machines."""
-        return not self._root.prefix or self._power_cycle is not None
+        return not self._shell.root.prefix or self._playground is not None
 
-    @contextlib.contextmanager
-    def locked(self) -> Iterator[None]:
-        """Hold the lock that shows a running roll on this node."""
-        try:
-            self._root.path(FOLDER).mkdir(mode=0o700, exist_ok=True)
-            lock = self._root.path(_ROLL_LOCK).open("a")
-        except OSError as error:
-            code = Exit.NO_PRIVILEGE if isinstance(error, PermissionError) else Exit.IO_ERROR
-            raise ClientError(code, f"{error.filename}: {error.strerror}; run this as root on a node") from error
-        with lock:
-            try:
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError as error:
-                raise _busy(f"another roll is running on {self.own}") from error
-            yield
-
-    def require_free(self, nodes: Iterable[str]) -> None:
-        """Raise ClientError unless all nodes can be reached, and no other roll works on one. Call it under the lock."""
-        require_reachable(self._shell, names := list(nodes))
-        for node, answer in on_all(lambda node: self._last_line(node, _WHAT_RUNS), names).items():
-            if "roll" in answer and node != self.own:
-                raise _busy(f"another roll is running on {node}")
-            if "command" in answer:
-                raise _busy(f"the command of an earlier roll still runs on {node}, and writes to {OUTPUT} there")
+    def require_reachable(self, nodes: Iterable[str]) -> None:
+        require_reachable(self._shell, nodes)
 
     def run_command(self, node: str, command: Sequence[str], on_line: Callable[[str], None]) -> None:
         words = ("sh", "-c", *command) if len(command) == 1 else command
         code = self._shell.stream(node, f"set -- {shlex.join(words)}{_RUN}", on_line, self._timeout_s)
         if code is None:
-            text = f"the command has not ended within {self._timeout_s:g} s, and may still run; see {OUTPUT} on {node}"
-            raise ClientError(Exit.TIMEOUT, text)
+            text = f"the command has not ended within {self._timeout_s:g} s, and may still run"
+            raise ClientError(Exit.TIMEOUT, text, f"see {OUTPUT} on {node}")
         if code:
             other_cause = ", or the connection was lost" if code == CONNECTION_LOST else ""
             raise ClientError(Exit.ERROR, f"the command failed with exit code {code}{other_cause}")
@@ -122,8 +90,9 @@ class Hosts:
         """Stop Heartbeat and begin a reboot. The init system does not stop a node that was started without it."""
         assert self.can_reboot
         self._run(node, "! rmd --status >/dev/null || rmd --stop", "stop Heartbeat")
-        if self._power_cycle is not None:
-            self._power_cycle(node)
+        if self._playground is not None:  # whose nodes share one machine
+            for verb in ("kill", "start"):
+                self._shell.run(self.own, "ha", "playground", verb, node, "--dir", str(self._playground))
             return
         lines: list[str] = []
         code = self._shell.stream(node, _REBOOT, lines.append, REACH_TIMEOUT_S)
@@ -137,14 +106,15 @@ class Hosts:
         """Return True while the init system may yet start Heartbeat."""
         return self._last_line(node, _BOOT_STATE) not in ("running", "degraded")
 
-    def errors_on(self, node: str) -> list[str]:
+    def errors_on(self, node: str) -> list[Problem]:
         """Return the errors that `ha status` shows on the node. Some, such as a full disk, show only there."""
         output = self._shell.run(node, "ha", "status", "--output-as", "json")
         try:
             status = msgspec.json.decode(output[output.rfind(b"\n{") + 1 :], type=_Status)  # a login script may print
         except msgspec.MsgspecError as error:
             raise ClientError(Exit.PROTOCOL, f"invalid status from {node}: {error}") from error
-        return [each.text for each in status.problems if each.severity == "error"]
+        errors = (each for each in status.problems if each.severity == "error")
+        return [Problem("error", each.text, "", each.code, each.subjects, id="") for each in errors]
 
     def _run(self, node: str, script: str, purpose: str) -> None:
         lines: list[str] = []
@@ -155,9 +125,4 @@ class Hosts:
             raise ClientError(Exit.ERROR, f"cannot {purpose} on {node}: {' '.join(lines) or f'exit code {code}'}")
 
     def _last_line(self, node: str, script: str) -> str:
-        output = self._shell.run(node, "sh", data=script.encode(), timeout_s=REACH_TIMEOUT_S)
-        return output.decode(errors="replace").rstrip().rpartition("\n")[2]
-
-
-def _busy(text: str) -> ClientError:
-    return ClientError(Exit.TRY_AGAIN, f"{text}. Nothing was changed: wait until it has ended")
+        return last_line(self._shell.run(node, "sh", data=script.encode(), timeout_s=REACH_TIMEOUT_S))

@@ -39,10 +39,11 @@ def continued(earlier: Record | None, job: Job) -> Record:
         return Record(job.digest)
     if earlier.job == job.digest:
         return replace(earlier, failure="")
-    return Record(job.digest, earlier.serial, turn=earlier.turn and replace(earlier.turn, step="command", boot_id=""))
+    again = earlier.current and replace(earlier.current, step="command", boot_id="")
+    return Record(job.digest, earlier.serial, current=again)
 
 
 def pending(record: Record, nodes: Iterable[str], own: str) -> list[str]:
-    """Return the nodes that are not done: first the one whose turn has begun, and otherwise `own` last."""
-    begun = record.turn and record.turn.node
+    """Return the nodes that are not done: first the one that is begun, and otherwise `own` last."""
+    begun = record.current and record.current.node
     return sorted(set(nodes) - set(record.done), key=lambda name: (name != begun, name == own, name))

@@ -1,51 +1,73 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Decides which problems have appeared since a node's turn began.
+"""Decides which problems have appeared since the steps for a node began.
 
-The sentence for one lasting problem changes: an age grows, and a reboot takes a node out of a list of failures. So a
-problem is recognised by its sentence without numbers and nodes, once for each node that it names.
+A reboot takes a node out of a list of failures. So a problem is recognised by its severity, its code and its other
+subjects, once for each node among its subjects.
 """
 
 from __future__ import annotations
 
 import hashlib
-import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
+from msgspec.structs import replace
+
+from ha.admin.roll.release_0_3_0 import is_known, sentence_marks
+from ha.cib.language.node_names import node_key
+from ha.client.problems import Problem, error
 from ha.client.rehearsal.outcomes import census, instances_by_id
+from ha.client.source.roll_record import NodeProgress
+from ha.client.status.model import Status
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import disabled
 
-_WORD = re.compile(r"\d+ of \d+|[\w-]+(?:\.[\w-]+)*")
-"""A count such as "2 of 3" is one word, because a change of it is a new problem."""
-_NUMBER = re.compile(r"[\d.-]+|ms|s|min|h")
+
+def with_problems(progress: NodeProgress, problems: Sequence[Problem], nodes: Collection[str]) -> NodeProgress:
+    """Return the progress in which these problems are not new."""
+    marks = {mark for each in problems for mark in _marks(each, nodes)}
+    sentences = {mark for each in problems for mark in sentence_marks(each.text, nodes)}
+    return replace(
+        progress,
+        problems=tuple(sorted(marks.union(progress.problems or progress.sentences))),
+        sentences=tuple(sorted(sentences.union(progress.sentences))),
+    )
 
 
-def fingerprints(problems: Iterable[str], nodes: Collection[str]) -> set[str]:
-    """Return short codes by which `new_problems` recognises these problems."""
-    found = set()
-    for text in problems:
-        words = _WORD.findall(text)
-        subject = [word for word in words if word not in nodes and not _NUMBER.fullmatch(word)]
-        for node in [word for word in words if word in nodes] or [""]:
-            found.add(hashlib.sha256(" ".join((node, *subject)).encode()).hexdigest()[:8])
-    return found
+def new_problems(progress: NodeProgress, problems: Iterable[Problem], nodes: Collection[str]) -> list[str]:
+    """Return the texts of the problems that are new."""
+    known = set(progress.problems)
+    new = (each for each in problems if not _marks(each, nodes) <= known and not is_known(each, progress, nodes))
+    return list(dict.fromkeys(each.text for each in new))
 
 
-def new_problems(problems: Iterable[str], known: Iterable[str], nodes: Collection[str]) -> list[str]:
-    """Return the problems that have a fingerprint which is not known."""
-    old = set(known)
-    return [text for text in dict.fromkeys(problems) if fingerprints([text], nodes) - old]
+def _marks(problem: Problem, nodes: Collection[str]) -> set[str]:
+    if not problem.code:
+        return sentence_marks(problem.text, nodes)
+    named = [node_key(each) for each in problem.subjects if node_key(each) in nodes]
+    rest = (problem.severity, problem.code, *(each for each in problem.subjects if node_key(each) not in nodes))
+    return {hashlib.sha256(repr((node, *rest)).encode()).hexdigest()[:8] for node in named or [""]}
 
 
-def outages(cluster: Cluster) -> list[str]:
-    """Return a sentence for each enabled service that runs or is promoted nowhere, which no standby may cause."""
+def of_status(status: Status) -> Iterator[Problem]:
+    """Yield the problems apart from the roll itself. A change of the number of running instances is a new problem."""
+    counts = {each.id: f"{each.running}/{each.wanted}" for each in status.resources}
+    for each in status.problems:
+        if each.code != "roll-unfinished":
+            yield each  # as the rolled node reports it too
+        if each.code == "instances-missing":
+            yield replace(each, subjects=(*each.subjects, counts[each.subjects[0]]))
+
+
+def outages(cluster: Cluster) -> list[Problem]:
+    """Return a problem for each enabled service that runs or is promoted nowhere, which no standby may cause."""
     instances, found = instances_by_id(cluster), []
     for name, placement in census(cluster).placements.items():
         first = instances[name][0]
         if placement.is_fence_device or placement.is_replica or disabled(first):
             continue
         if not placement.nodes:
-            found.append(f"{name} is not running")
+            found.append(error("resource-not-running", [name], f"{name} is not running"))
         elif first.top.promotable and not placement.promoted:
-            found.append(f"no instance of {first.outermost.id} is promoted")
+            clone = first.outermost.id
+            found.append(error("not-promoted", [clone], f"no instance of {clone} is promoted"))
     return found

@@ -4,14 +4,13 @@
 from __future__ import annotations
 
 import hashlib
-import time
 from pathlib import Path
 
 from ha import whole_file
 from ha.admin import keys
-from ha.admin.adoption.tools import run
-from ha.admin.kit.node_lock import exclusive
-from ha.admin.kit.peers import reply_to
+from ha.admin.kit.programs import run
+from ha.admin.kit.progress import wait_while
+from ha.admin.kit.server import Server
 from ha.admin.rotation import requests
 from ha.admin.rotation.requests import ChangeKeys, Keys, Numbers, Request
 from ha.client.errors import ClientError
@@ -20,7 +19,6 @@ from ha.client.source.workers import ask
 from ha.corosync.io import conf as corosync_conf
 from ha.heartbeat.model.authkeys import AuthKeys
 from ha.heartbeat.msg import GetNodes, Nodes
-from ha.root import Root
 from ha.saved_text import ConfigError
 
 LOAD_TIMEOUT_S = 30
@@ -28,28 +26,21 @@ POLL_S = 0.1
 _CHANGED = "another command has changed the keys meanwhile"
 
 
-class Node:
-    def __init__(self, root: Root) -> None:
-        self._root = root
+class Node(Server):
+    REQUESTS = Request
 
-    def answer(self, data: bytes) -> str:
-        """Serve a request in JSON, and return the reply."""
-
-        def serve(request: Request) -> object:
-            try:
-                with exclusive(self._root):
-                    return self._serve(request)
-            except ConfigError as error:
-                raise ClientError(Exit.CONFIGURATION, str(error)) from error
-
-        return reply_to(data, Request, serve)
+    def serve(self, request: Request) -> object:
+        try:
+            return self._serve(request)
+        except ConfigError as error:
+            raise ClientError(Exit.CONFIGURATION, str(error)) from error
 
     def all_nodes(self) -> list[str]:
         """Return the cluster's nodes. Raises ClientError while one is away."""
         lines = [line for line in self.ask_heartbeat().nodes if line.kind == "normal"]
         if away := [line.node for line in lines if line.state not in ("up", "active")]:
             text = f"nodes are away, and could not return with the old key: {', '.join(away)}"
-            raise ClientError(Exit.UNSAFE, f"{text}. Start them, or remove them with `ha node delete`")
+            raise ClientError(Exit.UNSAFE, f"{text}. ", "Start them, or remove them with `ha node delete`")
         return [line.node for line in lines]
 
     def ask_heartbeat(self) -> Nodes:
@@ -84,24 +75,21 @@ class Node:
         self._await_use(change.after)
 
     def _await_use(self, wanted: Numbers) -> None:
-        deadline = time.monotonic() + LOAD_TIMEOUT_S
-        while True:
-            answer = self.ask_heartbeat()
-            if answer.signing_key is None:
-                text = "the node still runs an earlier release: run `systemctl reload heartbeat` there"
-                raise ClientError(Exit.UNIMPLEMENTED, text)
-            if Numbers(answer.signing_key, frozenset(answer.accepted_keys)) == wanted:
-                return
-            if time.monotonic() > deadline:
-                raise ClientError(Exit.TIMEOUT, f"the node has not loaded {self._root.authkeys}; see: ha log show")
-            time.sleep(POLL_S)
+        if wait_while(lambda: self._in_use() != wanted, LOAD_TIMEOUT_S, POLL_S):
+            raise ClientError(Exit.TIMEOUT, f"the node has not loaded {self._root.authkeys}", "see: ha log show")
+
+    def _in_use(self) -> Numbers:
+        answer = self.ask_heartbeat()
+        if answer.signing_key is None:
+            remedy = "run `systemctl reload heartbeat` there"
+            raise ClientError(Exit.UNIMPLEMENTED, "the node still runs an earlier release: ", remedy)
+        return Numbers(answer.signing_key, frozenset(answer.accepted_keys))
 
     def _check_corosync(self) -> str:
         conf = corosync_conf.read(self._root)
         if conf.mistakes:
             raise ClientError(Exit.CONFIGURATION, f"corosync cannot be reloaded: {conf.mistakes[0]}")
-        if reason := why_no_reload(conf):
-            raise ClientError(Exit.UNIMPLEMENTED, f"the key cannot be rotated, because {reason}")
+        require_key_reload(conf)
         shared = sorted(item for item in conf.values.items() if item[0].startswith(("totem.", "nodelist.", "quorum.")))
         return hashlib.sha256(repr(shared).encode()).hexdigest()
 
@@ -110,17 +98,22 @@ class Node:
         return Path("/", named) if named else self._root.corosync_authkey
 
 
-def why_no_reload(conf: corosync_conf.Conf) -> str:
-    """Return why a running corosync with this configuration cannot load a new key file, or ""."""
+def require_key_reload(conf: corosync_conf.Conf) -> None:
+    """Raise ClientError unless a running corosync with this configuration can load a new key file."""
     values = conf.values
     digest = values.get("totem.crypto_hash", "sha256" if values.get("totem.secauth") == "on" else "none")
     if digest == "none":
-        return "corosync uses none: set crypto_cipher and crypto_hash in corosync.conf"
-    if "totem.key" in values and "totem.keyfile" not in values:
-        return "it is written in corosync.conf: change it there on every node, then run: corosync-cfgtool -R"
-    if conf.host.release() < (3, 1):
-        return "corosync before 3.1 reads it only at its start: stop the cluster, and use corosync-keygen"
-    return ""
+        reason, remedy = "corosync uses none", "set crypto_cipher and crypto_hash in corosync.conf"
+    elif "totem.key" in values and "totem.keyfile" not in values:
+        reason, remedy = (
+            "it is written in corosync.conf",
+            "change it there on every node, then run: corosync-cfgtool -R",
+        )
+    elif conf.host.release() < (3, 1):
+        reason, remedy = "corosync before 3.1 reads it only at its start", "stop the cluster, and use corosync-keygen"
+    else:
+        return
+    raise ClientError(Exit.UNIMPLEMENTED, f"the key cannot be rotated, because {reason}: ", remedy)
 
 
 def _numbers(known: AuthKeys) -> Numbers:

@@ -9,8 +9,6 @@ from msgspec import Struct
 
 from ha.heartbeat.model.authkeys import Key, Method
 
-SERVER = ("keys", "serve-rotation")
-
 
 class Numbers(Struct, frozen=True):
     signing: int

@@ -50,8 +50,8 @@ def render_corosync_conf(nodes: Sequence[Node], name: str, profile: str) -> str:
         for link, address in enumerate(node.addresses):
             if address.port:
                 raise PlanError(
-                    f"invalid address {address}: corosync uses the same port on every node. Leave it out, and set "
-                    "mcastport in corosync.conf if 5405 does not suit"
+                    f"invalid address {address}: corosync uses the same port on every node. ",
+                    "Leave it out, and set mcastport in corosync.conf if 5405 does not suit",
                 )
             lines.append(f"ring{link}_addr: {address}")
         entries.append("    node {\n" + "".join(f"        {line}\n" for line in lines) + "    }\n")

@@ -18,6 +18,8 @@ import zlib
 
 import msgspec
 
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
 from ha.corosync.io.conf import Conf
 from ha.corosync.model.conf import CorosyncConfError
 from ha.heartbeat.model.authkeys import AuthKeysError
@@ -32,8 +34,11 @@ CHECK_BYTES = 8
 FINGERPRINT_GROUPS = 6
 
 
-class InvitationError(ValueError):
+class InvitationError(ClientError):
     """The text is not a valid invitation. The message never quotes it."""
+
+    def __init__(self, text: str, remedy: str = "") -> None:
+        super().__init__(Exit.DATA_ERROR, text, remedy)
 
 
 class Content(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -67,10 +72,10 @@ def invite(cluster: str, ha_cf: str, authkeys: str, corosync_conf: str = "", cor
     try:
         data = msgspec.json.encode(content)
     except UnicodeEncodeError as error:
-        raise InvitationError("a key is not UTF-8: rotate the keys first (ha keys --help)") from error
+        raise InvitationError("a key is not UTF-8: ", "rotate the keys first (ha keys --help)") from error
     invitation = Invitation(content, _fingerprint(data))
     if len(data) > MAX_CONTENT_BYTES or len(invitation.to_text()) >= MAX_TEXT_BYTES:
-        raise InvitationError("ha.cf is too long for an invitation: remove comments from it")
+        raise InvitationError("ha.cf is too long for an invitation: ", "remove comments from it")
     return invitation
 
 
@@ -85,14 +90,14 @@ def read_invitation(text: str) -> Invitation:
         data = unpacker.decompress(packed[:-CHECK_BYTES], MAX_CONTENT_BYTES)
         whole = unpacker.eof and not unpacker.unconsumed_tail and not unpacker.unused_data
         if not whole or hashlib.sha256(data).digest()[:CHECK_BYTES] != packed[-CHECK_BYTES:]:
-            raise InvitationError("the invitation is not whole: copy all of it, to its last character")
+            raise InvitationError("the invitation is not whole: ", "copy all of it, to its last character")
         content = msgspec.json.decode(data, type=Content)
         if parse_ha_cf(content.ha_cf, "the invitation's ha.cf").cluster_layer == "corosync":
             content.read_corosync_conf().settings()
         else:
             parse_authkeys(content.authkeys, "the invitation's authkeys")
     except (binascii.Error, UnicodeError, zlib.error, msgspec.DecodeError, RecursionError) as error:
-        raise InvitationError("the invitation is damaged: copy all of it, to its last character") from error
+        raise InvitationError("the invitation is damaged: ", "copy all of it, to its last character") from error
     except (HaCfError, CorosyncConfError) as error:
         raise InvitationError("; ".join(error.problems)) from error
     except AuthKeysError as error:

@@ -9,6 +9,7 @@ import re
 import socket
 import subprocess
 
+from ha.admin.kit.programs import execute
 from ha.admin.setup.plan import Address, PlanError
 from ha.heartbeat.io import host_names
 from ha.heartbeat.io.udp import is_own_address
@@ -27,8 +28,8 @@ def interface_of(address: Address) -> str:
     if ipaddress.ip_address(address.host).is_loopback:
         return LOOPBACK
     try:
-        done = subprocess.run(["ip", "-json", "address", "show", "to", address.host], capture_output=True, text=True,
-                              check=True, timeout=IP_COMMAND_TIMEOUT_S)  # fmt: skip
+        done = execute("ip", "-json", "address", "show", "to", address.host, timeout_s=IP_COMMAND_TIMEOUT_S)
+        done.check_returncode()
         found = [str(link["ifname"]) for link in json.loads(done.stdout or "[]") if link.get("ifname")]
     except (OSError, subprocess.SubprocessError, ValueError) as error:
         raise PlanError(f"`ip address` does not tell which interface has {address.host}: {error}") from error
@@ -56,16 +57,23 @@ def adapt(text: str, ha_cf: HaCf, bind: Address | None) -> str:
     if bind is not None:
         if not any((medium.address, medium.port) == (bind.host, bind.port or medium.port) for medium in ha_cf.media):
             raise PlanError(f"no line of the cluster's ha.cf has the address {bind}")
-        return "".join(f"bindaddr {bind}\n" if line.split()[:1] == ["bindaddr"] else line
-                       for line in _lines(text))  # fmt: skip
-    if any(medium.bind_address for medium in ha_cf.media):
-        raise PlanError("the cluster's ha.cf binds to addresses: say this node's with --bind ADDRESS[:PORT]")
+        return _bound(text, bind)
+    _require_unbound(ha_cf)
     unicast = [medium for medium in ha_cf.media if medium.kind in ("ucast", "ucast6")]
     if unicast and own_line(ha_cf) is None:
         known = ", ".join(medium.address for medium in unicast)
-        raise PlanError(f"this machine has none of the cluster's addresses ({known}): set it up first")
+        raise PlanError(f"this machine has none of the cluster's addresses ({known}): ", "set it up first")
     ours = _own_interfaces(ha_cf)
     return "".join(_renamed(line, ours) for line in _lines(text))
+
+
+def _bound(text: str, bind: Address) -> str:
+    return "".join(f"bindaddr {bind}\n" if line.split()[:1] == ["bindaddr"] else line for line in _lines(text))
+
+
+def _require_unbound(ha_cf: HaCf) -> None:
+    if any(medium.bind_address for medium in ha_cf.media):
+        raise PlanError("the cluster's ha.cf binds to addresses: ", "say this node's with --bind ADDRESS[:PORT]")
 
 
 def _own_interfaces(ha_cf: HaCf) -> dict[str, str]:
@@ -98,11 +106,9 @@ def adapt_to_newcomer(text: str, ha_cf: HaCf, bind: Address | None) -> str:
     packets.
     """
     if bind is not None:
-        text = "".join(f"bindaddr {bind}\n" if line.split()[:1] == ["bindaddr"] else line
-                       for line in _lines(text))  # fmt: skip
-    elif any(medium.bind_address for medium in ha_cf.media):
-        raise PlanError("the cluster's ha.cf binds to addresses: say this node's with --bind ADDRESS[:PORT]")
+        text = _bound(text, bind)
     else:
+        _require_unbound(ha_cf)
         ours = {medium.interface: interface_towards(medium.address)
                 for medium in ha_cf.media if medium.kind in ("ucast", "ucast6")}  # fmt: skip
         text = "".join(_renamed(line, ours) for line in _lines(text))

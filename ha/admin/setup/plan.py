@@ -16,6 +16,8 @@ from ha.cib.model.document import Document
 from ha.cib.model.schema import Schema
 from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Write
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
 from ha.heartbeat.model.ha_cf import MAX_NODES, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
 
@@ -24,8 +26,11 @@ CLUSTER_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}")
 NODE_NAME = re.compile(r"[a-z0-9][a-z0-9_.-]{0,99}")
 
 
-class PlanError(ValueError):
-    """The description of the new cluster is invalid. The message gives the cause and the remedy."""
+class PlanError(ClientError):
+    """The description of the new cluster is invalid."""
+
+    def __init__(self, text: str, remedy: str = "") -> None:
+        super().__init__(Exit.USAGE, text, remedy)
 
 
 class Address(Struct, frozen=True):
@@ -70,7 +75,7 @@ def read_node(text: str) -> Node:
     """Parse NAME=ADDRESS[,ADDRESS...]. Raises PlanError."""
     name, equals, addresses = text.partition("=")
     if not equals or not addresses:
-        raise PlanError(f"{text!r}: say NAME=ADDRESS, such as alpha=192.0.2.11")
+        raise PlanError(f"{text!r}: ", "say NAME=ADDRESS, such as alpha=192.0.2.11")
     if not NODE_NAME.fullmatch(node_key(name)):
         raise PlanError(f"invalid node name {name!r}: expected letters, digits, '-', '_' and '.', as in `uname -n`")
     return Node(node_key(name), tuple(read_address(word) for word in addresses.split(",")))
@@ -79,7 +84,7 @@ def read_node(text: str) -> Node:
 def check_nodes(nodes: Sequence[Node]) -> None:
     """Raise PlanError if the number of nodes is invalid, a name or address repeats, or the networks do not match."""
     if not 1 <= len(nodes) <= MAX_NODES:
-        raise PlanError(f"{len(nodes)} nodes: a cluster has 1 to {MAX_NODES}; name each with --node NAME=ADDRESS")
+        raise PlanError(f"{len(nodes)} nodes: a cluster has 1 to {MAX_NODES}", "name each with --node NAME=ADDRESS")
     names = [node.name for node in nodes]
     addresses = [str(address) for node in nodes for address in node.addresses]
     for what, given in (("node", names), ("address", addresses)):

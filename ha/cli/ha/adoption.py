@@ -3,29 +3,28 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Collection
 
 import click
 
 from ha import node_config
 from ha.admin.adoption import dlm, node
-from ha.admin.adoption.model import OTHER, Concern, Manager
-from ha.admin.adoption.move import END_MAINTENANCE, Move, way_out
+from ha.admin.adoption.model import COMMAND, OTHER, Concern, Manager
+from ha.admin.adoption.move import END_MAINTENANCE, UNFINISHED, Move, way_out
 from ha.admin.adoption.survey import Survey, survey
 from ha.admin.adoption.tools import Tools
+from ha.admin.kit.lock import cluster_lock
 from ha.admin.kit.peers import Peers
+from ha.admin.kit.progress import unfinished
+from ha.admin.kit.shell import Shell
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Command, Duration, examples, root_option
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Styled
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import Shell
 from ha.client.source.workers import require_running_cluster
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.root import Root
-
-SERVER = ("cluster", "serve-move")
 
 
 def _move_options(command: Command) -> Command:
@@ -62,33 +61,23 @@ def hand_back(check: bool, dry_run: bool, timeout: float, root: Root) -> None:
     _move(root, "Pacemaker", timeout, only_check=check or dry_run)
 
 
-@click.command(SERVER[-1], hidden=True, epilog=examples(f"ha {' '.join(SERVER)}"))
-@root_option
-def serve_move(root: Root) -> None:
-    """Serve one request of adopt or hand-back, from standard input."""
-    terminal.print_file(node.answer(root, node.Machine(root), sys.stdin.buffer.read()))
-
-
 def _move(root: Root, target: Manager, timeout_s: float, *, only_check: bool) -> None:
     require_running_cluster("changing the cluster manager")
     node.require_own_machine(root)
-    peers = Peers(Shell(root, _own_name(root)), SERVER, timeout_s)
-    with terminal.progress("checking all nodes"):
-        found = survey(peers, target)
-    _show_survey(found)
-    if found.is_blocked:
-        unfinished = f"\n{way_out(target)}" if found.record else ""
-        raise ClientError(Exit.ERROR, f"the move to {target} is blocked, and nothing was changed{unfinished}")
-    if only_check:
-        return
-    move = Move(found, peers, {each: Tools(root, each) for each in OTHER}, report=terminal.line, timeout_s=timeout_s)
-    try:
-        stays_in_maintenance = move.run()
-    except (ClientError, KeyboardInterrupt) as error:
-        if not move.is_unfinished:
-            raise
-        code, text = (error.code, str(error)) if isinstance(error, ClientError) else (Exit.ERROR, "interrupted")
-        raise ClientError(code, f"{text}\n{way_out(target)}") from error
+    shell = Shell(root, _own_name(root))
+    peers, tools = Peers(shell, "adoption", timeout_s), {each: Tools(root, each) for each in OTHER}
+    with cluster_lock(shell, COMMAND[target], dry_run=only_check) as lock:
+        with terminal.progress("checking all nodes"):
+            found = survey(peers, lock, target)
+        _show_survey(found)
+        if found.is_blocked:
+            with unfinished(lambda: UNFINISHED if found.record else "", way_out(target)):
+                raise ClientError(Exit.ERROR, f"the move to {target} is blocked, and nothing was changed")
+        if only_check:
+            return
+        move = Move(found, peers, tools, report=terminal.line, timeout_s=timeout_s)
+        with unfinished(lambda: UNFINISHED if move.is_unfinished else "", way_out(target)):
+            stays_in_maintenance = move.run()
     if not found.is_done:
         _show_outcome(found, stays_in_maintenance)
 

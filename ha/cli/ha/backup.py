@@ -10,18 +10,17 @@ import click
 
 from ha.admin.backup import archive, destroying, restoring, saving
 from ha.admin.backup.node import Node
-from ha.admin.backup.requests import SERVER
 from ha.admin.backup.services import Services
-from ha.admin.kit.node_lock import require_root
+from ha.admin.kit.lock import cluster_lock
+from ha.admin.kit.progress import unfinished
+from ha.admin.kit.server import require_root
+from ha.admin.kit.shell import Shell, playground_folder
 from ha.cli.ha.applying import ask_to_go_ahead
 from ha.cli.ha.changing import carry_out, show_plan
-from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, Mode, examples, root_option, warn_if_given
-from ha.cli.ha.failure import repeatable
-from ha.cli.ha.lifecycle import playground_of
+from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, Mode, UsageError, examples, root_option, warn_if_given
 from ha.cli.render import json_answer, terminal
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import Shell
 from ha.client.source.restore_maintenance import CONFIRM
 from ha.client.source.workers import require_running_cluster
 from ha.playground import layout
@@ -45,7 +44,7 @@ def backup(file: Path, force: bool, dry_run: bool, root: Root) -> None:
     HA_SSH). The cluster may be running or stopped. FILE is not encrypted, and only its owner can read it.
     """
     if str(file) == "-":
-        raise click.UsageError("a backup holds the cluster's keys, and is not printed: name a file")
+        raise UsageError("a backup holds the cluster's keys, and is not printed: ", "name a file")
     shell = _shell(root)
     archive.check_target(file, replace=force)
     with terminal.progress("reading all nodes"):
@@ -95,19 +94,19 @@ def _restore_nodes(root: Root, saved: archive.Backup, timeout_s: float, *, seeks
     cluster, names = saved.cluster, ", ".join(saved.cluster.nodes)
     json_answer.add_fields(nodes=cluster.nodes, created=saved.created)
     _require_same_playground(root, saved)
-    work = restoring.Restore(saved, _shell(root), timeout_s)
-    with terminal.progress(f"checking {names}"):
-        unwritten = work.check(seeks_original=seeks_original)
-    if lacking := [name for name in unwritten if name not in saved.copies]:
-        terminal.warn(
-            f"the backup lacks the files and addresses of {', '.join(lacking)}; another node's files are used"
-        )
-    subject = f"The backup of {saved.created[:16].replace('T', ' ')} UTC"
-    if dry_run:
-        terminal.line(f"{subject} would be restored on {names}.")
-        return False
-    with repeatable("The restore is unfinished"), terminal.progress(f"restoring {names}"):
-        work.run(unwritten, terminal.line)
+    shell, subject = _shell(root), f"The backup of {saved.created[:16].replace('T', ' ')} UTC"
+    work = restoring.Restore(saved, shell, timeout_s)
+    with cluster_lock(shell, "ha cluster restore FILE", dry_run=dry_run) as lock:
+        with terminal.progress(f"checking {names}"):
+            lock.require_free(cluster.nodes)
+            unwritten = work.check(seeks_original=seeks_original)
+        if lacking := ", ".join(name for name in unwritten if name not in saved.copies):
+            terminal.warn(f"the backup lacks the files and addresses of {lacking}; another node's files are used")
+        if dry_run:
+            terminal.line(f"{subject} would be restored on {names}.")
+            return False
+        with unfinished(lambda: "The restore is unfinished. "), terminal.progress(f"restoring {names}"):
+            work.run(unwritten, terminal.line)
     terminal.line(f"{subject} is restored on {names}.")
     if cluster.cib is None:
         terminal.line("In haresources mode the resources start with the nodes: systemctl enable --now heartbeat")
@@ -115,15 +114,15 @@ def _restore_nodes(root: Root, saved: archive.Backup, timeout_s: float, *, seeks
 
 
 def _require_same_playground(root: Root, saved: archive.Backup) -> None:
-    if playground_of(root) is None:
+    if (folder := playground_folder(root)) is None:
         return
     try:
-        ports = layout.load(Path(root.prefix).parent).ports
+        ports = layout.load(folder).ports
     except layout.PlaygroundError as error:
         raise ClientError(Exit.UNAVAILABLE, str(error)) from error
     if any(each.port != ports.get(name) for name, copy in saved.copies.items() for each in copy.endpoints):
         text = "a playground restores only its own backups, because ha.cf has the ports of its switch"
-        raise ClientError(Exit.UNIMPLEMENTED, f"{text}; to copy a configuration, use `ha config export` and `ha apply`")
+        raise ClientError(Exit.UNIMPLEMENTED, text, "to copy a configuration, use `ha config export` and `ha apply`")
 
 
 def _agrees_to_plan(root: Root) -> bool:
@@ -147,34 +146,34 @@ def destroy(everywhere: bool, yes: bool, dry_run: bool, timeout: float, root: Ro
     stay. If the command is interrupted, run it again.
     """
     shell, folder = _shell(root), root.path(destroying.FOLDER)
-    with terminal.progress("checking the resources"):
-        work = destroying.Destroy(shell, folder, timeout, everywhere=everywhere)
-    names = ", ".join(work.nodes)
-    json_answer.add_fields(nodes=work.nodes, backups=work.backups)
-    if not work.nodes:
-        terminal.line(f"there is no cluster on {shell.own}: nothing was changed")
-        return
-    if dry_run:
-        terminal.line(f"The cluster would be stopped on {names}, saved in {folder}, and removed.")
-        return
-    if not yes:
-        ask_to_go_ahead(f"stops the cluster on {names}, and removes its configuration, keys and state there")
-    with repeatable("The cluster is not removed yet"), terminal.progress(f"destroying {names}"):
-        work.run(terminal.line)
+    with cluster_lock(shell, "ha cluster destroy", dry_run=dry_run) as lock:
+        with terminal.progress("checking the resources"):
+            known = Node(root).known_nodes()
+            if everywhere:
+                lock.require_free(known)
+            else:
+                lock.check(known)  # the others may be down
+            work = destroying.Destroy(shell, folder, timeout, everywhere=everywhere)
+            lock.require_free({*work.nodes} - {*known})  # added while this node was stopped
+        names = ", ".join(work.nodes)
+        json_answer.add_fields(nodes=work.nodes, backups=work.backups)
+        if not work.nodes:
+            terminal.line(f"there is no cluster on {shell.own}: nothing was changed")
+            return
+        if dry_run:
+            terminal.line(f"The cluster would be stopped on {names}, saved in {folder}, and removed.")
+            return
+        if not yes:
+            ask_to_go_ahead(f"stops the cluster on {names}, and removes its configuration, keys and state there")
+        with unfinished(lambda: "The cluster is not removed yet. "), terminal.progress(f"destroying {names}"):
+            work.run(terminal.line)
     json_answer.add_fields(backups=work.backups)
     terminal.line(f"the cluster is removed from {names}; its backup is {work.backups[0]}")
     if work.remaining and not everywhere:
         terminal.line(f"If {names} leaves for good, run `ha node delete {names}` and `ha keys rotate` on another node.")
 
 
-@click.command(SERVER[-1], hidden=True, epilog=examples(f"ha {' '.join(SERVER)}"))
-@root_option
-def serve_backup(root: Root) -> None:
-    """Serve one request of backup, restore or destroy, from standard input."""
-    terminal.print_file(Node(root, Services(root)).answer(sys.stdin.buffer.read()))
-
-
 def _shell(root: Root) -> Shell:
     require_running_cluster("this command")
     require_root(root)
-    return Shell(root, Node(root, Services(root)).name())
+    return Shell(root, Node(root).name())

@@ -28,11 +28,12 @@ from ha.admin.setup.plan import Node, PlanError
 from ha.admin.setup.virtualization import virtual_platform
 from ha.cib.language.node_names import node_key
 from ha.cib.schema import load as load_schema
-from ha.cli.ha.adoption import adopt, hand_back, serve_move
-from ha.cli.ha.backup import backup, destroy, restore, serve_backup
+from ha.cli.ha.adoption import adopt, hand_back
+from ha.cli.ha.backup import backup, destroy, restore
 from ha.cli.ha.conventions import Verbs, examples, warn_if_given
 from ha.cli.ha.lifecycle import start, stop
-from ha.cli.ha.roll import finish_roll, roll
+from ha.cli.ha.roll import roll
+from ha.cli.ha.server import add_verbs_of_0_3_0, serve
 from ha.cli.render import json_answer, terminal
 from ha.client import configuration
 from ha.client.errors import ClientError
@@ -66,25 +67,7 @@ _dry = click.option("--dry-run", is_flag=True, help="Show the files, write nothi
 _force = click.option("--force", is_flag=True, help="On corosync: replace this node's files, keeping them as NAME.old.")
 
 
-class Failed(Exception):
-    """A command failed. `code` is the exit code."""
-
-    def __init__(self, text: str, code: int) -> None:
-        super().__init__(text)
-        self.code = code
-
-
-class Group(Verbs):
-    """A command group that turns Failed into a message and an exit code."""
-
-    def invoke(self, context: click.Context) -> object:
-        try:
-            return super().invoke(context)
-        except Failed as error:
-            sys.exit(terminal.error("ha cluster", str(error), error.code))
-
-
-@click.group(cls=Group)
+@click.group(cls=Verbs)
 def cluster() -> None:
     """Create, start, patch and back up a cluster, or adopt one.
 
@@ -101,8 +84,9 @@ def cluster() -> None:
     """
 
 
-for verb in (start, stop, roll, backup, restore, destroy, adopt, hand_back, serve_backup, serve_move, finish_roll):
+for verb in (start, stop, roll, backup, restore, destroy, adopt, hand_back, serve):
     cluster.add_command(verb)
+add_verbs_of_0_3_0(cluster)
 
 
 @cluster.command(epilog=examples(
@@ -131,24 +115,21 @@ def init(
     self_name: str | None, prefix: str | None, dry_run: bool, force: bool,
 ) -> None:  # fmt: skip
     """Create the first node of cluster NAME: ha.cf, new keys, the first configuration, and the directories."""
-    try:
-        root = Root.choose(prefix)
-        if not plan.CLUSTER_NAME.fullmatch(name):
-            raise PlanError(f"invalid cluster name {name!r}: expected up to 64 letters, digits, '-', '_' and '.'")
-        members = tuple(plan.read_node(text) for text in nodes)
-        plan.check_nodes(members)
-        own = _own_node(members, self_name or root.node_name())
-        if layer == "corosync":
-            ha_cf = corosync.render_ha_cf(name, profile or "default", directives)
-            conf = corosync.render_corosync_conf(members, name, profile or "default")
-            files = _corosync_files(root, conf, corosync.new_key())
-        else:
-            ha_cf = plan.render_ha_cf(members, own, interface_of, name, profile or "default", directives)
-            files = [_authkeys_file(root, HEADER + render(new_keys()))]
-        initial = _read(root, cib_file, members)
-        cib = plan.first_cib(name, initial.xml.decode(), load_schema(), members)
-    except (PlanError, RootError) as error:
-        raise Failed(str(error), Exit.USAGE) from error
+    root = Root.choose(prefix)
+    if not plan.CLUSTER_NAME.fullmatch(name):
+        raise PlanError(f"invalid cluster name {name!r}: expected up to 64 letters, digits, '-', '_' and '.'")
+    members = tuple(plan.read_node(text) for text in nodes)
+    plan.check_nodes(members)
+    own = _own_node(members, self_name or root.node_name())
+    if layer == "corosync":
+        ha_cf = corosync.render_ha_cf(name, profile or "default", directives)
+        conf = corosync.render_corosync_conf(members, name, profile or "default")
+        files = _corosync_files(root, conf, corosync.new_key())
+    else:
+        ha_cf = plan.render_ha_cf(members, own, interface_of, name, profile or "default", directives)
+        files = [_authkeys_file(root, HEADER + render(new_keys()))]
+    initial = _read(root, cib_file, members)
+    cib = plan.first_cib(name, initial.xml.decode(), load_schema(), members)
     of_directives = parse(ha_cf, "ha.cf").warnings if directives else ()
     for warning in (*of_directives, *initial.warnings):
         terminal.warn(warning)
@@ -192,7 +173,7 @@ def _own_node(members: Sequence[Node], name: str) -> Node:
     own = next((node for node in members if node.name == node_key(name)), None)
     if own is None:
         known = " ".join(node.name for node in members)
-        raise PlanError(f"this node, {name!r}, is not one of {known}: add --self NAME, or run this on one of them")
+        raise PlanError(f"this node, {name!r}, is not one of {known}: ", "add --self NAME, or run this on one of them")
     for address in own.addresses:
         if not is_own_address(address.host):
             raise PlanError(f"{own.name}'s address {address.host} is not this machine's: is this another node?")
@@ -221,10 +202,7 @@ def invite_command(prefix: str | None, output: Path | None) -> None:
 
     Treat it as a password. Its fingerprint is not secret: `ha cluster join` shows it for comparison.
     """
-    try:
-        invitation = _invitation(Root.choose(prefix))
-    except RootError as error:
-        raise Failed(str(error), Exit.USAGE) from error
+    invitation = _invitation(Root.choose(prefix))
     json_answer.add_fields(fingerprint=invitation.fingerprint)
     if output is None:
         json_answer.add_fields(invitation=invitation.to_text())
@@ -233,7 +211,7 @@ def invite_command(prefix: str | None, output: Path | None) -> None:
         try:
             place([NewFile(output.absolute(), invitation.to_text().encode() + b"\n", 0o600)])
         except PlacingError as error:
-            raise Failed(str(error), Exit.CANNOT_CREATE) from error
+            raise ClientError(Exit.CANNOT_CREATE, str(error)) from error
     click.echo(f"fingerprint: {invitation.fingerprint}", err=True)
 
 
@@ -244,17 +222,16 @@ def _invitation(root: Root) -> Invitation:
         if ha_cf.cluster_layer == "corosync":
             return _corosync_invitation(root, ha_cf.cluster)
         return invite(ha_cf.cluster, read_text(root.ha_cf), HEADER + render(config.load_authkeys(root)))
-    except HaCfError as error:
-        raise Failed("\n".join(error.problems), Exit.CONFIGURATION) from error
-    except (AuthKeysError, ConfigError, InvitationError, OSError) as error:
-        raise Failed(str(error), Exit.CONFIGURATION) from error
+    except (AuthKeysError, ConfigError, HaCfError, InvitationError, OSError) as error:
+        raise ClientError(Exit.CONFIGURATION, str(error)) from error
 
 
 def _corosync_invitation(root: Root, name: str) -> Invitation:
     conf = corosync_conf.read(root)
     keyfile = conf.values.get("totem.keyfile", "")
     if keyfile and root.corosync_authkey not in (Path(keyfile), Path(root.prefix + keyfile)):
-        raise InvitationError(f"corosync's key is in {keyfile}: copy that file, corosync.conf and ha.cf to the node")
+        remedy = "copy that file, corosync.conf and ha.cf to the node"
+        raise InvitationError(f"corosync's key is in {keyfile}: ", remedy)
     key = root.corosync_authkey.read_bytes() if os.path.lexists(root.corosync_authkey) else b""
     return invite(name, read_text(root.ha_cf) if root.ha_cf.exists() else COROSYNC_HA_CF, "", conf.text, key)
 
@@ -282,33 +259,29 @@ def join(
     former ha.cf as ha.cf.old. The layer changes at its next start.
     """
     if (file is None) == (host is None):
-        raise Failed("name the file with the invitation, or --from HOST", Exit.USAGE)
+        raise ClientError(Exit.USAGE, "name the file with the invitation, or --from HOST")
+    root = Root.choose(prefix)
+    invitation = read_invitation(_fetch_invitation(host) if host is not None else _read_invitation_file(str(file)))
+    _verify_fingerprint(invitation, fingerprint, by_ssh=host is not None, has_stdin=file != "-")
+    content = invitation.content
+    ha_cf = parse(content.ha_cf, "the invitation's ha.cf")
+    if ha_cf.cluster_layer == "corosync":
+        if is_new or bind:
+            raise PlanError("--new and --bind do not apply on corosync: ", _ADD_TO_COROSYNC)
+        _join_corosync(root, content, self_name, dry_run, force)
+        return
+    name = node_key(self_name or root.node_name())
+    if (name in ha_cf.nodes) == is_new:
+        remedy = "add --self NAME, or use --new for an additional node only"
+        raise PlanError(f"this node is {name!r} and the cluster's nodes are {' '.join(ha_cf.nodes)}: ", remedy)
+    address = plan.read_address(bind) if bind else None
+    if not any(medium.bind_address for medium in ha_cf.media):
+        warn_if_given("--bind", because="on this node's ha.cf: the cluster's has no bindaddr line")
     try:
-        root = Root.choose(prefix)
-        invitation = read_invitation(_fetch_invitation(host) if host is not None else _read_invitation_file(str(file)))
-        _verify_fingerprint(invitation, fingerprint, by_ssh=host is not None, has_stdin=file != "-")
-        content = invitation.content
-        ha_cf = parse(content.ha_cf, "the invitation's ha.cf")
-        if ha_cf.cluster_layer == "corosync":
-            if is_new or bind:
-                raise PlanError(f"--new and --bind do not apply on corosync: {_ADD_TO_COROSYNC}")
-            _join_corosync(root, content, self_name, dry_run, force)
-            return
-        name = node_key(self_name or root.node_name())
-        if (name in ha_cf.nodes) == is_new:
-            raise PlanError(f"this node is {name!r} and the cluster's nodes are {' '.join(ha_cf.nodes)}: add --self "
-                            "NAME, or use --new for an additional node only")  # fmt: skip
-        address = plan.read_address(bind) if bind else None
-        if not any(medium.bind_address for medium in ha_cf.media):
-            warn_if_given("--bind", because="on this node's ha.cf: the cluster's has no bindaddr line")
         ha_cf = host_names.with_addresses(ha_cf, host_names.resolve(root, ha_cf))
-        text = (adapt_to_newcomer if is_new else adapt)(content.ha_cf, ha_cf, address)
-    except InvitationError as error:
-        raise Failed(str(error), Exit.DATA_ERROR) from error
     except HaCfError as error:
-        raise Failed(str(error), Exit.CONFIGURATION) from error
-    except (PlanError, RootError) as error:
-        raise Failed(str(error), Exit.USAGE) from error
+        raise ClientError(Exit.CONFIGURATION, str(error)) from error
+    text = (adapt_to_newcomer if is_new else adapt)(content.ha_cf, ha_cf, address)
     files = [_authkeys_file(root, content.authkeys), *_node_files(root, name, text)]
     changes_layer = not is_new and _is_same_cluster_on_corosync(root, ha_cf)
     _write(root, files, dry_run, force, changes_layer=changes_layer)
@@ -336,9 +309,8 @@ def _join_corosync(root: Root, content: Content, self_name: str | None, dry_run:
     conf, host = content.read_corosync_conf(), node_key(self_name or root.node_name())
     name = conf.find_node(host, is_exact=self_name is not None)
     if name is None:
-        known = " ".join(conf.settings().votes())
-        raise PlanError(f"this node is {host!r} and the cluster's nodes are {known}: add --self NAME, or "
-                        f"{_ADD_TO_COROSYNC}")  # fmt: skip
+        text = f"this node is {host!r} and the cluster's nodes are {' '.join(conf.settings().votes())}: "
+        raise PlanError(text, f"add --self NAME, or {_ADD_TO_COROSYNC}")
     files = _corosync_files(root, content.corosync_conf, content.corosync_key)
     _write(root, [*files, *_node_files(root, name, content.ha_cf)], dry_run, force)
     if not dry_run:
@@ -355,20 +327,20 @@ def _read_invitation_file(file: str) -> str:
     except ConfigError as error:
         raise InvitationError(f"invalid invitation: {error}") from error
     except OSError as error:
-        raise Failed(f"{file} cannot be read: {error}", Exit.NO_INPUT) from error
+        raise ClientError(Exit.NO_INPUT, f"{file} cannot be read: {error}") from error
 
 
 def _fetch_invitation(host: str) -> str:
     if host.startswith("-"):
-        raise Failed(f"invalid host name {host!r}", Exit.USAGE)
+        raise ClientError(Exit.USAGE, f"invalid host name {host!r}")
     try:
         stdin = None if sys.stdin.isatty() else subprocess.DEVNULL
         done = subprocess.run(["ssh", host, "ha", "cluster", "invite"], stdin=stdin,
                               stdout=subprocess.PIPE, text=True, check=False, timeout=SSH_TIMEOUT_S)  # fmt: skip
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise Failed(f"ssh {host}: {error}", Exit.UNAVAILABLE) from error
+        raise ClientError(Exit.UNAVAILABLE, f"ssh {host}: {error}") from error
     if done.returncode:
-        raise Failed(f"ssh {host} ha cluster invite: exit status {done.returncode}", Exit.UNAVAILABLE)
+        raise ClientError(Exit.UNAVAILABLE, f"ssh {host} ha cluster invite: exit status {done.returncode}")
     return done.stdout
 
 
@@ -376,16 +348,16 @@ def _verify_fingerprint(invitation: Invitation, given: str | None, *, by_ssh: bo
     known = invitation.fingerprint
     if given is not None:
         if not same_fingerprint(given, known):
-            raise Failed(f"the invitation's fingerprint is {known}, not {given}: it is a different invitation, or "
-                         "was changed in transit", Exit.DIGEST)  # fmt: skip
+            reason = "it is a different invitation, or was changed in transit"
+            raise ClientError(Exit.DIGEST, f"the invitation's fingerprint is {known}, not {given}: {reason}")
         return
     if by_ssh:
         return
     if not has_stdin or not sys.stdin.isatty():
-        raise Failed(f"the invitation's fingerprint is {known}: if `ha cluster invite` showed the same, add "
-                     f"--fingerprint {known}", Exit.USAGE)  # fmt: skip
+        remedy = f"if `ha cluster invite` showed the same, add --fingerprint {known}"
+        raise ClientError(Exit.USAGE, f"the invitation's fingerprint is {known}: ", remedy)
     if not click.confirm(f"Fingerprint {known}: did `ha cluster invite` show the same?", err=True):
-        raise Failed("nothing was written", Exit.DIGEST)
+        raise ClientError(Exit.DIGEST, "nothing was written")
 
 
 def _authkeys_file(root: Root, keys: str) -> NewFile:
@@ -410,12 +382,12 @@ def _node_files(root: Root, name: str, ha_cf: str) -> list[NewFile]:
 
 
 def _replaced(root: Root, files: list[NewFile], force: bool) -> list[Path]:
-    """Return the existing files that give way to `files`. Raises Failed if another is in the way, and OSError."""
+    """Return the existing files that give way to `files`. Raises ClientError if another is in the way, and OSError."""
     is_corosync = any(file.path == root.corosync_conf for file in files)
     if force and not is_corosync:
-        raise Failed("--force works only for a cluster on corosync", Exit.USAGE)
+        raise ClientError(Exit.USAGE, "--force works only for a cluster on corosync")
     if force and holder(root.run_dir / "rmd.pid") is not None:
-        raise Failed("this node is running; nothing was written. Stop it first: ha cluster stop", Exit.EXISTS)
+        raise ClientError(Exit.EXISTS, "this node is running; nothing was written. ", "Stop it first: ha cluster stop")
     existing = in_the_way(files)
     cib = [path for path in [root.cib_dir / "cib.xml"] if path.exists()]
     if force:
@@ -426,8 +398,8 @@ def _replaced(root: Root, files: list[NewFile], force: bool) -> list[Path]:
         taken = {*existing, *cib} - set(replaced)  # an old CIB with a higher version would replace the cluster's
     if taken:
         remedy = "add --force, which keeps the CIB" if is_corosync and not force else "move these files away first"
-        raise Failed(f"there is a cluster here already: {', '.join(map(str, sorted(taken)))}; nothing was written. "
-                     f"To replace it, {remedy}", Exit.EXISTS)  # fmt: skip
+        text = f"there is a cluster here already: {', '.join(map(str, sorted(taken)))}; nothing was written. "
+        raise ClientError(Exit.EXISTS, text, f"To replace it, {remedy}")
     return replaced
 
 
@@ -435,8 +407,8 @@ def _write(root: Root, files: list[NewFile], dry_run: bool, force: bool, *, chan
     try:
         replaced = in_the_way(files) if changes_layer else _replaced(root, files, force)
     except OSError as error:
-        raise Failed(f"{error.filename}: {error.strerror}: run as root, or give --root a directory of your own",
-                     Exit.CANNOT_CREATE) from error  # fmt: skip
+        remedy = "run as root, or give --root a directory of your own"
+        raise ClientError(Exit.CANNOT_CREATE, f"{error.filename}: {error.strerror}: ", remedy) from error
     json_answer.add_fields(files=[str(file.path) for file in files])
     if dry_run:
         for file in files:
@@ -449,8 +421,8 @@ def _write(root: Root, files: list[NewFile], dry_run: bool, force: bool, *, chan
             cut_keys.forget(root)
         kept = place_instead(files, replaced)
     except (DirectoryError, PlacingError) as error:
-        raise Failed(str(error), Exit.CANNOT_CREATE) from error
+        raise ClientError(Exit.CANNOT_CREATE, str(error)) from error
     except OSError as error:
-        raise Failed(f"{error.filename}: {error.strerror}; nothing was written", Exit.CANNOT_CREATE) from error
+        raise ClientError(Exit.CANNOT_CREATE, f"{error.filename}: {error.strerror}; nothing was written") from error
     for file in files:
         click.echo(f"wrote {file.path}" + (f"; the former file is {kept[file.path]}" if file.path in kept else ""))

@@ -3,25 +3,26 @@
 
 from __future__ import annotations
 
-import sys
 from pathlib import Path
 
 import click
 
 from ha.admin import keys as key_file
-from ha.admin.kit.node_lock import require_root
+from ha.admin import lifecycle
+from ha.admin.kit.lock import cluster_lock
+from ha.admin.kit.progress import unfinished
+from ha.admin.kit.server import require_root
+from ha.admin.kit.shell import Shell
 from ha.admin.rotation.node import Node
-from ha.admin.rotation.requests import SERVER
 from ha.admin.rotation.steps import CorosyncRotation, Rotation
 from ha.admin.setup.keys import GENERATED, HEADER, new_keys
 from ha.cli.ha.conventions import Verbs, examples, output_option, root_option, warn_if_given
-from ha.cli.ha.failure import repeatable
 from ha.cli.ha.remote_node import show_new_key
+from ha.cli.ha.server import add_verbs_of_0_3_0
 from ha.cli.render import json_answer, terminal
 from ha.client import remote_nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import Shell
 from ha.client.source.cluster_layer import CHANGING_KEYS, is_corosync, refuse_on_corosync
 from ha.client.source.workers import require_running_cluster
 from ha.heartbeat.model.authkeys import LEGACY, Method, render
@@ -62,7 +63,14 @@ def rotate(method: Method | None, dry_run: bool, root: Root) -> None:
     """
     require_running_cluster("ha keys rotate")
     require_root(root)
-    shell, nodes = Shell(root, root.node_name()), Node(root).all_nodes()
+    shell, active = Shell(root, root.node_name()), lifecycle.active_nodes(root)
+    with cluster_lock(shell, "ha keys rotate", dry_run=dry_run) as lock:
+        lock.check(active)  # first, because a roll may be why a node is away
+        lock.require_free(nodes := Node(root).all_nodes())
+        _rotate(root, shell, nodes, method, dry_run)
+
+
+def _rotate(root: Root, shell: Shell, nodes: list[str], method: Method | None, dry_run: bool) -> None:
     rotation: Rotation | CorosyncRotation
     with terminal.progress("checking all nodes"):
         if is_corosync(root):
@@ -76,16 +84,12 @@ def rotate(method: Method | None, dry_run: bool, root: Root) -> None:
     if dry_run:
         terminal.line(f"{key} would replace all others on {', '.join(nodes)}")
         return
-    with repeatable("The former key is still valid"), terminal.progress("changing the key"):
+    with unfinished(lambda: "The former key is still valid. "), terminal.progress("changing the key"):
         rotation.run(terminal.line)
     terminal.line(f"{key} has replaced all others on {', '.join(nodes)}")
 
 
-@keys.command(SERVER[-1], hidden=True, epilog=examples(f"ha {' '.join(SERVER)}"))
-@root_option
-def serve_rotation(root: Root) -> None:
-    """Serve one request of rotate, from standard input."""
-    terminal.print_file(Node(root).answer(sys.stdin.buffer.read()))
+add_verbs_of_0_3_0(keys)
 
 
 @keys.command(epilog=examples("ha keys generate"))
@@ -105,7 +109,8 @@ def generate(method: Method, output: str | None, force: bool, dry_run: bool, roo
         refuse_on_corosync(root, CHANGING_KEYS)
     path = Path(output) if output else root.authkeys
     if path.exists() and not force:
-        raise ClientError(Exit.EXISTS, f"{path} exists already: `ha keys add` adds a key to it, --force replaces it")
+        remedy = "`ha keys add` adds a key to it, --force replaces it"
+        raise ClientError(Exit.EXISTS, f"{path} exists already: ", remedy)
     if dry_run:
         terminal.line(f"{path} would be written, with one new key ({method})")
         return

@@ -8,12 +8,12 @@ from pathlib import Path
 import click
 
 from ha.admin import lifecycle
-from ha.apphbd.model import PLAYGROUND_MARKER
+from ha.admin.kit.shell import playground_folder
 from ha.cli.ha.changing import show_actions, show_result, waiting
 from ha.cli.ha.conventions import Mode, change_options, examples, root_option
 from ha.cli.render import terminal
 from ha.cli.render.change_fields import record_plan
-from ha.client.errors import ClientError
+from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
 from ha.client.source.workers import require_running_cluster
 from ha.client.status.reading import disk_warnings
@@ -30,31 +30,18 @@ class Playground:
         self._folder = folder
 
     def start(self, node: str) -> None:
-        self._switch(f"on {node}")
+        try:
+            control.order(layout.load(self._folder), f"on {node}")
+        except PlaygroundError as error:
+            raise ClientError(Exit.UNAVAILABLE, str(error)) from error
 
     def stop(self, node: str) -> None:
         lifecycle.stop_local(Root.choose(self._folder / node))
 
-    def power_cycle(self, node: str) -> None:
-        self._switch(f"off {node}")
-        self._switch(f"on {node}")
-
-    def _switch(self, command: str) -> None:
-        try:
-            control.order(layout.load(self._folder), command)
-        except PlaygroundError as error:
-            raise ClientError(Exit.UNAVAILABLE, str(error)) from error
-
-
-def playground_of(root: Root) -> Playground | None:
-    """Return the playground to which the node belongs, if any."""
-    folder = Path(root.prefix).parent
-    is_playground = root.path(PLAYGROUND_MARKER).exists() and (folder / "playground.json").exists()
-    return Playground(folder) if is_playground else None
-
 
 def _machines(root: Root) -> lifecycle.Machines:
-    return playground_of(root) or lifecycle.Hosts(root)
+    folder = playground_folder(root)
+    return lifecycle.Hosts(root) if folder is None else Playground(folder)
 
 
 @click.command(epilog=examples("ha cluster start", "ha cluster start --all"))
@@ -95,9 +82,8 @@ def stop(everywhere: bool, mode: Mode, root: Root) -> None:
     own = root.node_name()
     if not lifecycle.is_running(root):
         if everywhere:
-            raise ClientError(
-                Exit.NOT_CONNECTED, f"the cluster does not run on {own}; run this on a node where it does"
-            )
+            remedy = "run this on a node where it does"
+            raise ClientError(Exit.NOT_CONNECTED, f"the cluster does not run on {own}", remedy)
         terminal.line(f"the cluster does not run on {own}")
         return
     has_crm = not haresources_mode(root)
@@ -126,8 +112,8 @@ def _stop_others(root: Root, mode: Mode, has_crm: bool) -> None:
                 result = lifecycle.stop_all_resources(root, timeout_s=mode.timeout_s, on_progress=on_progress)
             show_result(result)
         except ClientError as error:
-            remedy = f"no node was stopped. To end their standby, run: ha node online {' '.join(listed)}"
-            raise ClientError(error.code, f"{error}\n{remedy}") from error
+            remedy = f"To end their standby, run: ha node online {' '.join(listed)}"
+            raise caused_by([error], f"{error}\nno node was stopped. ", remedy) from error
     with terminal.progress("stopping the other nodes"):
         stopped = lifecycle.stop_others(root, _machines(root), timeout_s=mode.timeout_s)
     if stopped:

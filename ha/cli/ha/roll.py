@@ -9,20 +9,21 @@ from collections.abc import Callable
 
 import click
 
-from ha.admin.roll import finishing
+from ha.admin.kit.lock import cluster_lock
+from ha.admin.kit.progress import unfinished
+from ha.admin.kit.shell import Shell
 from ha.admin.roll.cluster import LiveCluster
+from ha.admin.roll.handover import COMMAND, Handover
 from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.job import Job
 from ha.admin.roll.run import Roll, RollPlan
-from ha.admin.roll.turn import Event, Turns
+from ha.admin.roll.steps import Event, Steps
 from ha.cli.ha.applying import ask_to_go_ahead
-from ha.cli.ha.conventions import Duration, examples, root_option
-from ha.cli.ha.lifecycle import playground_of
+from ha.cli.ha.conventions import Duration, UsageError, examples, root_option
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Styled
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import Shell
 from ha.client.source.roll_record import ABANDON
 from ha.client.source.workers import require_running_cluster
 from ha.rmd.io.mode import haresources_mode
@@ -60,18 +61,18 @@ def roll(
     if reboot and in_place:
         raise click.UsageError("--in-place excludes --reboot, which would stop the resources on the node")
     if abandon and (reboot or in_place or ready or accept_problems or command):
-        raise click.UsageError("--abandon only forgets an unfinished roll: give it alone")
+        raise UsageError("--abandon only forgets an unfinished roll: ", "give it alone")
     if command and not command[0].strip():
         raise click.UsageError("COMMAND is empty, as from an unset shell variable")
     require_running_cluster("ha cluster roll")
     if haresources_mode(root):
-        raise ClientError(Exit.UNIMPLEMENTED, "a roll needs the CRM; with haresources, use hb_standby for each node")
+        raise ClientError(Exit.UNIMPLEMENTED, "a roll needs the CRM", "with haresources, use hb_standby for each node")
     job = Job(command, reboot, in_place, ready or "", timeout)
     cluster, shell = LiveCluster(root), Shell(root, root.node_name())
-    hosts = _hosts(root, shell, job)
-    whole = Roll(cluster, hosts, finishing.Finisher(root, shell))
+    hosts = Hosts(shell, timeout)
     cluster.online()  # on a machine without a cluster, this fails before the lock is created
-    with hosts.locked():
+    with cluster_lock(shell, COMMAND) as lock:
+        whole = Roll(cluster, hosts, Handover(shell), lock)
         if abandon:
             _abandon(whole, dry_run)
             return
@@ -82,20 +83,7 @@ def roll(
         if asks:
             ask_to_go_ahead(f"{'reboots' if reboot else 'rolls'} {', '.join(plan.order)}")
         if not dry_run:
-            _run(whole, plan, lambda report: Turns(job, cluster, hosts, report), accept_problems)
-
-
-@click.command(finishing.SERVER[-1], hidden=True, epilog=examples(f"ha {' '.join(finishing.SERVER)}"))
-@root_option
-def finish_roll(root: Root) -> None:
-    """Roll the node on which `ha cluster roll` runs, by its request on standard input."""
-
-    def take(request: finishing.Request, report: Callable[[Event], None]) -> None:
-        hosts = _hosts(root, Shell(root, root.node_name()), request.job)
-        with hosts.locked():
-            Turns(request.job, LiveCluster(root), hosts, report).take(request.node)
-
-    finishing.serve(sys.stdin.buffer.read(), take)
+            _run(whole, plan, lambda report: Steps(job, cluster, hosts, report), accept_problems)
 
 
 def _can_ask() -> bool:
@@ -106,11 +94,6 @@ def _can_ask() -> bool:
         return os.tcgetpgrp(sys.stdin.fileno()) == os.getpgrp()  # a read would stop a job in the background
     except OSError:  # not the controlling terminal, so job control does not apply
         return True
-
-
-def _hosts(root: Root, shell: Shell, job: Job) -> Hosts:
-    playground = playground_of(root)
-    return Hosts(root, shell, job.timeout_s, playground.power_cycle if playground else None)
 
 
 def _abandon(whole: Roll, dry_run: bool) -> None:
@@ -124,7 +107,7 @@ def _abandon(whole: Roll, dry_run: bool) -> None:
 
 def _show_plan(plan: RollPlan, own: str, *, with_steps: bool) -> None:
     job = plan.job
-    json_answer.add_fields(order=plan.order, done=plan.record.done, finisher=plan.finisher, finished=False)
+    json_answer.add_fields(order=plan.order, done=plan.record.done, finisher=plan.successor, finished=False)
     for warning in plan.warnings:
         terminal.warn(warning)
     if plan.record.done:
@@ -141,11 +124,11 @@ def _show_plan(plan: RollPlan, own: str, *, with_steps: bool) -> None:
     terminal.line(f"For each of {', '.join(plan.order) or 'no nodes'}, in this order, the roll would:")
     for number, step in enumerate((text for text, is_taken in steps.items() if is_taken), 1):
         terminal.line(f"{number}. {step}", indent=2)
-    if plan.finisher:
-        terminal.line(f"{plan.finisher} would take these steps for {own}.")
+    if plan.successor:
+        terminal.line(f"{plan.successor} would take these steps for {own}.")
 
 
-def _run(whole: Roll, plan: RollPlan, turns: Callable[[Callable[[Event], None]], Turns], accept_problems: bool) -> None:
+def _run(whole: Roll, plan: RollPlan, steps: Callable[[Callable[[Event], None]], Steps], accept_problems: bool) -> None:
     done = list(plan.record.done)
 
     def report(event: Event) -> None:
@@ -157,15 +140,11 @@ def _run(whole: Roll, plan: RollPlan, turns: Callable[[Callable[[Event], None]],
             done.append(event.node)
             json_answer.add_fields(done=done)
 
-    try:
-        is_finished = whole.run(plan, turns(report), report, accept_problems=accept_problems)
-    except (ClientError, KeyboardInterrupt) as error:
-        code, text = (error.code, str(error)) if isinstance(error, ClientError) else (Exit.ERROR, "interrupted")
-        left = ", ".join(name for name in plan.order if name not in done)
-        way_out = f"To continue, run the same command again. To give up, run: {ABANDON}"
-        raise ClientError(code, f"{text}\nNot done: {left}. {way_out}") from error
+    way_out = f"To continue, run the same command again. To give up, run: {ABANDON}"
+    with unfinished(lambda: f"Not done: {', '.join(name for name in plan.order if name not in done)}. ", way_out):
+        is_finished = whole.run(plan, steps(report), report, accept_problems=accept_problems)
     json_answer.add_fields(finished=is_finished)
     if is_finished:
         terminal.line("All nodes are done.")
     else:
-        terminal.line(f"This machine reboots now, and {plan.finisher} finishes the roll. For the outcome: ha status")
+        terminal.line(f"This machine reboots now, and {plan.successor} finishes the roll. For the outcome: ha status")

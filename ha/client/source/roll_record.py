@@ -19,12 +19,14 @@ ATTRIBUTE = "#roll"
 ABANDON = "ha cluster roll --abandon"
 
 
-class Turn(msgspec.Struct, frozen=True, omit_defaults=True):
+class NodeProgress(msgspec.Struct, frozen=True, omit_defaults=True):
     """The progress on the node that is being rolled."""
 
     node: str
-    known: tuple[str, ...] = ()
-    """The fingerprints of the problems that existed before."""
+    problems: tuple[str, ...] = ()
+    """Short digests of the problems that existed before. Release 0.3.0 drops them when it writes the record."""
+    sentences: tuple[str, ...] = msgspec.field(default=(), name="known")
+    """The same as release 0.3.0 makes them."""
     ends_standby: bool = False
     """The node's standby is the roll's, and not the operator's."""
     step: Literal["command", "restart", "return"] = "command"
@@ -41,9 +43,13 @@ class Record(msgspec.Struct, frozen=True, omit_defaults=True):
     serial: int = 0
     """Counts the writes. After an interrupted write, the copy with the highest number is valid."""
     done: tuple[str, ...] = ()
-    turn: Turn | None = None
+    current: NodeProgress | None = msgspec.field(default=None, name="turn")
     failure: str = ""
     """Why the roll has stopped. It is empty while the roll runs, and after it was killed."""
+
+    @property
+    def turn(self) -> NodeProgress | None:
+        return self.current
 
     def to_text(self) -> str:
         return msgspec.json.encode(self).decode()

@@ -23,7 +23,7 @@ def roll(cluster, node, *arguments):
     return cluster.run(node, "ha", "cluster", "roll", *arguments, check=False, timeout_s=180)
 
 
-def test_the_last_nodes_failure_is_reported_and_its_turn_can_be_repeated():
+def test_the_last_nodes_failure_is_reported_and_its_steps_can_be_repeated():
     with running(2, "vm") as cluster:
         cluster.add_recorder("web")
         broken = cluster.layout.root("n1").path("/broken")
@@ -63,7 +63,7 @@ def test_a_roll_asks_on_a_terminal_unless_a_program_calls_it():
         assert on_terminal("--yes") == on_terminal("--output-as", "json") == (False, True)
 
 
-@pytest.mark.release  # The gate tests the locks in tests/unit/roll.
+@pytest.mark.release  # The gate tests the lock in tests/unit/admin.
 def test_no_roll_begins_beside_another_or_beside_its_command():
     with running(2, "vm") as cluster:
         gate, begun = cluster.folder / "gate", cluster.folder / "begun"
@@ -72,7 +72,7 @@ def test_no_roll_begins_beside_another_or_beside_its_command():
         with subprocess.Popen(command, env=control.environment(cluster.layout, "n1"), process_group=0) as first:
             wait_for(begun.exists, "the command", 60)
             for node in ("n1", "n2"):
-                assert "another roll is running on n1" in roll(cluster, node).stderr
+                assert f"`ha cluster roll` is running on n1 (pid {first.pid}," in roll(cluster, node).stderr
             os.killpg(first.pid, signal.SIGTERM)
         assert "still runs on n2" in roll(cluster, "n1").stderr
         gate.write_text("")

@@ -12,13 +12,15 @@ from ha import __version__
 from ha.admin.adoption import maintenance, model, readiness
 from ha.admin.adoption.model import OTHER, Membership, NodeReport, NodeState
 from ha.admin.adoption.move import Move
+from ha.admin.adoption.sbd.facts import SbdFacts
 from ha.admin.adoption.survey import survey
-from ha.admin.adoption.tools import parsed, view
-from ha.admin.kit.peers import Peers, Reply
-from ha.admin.sbd_move import SbdFacts
+from ha.admin.kit.cib_text import parsed, view
+from ha.admin.kit.lock import cluster_lock
+from ha.admin.kit.peers import Peers, on_each
+from ha.admin.kit.server import Reply
+from ha.admin.kit.shell import Shell
 from ha.client.errors import ClientError
 from ha.client.plan.prediction import predict, step_of
-from ha.client.process.remote_shell import Shell
 from ha.client.source.file import CibFile
 from ha.pe.core.engine import decide_on
 from ha.pe.simulate.edited_cib import EditedCib
@@ -86,13 +88,14 @@ class FakeCluster:
         return parsed(self.path.read_bytes())
 
     def survey(self, target, on="n1"):
-        return survey(_Peers(self, on), target)
+        with cluster_lock(Shell(Root(""), on), "", dry_run=True) as lock:
+            return survey(FakePeers(self, on), lock, target)
 
     def move(self, target, on="n1"):
         tools = {each: _Tools(self, on, each) for each in OTHER}
         found = self.survey(target, on)
         assert not found.is_blocked, found.concerns
-        return Move(found, _Peers(self, on), tools, report=print, timeout_s=0).run()
+        return Move(found, FakePeers(self, on), tools, report=print, timeout_s=0).run()
 
     def note(self, change):
         if self.killed_after is not None and len(self.changes) >= self.killed_after:
@@ -157,18 +160,18 @@ def plan_of(cib):
     return [step for each in graph.iterfind("synapse/action_set/*") if (step := step_of(each, 1))]
 
 
-class _Peers(Peers):
+class FakePeers(Peers):
     def __init__(self, cluster, own):
-        super().__init__(Shell(Root(""), own), (), timeout_s=0)
+        super().__init__(Shell(Root(""), own), "adoption")
         self._cluster = cluster
 
-    def ask_each(self, requests, kind):
+    def send(self, request, nodes):
         """Ask one node at a time, so that a kill always has the same effect."""
-        answers, failures = {}, []
-        for node, request in requests.items():
-            answer, failure = super().ask_each({node: request}, kind)
-            answers, failures = answers | answer, failures + failure
-        return answers, failures
+        failures = {}
+        for node in nodes:
+            failures |= on_each(lambda name: self.ask(name, request, object), [node])[1]
+        for failure in failures.values():
+            raise failure
 
     def _exchange(self, node, data):
         answer = self._cluster.serve(node, msgspec.json.decode(data, type=model.Request))

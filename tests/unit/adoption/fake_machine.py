@@ -31,7 +31,7 @@ class FakeMachine:
         return file
 
     def answer(self, data):
-        return node.answer(self.root, self, data)
+        return node.Node(self.root, self).answer(data)
 
     @property
     def provider(self):
@@ -66,7 +66,7 @@ class FakeMachine:
         assert timeout_s is None or verb not in ("start", "stop"), "a manager may take any time"
         match verb:
             case "list-jobs":
-                return b"7 pacemaker.service stop running\n" if self.is_stopping else b""
+                return "7 pacemaker.service stop running\n" if self.is_stopping else ""
             case "start" if self.cannot_start:
                 self.is_retrying = True
                 raise ClientError(Exit.ERROR, "'systemctl start' failed")
@@ -86,4 +86,4 @@ class FakeMachine:
                 assert verb == "daemon-reload"
                 files = self.root.path("/run/systemd/system").glob("*.d/*.conf")
                 self.drop_ins = {f"{each.parent.name}/{each.stem}": each.read_text() for each in files}
-        return b""
+        return ""

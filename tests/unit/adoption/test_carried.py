@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from ha.admin.adoption import carried, leftovers
 from ha.admin.adoption.model import Carried
-from ha.admin.adoption.tools import parsed, view
+from ha.admin.kit.cib_text import parsed, view
 from ha.lrm.model.units import drop_ins
 from ha.root import Root
 from ha.runner import secrets

@@ -6,8 +6,8 @@ from msgspec.structs import replace
 
 from ha.admin.adoption import differences, dlm, node_check
 from ha.admin.adoption.model import NodeReport
-from ha.admin.adoption.tools import parsed, view
-from ha.admin.sbd_move import SbdFacts
+from ha.admin.adoption.sbd.facts import SbdFacts
+from ha.admin.kit.cib_text import parsed, view
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.root import Root
 from tests.unit.adoption.fake_cluster import CIB, MEMBERSHIP, NODES, idle_cib, with_options

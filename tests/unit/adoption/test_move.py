@@ -7,7 +7,7 @@ import pytest
 from lxml import etree
 
 from ha.admin.adoption import maintenance, readiness
-from ha.admin.adoption.tools import view
+from ha.admin.kit.cib_text import view
 from ha.client.errors import ClientError
 from tests.unit.adoption.fake_cluster import NODES, FakeCluster, Killed, idle_cib, with_options
 
@@ -108,6 +108,7 @@ def test_a_node_without_pacemaker_blocks_a_new_move(tmp_path, node, manager):
     cluster.managers[node] = manager
     (concern,) = cluster.survey("Heartbeat").concerns
     assert (concern.blocks, concern.text) == (True, f"these nodes are not online under Pacemaker: {node}")
+    assert (concern.subjects, concern.id) == ((node,), f"node-offline:{node}")
     assert not cluster.changes
 
 

@@ -33,7 +33,7 @@ def cib(maintenance="true", admin_epoch=1, epoch=9):
 
 
 def ask(machine, request, kind=object):
-    return Peers(FakeShell({"n1": machine}), ("serve-move",), 0).ask("n1", request, kind)
+    return Peers(FakeShell({"n1": machine}), "adoption").ask("n1", request, kind)
 
 
 def state_of(machine):
@@ -122,7 +122,7 @@ def test_a_request_waits_for_the_stop_of_an_interrupted_move(machine):
 
 def test_a_request_excludes_others_until_it_has_ended(machine):
     def is_locked():
-        descriptor = os.open(machine.root.run_dir, os.O_RDONLY)
+        descriptor = os.open(machine.root.config_dir, os.O_RDONLY)
         try:
             fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except BlockingIOError:
@@ -132,6 +132,7 @@ def test_a_request_excludes_others_until_it_has_ended(machine):
         return False
 
     seen = []
+    machine.root.config_dir.mkdir(parents=True)
     machine.cib_xml.unlink()
     machine.clock.after(1, lambda: seen.append(is_locked()))
     with pytest.raises(ClientError):
@@ -145,10 +146,24 @@ def test_a_reboot_keeps_the_record_without_the_carried_status(machine):
     assert state_of(machine).record == replace(RECORD, carried=None)
 
 
+def test_the_record_of_release_0_3_0_is_read_and_written_unchanged(machine):
+    stored = (
+        '{"boot_id":"first","record":{"serial":1,"nodes":["n1","n2"],"was_in_maintenance":false,"maintenance_text":null,'
+        '"epochs":[1,9],"running":{},"connections":[],'
+        '"carried":{"at_s":1,"tickets":{},"remote_attributes":{},"standby":{"n1":true}}}}'
+    )
+    machine.write("/run/heartbeat/boot_id", "first")
+    file = machine.write("/var/lib/heartbeat/move.json", stored)
+    assert state_of(machine).record == RECORD
+    ask(machine, Store(RECORD))
+    assert file.read_text() == stored
+
+
 def test_a_damaged_record_is_reported_with_its_remedy(machine):
     machine.write("/var/lib/heartbeat/move.json", "{")
-    with pytest.raises(ClientError, match=r"move\.json is damaged.*Remove it"):
+    with pytest.raises(ClientError, match=r"move\.json is damaged.*Remove it") as failure:
         state_of(machine)
+    assert failure.value.remedy == "Remove it; every node has a copy"
 
 
 def test_the_state_has_the_newest_cib_of_an_earlier_run_and_the_start_state(machine):
@@ -221,7 +236,7 @@ def test_only_a_stopped_connection_is_tried(machine):
 
 def test_a_node_in_a_root_directory_serves_nothing(tmp_path):
     root = Root(str(tmp_path))
-    assert "only a machine's own node" in node.answer(root, node.Machine(root), msgspec.json.encode(Store(RECORD)))
+    assert "only a machine's own node" in node.Node(root).answer(msgspec.json.encode(Store(RECORD)))
     assert not any(tmp_path.iterdir())
 
 
@@ -275,7 +290,7 @@ def test_a_remote_node_that_refuses_the_key_keeps_the_cluster_in_maintenance(tmp
         each.has_wrong_key = True
     with pytest.raises(ClientError, match="cannot connect to the remote node r1"):
         cluster.move("Heartbeat")
-    assert maintenance.is_on(cluster.cib, None) and not maintenance.has_holds(cluster.cib)
+    assert maintenance.is_on(cluster.cib, None) and not maintenance.has_overrides(cluster.cib)
 
 
 def test_a_nodes_start_state_does_not_put_it_into_standby(tmp_path):

@@ -5,7 +5,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.admin.adoption import node_check, outages
-from ha.admin.adoption.tools import parsed, view
+from ha.admin.kit.cib_text import parsed, view
 from ha.client.check import cib_findings
 from ha.root import Root
 from tests.unit.adoption.fake_cluster import CIB, MEMBERSHIP, with_options

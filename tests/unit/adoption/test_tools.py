@@ -5,8 +5,10 @@ import pytest
 from lxml import etree
 
 from ha.admin.adoption import readiness
-from ha.admin.adoption.tools import Tools, parsed, run, view
+from ha.admin.adoption.tools import Tools
 from ha.admin.command_names import SBIN
+from ha.admin.kit.cib_text import parsed, view
+from ha.admin.kit.programs import run
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.root import Root

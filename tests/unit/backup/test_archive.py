@@ -35,7 +35,7 @@ def test_format_1_is_read_whole(tmp_path):
 @pytest.mark.parametrize(("data", "cause"), [
     (b"", "not written by"),
     (b"BZh91AY&SY\xff", "not written by"),
-    (cib().encode(), "init --cib"),
+    (cib().encode(), "init NAME .* --cib FILE"),
     (format_1()[:-9], "truncated"),
     (format_1().replace(b"a2V5", b"a2V6"), "damaged"),
     (format_1().replace(b"backup 1", b"backup 2"), "format 2"),

@@ -55,6 +55,15 @@ def test_a_destruction_can_be_interrupted_anywhere(tmp_path):
     assert at > 40
 
 
+def test_a_destruction_that_release_0_3_0_has_begun_is_finished(old):
+    for name, root in old.roots.items():
+        record = f'"node":"{name}","cluster":"","layer":"heartbeat","nodes":["n1","n2","n3"],"backups":["n1:/saved"]'
+        old.write(name, "/var/lib/heartbeat/destroying.json", f"{{{record}}}")
+        root.ha_cf.unlink()
+    assert old.shell.servers["n1"].known_nodes() == list(NAMES)
+    assert old.destroy().backups == ["n1:/saved"] and not old.files()
+
+
 def test_only_the_clusters_files_go_and_the_backup_brings_them_back(old):
     kept = [old.write("n2", path, "") for path in ("/etc/ha.d/shellfuncs", "/etc/default/sbd", "/srv/agents/own")]
     before = old.settings()

@@ -7,10 +7,11 @@ from functools import partial
 from itertools import count
 from pathlib import Path
 
+import msgspec
 import pytest
 from click.testing import CliRunner
 
-from ha.admin.backup import addresses, archive, saving, stored_state
+from ha.admin.backup import addresses, archive, requests, saving, stored_state
 from ha.ccm.msg import NodeList
 from ha.cli.ha.cluster import cluster
 from ha.client.errors import ClientError
@@ -42,6 +43,13 @@ def test_a_node_that_was_added_later_is_restored_with_the_node_list(old, new):
     new.restore(saving.collect(old.shell))
     for state in map(stored_state.membership, new.roots.values()):
         assert state.nodes == nodes and state.promised > stored_state.membership(old.roots["n2"]).promised
+
+
+def test_the_requests_have_the_names_of_release_0_3_0(old):
+    backup = saving.collect(old.shell)
+    part = requests.NodeBackup("id", "n1", backup.cluster, backup.copies["n1"])
+    assert set(msgspec.to_builtins(requests.Inspect(True, part))) == {"type", "parcel", "seeks_original"}
+    assert set(msgspec.to_builtins(requests.Write(part))) == {"type", "parcel"}
 
 
 def test_a_backup_needs_every_node(old):

@@ -5,10 +5,15 @@ import os
 import sys
 
 import pytest
+from click.testing import CliRunner
 
-from ha.admin.kit.peers import Peers, Reply, require_reachable
+from ha.admin import SERVERS
+from ha.admin.kit.peers import Peers, require_reachable
+from ha.admin.kit.server import Reply
+from ha.admin.kit.shell import Shell
+from ha.cli.ha.root_group import main
 from ha.client.errors import ClientError
-from ha.client.process.remote_shell import Shell
+from ha.client.exit_codes import Exit
 from ha.root import Root
 
 LIKE_SSH = '[ "$1" = n2 ] || { echo "no route" >&2; exit 255; }; shift; exec sh -c "$*"'
@@ -42,6 +47,18 @@ def test_every_unreachable_node_is_named(shell):
         require_reachable(shell, ["n2", "n3", "n4"])
 
 
-def test_a_node_without_the_verb_has_to_be_upgraded(shell):
+def test_a_node_without_the_verb_has_to_be_upgraded(shell, short_path, monkeypatch):
+    (short_path / "ha").write_text("#!/bin/sh\necho \"Error: No such command '$2'.\" >&2; exit 2")
+    (short_path / "ha").chmod(0o755)
+    monkeypatch.setenv("PATH", str(short_path), prepend=os.pathsep)
     with pytest.raises(ClientError, match="n2 has an earlier release"):
-        Peers(shell, ("keys", "of-a-later-release"), 60).ask("n2", Reply(), object)
+        Peers(shell, "of-a-later-release").ask("n2", Reply(), object)
+
+
+@pytest.mark.parametrize(
+    "verb", ["cluster serve-move", "cluster serve-backup", "cluster finish-roll", "keys serve-rotation"]
+    + [f"cluster serve {name}" for name in SERVERS],
+)  # fmt: skip
+def test_each_hidden_verb_has_its_server(short_path, verb):
+    result = CliRunner().invoke(main, [*verb.split(), "--root", str(short_path)], input="[]")
+    assert result.exit_code == Exit.PROTOCOL and "invalid request" in result.output

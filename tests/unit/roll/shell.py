@@ -27,6 +27,7 @@ class FakeShell:
 
     def __init__(self, folder):
         self.roots = {name: Root(str(folder / name)) for name in ("n1", "n2", "n3")}
+        self.root = self.roots["n1"]
         for root in self.roots.values():
             root.run_dir.mkdir(parents=True)
             root.path("/calls").touch()

@@ -5,13 +5,14 @@ import pytest
 from msgspec.structs import replace
 
 from ha.admin.roll.cluster import LiveCluster
+from ha.admin.roll.problems import new_problems, with_problems
 from ha.attrd.msg import UpdateAttribute, Updated
 from ha.client import nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import commit
 from ha.client.source import idle
-from ha.client.source.roll_record import ATTRIBUTE, Record
+from ha.client.source.roll_record import ATTRIBUTE, NodeProgress, Record
 from tests.unit.fake_node import named_root, running_node
 from tests.unit.pe.small_cib import absent, cib, primitive, running
 
@@ -115,8 +116,20 @@ def test_a_damaged_record_is_forgotten_even_on_an_offline_node(node, cluster):
 def test_the_roll_itself_is_no_problem(on_file):
     failed = replace(RECORD, failure="stopped at n1").to_text().replace('"', "&quot;")
     problems = on_file(lost=["n3"]).problems()
-    assert any("n3" in each for each in problems)
-    assert on_file(lost=["n3"], transient={"n1": {ATTRIBUTE: failed}}).problems() == problems
+    assert any("n3" in each.subjects for each in problems)
+    with_roll = on_file(lost=["n3"], transient={"n1": {ATTRIBUTE: failed}}).problems()
+    assert [each.id for each in with_roll] == [each.id for each in problems]
+
+
+def test_one_more_missing_instance_is_a_new_problem(on_file):
+    def with_instances_on(*names):
+        resources = f'<clone id="all">{primitive("web")}</clone>'
+        return on_file(resources=resources, history=[running("web", name) for name in names]).problems()
+
+    names = ["n1", "n2", "n3"]
+    progress = with_problems(NodeProgress("n1"), with_instances_on("n1", "N2"), names)
+    assert not new_problems(progress, with_instances_on("n1", "n3"), names)
+    assert len(new_problems(progress, with_instances_on("n1"), names)) == 1
 
 
 def test_an_outage_is_an_enabled_service_that_runs_or_is_promoted_nowhere(on_file):
@@ -125,7 +138,7 @@ def test_an_outage_is_an_enabled_service_that_runs_or_is_promoted_nowhere(on_fil
         + f'<clone id="db">{PROMOTABLE}{primitive("pg")}</clone><primitive id="f" class="stonith" type="fence_dummy"/>'
     )  # fmt: skip
     cluster = on_file(resources=resources, history=[running("up", "n1"), running("pg", "n1")])
-    assert sorted(cluster.outages()) == ["down is not running", "no instance of db is promoted"]
+    assert sorted(each.id for each in cluster.outages()) == ["not-promoted:db", "resource-not-running:down"]
 
 
 def test_a_rehearsal_names_only_the_nodes_that_a_service_needs(on_file):

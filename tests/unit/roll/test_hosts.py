@@ -7,10 +7,12 @@ import os
 
 import pytest
 
-from ha.admin.roll.hosts import FOLDER, OUTPUT, Hosts
+from ha.admin.kit.lock import FOLDER, OUTPUT, cluster_lock
+from ha.admin.kit.shell import CONNECTION_LOST
+from ha.admin.roll.hosts import Hosts
+from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import CONNECTION_LOST
 from ha.root import Root, kernel_boot_id
 from tests.unit.roll.shell import HANGS
 
@@ -22,13 +24,14 @@ STATUS = "ha status --output-as json"
 
 @pytest.fixture
 def hosts(shell):
-    return Hosts(shell.roots["n1"], shell, 60)
+    return Hosts(shell, 60)
 
 
 @pytest.fixture
 def machines(shell):
     """The hosts of a node that owns its machine, and so reboots the others by the shell."""
-    return Hosts(Root(""), shell, 60)
+    shell.root = Root("")
+    return Hosts(shell, 60)
 
 
 def test_each_word_of_a_command_arrives_whole_and_the_output_is_shown_and_kept(shell, hosts):
@@ -68,38 +71,22 @@ def test_a_command_has_a_session_of_its_own_and_holds_the_nodes_lock(hosts):
 def test_a_daemon_that_the_command_has_started_holds_up_no_roll(shell, hosts):
     os.mkfifo(pipe := shell.roots["n2"].path("/pipe"))
     hosts.run_command("n2", (f"cat {pipe} &",), print)
-    with pipe.open("w"):
-        hosts.require_free(["n2"])
+    with pipe.open("w"), cluster_lock(shell, "ha cluster roll") as lock:
+        lock.require_free(NODES)
 
 
 def test_no_roll_begins_beside_the_command_of_an_earlier_one(shell, hosts):
     hosts.run_command("n2", ("true",), print)
     with shell.roots["n2"].path(f"{FOLDER}/command.lock").open() as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        with pytest.raises(ClientError, match="an earlier roll still runs on n2"):
-            hosts.require_free(NODES)
-
-
-def test_no_roll_begins_beside_another(shell, hosts):
-    with hosts.locked():
-        with pytest.raises(ClientError, match="another roll is running on n1"), hosts.locked():
-            pytest.fail("the lock was given twice")
-        with Hosts(shell.roots["n3"], shell, 60).locked(), pytest.raises(ClientError, match="running on n3") as refusal:
-            hosts.require_free(NODES)
-        assert refusal.value.code == Exit.TRY_AGAIN
-        hosts.require_free(NODES)
-
-
-def test_no_roll_begins_without_its_lock(shell, hosts):
-    shell.roots["n1"].path(FOLDER).touch()
-    with pytest.raises(ClientError, match="run this as root on a node"), hosts.locked():
-        pytest.fail("there is no lock")
+        with pytest.raises(ClientError, match="an earlier roll still runs on n2"), cluster_lock(shell, "") as other:
+            other.require_free(NODES)
 
 
 def test_no_roll_begins_while_a_node_is_unreachable(shell, hosts):
     shell.unreachable.add("n3")
-    with pytest.raises(ClientError, match="on n3\nNothing was changed") as refusal:
-        hosts.require_free(NODES)
+    with pytest.raises(ClientError, match="on n3\nNothing was changed") as refusal, cluster_lock(shell, "") as lock:
+        lock.require_free(NODES)
     assert refusal.value.code == Exit.UNAVAILABLE
 
 
@@ -156,9 +143,12 @@ def test_a_reboot_may_end_its_connection_but_must_not_be_refused(shell, machines
 
 
 def test_nodes_that_share_a_machine_never_reboot_it(shell, hosts):
-    cycled = []
-    Hosts(shell.roots["n1"], shell, 60, cycled.append).reboot("n2")
-    assert (cycled, shell.calls("n2"), hosts.can_reboot) == (["n2"], ["rmd --status", "rmd --stop"], False)
+    folder = shell.root.path("/").parent
+    shell.root.path(PLAYGROUND_MARKER).touch()
+    (folder / "playground.json").touch()
+    Hosts(shell, 60).reboot("n2")
+    assert shell.calls("n1") == [f"ha playground {verb} n2 --dir {folder}" for verb in ("kill", "start")]
+    assert (shell.calls("n2"), hosts.can_reboot) == (["rmd --status", "rmd --stop"], False)
 
 
 def test_the_boot_id_is_the_nodes_own_or_else_the_kernels(shell, hosts):
@@ -175,8 +165,10 @@ def test_a_node_with_a_failed_unit_has_finished_its_boot(shell, hosts, state, is
 
 def test_only_the_errors_in_a_nodes_status_count(shell, hosts):
     problems = [{"severity": "warning", "text": "standby"}, {"severity": "error", "text": "disk full", "new": 1}]
+    problems.append({"severity": "error", "text": "down", "code": "worker-down", "subjects": ["cib", "n2"]})
     shell.let("n2", STATUS, prints=json.dumps({"problems": problems}, indent=2).encode())
-    assert hosts.errors_on("n2") == ["disk full"]
+    found = [(each.text, each.code, each.subjects) for each in hosts.errors_on("n2")]
+    assert found == [("disk full", "", ()), ("down", "worker-down", ("cib", "n2"))]
     shell.let("n2", STATUS, prints=b"{}")
     with pytest.raises(ClientError, match="invalid status from n2"):
         hosts.errors_on("n2")

@@ -2,19 +2,25 @@
 """The order of a roll's steps, its failures, and its continuation."""
 
 import itertools
+import random
+import string
 
 import pytest
 
 from ha.admin.roll.job import Job
-from ha.admin.roll.problems import fingerprints, new_problems
 from ha.admin.roll.run import Roll
-from ha.admin.roll.turn import Turns
+from ha.admin.roll.steps import Steps
 from ha.client.errors import ClientError
-from ha.client.source.roll_record import Record, Turn, newest_record
+from ha.client.problems import error
+from ha.client.source.roll_record import NodeProgress, Record, newest_record
 from tests.unit.roll.world import BOOT_S, Killed, World
 
 REBOOT = Job(("patch",), reboot=True, ready="caught-up", timeout_s=60)
 ORDER = ["n2", "n3", "n1"]
+
+
+def random_words(_text):
+    return " ".join("".join(random.choices(string.ascii_lowercase, k=9)) for _ in range(5))
 
 
 def failing_on(name):
@@ -34,8 +40,8 @@ def test_a_roll_that_is_killed_after_any_change_reboots_each_node_once():
             break
         except Killed:
             world.sleep(BOOT_S)
-        turn = world.load().turn
-        assert world.roll(REBOOT, on="n2" if turn and turn.node != "n2" else "n3")
+        current = world.load().current
+        assert world.roll(REBOOT, on="n2" if current and current.node != "n2" else "n3")
         assert world.boots == dict.fromkeys(ORDER, 1) and set(world.did("ready")) == set(ORDER)
         assert (world.standby, world.stopped, world.load()) == (set(), set(), None)
     assert count > 30 and world.did("command") == world.did("reboot") == ORDER
@@ -92,18 +98,22 @@ def test_what_happens_during_a_command_is_noticed_before_the_next_reboot(event, 
 def test_a_service_that_starts_nowhere_else_gets_its_node_back():
     world = World()
     world.needed.add("n2")
-    with pytest.raises(ClientError, match="not taken over: web is not running"):
+    with pytest.raises(ClientError, match="not taken over: "):
         world.roll(REBOOT)
     assert world.standby == set() and world.did("command") == []
 
 
-def test_a_new_problem_stops_every_run_until_it_is_accepted():
+@pytest.mark.parametrize("sentence", [str, random_words, lambda _: "always the same"])
+def test_a_new_problem_stops_every_run_until_it_is_accepted(sentence):
     world = World()
-    world.troubles.append("fencing is disabled")
-    world.on_command = lambda node: world.troubles.append("start of web failed on n2")
+    world.sentence = sentence
+    world.troubles.append(("no-fencing",))
+    world.roll(Job(in_place=True))
+    world.on_command = lambda node: world.troubles.append(("operation-failed", "web", "start", "n2"))
     for _ in range(2):
-        with pytest.raises(ClientError, match="appeared: start of web failed on n2\n"):
+        with pytest.raises(ClientError, match="a new problem has appeared: ") as failure:
             world.roll(REBOOT)
+        assert failure.value.remedy == "If that is acceptable, add --accept-problems."
     assert world.did("reboot") == ["n2"]
     world.roll(REBOOT, accept_problems=True)
     assert world.did("reboot") == ORDER
@@ -111,8 +121,8 @@ def test_a_new_problem_stops_every_run_until_it_is_accepted():
 
 def test_an_error_that_shows_only_on_the_rolled_node_stops_the_roll():
     world = World()
-    world.errors_on = lambda node: ["the disk is full"] * world.boots[node]
-    with pytest.raises(ClientError, match="at n2: a new problem has appeared: the disk is full"):
+    world.errors_on = lambda node: [error("disk-unwritable", [node], "the disk is full")] * world.boots[node]
+    with pytest.raises(ClientError, match="at n2: a new problem has appeared: "):
         world.roll(REBOOT)
     assert world.did("reboot") == ["n2"]
 
@@ -146,16 +156,18 @@ def test_an_abandoned_roll_names_its_standby_and_the_next_takes_all_nodes():
     world.on_command = failing_on("n3")
     with pytest.raises(ClientError):
         world.roll(REBOOT)
-    assert Roll(world, world, world).abandon() == ["n3"]
-    assert Roll(world, world, world).plan(REBOOT).order == tuple(ORDER)
+    assert Roll(world, world, world, world).abandon() == ["n3"]
+    assert Roll(world, world, world, world).plan(REBOOT).order == tuple(ORDER)
 
 
-@pytest.mark.parametrize("record", [None, Record("another job"), Record(REBOOT.digest, turn=Turn("n3"))], ids=repr)
-def test_no_turn_begins_unless_the_record_allows_it(record):
+@pytest.mark.parametrize(
+    "record", [None, Record("another job"), Record(REBOOT.digest, current=NodeProgress("n3"))], ids=repr
+)
+def test_no_node_is_begun_unless_the_record_allows_it(record):
     world = World()
     world.state["record"] = record
     with pytest.raises(ClientError, match="stopped before n2"):
-        Turns(REBOOT, world, world, print, world).take("n2")
+        Steps(REBOOT, world, world, print, world).roll_node("n2")
     assert world.log == []
 
 
@@ -187,21 +199,6 @@ def test_a_refusal_changes_nothing(names, stopped, can_reboot, message):
     with pytest.raises(ClientError, match=message):
         world.roll(REBOOT)
     assert world.log == []
-
-
-@pytest.mark.parametrize(
-    ("before", "after", "is_new"),
-    [
-        ("db-1 was silent for 0.5 s, 50 s ago", "db-1 was silent for 0.5 s, 2 min ago", False),
-        ("start of web failed on db-1, db-2: error", "start of web failed on db-2: error", False),
-        ("start of web failed on db-1: error", "start of web failed on db-1, db-2: error", True),
-        ("web-1 is not running", "web-2 is not running", True),
-        ("only 2 of 3 instances of web are running", "only 1 of 3 instances of web are running", True),
-    ],
-)
-def test_a_lasting_problem_is_not_new(before, after, is_new):
-    nodes = ["db-1", "db-2"]
-    assert new_problems([after], fingerprints([before], nodes), nodes) == [after] * is_new
 
 
 def test_the_last_written_record_counts():

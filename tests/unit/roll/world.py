@@ -5,8 +5,9 @@ import copy
 from collections import Counter
 
 from ha.admin.roll.run import Roll
-from ha.admin.roll.turn import Turns
+from ha.admin.roll.steps import Steps
 from ha.client.errors import ClientError
+from ha.client.problems import error, warning
 
 BOOT_S = 5
 
@@ -17,6 +18,7 @@ class Killed(BaseException):
 
 class World:
     can_reboot = True
+    holder = None
 
     def __init__(self, names=("n1", "n2", "n3")):
         self.names, self.own = list(names), "n1"
@@ -25,11 +27,12 @@ class World:
         self.boots, self.log, self.troubles, self.obstacles, self.needed = Counter(), [], [], {}, set()
         self.on_command = lambda node: None
         self.lag = Counter()
+        self.sentence = str
 
     def roll(self, job, on="n1", **options):
         here = self._seen_from(on)
-        roll = Roll(here, here, here)
-        return roll.run(roll.plan(job), Turns(job, here, here, print, here), print, **options)
+        roll = Roll(here, here, here, here)
+        return roll.run(roll.plan(job), Steps(job, here, here, print, here), print, **options)
 
     def did(self, action):
         return [node for each, node in self.log if each == action]
@@ -66,10 +69,11 @@ class World:
         assert self.own not in self.stopped
 
     def problems(self):
-        return [*self.troubles, *(f"{name} is in standby" for name in self.standby)]
+        found = (*self.troubles, *(("node-standby", name) for name in self.standby))
+        return [warning(code, subjects, self.sentence(code)) for code, *subjects in found]
 
     def outages(self):
-        return ["web is not running"] if self.needed & self.standby else []
+        return [error("resource-not-running", ["web"], self.sentence("down"))] if self.needed & self.standby else []
 
     def active_on(self, node):
         return [] if node in self.standby else ["web"]
@@ -107,6 +111,8 @@ class World:
         for node in nodes:
             self.boot_id(node)
 
+    require_reachable = require_free
+
     def run_command(self, node, command, on_line):
         self.on_command(node)
         self._changed("command", node)
@@ -143,12 +149,12 @@ class World:
     def errors_on(self, node):
         return []
 
-    # The finisher
+    # The handover
 
     def choose(self, others):
         return others[0]
 
-    def hand_over(self, finisher, job, report):
-        there = self._seen_from(finisher)
-        Turns(job, there, there, report, there).take(self.own)
+    def hand_over(self, successor, job, holder, report):
+        there = self._seen_from(successor)
+        Steps(job, there, there, report, there).roll_node(self.own)
         return True

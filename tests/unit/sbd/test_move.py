@@ -10,7 +10,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ha.admin.sbd_move import SbdFacts, adoption_findings, hand_back_findings, read_sbd_facts
+from ha.admin.adoption.sbd.adoption import adoption_findings
+from ha.admin.adoption.sbd.facts import SbdFacts, read_sbd_facts
+from ha.admin.adoption.sbd.hand_back import hand_back_findings
 from ha.apphbd.daemon import read_settings
 from ha.apphbd.model.driver import Driver
 from ha.client.check.sbd import sbd_findings

@@ -11,7 +11,7 @@ import contextlib
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from ha.admin.sbd_move.steps import EVERY_NODE, IN_TURN, ONE_NODE
+from ha.admin.adoption.sbd.steps import EVERY_NODE, IN_TURN, ONE_NODE
 from tests.real.support.guest import group, machine
 
 NODES = ("n1", "n2", "n3")

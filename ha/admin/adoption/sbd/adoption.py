@@ -5,9 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 
-from ha.admin.sbd_move import steps
-from ha.admin.sbd_move.facts import SbdFacts
-from ha.admin.sbd_move.situation import MoveFinding, Situation, common_findings
+from ha.admin.adoption.model import Concern
+from ha.admin.adoption.sbd import steps
+from ha.admin.adoption.sbd.facts import SbdFacts
+from ha.admin.adoption.sbd.situation import Situation, common_findings, finding
 from ha.cib.language.node_names import node_key
 from ha.stonith.model.sbd import REQUIRED_SETTINGS, sbd_devices
 
@@ -21,17 +22,17 @@ _GIVEN_UP = (
 
 def adoption_findings(
     facts: Mapping[str, SbdFacts], cib: bytes, covered: Collection[str], now_s: int | None = None
-) -> list[MoveFinding]:
+) -> list[Concern]:
     """Return the findings for the cluster nodes' facts. Raises ConfigurationError if `cib` is not a CIB.
 
     `covered` are the nodes that can be fenced without fence_watchdog. `now_s` is the Unix time for the CIB's rules.
     """
     situation = Situation(facts, cib, covered, now_s)
     checks = (common_findings, _watchdog_fencing, _disks, _remote_nodes, _swap)
-    return [finding for check in checks for finding in check(situation)]
+    return [each for check in checks for each in check(situation)]
 
 
-def _watchdog_fencing(situation: Situation) -> Iterator[MoveFinding]:
+def _watchdog_fencing(situation: Situation) -> Iterator[Concern]:
     diskless = situation.nodes(lambda each: each.is_diskless)
     has_device = situation.fencing.watchdog.id in situation.fencing.fence_resources
     if not (diskless or situation.wait_ms or has_device):
@@ -39,8 +40,8 @@ def _watchdog_fencing(situation: Situation) -> Iterator[MoveFinding]:
     if situation.uncovered:
         yield _lost_fencing(situation)
     elif diskless:
-        yield MoveFinding(
-            False, DISKLESS,
+        yield finding(
+            False, DISKLESS, situation.wait_name,
             f"sbd keeps running on {diskless}, also after a reboot, and keeps the watchdog. It still resets a node "
             "that hangs or whose corosync fails, but not one that loses quorum. Only the fence devices fence from now "
             "on: if they fail, no resource is recovered",
@@ -48,30 +49,30 @@ def _watchdog_fencing(situation: Situation) -> Iterator[MoveFinding]:
             "(docs/howto/sbd.md)",
         )  # fmt: skip
     else:
-        yield MoveFinding(
-            False, "watchdog fencing",
+        yield finding(
+            False, "watchdog fencing", situation.wait_name,
             "Heartbeat does not count on sbd's watchdog: if the fence devices fail, no resource is recovered",
             f"set {situation.wait_name} to 0",
         )  # fmt: skip
 
 
-def _lost_fencing(situation: Situation) -> MoveFinding:
-    nodes = ", ".join(situation.uncovered)
+def _lost_fencing(situation: Situation) -> Concern:
+    nodes, name = ", ".join(situation.uncovered), situation.wait_name
     text = (
         f"no fence device covers {nodes}, and sbd's watchdog fencing works only with Pacemaker: after the move, a lost "
         "node would not be fenced, and its resources would not be recovered"
     )
     remedy = f"add a fence device for {nodes}, and check again. "
     if situation.nodes(_has_disk):
-        return MoveFinding(True, WITH_DISK, text, f"{remedy}The agent fence_sbd uses sbd's disk")
+        return finding(True, WITH_DISK, name, text, f"{remedy}The agent fence_sbd uses sbd's disk")
     timeout_s, wait_s = steps.self_fencing_times_s(situation)
     if obstacles := "; ".join(_obstacles_to_self_fencing(situation, timeout_s)):
-        return MoveFinding(True, DISKLESS, text, f"{remedy}Heartbeat's self-fencing cannot replace sbd: {obstacles}")
+        return finding(True, DISKLESS, name, text, f"{remedy}Heartbeat's self-fencing cannot replace sbd: {obstacles}")
     remedy += (
         "If the cluster can have none, resolve the other findings, and then move it to Heartbeat's self-fencing with "
         f"these steps. They stop all resources. A lost node then counts as fenced after {wait_s} s"
     )
-    return MoveFinding(True, DISKLESS, text, remedy, steps.to_self_fencing(situation))
+    return finding(True, DISKLESS, name, text, remedy, steps.to_self_fencing(situation))
 
 
 def _obstacles_to_self_fencing(situation: Situation, timeout_s: int) -> Iterator[str]:
@@ -101,33 +102,34 @@ def _obstacles_to_self_fencing(situation: Situation, timeout_s: int) -> Iterator
         yield f"the watchdog of {nodes} does not support a timeout of {timeout_s} s"
 
 
-def _disks(situation: Situation) -> Iterator[MoveFinding]:
+def _disks(situation: Situation) -> Iterator[Concern]:
+    name = "SBD_PACEMAKER"
     if nodes := situation.nodes(_is_integrated):
         text = (
             f"sbd on {nodes} runs with its Pacemaker integration, or would start with it. Heartbeat needs "
             f"{REQUIRED_SETTINGS}. With those, {_GIVEN_UP}"
         )
         if situation.uncovered and situation.wait_ms:  # the steps would end the only fencing
-            yield MoveFinding(True, WITH_DISK, text, "add the missing fence devices, and check again for the steps")
+            yield finding(True, WITH_DISK, name, text, "add the missing fence devices, and check again for the steps")
         else:
             remedy = (
                 "prefer three disks, and remove -P and -c from SBD_OPTS. Then restart sbd with these steps, outside "
                 "maintenance. They move the resources off one node at a time"
             )
-            yield MoveFinding(True, WITH_DISK, text, remedy, steps.to_disk_only(situation, _is_integrated))
+            yield finding(True, WITH_DISK, name, text, remedy, steps.to_disk_only(situation, _is_integrated))
     elif nodes := situation.nodes(_has_disk):
-        yield MoveFinding(False, WITH_DISK, f"sbd keeps running on {nodes}. With SBD_PACEMAKER=no, {_GIVEN_UP}")
+        yield finding(False, WITH_DISK, name, f"sbd keeps running on {nodes}. With SBD_PACEMAKER=no, {_GIVEN_UP}")
     for device in sbd_devices(situation.fencing):
         targets = (node for node in situation.facts if not device.host_list or node_key(node) in device.host_list)
         if nodes := ", ".join(node for node in targets if not _obeys_disk(situation.facts[node])):
-            yield MoveFinding(
-                True, WITH_DISK,
+            yield finding(
+                True, WITH_DISK, device.id,
                 f"{device.id} cannot fence {nodes} safely: no sbd with both a disk and a watchdog was found there",
                 "set SBD_DEVICE and SBD_WATCHDOG_DEV, enable sbd, and restart corosync on one node at a time",
             )  # fmt: skip
 
 
-def _remote_nodes(situation: Situation) -> Iterator[MoveFinding]:
+def _remote_nodes(situation: Situation) -> Iterator[Concern]:
     """Yield the remote nodes that may run sbd. They send no facts, but Pacemaker's watchdog fencing demands it."""
     remote, listed = situation.fencing.remote_nodes, situation.fencing.watchdog.host_list
     with_sbd = [node for node in remote if situation.wait_ms and (not listed or node in listed)]
@@ -142,20 +144,20 @@ def _remote_nodes(situation: Situation) -> Iterator[MoveFinding]:
             f"{situation.wait_name} to 0 if no other node needs it. Then, {remedy}"
         )
     text = f"{fact}. Diskless sbd can reset a remote node when its connection ends, as it does during the move"
-    yield MoveFinding(bool(with_sbd), "sbd on remote nodes", text, remedy)
+    yield finding(bool(with_sbd), "sbd on remote nodes", "sbd_remote", text, remedy)
 
 
-def _swap(situation: Situation) -> Iterator[MoveFinding]:
+def _swap(situation: Situation) -> Iterator[Concern]:
     """Yield what would go wrong between Pacemaker's stop and Heartbeat's start."""
     if nodes := situation.nodes(lambda each: each.shares_watchdog):
-        yield MoveFinding(
-            True, "watchdog",
+        yield finding(
+            True, "watchdog", "watchdog_device",
             f"Heartbeat would not start on {nodes}: sbd holds the watchdog that Heartbeat is configured to open",
             "remove watchdog_device from apphbd.cf and watchdog from ha.cf there",
         )  # fmt: skip
     if nodes := situation.nodes(_may_miss_clean_stop):
-        yield MoveFinding(
-            True, DISKLESS,
+        yield finding(
+            True, DISKLESS, "SBD_SYNC_RESOURCE_STARTUP",
             f"sbd's file on {nodes} has SBD_SYNC_RESOURCE_STARTUP=no, and was changed after sbd started. If sbd still "
             "runs with yes, it may take Pacemaker's stop for a crash and reset the node",
             "put one node at a time into standby, and reboot it",

@@ -10,8 +10,8 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterator
 
-from ha.admin.sbd_move.facts import SbdFacts
-from ha.admin.sbd_move.situation import Situation, Step
+from ha.admin.adoption.sbd.facts import SbdFacts
+from ha.admin.adoption.sbd.situation import Situation, Step
 from ha.cib.language.options import ClusterOptions
 from ha.crm.model.self_fencing import least_corosync_timeout_ms, least_wait_ms
 from ha.environment.files import SBD_FILES

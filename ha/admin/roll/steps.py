@@ -10,14 +10,16 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.admin.kit.progress import wait_while
 from ha.admin.roll.cluster import LiveCluster
 from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.job import Job
-from ha.admin.roll.problems import fingerprints, new_problems
+from ha.admin.roll.problems import new_problems, with_problems
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.problems import Problem
 from ha.client.process.clock import Clock
-from ha.client.source.roll_record import Record, Turn
+from ha.client.source.roll_record import NodeProgress, Record
 from ha.config.name_lists import listed
 from ha.masking import mask
 
@@ -40,7 +42,7 @@ def describe_obstacles(obstacles: Mapping[str, Sequence[str]]) -> str:
     return "\n".join(f"a service would stay down without {node}: {'; '.join(why)}" for node, why in obstacles.items())
 
 
-class Turns:
+class Steps:
     """Takes nodes through the steps of a job. All methods raise ClientError."""
 
     def __init__(
@@ -48,52 +50,51 @@ class Turns:
     ) -> None:
         self._job, self._cluster, self._hosts, self._report, self._clock = job, cluster, hosts, report, clock
 
-    def take(self, node: str) -> None:
-        """Finish the node's turn in the recorded roll. After the last node, the record is removed."""
+    def roll_node(self, node: str) -> None:
+        """Finish the node's steps in the recorded roll. After the last node, the record is removed."""
         record = self._cluster.load()
-        if record is None or record.job != self._job.digest or (record.turn and record.turn.node != node):
+        if record is None or record.job != self._job.digest or (record.current and record.current.node != node):
             raise ClientError(Exit.OLD, f"stopped before {node}: the record of the roll was changed or removed")
         try:
-            self._steps(record, record.turn or self._begin(node))
+            self._steps(record, record.current or self._begin(node))
         except ClientError as error:
             raise self._recorded(node, error) from error
         done = (*record.done, node)
-        self._cluster.save(replace(record, done=done, turn=None))
+        self._cluster.save(replace(record, done=done, current=None))
         if set(self._cluster.nodes()) <= set(done):
             self._cluster.forget()
         self._cluster.await_idle(self._job.timeout_s)
         self._report(Event(node, "done", "done"))
 
-    def with_present_problems(self, turn: Turn) -> Turn:
-        """Return the turn in which the present problems do not count as new."""
-        present = fingerprints(self._problems(turn.node), self._cluster.nodes())
-        return replace(turn, known=tuple(sorted({*turn.known, *present})))
+    def with_present_problems(self, progress: NodeProgress) -> NodeProgress:
+        """Return the progress in which the present problems do not count as new."""
+        return with_problems(progress, self._problems(progress.node), self._cluster.nodes())
 
-    def _begin(self, node: str) -> Turn:
+    def _begin(self, node: str) -> NodeProgress:
         self._cluster.await_idle(self._job.timeout_s)
-        return self.with_present_problems(Turn(node))
+        return self.with_present_problems(NodeProgress(node))
 
-    def _steps(self, record: Record, turn: Turn) -> None:
-        job, node = self._job, turn.node
-        if turn.step != "return" and not job.in_place and not self._cluster.is_in_standby(node):
-            turn = replace(turn, ends_standby=True)
-        self._cluster.save(replace(record, turn=turn))
-        if turn.step == "command":
-            self._prepare(turn)
+    def _steps(self, record: Record, progress: NodeProgress) -> None:
+        job, node = self._job, progress.node
+        if progress.step != "return" and not job.in_place and not self._cluster.is_in_standby(node):
+            progress = replace(progress, ends_standby=True)
+        self._cluster.save(replace(record, current=progress))
+        if progress.step == "command":
+            self._prepare(progress)
             if job.command:
                 self._report(Event(node, "running the command"))
                 self._hosts.run_command(node, job.command, lambda line: self._report(Event(node, line, "output")))
-            turn = replace(turn, step="restart", boot_id=self._hosts.boot_id(node))
-            self._cluster.save(replace(record, turn=turn))
-        if turn.step == "restart":
-            self._restart(turn)
-            turn = replace(turn, step="return")
-            self._cluster.save(replace(record, turn=turn))
-        self._return(turn)
+            progress = replace(progress, step="restart", boot_id=self._hosts.boot_id(node))
+            self._cluster.save(replace(record, current=progress))
+        if progress.step == "restart":
+            self._restart(progress)
+            progress = replace(progress, step="return")
+            self._cluster.save(replace(record, current=progress))
+        self._return(progress)
 
-    def _prepare(self, turn: Turn) -> None:
+    def _prepare(self, progress: NodeProgress) -> None:
         """Make sure that the cluster can do without the node now, and move its resources away."""
-        node, cluster = turn.node, self._cluster
+        node, cluster = progress.node, self._cluster
         if absent := sorted({*cluster.nodes()} - {node, *cluster.online()}):
             raise ClientError(Exit.UNSAFE, f"not online: {listed(absent)}; no second node may leave")
         if self._job.in_place:
@@ -105,76 +106,76 @@ class Turns:
             active = cluster.active_on(node)
             self._report(Event(node, f"entering standby, which stops {listed(active) or 'nothing'} there"))
         cluster.begin_standby(node)
-        down = self._lasting(turn, cluster.outages)
+        down = self._lasting(progress, cluster.outages)
         if failures := [*(f"{name} is still active on {node}" for name in cluster.active_on(node)), *down]:
             if is_new:
                 cluster.end_standby(node)
                 self._report(Event(node, "ending the standby, so that the services can return"))
             raise ClientError(Exit.ERROR, f"the other nodes have not taken over: {'; '.join(failures)}")
 
-    def _restart(self, turn: Turn) -> None:
-        node, hosts = turn.node, self._hosts
+    def _restart(self, progress: NodeProgress) -> None:
+        node, hosts = progress.node, self._hosts
         if not self._job.reboot:
-            self._prepare(turn)  # the command may have taken long
+            self._prepare(progress)  # the command may have taken long
             self._report(Event(node, "reloading Heartbeat"))
             hosts.reload(node)
         else:
-            if hosts.boot_id(node) == turn.boot_id:
-                self._prepare(turn)
+            if hosts.boot_id(node) == progress.boot_id:
+                self._prepare(progress)
                 self._report(Event(node, "rebooting", "reboot"))
                 hosts.reboot(node)
-            self._await(lambda _: self._why_not_booted(turn))
+            self._await(lambda _: self._why_not_booted(progress))
             hosts.start(node)
         self._await(lambda _: "" if node in self._cluster.online() else f"{node} has not joined the cluster")
 
-    def _why_not_booted(self, turn: Turn) -> str:
+    def _why_not_booted(self, progress: NodeProgress) -> str:
         try:
-            if self._hosts.boot_id(turn.node) == turn.boot_id:
-                return f"{turn.node} has not rebooted"
-            is_up = turn.node in self._cluster.online() or not self._hosts.is_booting(turn.node)
+            if self._hosts.boot_id(progress.node) == progress.boot_id:
+                return f"{progress.node} has not rebooted"
+            is_up = progress.node in self._cluster.online() or not self._hosts.is_booting(progress.node)
         except ClientError as error:
-            return f"{turn.node} is not back: {error}"
-        return "" if is_up else f"{turn.node} is still booting"
+            return f"{progress.node} is not back: {error}"
+        return "" if is_up else f"{progress.node} is still booting"
 
-    def _return(self, turn: Turn) -> None:
-        node, job = turn.node, self._job
+    def _return(self, progress: NodeProgress) -> None:
+        node, job = progress.node, self._job
         self._cluster.await_idle(job.timeout_s)
-        if turn.ends_standby:
+        if progress.ends_standby:
             self._report(Event(node, "back in the cluster; ending the standby"))
             self._cluster.end_standby(node)
         elif not job.in_place:
             self._report(Event(node, "back in the cluster, and in standby as before"))
-        self._require_no_new_problem(turn)
+        self._require_no_new_problem(progress)
         if job.ready:
             self._report(Event(node, "waiting until the --ready command succeeds"))
             self._await(lambda left_s: self._hosts.why_not_ready(node, job.ready, left_s))
-            self._require_no_new_problem(turn)
+            self._require_no_new_problem(progress)
 
-    def _require_no_new_problem(self, turn: Turn) -> None:
-        if new := self._lasting(turn, lambda: self._problems(turn.node)):
+    def _require_no_new_problem(self, progress: NodeProgress) -> None:
+        if new := self._lasting(progress, lambda: self._problems(progress.node)):
             remedy = "If that is acceptable, add --accept-problems."
-            raise ClientError(Exit.ERROR, f"a new problem has appeared: {'; '.join(new)}\n{remedy}")
+            raise ClientError(Exit.ERROR, f"a new problem has appeared: {'; '.join(new)}\n", remedy)
 
-    def _problems(self, node: str) -> list[str]:
+    def _problems(self, node: str) -> list[Problem]:
         own = self._hosts.errors_on(node) if node in self._cluster.online() else []
         return [*self._cluster.problems(), *self._cluster.outages(), *own]
 
-    def _lasting(self, turn: Turn, read: Callable[[], list[str]]) -> list[str]:
+    def _lasting(self, progress: NodeProgress, read: Callable[[], list[Problem]]) -> list[str]:
         """Wait until the cluster is idle, and return the new problems that do not end within the grace period."""
         self._cluster.await_idle(self._job.timeout_s)
-        deadline = self._clock.monotonic() + min(PROBLEM_GRACE_S, self._job.timeout_s)
-        while (new := new_problems(read(), turn.known, self._cluster.nodes())) and self._clock.monotonic() < deadline:
-            self._clock.sleep(POLL_S)
+
+        def new() -> list[str]:
             self._cluster.await_idle(self._job.timeout_s)
-        return new
+            return new_problems(progress, read(), self._cluster.nodes())
+
+        return wait_while(new, min(PROBLEM_GRACE_S, self._job.timeout_s), POLL_S, self._clock)
 
     def _await(self, why_not: Callable[[float], str]) -> None:
         """Wait until `why_not`, which receives the time that is left, returns no reason."""
-        deadline = self._clock.monotonic() + self._job.timeout_s
-        while reason := why_not(deadline - self._clock.monotonic() + POLL_S):
-            if self._clock.monotonic() + POLL_S > deadline:
-                raise ClientError(Exit.TIMEOUT, f"after {self._job.timeout_s:g} s, {reason}")
-            self._clock.sleep(POLL_S)
+        clock, timeout_s = self._clock, self._job.timeout_s
+        end = clock.monotonic() + timeout_s + POLL_S
+        if reason := wait_while(lambda: why_not(end - clock.monotonic()), timeout_s - POLL_S, POLL_S, clock):
+            raise ClientError(Exit.TIMEOUT, f"after {timeout_s:g} s, {reason}")
 
     def _recorded(self, node: str, error: ClientError) -> ClientError:
         """Record the failure's first line for `ha status`, and return the error to raise."""

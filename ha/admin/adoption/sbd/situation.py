@@ -6,9 +6,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import TypeAlias
 
-from msgspec import Struct
-
-from ha.admin.sbd_move.facts import SbdFacts
+from ha.admin.adoption.model import Concern
+from ha.admin.adoption.sbd.facts import SbdFacts
 from ha.cib.language.node_names import node_key
 from ha.cib.language.option_sets import cluster_options
 from ha.cib.language.options import ClusterOptions
@@ -20,12 +19,9 @@ Step: TypeAlias = tuple[str, str]
 """Where to run a shell command, such as "on every node", and the command. It must have ended before the next step."""
 
 
-class MoveFinding(Struct, frozen=True):
-    blocks: bool
-    subject: str
-    text: str
-    remedy: str = ""
-    steps: tuple[Step, ...] = ()
+def finding(blocks: bool, topic: str, about: str, text: str, remedy: str = "", steps: tuple[Step, ...] = ()) -> Concern:
+    """Return a concern whose text begins with `topic`. It is `about` one setting, device or node."""
+    return Concern(blocks=blocks, code="sbd", text=f"{topic}: {text}", remedy=remedy, steps=steps, subjects=(about,))
 
 
 class Situation:
@@ -53,13 +49,13 @@ class Situation:
         return max((milliseconds(each.timeout) or 0 for each in settings), default=0)
 
 
-def common_findings(situation: Situation) -> Iterator[MoveFinding]:
+def common_findings(situation: Situation) -> Iterator[Concern]:
     for node, facts in situation.facts.items():
         if facts.error:
-            yield MoveFinding(True, "sbd", f"cannot check sbd and the watchdog on {node}: {facts.error}")
+            yield finding(True, "sbd", node, f"cannot check sbd and the watchdog on {node}: {facts.error}")
     if nodes := situation.nodes(lambda each: each.is_enabled and each.running is None):
-        yield MoveFinding(
-            True, "sbd",
+        yield finding(
+            True, "sbd", "sbd.service",
             f"sbd is enabled but does not run on {nodes}: the move would start it, and would stop halfway if sbd fails",
             "run `systemctl disable sbd` there, or start sbd by restarting corosync on one node at a time",
         )  # fmt: skip

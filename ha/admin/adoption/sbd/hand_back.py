@@ -5,22 +5,23 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 
-from ha.admin.sbd_move import steps
-from ha.admin.sbd_move.facts import SbdFacts
-from ha.admin.sbd_move.situation import MoveFinding, Situation, common_findings
+from ha.admin.adoption.model import Concern
+from ha.admin.adoption.sbd import steps
+from ha.admin.adoption.sbd.facts import SbdFacts
+from ha.admin.adoption.sbd.situation import Situation, common_findings, finding
 
 SELF_FENCING = "self-fencing"
 
 
 def hand_back_findings(
     facts: Mapping[str, SbdFacts], cib: bytes, covered: Collection[str], now_s: int | None = None
-) -> list[MoveFinding]:
+) -> list[Concern]:
     """Return the findings for a move to Pacemaker. The arguments are those of `adoption_findings`."""
     situation = Situation(facts, cib, covered, now_s)
     return [*common_findings(situation), *_watchdog_fencing(situation), *_swap(situation)]
 
 
-def _watchdog_fencing(situation: Situation) -> Iterator[MoveFinding]:
+def _watchdog_fencing(situation: Situation) -> Iterator[Concern]:
     if not situation.wait_ms:
         return
     name = situation.wait_name
@@ -28,22 +29,22 @@ def _watchdog_fencing(situation: Situation) -> Iterator[MoveFinding]:
         if situation.uncovered and situation.nodes(lambda each: each.own_watchdog):
             yield _lost_fencing(situation)
             return
-        yield MoveFinding(
-            True, SELF_FENCING,
+        yield finding(
+            True, SELF_FENCING, name,
             f"{name} is set, but on {nodes} the watchdog does not belong to an sbd that follows Pacemaker: Pacemaker "
             "would exit there, or count a node as fenced that still runs",
             "turn self-fencing off, delete any fence_watchdog device, and rely on the other fence devices",
             (steps.watchdog_fencing_off(situation),),
         )  # fmt: skip
     elif 0 < situation.wait_ms < situation.sbd_timeout_ms:
-        yield MoveFinding(
-            True, "sbd", f"{name} is shorter than SBD_WATCHDOG_TIMEOUT: Pacemaker would exit",
+        yield finding(
+            True, "sbd", name, f"{name} is shorter than SBD_WATCHDOG_TIMEOUT: Pacemaker would exit",
             f"set {name} to {2 * situation.sbd_timeout_ms // 1000}s",
         )  # fmt: skip
 
 
-def _lost_fencing(situation: Situation) -> MoveFinding:
-    nodes = ", ".join(situation.uncovered)
+def _lost_fencing(situation: Situation) -> Concern:
+    nodes, name = ", ".join(situation.uncovered), situation.wait_name
     text = (
         f"no fence device covers {nodes}, and Pacemaker cannot use Heartbeat's self-fencing: after the move, a lost "
         "node would not be fenced, and its resources would not be recovered"
@@ -51,27 +52,27 @@ def _lost_fencing(situation: Situation) -> MoveFinding:
     remedy = f"add a fence device for {nodes}, and check again. If the cluster can have none, it needs diskless sbd"
     if missing := situation.nodes(lambda each: each.settings is None):
         remedy += f": install sbd on {missing}, keep it disabled (`systemctl disable sbd`), and check again"
-        return MoveFinding(True, SELF_FENCING, text, remedy)
+        return finding(True, SELF_FENCING, name, text, remedy)
     if situation.options.maintenance_mode:
-        return MoveFinding(True, SELF_FENCING, text, f"{remedy}: end maintenance-mode, and check again")
+        return finding(True, SELF_FENCING, name, text, f"{remedy}: end maintenance-mode, and check again")
     remedy += ": resolve the other findings, and then take these steps. They stop all resources"
-    return MoveFinding(True, SELF_FENCING, text, remedy, steps.to_diskless_sbd(situation))
+    return finding(True, SELF_FENCING, name, text, remedy, steps.to_diskless_sbd(situation))
 
 
-def _swap(situation: Situation) -> Iterator[MoveFinding]:
+def _swap(situation: Situation) -> Iterator[Concern]:
     """Yield what would go wrong between Heartbeat's stop and Pacemaker's start."""
     if nodes := situation.nodes(lambda each: each.own_watchdog and each.driver.nowayout):
-        yield MoveFinding(
-            True, "watchdog", f"stopping Heartbeat would reset {nodes}: the watchdog cannot be stopped (nowayout)",
+        yield finding(
+            True, "watchdog", "nowayout",
+            f"stopping Heartbeat would reset {nodes}: the watchdog cannot be stopped (nowayout)",
             "set nowayout=0 for its driver, or remove it from apphbd.cf and ha.cf. Then reboot one node at a time",
         )  # fmt: skip
     elif not situation.wait_ms and (nodes := situation.nodes(lambda each: each.own_watchdog)):
-        yield MoveFinding(
-            False, "watchdog", f"Pacemaker does not use Heartbeat's watchdog on {nodes}: a hung node is not reset by it"
-        )
+        text = f"Pacemaker does not use Heartbeat's watchdog on {nodes}: a hung node is not reset by it"
+        yield finding(False, "watchdog", "watchdog_device", text)
     if nodes := situation.nodes(_waits_in_vain):
-        yield MoveFinding(
-            True, "sbd",
+        yield finding(
+            True, "sbd", "SBD_SYNC_RESOURCE_STARTUP",
             f"Pacemaker would wait for sbd for ever on {nodes}: SBD_SYNC_RESOURCE_STARTUP is on in sbd's file, but the "
             "running sbd does not follow Pacemaker",
             "set SBD_PACEMAKER=no and SBD_SYNC_RESOURCE_STARTUP=no there, and change them only after the move",
