@@ -14,7 +14,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import read_cib
 from ha.client.source.waits import dc_waits
-from ha.config.spelling import nearest, with_suggestion
+from ha.config.spelling import did_you_mean, nearest
 from ha.pe.explain import account
 from ha.pe.explain.causes import Cause, root_causes, sentence
 from ha.pe.explain.order_cycles import order_cycles
@@ -119,7 +119,8 @@ def _cycles(trials: Trials, resource: Resource) -> list[Cause]:
     own = {each.get("id") for each in resource.outermost.xml.iter()}
     configuration = trials.related_cib().find("configuration")
     assert configuration is not None
-    return [Cause(each.text, each.remedy) for each in order_cycles(configuration) if own.intersection(each.resources)]
+    cycles = (each for each in order_cycles(configuration) if own.intersection(each.resources))
+    return [Cause(each.text, each.remedy, "order-cycle", tuple(sorted(each.constraints))) for each in cycles]
 
 
 def _resource(judged: Judgement, name: str) -> Resource:
@@ -132,8 +133,7 @@ def _resource(judged: Judgement, name: str) -> Resource:
     if (resource := judged.cluster.find(name)) is not None:
         return resource
     known = {part.xml_id for part in parts} | {each.id for each in judged.cluster.resources}
-    text = with_suggestion(f"resource {name!r} is not configured", nearest(name, known))
-    raise ClientError(Exit.NO_SUCH_OBJECT, text)
+    raise ClientError(Exit.NO_SUCH_OBJECT, f"resource {name!r} is not configured", did_you_mean(nearest(name, known)))
 
 
 def _nodes(judged: Judgement, name: str | None) -> list[Node]:

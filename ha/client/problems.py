@@ -10,7 +10,7 @@ from __future__ import annotations
 import hashlib
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from typing import Literal, TypeAlias
+from typing import Literal, TypeAlias, TypeVar
 from urllib.parse import quote
 
 from msgspec import Struct
@@ -20,6 +20,8 @@ Severity: TypeAlias = Literal["error", "warning"]
 Check: TypeAlias = Literal["scheduler", "fencing", "monitors", "workers", "disks"]
 MAX_ID_SUBJECTS = 100
 """The most characters that the subjects take in an id. A longer list is replaced by its digest."""
+
+P = TypeVar("P", bound="Problem")
 
 
 class Problem(Struct, frozen=True, omit_defaults=True):
@@ -38,6 +40,20 @@ class Problem(Struct, frozen=True, omit_defaults=True):
     """For the kept result of a slow check: when it was made, in seconds since the epoch."""
     check: Check | None = None
     """The condition of the verdict that it violates, if it was found by checking one."""
+
+    # The attributes that `ha.client.check.examine` offers under earlier names:
+
+    @property
+    def weight(self) -> Severity:
+        return self.severity
+
+    @property
+    def what(self) -> str:
+        return self.text
+
+    @property
+    def checked_at(self) -> int:
+        return self.checked_at_s or 0
 
 
 def problem(severity: Severity, code: str, subjects: Iterable[str], text: str, remedy: str = "") -> Problem:
@@ -65,7 +81,7 @@ def distinct(problems: Iterable[Problem]) -> list[Problem]:
     return list(by_id.values())
 
 
-def numbered(problems: Iterable[Problem]) -> Iterator[Problem]:
+def numbered(problems: Iterable[P]) -> Iterator[P]:
     """Yield problems whose subjects may not tell them apart, such as the mistakes that a parser finds in one file.
 
     The second with an id gets the further subject "2", and so on. An exact repetition is dropped.

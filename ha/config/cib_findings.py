@@ -78,8 +78,8 @@ def _breaches(document: Document) -> Iterator[str]:
 
 
 def _errors(cluster: Cluster) -> Iterator[str]:
-    yield from value_errors(cluster)
-    yield from constraint_errors(cluster)
+    yield from (text for _, text in value_errors(cluster))
+    yield from map(str, constraint_errors(cluster))
     if cluster.fencing_enabled and cluster.resources and not fences(cluster):
         yield (
             "fencing is enabled and there is no fence device: configure one, or set stonith-enabled to false"

@@ -9,6 +9,7 @@ from ha.cib.language.invalid_values import invalid_values
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import nearest, with_suggestion
 from ha.config.validation.constraints import colocated_tags
+from ha.config.validation.finding import Finding
 from ha.lrm.model.limits import LIMITS, LimitError, read_limits
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.roles import Role, parse_role
@@ -17,20 +18,21 @@ TYPO_SIMILARITY = 0.85
 """How similar an unknown option's name must be to a known one to count as a typo."""
 
 
-def value_errors(cluster: Cluster) -> Iterator[str]:
-    """Yield a message for each option or meta attribute whose value passes the schema but is invalid."""
-    yield from map(str, invalid_values(cluster.document.root))
+def value_errors(cluster: Cluster) -> Iterator[tuple[tuple[str, str], str]]:
+    """Yield the element and the name, and a message, for each value that passes the schema but is invalid."""
+    yield from (((each.element, each.name), str(each)) for each in invalid_values(cluster.document.root))
     for name, agent_class in cluster.unpromotable.items():
-        yield f"{name} is ignored: class {agent_class} cannot be promotable. Use an OCF agent, or a plain clone"
+        text = f"{name} is ignored: class {agent_class} cannot be promotable. Use an OCF agent, or a plain clone"
+        yield (name, "promotable"), text
     for resource in _all(cluster.resources):
-        yield from _target_role_errors(resource)
+        yield from (((resource.id, "target-role"), text) for text in _target_role_errors(resource))
         yield from _limit_errors(resource)
 
 
-def constraint_errors(cluster: Cluster) -> Iterator[str]:
-    """Yield a message for each constraint that passes the schema but is invalid, and so is ignored."""
+def constraint_errors(cluster: Cluster) -> Iterator[Finding]:
+    """Yield a finding for each constraint that passes the schema but is invalid, and so is ignored."""
     for configuration in cluster.document.root.findall("configuration"):
-        yield from map(str, colocated_tags(configuration))
+        yield from colocated_tags(configuration)
 
 
 def fences(cluster: Cluster) -> bool:
@@ -68,7 +70,7 @@ def _target_role_errors(resource: Resource) -> Iterator[str]:
         yield f"target-role of {resource.id}: {value!r} is ignored: it applies only to promotable clones"
 
 
-def _limit_errors(resource: Resource) -> Iterator[str]:
+def _limit_errors(resource: Resource) -> Iterator[tuple[tuple[str, str], str]]:
     """Yield a message for each invalid resource limit. An inherited value is reported only for the group or clone."""
     for name in LIMITS:
         value = resource.meta.get(name)
@@ -77,4 +79,4 @@ def _limit_errors(resource: Resource) -> Iterator[str]:
         try:
             read_limits({name: value})
         except LimitError as error:
-            yield f"{resource.id}: {error}; it is ignored"
+            yield (resource.id, name), f"{resource.id}: {error}; it is ignored"

@@ -86,6 +86,8 @@ class Breach(Struct, frozen=True):
     weight: Literal["error", "warning"]
     what: str
     remedy: str
+    settings: tuple[str, ...]
+    """The settings that do not fit together. No two conditions have the same."""
 
 
 def breaches(timing: Timing) -> Iterator[Breach]:
@@ -98,7 +100,7 @@ def breaches(timing: Timing) -> Iterator[Breach]:
         yield Breach(
             "error", f"leave_timeout_ms {timing.leave_timeout_ms} of rmd.cf is shorter than the longest ordered chain "
             f"of stops, {timing.stop_chain_ms} ms by their timeouts: an orderly stop could end in a reset",
-            f"set leave_timeout_ms to {timing.stop_chain_ms} or more",
+            f"set leave_timeout_ms to {timing.stop_chain_ms} or more", ("leave_timeout_ms",),
         )  # fmt: skip
 
 
@@ -114,9 +116,9 @@ def _silence(timing: Timing) -> Iterator[Breach]:
     remedy = f"raise {'it' if timing.least_deadtime_ms else 'deadtime'} to {least_deadtime_ms(timing.keepalive_ms)} ms"
     if timing.fencing is False:
         yield Breach("error", f"{what}, and without fencing its resources may then run twice",
-                     f"{remedy}, or configure fencing")  # fmt: skip
+                     f"{remedy}, or configure fencing", ("deadtime",))  # fmt: skip
     else:
-        yield Breach("warning", f"{what}, and its peers then fence it", remedy)
+        yield Breach("warning", f"{what}, and its peers then fence it", remedy, ("deadtime",))
 
 
 def least_deadtime_ms(keepalive_ms: int) -> int:
@@ -137,6 +139,7 @@ def _grace(timing: Timing) -> Iterator[Breach]:
             f"need to stop its resources: {timing.stopped_ms} ms ({SKEW_DEADTIMES} deadtimes, {HUNG_WORKER_MS} ms "
             f"for a worker that hangs, {timing.stop_chain_ms} ms for the longest ordered chain of stops by timeouts)",
             "set takeover-grace to auto, or shorten the timeouts of the stops; 0 accepts the risk of split brain",
+            ("takeover-grace",),
         )  # fmt: skip
 
 
@@ -149,6 +152,7 @@ def _self_fencing(timing: Timing) -> Iterator[Breach]:
             "warning", "stonith-watchdog-timeout is set, and this node does not fence itself: apphbd.cf names no "
             "watchdog_device with its watchdog_timeout_ms",
             "set both, or add a fence device for this node: its resources are not recovered until it is fenced",
+            ("watchdog_device", "stonith-watchdog-timeout"),
         )  # fmt: skip
     if not wait_ms:
         return
@@ -157,20 +161,20 @@ def _self_fencing(timing: Timing) -> Iterator[Breach]:
         yield Breach(
             "error", f"stonith-watchdog-timeout {wait_ms} ms: after its peers have lost it, a node may run for "
             f"{least_ms} ms until its watchdog ({timeout_ms} ms) resets it: it will not fence itself",
-            f"set stonith-watchdog-timeout to {-(-least_ms // 1000)}s or more",
+            f"set stonith-watchdog-timeout to {-(-least_ms // 1000)}s or more", ("stonith-watchdog-timeout",),
         )  # fmt: skip
     ring_ms = least_corosync_timeout_ms(timing.deadtime_ms, timing.tie_breaker_wait_ms)
     if timing.on_corosync and 0 < timeout_ms < ring_ms:
         yield Breach(
             "warning", f"watchdog_timeout_ms {timeout_ms} of apphbd.cf: after the loss of a peer, corosync may take "
             f"{ring_ms} ms to confirm quorum, and the watchdog may reset this healthy node meanwhile",
-            f"set it to {ring_ms} or more",
+            f"set it to {ring_ms} or more", ("watchdog_timeout_ms", "token"),
         )  # fmt: skip
     if timing.fencing is False and timing.takeover_grace_ms and timing.takeover_grace_ms < wait_ms:
         yield Breach(
             "error", f"takeover-grace {timing.takeover_grace_ms} ms is shorter than stonith-watchdog-timeout "
             f"{wait_ms} ms: peers do not wait for the watchdog of a node whose stops fail",
-            "set takeover-grace to auto",
+            "set takeover-grace to auto", ("takeover-grace", "stonith-watchdog-timeout"),
         )  # fmt: skip
 
 
@@ -185,13 +189,14 @@ def _watchdog(timing: Timing) -> Iterator[Breach]:
             f"{timing.watchdog_interval_ms}, pair_deadline_ms {timing.pair_deadline_ms}, {PAIR_BACK_MS} to be back): "
             "the node would be reset for it",
             f"set it to more than {timing.longest_petting_gap_ms}, or shorten the other two",
+            ("watchdog_timeout_ms", "watchdog_interval_ms"),
         )  # fmt: skip
     paused_ms = timing.deadtime_ms - timing.keepalive_ms + timing.watchdog_interval_ms
     if timing.expects_pauses and timeout_ms <= paused_ms:
         yield Breach(
             "warning", f"watchdog_timeout_ms {timeout_ms} of apphbd.cf is too short for profile vm: if the watchdog "
             "keeps counting while this machine is paused, it resets a node that its peers would have waited for",
-            f"set it to more than {paused_ms}",
+            f"set it to more than {paused_ms}", ("watchdog_timeout_ms", "profile"),
         )  # fmt: skip
     covered_ms = timing.shortest_ms + timing.grace_ms
     frozen_ms = timeout_ms + timing.keepalive_ms
@@ -200,4 +205,5 @@ def _watchdog(timing: Timing) -> Iterator[Breach]:
             "warning", f"a frozen host is reset by its watchdog within {timeout_ms} ms, and its resources start "
             f"elsewhere after {covered_ms} ms (deadtime and takeover-grace): they may run twice meanwhile",
             f"set takeover-grace to more than {frozen_ms - timing.shortest_ms} ms, or configure fencing",
+            ("watchdog_timeout_ms", "takeover-grace"),
         )  # fmt: skip

@@ -39,7 +39,7 @@ from ha.root import Root
 _NAME_FIELDS = frozenset({
     "id", "name", "node", "nodes", "dc", "resource", "resources", "parent", "promoted", "runs_on", "will_run_on",
     "from", "to", "target", "device", "levels", "lost", "subject", "agent", "state", "severity", "kind", "mode",
-    "flags", "search", "outcome", "action", "connection_host", "container", "what", "module",
+    "flags", "search", "outcome", "action", "connection_host", "container", "what", "module", "code", "subjects",
 })  # fmt: skip
 """Fields with names or fixed words. They are not masked, even if a weak password is a part of them."""
 _COMMAND_FIELDS = frozenset({"remedy", "commands"})

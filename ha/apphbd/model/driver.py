@@ -62,6 +62,7 @@ class Driver(Struct, frozen=True):
 
 
 class Concern(Struct, frozen=True):
+    topic: str
     what: str
     remedy: str
 
@@ -107,27 +108,23 @@ def concerns(settings: Settings, driver: Driver) -> Iterator[Concern]:
     name = f"watchdog {settings.watchdog_device}"
     if driver.nowayout:
         yield Concern(
+            "nowayout",
             f"{name} cannot be stopped (nowayout): stopping this node resets the machine, unless the node is started "
             "again within the watchdog's timeout",
             "use standby or rmd --reload instead of a stop, or load the driver with nowayout=0",
         )
     if driver.stops_on_close:
-        yield Concern(
-            f"{name} lacks magic close, so it stops if apphbd is killed: self-fencing is off on this node",
-            "use another watchdog or a fence device, or load the driver with nowayout=1",
-        )
+        what = f"{name} lacks magic close, so it stops if apphbd is killed: self-fencing is off on this node"
+        yield Concern("magic-close", what, "use another watchdog or a fence device, or load the driver with nowayout=1")
     if problem := _timeout_problem(settings.watchdog_timeout_ms, driver):
-        yield Concern(f"{name} {problem}", "set watchdog_timeout_ms in apphbd.cf to a value that the driver supports")
+        remedy = "set watchdog_timeout_ms in apphbd.cf to a value that the driver supports"
+        yield Concern("timeout", f"{name} {problem}", remedy)
     if driver.is_open and settings.watchdog_pretimeout_ms and not driver.pretimeout_ms:
-        yield Concern(
-            f"{name} runs without a pre-timeout: {settings.watchdog_pretimeout_ms} ms could not be set",
-            "shorten or remove watchdog_pretimeout_ms in apphbd.cf",
-        )
+        what = f"{name} runs without a pre-timeout: {settings.watchdog_pretimeout_ms} ms could not be set"
+        yield Concern("pretimeout", what, "shorten or remove watchdog_pretimeout_ms in apphbd.cf")
     if driver.is_open and (interval_ms := feed_interval_ms(settings, driver)) < settings.watchdog_interval_ms:
-        yield Concern(
-            f"{name} is fed every {interval_ms} ms: {settings.watchdog_interval_ms} ms is too long for its timeout",
-            f"set watchdog_interval_ms in apphbd.cf to {interval_ms} or less",
-        )
+        what = f"{name} is fed every {interval_ms} ms: {settings.watchdog_interval_ms} ms is too long for its timeout"
+        yield Concern("interval", what, f"set watchdog_interval_ms in apphbd.cf to {interval_ms} or less")
 
 
 def _timeout_problem(wanted_ms: int, driver: Driver) -> str:

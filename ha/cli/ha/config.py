@@ -36,15 +36,12 @@ def check(root: Root, as_json: bool) -> None:
     ha.cf or corosync.conf, the watchdog and the cluster options fit together.
     """
     findings = list(examine(root))
-    errors = sum(each.weight == "error" for each in findings)
+    errors = sum(each.severity == "error" for each in findings)
     if as_json:
-        problems = [
-            {"severity": each.weight, "text": each.what, "remedy": each.remedy, "code": each.code} for each in findings
-        ]
-        print_json({"errors": errors, "warnings": len(findings) - errors, "problems": problems})
+        print_json({"errors": errors, "warnings": len(findings) - errors, "problems": findings})
     else:
         for each in findings:
-            line(Styled(f"{each.weight}:", "bad" if each.weight == "error" else "warning"), " ", each.what)
+            line(Styled(f"{each.severity}:", "bad" if each.severity == "error" else "warning"), " ", each.text)
             if each.remedy:
                 line(each.remedy, indent=4)
         line(f"errors: {errors}, warnings: {len(findings) - errors}")

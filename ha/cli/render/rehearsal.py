@@ -8,7 +8,8 @@ from collections.abc import Iterable, Sequence
 
 from ha.cli.render import terminal
 from ha.cli.render.terminal import Cell, Styled
-from ha.client.rehearsal.model import DOWN, Case, ExpectationResult, Outcome, Reason, Recovery, Report
+from ha.client.problems import Problem
+from ha.client.rehearsal.model import DOWN, Case, ExpectationResult, Outcome, Recovery, Report
 
 _SHORT_LIST = 8
 
@@ -93,7 +94,7 @@ def _change(outcome: Outcome) -> str:
 
 
 def _show_reasons(outcomes: Sequence[Outcome], limit: int | None) -> None:
-    affected: dict[Reason, list[str]] = {}
+    affected: dict[Problem, list[str]] = {}
     for outcome in outcomes:
         for reason in outcome.reasons:
             affected.setdefault(reason, []).append(outcome.resource)

@@ -17,7 +17,7 @@ import copy
 from ha.cib.language.node_names import node_key
 from ha.client.alerts import wording
 from ha.client.alerts.evidence import MAX_TRACKED, Evidence
-from ha.client.alerts.model import Case, Cause, Ledger, State
+from ha.client.alerts.model import Case, Cause, History, State
 from ha.client.timeline.causality import CALM_MARGIN_MS
 from ha.pe.core.status.failcounts import base_name
 
@@ -31,27 +31,27 @@ LASTING_DURING_WORK_MS = 600_000
 """The same while the cluster is busy or a node is not online, as during its start or a reboot."""
 
 
-def reviewed(ledger: Ledger, evidence: Evidence, since_ms: int) -> Ledger:
-    """Return the next ledger, with the new messages at the end of `unsent`. Failures up to `since_ms` are skipped."""
-    review = _Review(copy.deepcopy(ledger), evidence, since_ms)
+def reviewed(history: History, evidence: Evidence, since_ms: int) -> History:
+    """Return the next history, with the new messages at the end of `unsent`. Failures up to `since_ms` are skipped."""
+    review = _Review(copy.deepcopy(history), evidence, since_ms)
     review.report_failures()
     review.judge_cases()
     review.report_lasting_errors()
-    return review.ledger
+    return review.history
 
 
 class _Review:
-    def __init__(self, ledger: Ledger, evidence: Evidence, since_ms: int) -> None:
-        self.ledger, self._evidence, self._now_ms = ledger, evidence, evidence.now_ms
-        if ledger.settled_ms > self._now_ms:  # the clock was set back, or that of the previous DC was ahead
-            ledger.settled_ms = self._now_ms - LASTING_MS
-        causes = evidence.causes_after(max(since_ms, ledger.settled_ms))
+    def __init__(self, history: History, evidence: Evidence, since_ms: int) -> None:
+        self.history, self._evidence, self._now_ms = history, evidence, evidence.now_ms
+        if history.settled_ms > self._now_ms:  # the clock was set back, or that of the previous DC was ahead
+            history.settled_ms = self._now_ms - LASTING_MS
+        causes = evidence.causes_after(max(since_ms, history.settled_ms))
         self._causes = [each for each in causes if each.at_ms <= self._now_ms + LASTING_MS]
-        reported = (*self._causes, *(each for case in ledger.cases for each in case.causes))
-        ledger.offline = evidence.lost_nodes & (ledger.offline | {each.subject for each in reported})
-        self._errors = evidence.errors(ledger.offline)
-        ledger.first_seen_ms = {
-            key: min(ledger.first_seen_ms.get(key, self._now_ms), self._now_ms) for key in self._errors
+        reported = (*self._causes, *(each for case in history.cases for each in case.causes))
+        history.offline = evidence.lost_nodes & (history.offline | {each.subject for each in reported})
+        self._errors = evidence.errors(history.offline)
+        history.first_seen_ms = {
+            key: min(history.first_seen_ms.get(key, self._now_ms), self._now_ms) for key in self._errors
         }
 
     def report_failures(self) -> None:
@@ -62,7 +62,7 @@ class _Review:
         state: State = "problem" if case is None else "update"
         if case is None:
             case = Case("", new[0].at_ms)
-            self.ledger.cases.append(case)
+            self.history.cases.append(case)
         case.causes += new
         case.title = wording.title(each.text for each in case.causes)
         self._send(state, case, wording.title(each.text for each in new), self._errors_since(case))
@@ -71,37 +71,38 @@ class _Review:
         is_current = node_key(self._evidence.status.dc or "") == self._evidence.node  # or else the previous DC wrote it
         if not is_current or any(self._now_ms - each.at_ms < QUIET_MS for each in self._causes):
             return
-        for case in list(self.ledger.cases):
+        for case in list(self.history.cases):
             if case.errors.isdisjoint(self._errors):
                 self._judge(case)
         if self._causes and self._recovering() is None:
-            self.ledger.settled_ms = max(each.at_ms for each in self._causes) + CALM_MARGIN_MS
+            self.history.settled_ms = max(each.at_ms for each in self._causes) + CALM_MARGIN_MS
         ailing = {*self._evidence.lost_nodes, *self._evidence.missing_resources}
-        for case in self.ledger.cases:
+        for case in self.history.cases:
             if case.errors:  # if a node or resource that has recovered fails again, that is a new problem
                 case.causes = [each for each in case.causes if each.subject in ailing]
 
     def report_lasting_errors(self) -> None:
         status = self._evidence.status
         is_working = self._evidence.is_changing or any(each.state != "online" for each in status.nodes)
-        known = {key for case in self.ledger.cases for key in case.errors or case.mentioned}
+        known = {key for case in self.history.cases for key in case.errors or case.mentioned}
         new = [key for key in self._errors if key not in known]
         lasting = self._older_than(LASTING_DURING_WORK_MS if is_working else LASTING_MS, new)
         # A long start or stop is no problem until it times out, which is a failure.
         if lasting and all(each.interval_ms or each.age_ms > each.timeout_ms for each in status.actions):
             title = wording.title(self._errors[key].text for key in lasting)
-            case = Case(title, min(self.ledger.first_seen_ms[key] for key in lasting), errors=set(lasting))
-            self.ledger.cases.append(case)
+            case = Case(title, min(self.history.first_seen_ms[key] for key in lasting), errors=set(lasting))
+            self.history.cases.append(case)
             self._send("problem", case, title, lasting)
 
     def _judge(self, case: Case) -> None:
         """End a case that waits for no error, or let it wait for those that the cluster has not repaired."""
         subjects = {each.subject for each in case.causes}
         still_down = subjects.intersection(self._evidence.missing_resources)  # perhaps since before the failure
-        errors = self._errors_since(case) or [key for key in self._errors if not still_down.isdisjoint(key.split())]
+        about_them = [key for key, each in self._errors.items() if not still_down.isdisjoint(each.subjects)]
+        errors = self._errors_since(case) or about_them
         restarting = {base_name(each.resource) for each in self._evidence.status.restarting}
         if not errors and restarting.isdisjoint(subjects):
-            self.ledger.cases.remove(case)
+            self.history.cases.remove(case)
             self._send("over", case, case.title, list(self._errors))
         elif self._older_than(STALLED_MS, errors) and not self._evidence.is_changing:
             case.errors = set(errors)
@@ -109,10 +110,10 @@ class _Review:
                 self._send("update", case, wording.title(self._errors[key].text for key in errors), errors)
 
     def _recovering(self) -> Case | None:
-        return next((case for case in self.ledger.cases if not case.errors), None)
+        return next((case for case in self.history.cases if not case.errors), None)
 
     def _new_causes(self, recovering: Case | None) -> list[Cause]:
-        known = {each.key for case in self.ledger.cases for each in case.causes}
+        known = {each.key for case in self.history.cases for each in case.causes}
         room = MAX_TRACKED - (len(recovering.causes) if recovering else 0)
         new: dict[tuple[str, str], Cause] = {}
         for cause in self._causes:
@@ -122,14 +123,14 @@ class _Review:
 
     def _errors_since(self, case: Case) -> list[str]:
         """Return the errors that have appeared since the case began, and for which no case waits."""
-        awaited = {key for each in self.ledger.cases for key in each.errors}
+        awaited = {key for each in self.history.cases for key in each.errors}
         since_ms = min(case.began_ms, self._now_ms) - QUIET_MS
-        return [key for key, at_ms in self.ledger.first_seen_ms.items() if at_ms >= since_ms and key not in awaited]
+        return [key for key, at_ms in self.history.first_seen_ms.items() if at_ms >= since_ms and key not in awaited]
 
     def _older_than(self, age_ms: int, keys: list[str]) -> list[str]:
-        return [key for key in keys if self._now_ms - self.ledger.first_seen_ms[key] >= age_ms]
+        return [key for key in keys if self._now_ms - self.history.first_seen_ms[key] >= age_ms]
 
     def _send(self, state: State, case: Case, headline: str, errors: list[str]) -> None:
         case.mentioned = set(errors)
         problems = [self._errors[key] for key in errors]
-        self.ledger.unsent.append(wording.notice(state, case, headline, problems, self._evidence))
+        self.history.unsent.append(wording.notice(state, case, headline, problems, self._evidence))

@@ -64,7 +64,7 @@ def add(
     keys |= {agent: unique} if agent in SHIPPED_PATHS else {"path": agent, "recipients": unique}
     configuration = with_added(proposer.before, {"alerts": {name: keys}}, proposer.catalog)
     proposal = proposer.propose(configuration=configuration, check=True)
-    obstacles = (f"{what}; {remedy}" for what, remedy in alert_obstacles(root, configuration, only=[name]))
+    obstacles = (f"{each.text}; {each.remedy}" for each in alert_obstacles(root, configuration, only=[name]))
     return replace(proposal, warnings=(*proposal.warnings, *obstacles))
 
 

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator, Sequence
 
 from msgspec import Struct
@@ -19,9 +18,7 @@ from ha.client.timeline.incidents import Incident
 from ha.pe.core.status.failcounts import base_name
 
 MAX_TRACKED = 200
-"""The most errors, and the most failed resources of one case. It bounds the ledger."""
-
-_QUANTITY = re.compile(r"(?<!\S)[\d.]+ (ms|s|min|times)\b")
+"""The most errors, and the most failed resources of one case. It bounds the history."""
 
 
 class Evidence(Struct, frozen=True):
@@ -37,13 +34,10 @@ class Evidence(Struct, frozen=True):
         return [cause for event in events for cause in _causes(event, wanted)]
 
     def errors(self, known_offline: Collection[str]) -> dict[str, Problem]:
-        """Return the errors by a key that stays the same as they age, except the mere absence of these nodes."""
-        absences = tuple(
-            f"{each.name} is offline" for each in self.status.nodes if node_key(each.name) in known_offline
-        )
+        """Return the errors by their ids, except the mere absence of these nodes."""
         errors = (each for each in self.status.problems if each.severity == "error")
-        found = [each for each in errors if not each.text.startswith(absences)]
-        return {_QUANTITY.sub("", each.text): each for each in found[:MAX_TRACKED]}
+        found = [e for e in errors if e.code != "node-offline" or node_key(e.subjects[0]) not in known_offline]
+        return {each.id: each for each in found[:MAX_TRACKED]}
 
     def incidents_of(self, case: Case) -> list[Incident]:
         """Return the incidents that have a cause of the case. An earlier DC may have dated that cause."""

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A recipient's ledger, and its messages. Times are Unix milliseconds.
+"""A recipient's history, and its messages. Times are Unix milliseconds.
 
-The next DC, which may run another release, reads the ledger: only add fields, and give them defaults.
+The next DC, which may run another release, reads the history: only add fields, and give them defaults.
 """
 
 from __future__ import annotations
@@ -9,6 +9,8 @@ from __future__ import annotations
 from typing import Literal
 
 from msgspec import Struct
+
+from ha.client.problems import Problem
 
 State = Literal["problem", "update", "over", "test"]
 
@@ -30,6 +32,8 @@ class Notice(Struct, frozen=True, kw_only=True):
     cause: str = ""
     effect: str = ""
     duration_ms: int | None = None
+    problems: tuple[Problem, ...] = ()
+    """The first failures of the case, and the problems that `text` lists."""
 
     @property
     def subject(self) -> str:
@@ -56,20 +60,22 @@ class Case(Struct):
     began_ms: int
     causes: list[Cause] = []
     errors: set[str] = set()
-    """The keys of the errors for whose end it waits. Empty while the cluster is still recovering."""
+    """The ids of the errors for whose end it waits. Empty while the cluster is still recovering."""
     mentioned: set[str] = set()
-    """The keys of the errors that its messages have covered."""
+    """The ids of the errors that its messages have covered."""
 
 
-class Ledger(Struct):
+class History(Struct):
     """What has been reported to one recipient."""
 
     cases: list[Case] = []
     settled_ms: int = 0
     """The failures up to this time have been dealt with."""
     first_seen_ms: dict[str, int] = {}
-    """When each current error appeared, by its key."""
+    """When each current error appeared, by its id."""
     offline: set[str] = set()
     """The nodes whose loss has been reported, and which have not returned."""
     unsent: list[Notice] = []
     """The oldest first."""
+    sentence_keys: set[str] | None = None
+    """Only in the stored form: see `release_0_3`. None if that release has written it."""

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One review for one recipient: reads the cluster, updates the ledger, and sends the messages that are due.
+"""One review for one recipient: reads the cluster, updates the history, and sends the messages that are due.
 
-The ledger is a private attribute in attrd, of a node name that no machine can have. So every member has a copy, no
+The history is a private attribute in attrd, of a node name that no machine can have. So every member has a copy, no
 fencing clears it, it can be written without quorum, and after a partition the side with quorum wins.
 
 A message is stored before it is sent and removed afterwards. If the DC fails in between, the next one sends it again.
@@ -21,7 +21,8 @@ import msgspec
 from ha.attrd.msg import UpdateAttribute
 from ha.client.alerts.cases import reviewed
 from ha.client.alerts.evidence import Evidence
-from ha.client.alerts.model import Ledger, Notice
+from ha.client.alerts.model import History, Notice
+from ha.client.alerts.release_0_3 import from_stored, to_stored
 from ha.client.process.audit import AuditLog
 from ha.client.process.clock import Clock
 from ha.client.source import attributes
@@ -34,7 +35,7 @@ from ha.machine import Level
 from ha.root import Root
 
 PROGRAM = "alerts"
-LEDGER_NODE = "#alerts"
+HISTORY_NODE = "#alerts"
 ATTRD_TIMEOUT_MS = 20_000
 MAX_UNSENT = 20
 RETRY_FOR_MS = 3_600_000
@@ -57,14 +58,15 @@ class Review:
         status = read_status(self._root)
         incidents = self._incidents(min([now_ms, *(case.began_ms for case in stored.cases)]) - LOOK_BACK_MS)
         evidence = Evidence(self._root.node_name(), now_ms, status, incidents)
-        ledger = reviewed(stored, evidence, max(since_ms, now_ms - LOOK_BACK_MS))
-        while ledger.unsent and (len(ledger.unsent) > MAX_UNSENT or now_ms - ledger.unsent[0].at_ms > RETRY_FOR_MS):
-            self._log("error", f"discarding a message that could not be delivered: {ledger.unsent.pop(0).subject}")
-        if ledger != stored:
-            self._store(ledger)
-        while ledger.unsent:
-            send(notice := ledger.unsent.pop(0))
-            self._store(ledger)
+        history = reviewed(from_stored(stored, status.problems), evidence, max(since_ms, now_ms - LOOK_BACK_MS))
+        history = to_stored(history, status.problems)
+        while history.unsent and (len(history.unsent) > MAX_UNSENT or now_ms - history.unsent[0].at_ms > RETRY_FOR_MS):
+            self._log("error", f"discarding a message that could not be delivered: {history.unsent.pop(0).subject}")
+        if history != stored:
+            self._store(history)
+        while history.unsent:
+            send(notice := history.unsent.pop(0))
+            self._store(history)
             self._log("notice", f"sent {notice.subject}")
 
     def _incidents(self, since_ms: int) -> list[Incident]:
@@ -76,22 +78,22 @@ class Review:
             return []
         return incidents_in(line for log in logs for line in log.lines if line.at_ms >= since_ms)
 
-    def _load(self) -> Ledger:
+    def _load(self) -> History:
         with Connection.open(self._root, "attrd", program=PROGRAM) as attrd:
-            found = attributes.query(attrd, LEDGER_NODE, self._attribute, ATTRD_TIMEOUT_MS)
+            found = attributes.query(attrd, HISTORY_NODE, self._attribute, ATTRD_TIMEOUT_MS)
         if not found:
-            return Ledger()
+            return History(sentence_keys=set())
         try:
-            return msgspec.json.decode(zlib.decompress(base64.urlsafe_b64decode(found[0].value)), type=Ledger)
+            return msgspec.json.decode(zlib.decompress(base64.urlsafe_b64decode(found[0].value)), type=History)
         except (ValueError, zlib.error, msgspec.DecodeError) as error:
             self._log("warning", f"the record of earlier messages is damaged, so some may be repeated: {error}")
-            return Ledger()
+            return History(sentence_keys=set())
 
-    def _store(self, ledger: Ledger) -> None:
-        value = base64.urlsafe_b64encode(zlib.compress(msgspec.json.encode(ledger))).decode()
+    def _store(self, history: History) -> None:
+        value = base64.urlsafe_b64encode(zlib.compress(msgspec.json.encode(history))).decode()
         with Connection.open(self._root, "attrd", program=PROGRAM) as attrd:
             request = UpdateAttribute(
-                request_id=attrd.new_request_id(), node=LEDGER_NODE, name=self._attribute, value=value, private=True
+                request_id=attrd.new_request_id(), node=HISTORY_NODE, name=self._attribute, value=value, private=True
             )
             attributes.update(attrd, request, ATTRD_TIMEOUT_MS)
 

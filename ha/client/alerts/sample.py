@@ -51,7 +51,7 @@ def send_samples(
         if all(each.alert != name for each in enabled):
             raise ClientError(Exit.CONFIGURATION, f"alert {name} is disabled by its meta attribute `enabled`")
     if not enabled:
-        raise ClientError(Exit.NO_SUCH_OBJECT, "there is no enabled alert; to add one, run: ha alert add")
+        raise ClientError(Exit.NO_SUCH_OBJECT, "there is no enabled alert", "to add one, see: ha alert add --help")
     if not (dry_run or root.prefix or os.geteuid() == 0):
         raise ClientError(Exit.NO_PRIVILEGE, "only root can run an alert agent as the cluster's user")
     node = root.node_name()

@@ -7,9 +7,11 @@ import datetime
 import hashlib
 from collections.abc import Iterable, Iterator, Sequence
 
+from msgspec.structs import replace
+
 from ha.client.alerts.evidence import Evidence
-from ha.client.alerts.model import Case, Notice, State
-from ha.client.problems import Problem
+from ha.client.alerts.model import Case, Cause, Notice, State
+from ha.client.problems import Problem, distinct, error
 from ha.client.timeline.incidents import Incident
 from ha.config.name_lists import listed
 from ha.escaping import printable
@@ -32,17 +34,20 @@ def notice(state: State, case: Case, headline: str, errors: Sequence[Problem], e
     if state == "over" and evidence.lost_nodes:
         headline += f" (still offline: {listed(sorted(evidence.lost_nodes))})"
     began = datetime.datetime.fromtimestamp(case.began_ms // 1000, datetime.UTC)
+    problems = [*errors, *(each for each in status.problems if each.severity == "warning")]
+    shown = distinct([*map(_failure, case.causes[:MAX_PROBLEMS]), *problems[:MAX_PROBLEMS]])
     lines = [
         f"[{status.cluster}] {state.upper()}: {headline}", "",
         f"Cause: {case.title}", f"Effect: {effect}", f"Began: {began:%Y-%m-%d %H:%M:%S} UTC",
         *([f"Duration: {duration}"] if duration else []),
-        *_problem_lines([*errors, *(each for each in status.problems if each.severity == "warning")]),
+        *_problem_lines(problems),
         "", f"Sent by {evidence.node}. For more, run there: ha status; ha timeline --last",
     ]  # fmt: skip
     text, incident = "\n".join(map(_line, lines)), _digest(status.cluster, case.began_ms)
     return Notice(
         text=text, state=state, cluster=status.cluster, node=evidence.node, id=_digest(text, evidence.now_ms),
         incident=incident, at_ms=evidence.now_ms, cause=case.title, effect=effect, duration_ms=duration_ms,
+        problems=tuple(replace(each, text=_line(each.text), remedy=_line(each.remedy), check=None) for each in shown),
     )  # fmt: skip
 
 
@@ -51,6 +56,12 @@ def sample(cluster: str, node: str, now_ms: int) -> Notice:
     subject = _line(f"[{cluster}] TEST: a sample alert from {node}")
     text, name = f"{subject}\n\nThis message was sent with `ha alert test`, and needs no action.", _digest(node, now_ms)
     return Notice(text=text, state="test", cluster=cluster, node=node, id=name, incident=name, at_ms=now_ms)
+
+
+def _failure(cause: Cause) -> Problem:
+    if cause.kind == "resource":
+        return error("resource-failed", [cause.subject], cause.text)
+    return error("node-lost" if cause.kind == "node" else "fencing-failed", [cause.subject], cause.text)
 
 
 def _effects(incidents: Sequence[Incident], evidence: Evidence) -> Iterator[str]:

@@ -16,15 +16,15 @@ from ha import node_config
 from ha.client.check import cib, corosync_conf, last_result, node_files, remote_nodes, timing, two_nodes
 from ha.client.check.alerts import alert_obstacles
 from ha.client.check.environment import environment_findings
-from ha.client.check.finding import Finding
 from ha.client.check.power_off import power_off_findings
 from ha.client.check.sbd import sbd_findings, sbd_timeout_findings
 from ha.client.check.tie_breaker import tie_breaker_errors
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
+from ha.client.problems import Problem, error, numbered, warning
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.cluster_layer import is_corosync
-from ha.client.source.disks import disk_findings
+from ha.client.source.disks import cib_errors
 from ha.config.watchdog_findings import watchdog_concerns
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.pe.model.cluster import Cluster
@@ -35,13 +35,15 @@ from ha.root import Root, RootError
 
 __all__ = ["Finding", "before_start", "cib_findings", "current_findings", "examine"]
 
+Finding = Problem
 
-def examine(root: Root) -> Iterator[Finding]:
+
+def examine(root: Root) -> Iterator[Problem]:
     """Run every check, and yield each finding once: those of ha.cf first, and those of the slow checks last."""
     try:
         root.node_name()
-    except RootError as error:
-        yield Finding("error", str(error))
+    except RootError as failure:
+        yield error("node-name-invalid", (), str(failure))
         return
     stamp = last_result.files_stamp(root)
     ha_cf, findings = _ha_cf(root)
@@ -56,53 +58,55 @@ def examine(root: Root) -> Iterator[Finding]:
             findings += two_nodes.race_findings(root, ha_cf, cluster)
             findings += remote_nodes.connection_findings(root, cluster) if chosen_file() is None else ()
             for configuration in cluster.document.root.findall("configuration") if chosen_file() is None else ():
-                findings += (Finding("warning", *each, "alert") for each in alert_obstacles(root, configuration))
-    except SourceError as error:
-        if error.code == Exit.NOT_CONNECTED and chosen_file() is None:
-            findings.append(Finding("warning", "the CIB was not checked: the cluster is not running on this node"))
+                findings += alert_obstacles(root, configuration)
+    except SourceError as failure:
+        if failure.code == Exit.NOT_CONNECTED and chosen_file() is None:
+            text = "the CIB was not checked: the cluster is not running on this node"
+            findings.append(warning("cib-unchecked", [root.node_name()], text))
         else:
-            findings.append(Finding("error", str(error)))
-    except CibError as error:
-        findings.append(Finding("error", f"the CIB cannot be used: {error}"))
+            findings.append(error("cib-unchecked", [root.node_name()], str(failure)))
+    except CibError as failure:
+        findings.append(error("cib-invalid", (), f"the CIB cannot be used: {failure}"))
     findings += _node_findings(root, ha_cf, data, cluster)
-    findings += (Finding(weight, what, remedy, "sbd") for weight, what, remedy in sbd_timeout_findings(root, data))
-    findings += (Finding("warning", each.what, each.remedy, "watchdog") for each in watchdog_concerns(root))
+    findings += sbd_timeout_findings(root, data)
+    for each in watchdog_concerns(root):
+        findings.append(warning("watchdog", [root.node_name(), each.topic], each.what, each.remedy))
     findings += node_files.other_managers(root)
-    yield from dict.fromkeys(findings)
-    slow = list(_slow_findings(root, ha_cf, [each.what for each in findings if each.weight == "error"]))
+    yield from numbered(findings)
+    slow = list(numbered(_slow_findings(root, ha_cf, findings)))
     if _may_read_node_files(root):
         last_result.store(root, stamp, slow)
     yield from slow
 
 
-def cib_findings(root: Root, data: bytes, cluster: Cluster) -> list[Finding]:
+def cib_findings(root: Root, data: bytes, cluster: Cluster) -> list[Problem]:
     """Return the findings about the CIB `data`, whose view is `cluster`."""
-    return [*cib.errors(root, cluster), *cib.cycles(cluster), *cib.warnings(root, data, cluster)]
+    return list(numbered([*cib.errors(root, cluster), *cib.cycles(cluster), *cib.warnings(root, data, cluster)]))
 
 
-def before_start(root: Root, data: bytes, cluster: Cluster) -> list[Finding]:
+def before_start(root: Root, data: bytes, cluster: Cluster) -> list[Problem]:
     """Return the findings about the files of a stopped node that is to start with this CIB, except those of sbd."""
     ha_cf, findings = _ha_cf(root)
     findings += [*node_files.file_findings(root, ha_cf), *remote_nodes.connection_findings(root, cluster)]
     findings += [*timing.timing_findings(root, ha_cf, cluster), *environment_findings(root)]
-    return [*findings, *_slow_findings(root, ha_cf, [each.what for each in findings if each.weight == "error"])]
+    return list(numbered([*findings, *_slow_findings(root, ha_cf, findings)]))
 
 
-def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = None) -> list[Finding]:
+def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = None) -> list[Problem]:
     """Return the errors that `examine` would find, quickly and without using the network.
 
     `data` is the CIB, or None without a CRM; `cluster` is its view, if the caller has one. The slow checks contribute
     their last result, or a warning if it had errors and is outdated. With CIB_file set, only the CIB is checked. Order
     cycles are left out, because the verdict looks for them itself.
     """
-    findings: list[Finding] = []
-    stored: list[Finding] = []
+    findings: list[Problem] = []
+    stored: list[Problem] = []
     if data is not None:
         try:
             cluster = cluster or view_of(data, int(time.time()))
             findings += cib.errors(root, cluster, quick=True)
-        except CibError as error:
-            findings.append(Finding("error", f"the CIB cannot be used: {error}"))
+        except CibError as failure:
+            findings.append(error("cib-invalid", (), f"the CIB cannot be used: {failure}"))
     if chosen_file() is None:
         if _may_read_node_files(root):
             ha_cf, problems = _ha_cf(root)
@@ -110,7 +114,7 @@ def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = N
             findings += _node_findings(root, ha_cf, data, cluster)
             findings += () if cluster is None else remote_nodes.connection_findings(root, cluster)
         stored = last_result.load(root)
-    return [*(each for each in dict.fromkeys(findings) if each.weight == "error"), *stored]
+    return [*(each for each in numbered(findings) if each.severity == "error"), *stored]
 
 
 def _may_read_node_files(root: Root) -> bool:
@@ -121,29 +125,30 @@ def _may_read_node_files(root: Root) -> bool:
     return os.access(root.authkeys, os.R_OK) or (os.access(root.config_dir, os.X_OK) and not root.authkeys.exists())
 
 
-def _ha_cf(root: Root) -> tuple[HaCf | None, list[Finding]]:
+def _ha_cf(root: Root) -> tuple[HaCf | None, list[Problem]]:
     try:
         return node_config.load(root), []
-    except HaCfError as error:
-        return None, [Finding("error", problem) for problem in error.problems]
+    except HaCfError as failure:
+        return None, [error("file-invalid", [root.node_name()], text) for text in failure.problems]
 
 
-def _node_findings(root: Root, ha_cf: HaCf | None, data: bytes | None, cluster: Cluster | None) -> Iterator[Finding]:
+def _node_findings(root: Root, ha_cf: HaCf | None, data: bytes | None, cluster: Cluster | None) -> Iterator[Problem]:
     """Yield the findings that depend on both the node and the CIB."""
-    if data is not None:
-        yield from (Finding("error", what, remedy, "disk") for what, remedy in disk_findings(root))
-    yield from (Finding(weight, what, remedy, "sbd") for weight, what, remedy in sbd_findings(root, data))
+    for node, reason in sorted(cib_errors(root).items()) if data and chosen_file() is None else ():
+        remedy = f"free disk space on {node}, or mount the disk writable; until then only the other nodes store changes"
+        yield error("disk", [node], f"{node} cannot write the CIB to its disk: {reason}", remedy)
+    yield from sbd_findings(root, data)
     yield from timing.timing_findings(root, ha_cf, cluster)
     yield from environment_findings(root)
 
 
-def _slow_findings(root: Root, ha_cf: HaCf | None, known_errors: list[str]) -> Iterator[Finding]:
+def _slow_findings(root: Root, ha_cf: HaCf | None, known: list[Problem]) -> Iterator[Problem]:
     # Imported here to keep supervisor out of mgmtd and of the tools that only read a status.
     from ha.rmd.io.config_check import problems
 
+    errors = [each for each in known if each.severity == "error"]
     if ha_cf is not None and ha_cf.tie_breaker is not None:
-        for what, remedy in tie_breaker_errors(root, ha_cf.tie_breaker):
-            yield Finding("error", what, remedy, "tie-breaker")
-    if ha_cf is not None and is_corosync(root) and not any(str(root.corosync_conf) in each for each in known_errors):
+        yield from tie_breaker_errors(root, ha_cf.tie_breaker)
+    if ha_cf is not None and is_corosync(root) and not any(corosync_conf.FILE in each.subjects for each in errors):
         yield from corosync_conf.link_findings(root)
-    yield from (Finding("error", problem, code="worker") for problem in problems(root, known_errors))
+    yield from (error("worker", [root.node_name()], text) for text in problems(root, [each.text for each in errors]))

@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterator
 
 from lxml.etree import _Element as Element
 
+from ha.client.problems import Problem, distinct, warning
 from ha.client.source.cib import chosen_file
 from ha.client.source.member_reports import member_reports
 from ha.config.name_lists import listed
@@ -21,29 +22,31 @@ from ha.runner.places import agent_environment
 MEMBERS_TIMEOUT_MS = 2_000
 
 
-def alert_obstacles(root: Root, configuration: Element, only: Collection[str] = ()) -> Iterator[tuple[str, str]]:
+def alert_obstacles(root: Root, configuration: Element, only: Collection[str] = ()) -> Iterator[Problem]:
     """Yield each obstacle with its remedy, for all enabled alerts or `only` these. A CIB file has none."""
     section = configuration.find("alerts")
     if section is None or chosen_file() is not None:
         return
     agents = [each for each in read_alerts(section, int(time.time())) if not only or each.alert in only]
-    yield from dict.fromkeys(found for each in agents for found in _of_agent(root, each))
+    yield from distinct(found for each in agents for found in _of_agent(root, each))
     if names := listed(each.alert for each in agents if each.is_shipped):
         nodes = [each.get("uname", "") for each in configuration.iterfind("nodes/node") if each.get("type") != "remote"]
         reports = member_reports(root, nodes, MEMBERS_TIMEOUT_MS)
         if earlier := listed(name for name, each in reports.items() if each.gap == "earlier release"):
-            yield f"alert {names}: nothing is sent while the DC runs a release before 0.3.0", f"upgrade {earlier}"
+            text = f"alert {names}: nothing is sent while the DC runs a release before 0.3.0"
+            yield warning("alert", ["release"], text, f"upgrade {earlier}")
 
 
-def _of_agent(root: Root, agent: AlertAgent) -> Iterator[tuple[str, str]]:
+def _of_agent(root: Root, agent: AlertAgent) -> Iterator[Problem]:
     node, name = root.node_name(), f"alert {agent.alert}"
     if agent.path == SHIPPED_PATHS["mail"]:
         if not shutil.which("sendmail", path={**agent_environment(root, node), **agent.parameters}["PATH"]):
-            yield (
-                f"{name}: {node} has no sendmail, so it cannot send mail",
-                "install a mail transport such as msmtp-mta or postfix on every node",
-            )
+            text = f"{name}: {node} has no sendmail, so it cannot send mail"
+            remedy = "install a mail transport such as msmtp-mta or postfix on every node"
+            yield warning("alert", [agent.alert, node], text, remedy)
     elif not agent.is_shipped and agent.path.startswith("/") and not shutil.which(agent.path):
-        yield f"{name}: {agent.path} is not an executable file on {node}", "install the agent on every node"
+        text = f"{name}: {agent.path} is not an executable file on {node}"
+        yield warning("alert", [agent.alert, node], text, "install the agent on every node")
     if MASK in (agent.recipient or ""):
-        yield f"{name}: a recipient has the mask {MASK} in place of its secret", "write the whole address"
+        text = f"{name}: a recipient has the mask {MASK} in place of its secret"
+        yield warning("alert", [agent.alert, "recipient"], text, "write the whole address")

@@ -10,16 +10,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.cib.language.options import ClusterOptions
-from ha.client.check.finding import Finding
+from ha.client.check.cib_traps import traps
+from ha.client.check.fence_traps import fence_traps
 from ha.client.check.resource_checks import ResourceChecks
 from ha.client.check.two_nodes import is_pair
+from ha.client.problems import Problem, error, problem, warning
 from ha.client.source.cib import chosen_file
 from ha.client.source.member_reports import member_reports
 from ha.config import validation
 from ha.config.agents import installed_catalog
-from ha.config.cib_traps import traps
 from ha.config.cluster_findings import constraint_errors, fences, fences_by_watchdog, value_errors
-from ha.config.fence_traps import fence_traps
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.explain.order_cycles import order_cycles
 from ha.pe.model.cluster import Cluster
@@ -30,21 +30,21 @@ PREVENT_A_START = ("agent", "missing-parameter")
 NOT_IN_VALUE_ERRORS = ("multiple-active", "requires")
 
 
-def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Finding]:
+def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Problem]:
     """Yield the errors. `quick` does not ask an agent again whose metadata could not be read before."""
     if cluster.fencing_enabled and not fences(cluster):
-        yield Finding(
-            "error", "stonith-enabled is true and there is no fence device: no resource is started",
-            "add one with `ha fencing add`; `ha agent list stonith` shows the agents", "no-fence-device",
-        )  # fmt: skip
+        text = "stonith-enabled is true and there is no fence device: no resource is started"
+        remedy = "add one with `ha fencing add`; `ha agent list stonith` shows the agents"
+        yield error("no-fence-device", (), text, remedy)
     if fences_by_watchdog(cluster) and cluster.options.no_quorum_policy == "ignore":
-        yield Finding(
-            "error", "no-quorum-policy=ignore and stonith-watchdog-timeout do not go together: a node that runs "
-            "resources without quorum is reset by its watchdog",
-            "set no-quorum-policy to stop, or stonith-watchdog-timeout to 0",
-        )  # fmt: skip
-    yield from (Finding("error", error, code="value") for error in value_errors(cluster))
-    yield from (Finding("error", error, code="constraint") for error in constraint_errors(cluster))
+        text = (
+            "no-quorum-policy=ignore and stonith-watchdog-timeout do not go together: a node that runs resources "
+            "without quorum is reset by its watchdog"
+        )
+        remedy = "set no-quorum-policy to stop, or stonith-watchdog-timeout to 0"
+        yield error("option-conflict", ["no-quorum-policy", "stonith-watchdog-timeout"], text, remedy)
+    yield from (error("value", subjects, text) for subjects, text in value_errors(cluster))
+    yield from (error("constraint", [each.element, each.key], str(each)) for each in constraint_errors(cluster))
     checks = ResourceChecks(cluster)
     yield from checks.value_errors()
     if chosen_file() is None:
@@ -52,7 +52,7 @@ def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Fin
         yield from _agent_errors(root, cluster, quick=quick)
 
 
-def _agent_errors(root: Root, cluster: Cluster, *, quick: bool) -> Iterator[Finding]:
+def _agent_errors(root: Root, cluster: Cluster, *, quick: bool) -> Iterator[Problem]:
     """Yield the missing agents and parameters of the resources that do not run."""
     active = _active(cluster)
     for configuration in cluster.document.root.findall("configuration"):
@@ -61,13 +61,14 @@ def _agent_errors(root: Root, cluster: Cluster, *, quick: bool) -> Iterator[Find
             yield from (_finding(each, is_error=True) for each in found if _is_error(each, active))
 
 
-def cycles(cluster: Cluster) -> Iterator[Finding]:
+def cycles(cluster: Cluster) -> Iterator[Problem]:
     """Yield an error for each cycle of order constraints."""
     for configuration in cluster.document.root.findall("configuration"):
-        yield from (Finding("error", each.text, each.remedy, "order-cycle") for each in order_cycles(configuration))
+        for each in order_cycles(configuration):
+            yield error("order-cycle", sorted(each.constraints), each.text, each.remedy)
 
 
-def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Finding]:
+def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Problem]:
     """Yield warnings about settings that are valid but probably unintended, and about mistakes that `errors` omits."""
     yield from () if cluster.fencing_enabled else _without_fencing(cluster, is_pair=is_pair(root, cluster))
     active = _active(cluster)
@@ -75,7 +76,7 @@ def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Finding]:
         for each in validation.validate(configuration, installed_catalog(root), offline=chosen_file() is not None):
             if not _is_reported(each) and not _is_error(each, active):
                 yield _finding(each, is_error=False)
-    yield from (Finding("warning", what, remedy) for what, remedy in (*traps(cluster), *fence_traps(data)))
+    yield from (*traps(cluster), *fence_traps(data))
     checks = ResourceChecks(cluster)
     yield from checks.remote_warnings()
     if checks.valid and chosen_file() is None:
@@ -92,25 +93,23 @@ def _is_reported(finding: validation.Finding) -> bool:
     return finding.kind == "value" and finding.key not in NOT_IN_VALUE_ERRORS
 
 
-def _without_fencing(cluster: Cluster, *, is_pair: bool) -> Iterator[Finding]:
+def _without_fencing(cluster: Cluster, *, is_pair: bool) -> Iterator[Problem]:
     policy = cluster.options.no_quorum_policy
     if is_pair and policy != "ignore":
-        yield Finding(
-            "warning", "stonith-enabled is false: if one of the two nodes is lost, the other takes nothing over until "
-            "you run `ha fencing confirm`", "configure fencing, or a tie_breaker or quorum device", "no-fencing",
-        )  # fmt: skip
+        loss = "if one of the two nodes is lost, the other takes nothing over until you run `ha fencing confirm NODE`"
+        remedy = "configure fencing, or a tie_breaker or quorum device"
+        yield warning("no-fencing", (), f"stonith-enabled is false: {loss}", remedy)
         return
     grace = cluster.options.text(ClusterOptions.takeover_grace_ms)
     risk = f"takeover-grace {grace} covers a partitioned node, but not a frozen one or a failed stop"
     if cluster.options.takeover_grace_ms == 0:
         risk = "with takeover-grace 0 nothing prevents a resource from running on two nodes"
     remedy = "configure fencing: data that two nodes write at once is lost"
-    yield Finding("warning", f"stonith-enabled is false: {risk}", remedy, "no-fencing")
+    yield warning("no-fencing", (), f"stonith-enabled is false: {risk}", remedy)
     if policy == "freeze":
-        yield Finding(
-            "warning", "no-quorum-policy=freeze without fencing: a lost node may keep running its resources, so they "
-            "move only when it is confirmed down by hand", "configure fencing, or set no-quorum-policy to stop",
-        )  # fmt: skip
+        risk = "a lost node may keep running its resources, so they move only when it is confirmed down by hand"
+        text, subjects = f"no-quorum-policy=freeze without fencing: {risk}", ["no-quorum-policy", "stonith-enabled"]
+        yield warning("option-conflict", subjects, text, "configure fencing, or set no-quorum-policy to stop")
 
 
 def _active(cluster: Cluster) -> set[str]:
@@ -128,10 +127,10 @@ def _is_error(finding: validation.Finding, active: set[str]) -> bool:
     return finding.severity == "error" and finding.kind in PREVENT_A_START and finding.element not in active
 
 
-def _finding(found: validation.Finding, *, is_error: bool) -> Finding:
+def _finding(found: validation.Finding, *, is_error: bool) -> Problem:
     remedies = {
         "agent": "install the agent on every node that may run the resource, or correct its name: ha agent list",
         "missing-parameter": f"ha resource set {found.element} {found.key}=VALUE",
     }
     remedy = found.remedy or remedies.get(found.kind, "")
-    return Finding("error" if is_error else "warning", found.problem, remedy, found.kind)
+    return problem("error" if is_error else "warning", found.kind, [found.element, found.key], found.problem, remedy)

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from ha.cib.language.values import integer
-from ha.client.check.finding import Finding
+from ha.client.problems import Problem, error, warning
 from ha.crm.model.start_state import STANDBY_VALUES
 from ha.directives import FALSE_WORDS
 from ha.environment.files import NodeEnvironment, is_reserved, read_environment
@@ -25,7 +25,6 @@ from ha.root import Root
 from ha.saved_text import ConfigError
 from ha.whole_file import config_text
 
-CODE = "environment"
 OWN_FILE = "/etc/default/heartbeat"
 SYSTEMD_FILES = ("system/pacemaker.service.d/*.conf", "system/heartbeat.service.d/*.conf", "system.conf",
                  "system.conf.d/*.conf")  # fmt: skip
@@ -88,21 +87,23 @@ _UNKNOWN = Ignored("neither Heartbeat nor Pacemaker has such a setting", "check 
 _RESERVED = Ignored("the cluster decides what agents get in this variable")
 
 
-def environment_findings(root: Root) -> Iterator[Finding]:
+def environment_findings(root: Root) -> Iterator[Problem]:
     """Yield the files that cannot be read, their mistakes, and the settings that have no effect."""
     environment = read_environment(root)
-    for error in environment.unreadable:
-        if isinstance(error.__cause__, PermissionError) and os.geteuid() != 0:
-            yield Finding("warning", f"{error}: the file was not checked", "run the check as root", CODE)
+    node = root.node_name()
+    for failure in environment.unreadable:
+        if isinstance(failure.__cause__, PermissionError) and os.geteuid() != 0:
+            text = f"{failure}: the file was not checked"
+            yield warning("environment", [node, "file"], text, "run the check as root")
         else:
-            yield Finding("error", f"{error}: agents do not get its variables, and its settings are ignored", code=CODE)
-    yield from (Finding("warning", mistake, code=CODE) for mistake in environment.mistakes)
+            text = f"{failure}: agents do not get its variables, and its settings are ignored"
+            yield error("environment", [node, "file"], text)
+    yield from (warning("environment", [node, "syntax"], mistake) for mistake in environment.mistakes)
     for each in environment.assignments.values():
         ignored = _why_ignored(root, each) if each.value else None
         if ignored is not None and each.value.lower() not in ignored.defaults:
-            yield Finding(
-                "warning", f"{each.place}: {each.name} is ignored: {ignored.consequence}", ignored.remedy, CODE
-            )
+            text = f"{each.place}: {each.name} is ignored: {ignored.consequence}"
+            yield warning("environment", [node, each.name], text, ignored.remedy)
     if not environment.unreadable:
         yield from _systemd_findings(root, environment)
 
@@ -126,13 +127,14 @@ def _why_ignored(root: Root, assignment: Assignment) -> Ignored | None:
     return _UNKNOWN if name.startswith("PCMK_") else None
 
 
-def _systemd_findings(root: Root, environment: NodeEnvironment) -> Iterator[Finding]:
+def _systemd_findings(root: Root, environment: NodeEnvironment) -> Iterator[Problem]:
     """Yield the variables that are set only through systemd. Agents inherit nothing from the unit."""
     for path in (each for pattern in SYSTEMD_FILES for each in sorted(root.path("/etc/systemd").glob(pattern))):
+        subjects = [root.node_name(), str(path)]
         try:
             text = config_text(path, comment="[#;]")
-        except ConfigError as error:
-            yield Finding("warning", f"{error}: the file was not checked for variables", code=CODE)
+        except ConfigError as failure:
+            yield warning("environment", subjects, f"{failure}: the file was not checked for variables")
             continue
         lines = re.findall(r"(?m)^[ \t]*(?:Default)?Environment[ \t]*=(.*)", text.replace("\\\n", " "))
         words = re.findall(r"""(?:"[^"]*"|'[^']*'|\S)+""", " ".join(lines))
@@ -140,7 +142,9 @@ def _systemd_findings(root: Root, environment: NodeEnvironment) -> Iterator[Find
         is_own_unit = "heartbeat.service.d" in path.parts  # there, HA_ variables are meant for the workers
         lost = [n for n in names if n not in environment.assignments and not (is_own_unit and n.startswith("HA_"))]
         if lost:
-            yield Finding("warning", f"{path}: agents do not get {', '.join(lost)}", f"set them in {OWN_FILE}", CODE)
+            what = f"{path}: agents do not get {', '.join(lost)}"
+            yield warning("environment", subjects, what, f"set them in {OWN_FILE}")
         for file in re.findall(r"(?m)^[ \t]*EnvironmentFile[ \t]*=[ \t]*-?(/\S+)", text):
             if not re.fullmatch("/etc/(default|sysconfig)/(pacemaker|sbd|heartbeat)", file):
-                yield Finding("warning", f"{path}: agents do not get what {file} sets", f"set it in {OWN_FILE}", CODE)
+                what = f"{path}: agents do not get what {file} sets"
+                yield warning("environment", [*subjects, file], what, f"set it in {OWN_FILE}")

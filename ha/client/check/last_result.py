@@ -11,15 +11,25 @@ from pathlib import Path
 import msgspec
 
 from ha import whole_file
-from ha.client.check.finding import Finding
+from ha.client.problems import Problem, Severity, numbered, problem, warning
 from ha.client.source.cluster_layer import is_corosync
 from ha.root import Root
+
+
+class StoredProblem(msgspec.Struct, frozen=True):
+    """A problem in the form that all releases read. Release 0.3.0 and earlier store no subjects."""
+
+    weight: Severity
+    what: str
+    remedy: str = ""
+    code: str = ""
+    subjects: tuple[str, ...] = ()
 
 
 class LastResult(msgspec.Struct, frozen=True):
     checked_at: int
     stamp: str
-    findings: list[Finding]
+    findings: list[StoredProblem]
 
 
 def files_stamp(root: Root) -> str:
@@ -35,23 +45,36 @@ def files_stamp(root: Root) -> str:
     return digest.hexdigest()
 
 
-def store(root: Root, stamp: str, findings: list[Finding]) -> None:
+def store(root: Root, stamp: str, findings: list[Problem]) -> None:
     """Store the result. Skip it if the run directory is missing or this user may not write there."""
-    result = LastResult(int(time.time()), stamp, findings)
+    stored = [StoredProblem(each.severity, each.text, each.remedy, each.code, each.subjects) for each in findings]
+    result = LastResult(int(time.time()), stamp, stored)
     with contextlib.suppress(OSError):
         whole_file.replace(_path(root), msgspec.json.encode(result), mode=0o644, durable=False)
 
 
-def load(root: Root) -> list[Finding]:
+def load(root: Root) -> list[Problem]:
     """Return the stored findings with their time. If the files have changed since, return one warning instead."""
     try:
         result = msgspec.json.decode(_path(root).read_bytes(), type=LastResult)
     except (OSError, msgspec.DecodeError):
         return []
-    if result.findings and result.stamp != files_stamp(root):
+    found = [_problem_of(root.node_name(), each) for each in result.findings]
+    if found and result.stamp != files_stamp(root):
         text = "the last configuration check found errors, and the node's files have changed since"
-        return [Finding("warning", text, "ha config check", "outdated", result.checked_at)]
-    return [msgspec.structs.replace(each, checked_at=result.checked_at) for each in result.findings]
+        found = [warning("outdated", [root.node_name()], text, "ha config check")]
+    return [msgspec.structs.replace(each, checked_at_s=result.checked_at) for each in numbered(found)]
+
+
+def _problem_of(node: str, stored: StoredProblem) -> Problem:
+    subjects = stored.subjects or (node, _verdict_by_release_0_3(stored))
+    return problem(stored.weight, stored.code or "link-invalid", subjects, stored.what, stored.remedy)
+
+
+def _verdict_by_release_0_3(stored: StoredProblem) -> str:
+    """Return the tie-breaker's verdict, which that release has only in the sentence, or "" for another problem."""
+    named = (each for each in ("unsafe", "unproven") if stored.what.startswith(f"the tie-breaker is {each}"))
+    return next(named, "proven") if stored.code == "tie-breaker" else ""
 
 
 def _path(root: Root) -> Path:

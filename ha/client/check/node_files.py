@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.client.check.corosync_conf import corosync_findings
-from ha.client.check.finding import Finding
+from ha.client.problems import Problem, error, warning
 from ha.client.source.cluster_layer import is_corosync
 from ha.heartbeat.io.config import check_membership, load_key_file
 from ha.heartbeat.model import hostcache
@@ -18,7 +18,7 @@ from ha.rmd.io.pacemaker import running_pacemaker
 from ha.root import Root
 
 
-def file_findings(root: Root, ha_cf: HaCf | None) -> Iterator[Finding]:
+def file_findings(root: Root, ha_cf: HaCf | None) -> Iterator[Problem]:
     """Yield the findings about the node's files. `ha_cf` is None if it is invalid."""
     if ha_cf is not None:
         yield from corosync_findings(root, ha_cf) if is_corosync(root) else _ha_cf(root, ha_cf)
@@ -27,32 +27,33 @@ def file_findings(root: Root, ha_cf: HaCf | None) -> Iterator[Finding]:
         return
     try:
         key_file = load_key_file(root)
-    except AuthKeysError as error:
-        yield Finding("error", str(error))
+    except AuthKeysError as failure:
+        yield error("file-invalid", [root.node_name(), "authkeys"], str(failure))
     else:
-        yield from (Finding("warning", warning) for warning in key_file.warnings)
+        yield from (warning("file-warning", [root.node_name(), "authkeys"], text) for text in key_file.warnings)
         yield from _keys(root, key_file.keys)
     if haresources_mode(root):
         yield from _haresources(root, ha_cf)
 
 
-def other_managers(root: Root) -> Iterator[Finding]:
+def other_managers(root: Root) -> Iterator[Problem]:
     """Yield a warning if Pacemaker runs: both would start and stop the same services."""
     if not root.prefix and running_pacemaker():
         remedy = "docs/howto/from-pacemaker.md describes the migration"
-        yield Finding("warning", "Pacemaker is running on this machine, so rmd will not start", remedy)
+        text = "Pacemaker is running on this machine, so rmd will not start"
+        yield warning("pacemaker-running", [root.node_name()], text, remedy)
 
 
-def _unreadable_for_workers(root: Root) -> Iterator[Finding]:
+def _unreadable_for_workers(root: Root) -> Iterator[Problem]:
     owner = cluster_owner(root)
     try:
         if owner is not None:
             check_readable(root, *owner)
-    except DirectoryError as error:
-        yield Finding("error", str(error))
+    except DirectoryError as failure:
+        yield error("file-unreadable", [root.node_name()], str(failure))
 
 
-def _haresources(root: Root, ha_cf: HaCf | None) -> Iterator[Finding]:
+def _haresources(root: Root, ha_cf: HaCf | None) -> Iterator[Problem]:
     # Imported here to keep haresources mode out of rmd's image on a node with a CRM.
     from ha.haresources.io.config import load_haresources, settings_of
     from ha.haresources.model.haresources import HaresourcesError
@@ -60,38 +61,37 @@ def _haresources(root: Root, ha_cf: HaCf | None) -> Iterator[Finding]:
     try:
         haresources = load_haresources(root, ha_cf.nodes if ha_cf is not None else ())
         settings = settings_of(root, ha_cf, haresources) if ha_cf is not None else None
-    except HaresourcesError as error:
-        for problem in error.problems:
-            yield Finding("error", problem)
+    except HaresourcesError as failure:
+        yield from (error("file-invalid", [root.node_name(), "haresources"], text) for text in failure.problems)
         return
     remedy = "write a stonith_host line for each node: stonith -L lists the plug-ins"
     if settings is not None and settings.unfenced_takeover_ms >= 0:
-        yield Finding("warning", f"{root.ha_cf}: unfenced_takeover: a lost node that still runs, and this one, may run "
-                      "the same resources at the same time", remedy)  # fmt: skip
+        risk = "a lost node that still runs, and this one, may run the same resources at the same time"
+        yield warning("unfenced-takeover", [root.node_name()], f"{root.ha_cf}: unfenced_takeover: {risk}", remedy)
     elif settings is not None and not settings.devices:
-        yield Finding("warning", f"{root.ha_cf}: no stonith_host line for this node: after the loss of the other one "
-                      f"its resources wait for `hb_takeover --dead {settings.peer}`", remedy)  # fmt: skip
+        risk = f"after the loss of the other one its resources wait for `hb_takeover --dead {settings.peer}`"
+        text = f"{root.ha_cf}: no stonith_host line for this node: {risk}"
+        yield warning("node-unfenceable", [settings.peer], text, remedy)
 
 
-def _keys(root: Root, keys: AuthKeys) -> Iterator[Finding]:
+def _keys(root: Root, keys: AuthKeys) -> Iterator[Problem]:
     """Check every key, not only the signing one: an attacker may use any key that is accepted."""
-    better = "let `ha keys generate` (a new cluster) or `ha keys add` (a running one) make a key that encrypts"
+    better = "let `ha keys generate --force` (a new cluster) or `ha keys add` (a running one) make a key that encrypts"
     for key in keys.keys:
-        where = f"{root.authkeys}: key {key.number}"
+        where, subjects = f"{root.authkeys}: key {key.number}: {key.method}", [root.node_name(), str(key.number)]
         if key.method == "crc":
-            what = "crc does not authenticate: anyone on the network can control the cluster"
-            yield Finding("error", f"{where}: {what}", better)
+            risk = "anyone on the network can control the cluster"
+            yield error("not-authenticated", subjects, f"{where} does not authenticate: {risk}", better)
         elif key.method in LEGACY:
-            yield Finding(
-                "warning", f"{where}: {key.method} is for peers that run Heartbeat 3: it does not encrypt, and their "
-                "packets can be replayed", f"without such peers, {better}, and remove this one",
-            )  # fmt: skip
+            text = f"{where} is for peers that run Heartbeat 3: it does not encrypt, and their packets can be replayed"
+            yield warning("not-encrypted", subjects, text, f"without such peers, {better}, and remove this one")
         elif not key.encrypts and key.number == keys.signing:
-            yield Finding("warning", f"{where}: {key.method} does not encrypt: the configuration is readable on the "
-                          "network, passwords of fence devices included", better)  # fmt: skip
+            risk = "the configuration is readable on the network, passwords of fence devices included"
+            yield warning("not-encrypted", subjects, f"{where} does not encrypt: {risk}", better)
     if len({key.encrypts for key in keys.keys}) > 1:
-        yield Finding("warning", f"{root.authkeys}: encrypted and plain packets are both accepted",
-                      "this is normal during a key change; afterwards `ha keys remove` the old one")  # fmt: skip
+        text = f"{root.authkeys}: encrypted and plain packets are both accepted"
+        remedy = "this is normal during a key change; afterwards `ha keys remove` the old one"
+        yield warning("mixed-keys", [root.node_name()], text, remedy)
 
 
 def _agreed_nodes(root: Root, ha_cf: HaCf) -> set[str]:
@@ -102,24 +102,22 @@ def _agreed_nodes(root: Root, ha_cf: HaCf) -> set[str]:
         return set(ha_cf.nodes)
 
 
-def _ha_cf(root: Root, ha_cf: HaCf) -> Iterator[Finding]:
-    for warning in ha_cf.warnings:
-        yield Finding("warning", warning)
+def _ha_cf(root: Root, ha_cf: HaCf) -> Iterator[Problem]:
+    node = root.node_name()
+    yield from (warning("file-warning", [node, "ha.cf"], text) for text in ha_cf.warnings)
     try:
         check_membership(root, ha_cf)
-    except HaCfError as error:
-        remedy = f"add it: node {root.node_name()}; or put its name into {root.config_dir / 'nodeinfo'}"
-        yield Finding("error", str(error), remedy)
+    except HaCfError as failure:
+        remedy = f"add it: node {node}; or put its name into {root.config_dir / 'nodeinfo'}"
+        yield error("node-not-listed", [node], str(failure), remedy)
     if not ha_cf.nodes:
-        yield Finding("warning", f"{root.ha_cf}: no node line: this node has no quorum until it is added to a cluster",
-                      "on the first node of a new cluster, add the line: node NAME")  # fmt: skip
+        text = f"{root.ha_cf}: no node line: this node has no quorum until it is added to a cluster"
+        yield warning("node-list-empty", [node], text, "on the first node of a new cluster, add the line: node NAME")
     if forgotten := sorted(set(ha_cf.nodes) - _agreed_nodes(root, ha_cf)):
-        yield Finding(
-            "warning", f"{root.ha_cf}: not members of the cluster: {', '.join(forgotten)}. The node list that the "
-            "cluster agreed on overrides the node lines",
-            f"ha node add {' '.join(forgotten)}; or remove them from the file",
-        )  # fmt: skip
+        rule = "The node list that the cluster agreed on overrides the node lines"
+        text = f"{root.ha_cf}: not members of the cluster: {', '.join(forgotten)}. {rule}"
+        remedy = f"ha node add {' '.join(forgotten)}; or remove them from the file"
+        yield warning("node-list-differs", [node], text, remedy)
     if len({medium.link for medium in ha_cf.media if medium.kind != "ping"}) == 1:
-        yield Finding(
-            "warning", f"{root.ha_cf}: one network only: its loss partitions the cluster", "add a second network"
-        )
+        text = f"{root.ha_cf}: one network only: its loss partitions the cluster"
+        yield warning("single-network", [node], text, "add a second network")

@@ -9,7 +9,7 @@ from functools import cached_property
 from lxml import etree
 
 from ha.cib.language.checks import ATTRIBUTES, Check, CheckError, read_check
-from ha.client.check.finding import Finding
+from ha.client.problems import Problem, error, warning
 from ha.client.source.member_reports import MemberReport
 from ha.pe.core.constraints.location import apply_locations
 from ha.pe.core.constraints.section import read_constraints
@@ -17,8 +17,6 @@ from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.view import primitives, view_of
 from ha.root import Root
 from ha.runner.check_commands import CommandError, find_command
-
-CODE = "check"
 
 
 class ResourceChecks:
@@ -35,41 +33,44 @@ class ResourceChecks:
             try:
                 if check := read_check(own):
                     self.valid[resource.xml_id] = check
-            except CheckError as error:
-                self._invalid[resource.xml_id] = error
+            except CheckError as failure:
+                self._invalid[resource.xml_id] = failure
 
-    def value_errors(self) -> Iterator[Finding]:
-        for name, error in self._invalid.items():
-            remedy = f"ha resource set {name} --meta {ATTRIBUTES[error.key]}=VALUE"
-            yield Finding("error", f"resource {name} runs without its check: {error}", remedy, CODE)
+    def value_errors(self) -> Iterator[Problem]:
+        for name, failure in self._invalid.items():
+            remedy = f"ha resource set {name} --meta {ATTRIBUTES[failure.key]}=VALUE"
+            yield error("check", [name, "invalid"], f"resource {name} runs without its check: {failure}", remedy)
 
-    def command_errors(self, root: Root) -> Iterator[Finding]:
+    def command_errors(self, root: Root) -> Iterator[Problem]:
         """Yield an error for each command that this node needs and would not run."""
         for name, check in self.valid.items():
             if check.kind != "command":
                 continue
             try:
                 find_command(root, check.target)
-            except CommandError as error:
-                is_hidden = isinstance(error.__cause__, PermissionError)  # only from this user
+            except CommandError as failure:
+                is_hidden = isinstance(failure.__cause__, PermissionError)  # only from this user
                 node = self._cluster.node(root.node_name())
                 if not is_hidden and node is not None and self._may_run(name, node):
                     remedy = "install it on every node that may run the resource, with owner root and mode 755"
-                    yield Finding("error", f"the check of {name} fails on this node: {error}", remedy, CODE)
+                    text = f"the check of {name} fails on this node: {failure}"
+                    yield error("check", [name, node.name], text, remedy)
 
-    def remote_warnings(self) -> Iterator[Finding]:
+    def remote_warnings(self) -> Iterator[Problem]:
         """Yield a warning for each resource with a check that may run on a remote or guest node."""
         remote = [node for node in self._cluster.nodes if node.remote and not node.remote.outermost.is_bundle]
         for name in self.valid:
             if nodes := ", ".join(node.name for node in remote if self._may_run(name, node)):
                 what = f"the check of {name} does not run on remote and guest nodes, and {name} may run on {nodes}"
-                yield Finding("warning", what, "ban it from them, or use an agent that tests the service", CODE)
+                remedy = "ban it from them, or use an agent that tests the service"
+                yield warning("check", [name, "remote"], what, remedy)
 
-    def release_warnings(self, reports: Mapping[str, MemberReport]) -> Iterator[Finding]:
+    def release_warnings(self, reports: Mapping[str, MemberReport]) -> Iterator[Problem]:
         """Yield a warning for each member whose release has no checks."""
         for node in (each.node for each in reports.values() if each.gap == "earlier release"):
             what = f"{node} has an earlier release, so no check runs there, nor on any node while it is the DC"
-            yield Finding("warning", f"{what}; that concerns {', '.join(self.valid)}", f"upgrade {node}", CODE)
+            text = f"{what}; that concerns {', '.join(self.valid)}"
+            yield warning("check", [node, "release"], text, f"upgrade {node}")
 
     def _may_run(self, name: str, node: Node) -> bool:
         """Return True if the primitive runs on the node, or if no location constraint keeps it away."""

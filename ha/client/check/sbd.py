@@ -5,9 +5,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from typing import Literal, TypeAlias
 
 from ha.apphbd.daemon import read_settings
+from ha.client.problems import Problem, Severity, error, problem, warning
 from ha.client.source.cib import chosen_file
 from ha.ipc.client import Connection, NotConnected
 from ha.root import Root
@@ -19,35 +19,33 @@ from ha.stonith.model.sbd import REQUIRED_SETTINGS, disks_of, remedy, sbd_device
 from ha.stonith.model.sbd_timeout import short_timeouts
 from ha.stonith.msg import FencingStatus, GetFencingStatus
 
-SbdFinding: TypeAlias = tuple[Literal["error", "warning"], str, str]
-"""Weight, what is wrong, and the remedy."""
-
 ANSWER_TIMEOUT_MS = 5_000
 
 
-def sbd_findings(root: Root, cib: bytes | None) -> Iterator[SbdFinding]:
+def sbd_findings(root: Root, cib: bytes | None) -> Iterator[Problem]:
     """Check this node's sbd settings, and which nodes lack the daemon that a fence device of the CIB needs."""
     configuration = _configuration(cib)
     try:
         yield from _settings(root)
         yield from _missing_watchdog(root, configuration)
-    except ConfigError as error:
-        yield "error", str(error), ""
+    except ConfigError as failure:
+        yield error("sbd", [root.node_name(), "settings"], str(failure))
     yield from _nodes(root, configuration)
 
 
-def sbd_timeout_findings(root: Root, cib: bytes | None) -> Iterator[SbdFinding]:
+def sbd_timeout_findings(root: Root, cib: bytes | None) -> Iterator[Problem]:
     """Compare the timeouts of each sbd device with its msgwait. This reads the shared disks, and can take seconds."""
     configuration = _configuration(cib)
     for device in sbd_devices(configuration):
         try:
             wait_s = msgwait_s(root, disks_of(device))
-        except OSError as error:
-            what = f"the fencing timeout of {device.id} was not compared with its disk's msgwait: {error}"
-            yield "warning", what, "run this check as root, on a node that has sbd and the disk"
+        except OSError as failure:
+            what = f"the fencing timeout of {device.id} was not compared with its disk's msgwait: {failure}"
+            remedy = "run this check as root, on a node that has sbd and the disk"
+            yield warning("sbd", [device.id, "msgwait"], what, remedy)
             continue
-        for problem, advice in short_timeouts(configuration, device, wait_s):
-            yield "error" if configuration.options.enabled else "warning", problem, advice
+        for what, advice in short_timeouts(configuration, device, wait_s):
+            yield problem("error" if configuration.options.enabled else "warning", "sbd", [device.id], what, advice)
 
 
 def _configuration(cib: bytes | None) -> Configuration:
@@ -60,21 +58,23 @@ def _configuration(cib: bytes | None) -> Configuration:
         return Configuration()  # the check of the CIB reports it
 
 
-def _settings(root: Root) -> Iterator[SbdFinding]:
+def _settings(root: Root) -> Iterator[Problem]:
     """Yield the mistakes in sbd's settings. Raises ConfigError if they are unreadable or name apphbd's watchdog."""
     sbd = read_sbd_settings(root)
     if sbd is None:
         return
     if sbd.follows_pacemaker or sbd.syncs_startup:
         what = "sbd's Pacemaker integration is not turned off completely: sbd waits for Pacemaker, or does not start"
-        yield "error", f"{sbd.source}: {what}", f"set {REQUIRED_SETTINGS}, and remove -P from SBD_OPTS"
+        advice = f"set {REQUIRED_SETTINGS}, and remove -P from SBD_OPTS"
+        yield error("sbd", [root.node_name(), "SBD_PACEMAKER"], f"{sbd.source}: {what}", advice)
     if not sbd.watchdog:
         what = "sbd runs without a watchdog: if this node hangs, it is not reset although its fence succeeds"
-        yield "error", f"{sbd.source}: {what}", "set SBD_WATCHDOG_DEV=/dev/watchdog, and remove -W from SBD_OPTS"
+        advice = "set SBD_WATCHDOG_DEV=/dev/watchdog, and remove -W from SBD_OPTS"
+        yield error("sbd", [root.node_name(), "SBD_WATCHDOG_DEV"], f"{sbd.source}: {what}", advice)
     refuse_shared_watchdog(root, read_settings(root).watchdog_device)
 
 
-def _missing_watchdog(root: Root, configuration: Configuration) -> Iterator[SbdFinding]:
+def _missing_watchdog(root: Root, configuration: Configuration) -> Iterator[Problem]:
     """Yield an error if only a watchdog could fence this node, and apphbd has none. Raises ConfigError."""
     options = configuration.options
     if not options.enabled or not options.watchdog_wait_ms or chosen_file() is not None:
@@ -84,10 +84,11 @@ def _missing_watchdog(root: Root, configuration: Configuration) -> Iterator[SbdF
     )
     if not may_be_covered and not read_settings(root).watchdog_device:
         what = "this node has neither a fence device nor a watchdog_device, and diskless sbd fences only with Pacemaker"
-        yield "error", what, "add a fence device, or set up self-fencing in place of sbd (docs/howto/sbd.md)"
+        advice = "add a fence device, or set up self-fencing in place of sbd (docs/howto/sbd.md)"
+        yield error("sbd", [root.node_name(), "watchdog_device"], what, advice)
 
 
-def _nodes(root: Root, configuration: Configuration) -> Iterator[SbdFinding]:
+def _nodes(root: Root, configuration: Configuration) -> Iterator[Problem]:
     devices = sbd_devices(configuration)
     if not devices:
         return
@@ -95,12 +96,11 @@ def _nodes(root: Root, configuration: Configuration) -> Iterator[SbdFinding]:
     if status is None:
         for device in devices:
             what = f"{device.id} fences only nodes where sbd runs, and no running cluster could be asked which do"
-            yield "warning", what, remedy(device, "every node")
+            yield warning("sbd", [device.id, "daemons"], what, remedy(device, "every node"))
         return
-    for finding in status.findings:
-        if finding.sbd:
-            is_error = finding.sbd == "missing" and status.enabled
-            yield "error" if is_error else "warning", finding.what, finding.remedy
+    for each in (each for each in status.findings if each.sbd):
+        severity: Severity = "error" if each.sbd == "missing" and status.enabled else "warning"
+        yield problem(severity, "sbd", [each.device, each.node], each.what, each.remedy)
 
 
 def fencing_status(root: Root) -> FencingStatus | None:

@@ -16,7 +16,9 @@ from ha.ccm import proof_file
 from ha.ccm.io import register_of
 from ha.ccm.io.race import Race
 from ha.ccm.io.register import TRIAL_TIMEOUT_MS, Register
-from ha.ccm.model.proof import Proof, problem, updated
+from ha.ccm.model.proof import Proof, updated
+from ha.client.problems import Problem
+from ha.client.source.tie_breaker import proof_error
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
 from ha.rmd.io import directories
 from ha.root import Root
@@ -25,7 +27,7 @@ REQUESTS_PER_ROUND = 5
 """The most requests that one round of a race sends in sequence."""
 
 
-def tie_breaker_errors(root: Root, config: TieBreakerConfig) -> Iterator[tuple[str, str]]:
+def tie_breaker_errors(root: Root, config: TieBreakerConfig) -> Iterator[Problem]:
     """Yield what keeps the tie-breaker from deciding safely, with the remedy."""
     register = register_of(config)
     if register is None:
@@ -39,7 +41,7 @@ def tie_breaker_errors(root: Root, config: TieBreakerConfig) -> Iterator[tuple[s
     if stored is not None and stored.register == register.name:
         proof = updated(stored, proof)
     if proof.trouble:
-        yield problem(proof), proof_file.remedy(proof, config, path)
+        yield proof_error(root, proof, proof_file.remedy(proof, config, path))
 
 
 def _race_in_child(register: Register, owner: tuple[int, int] | None, timeout_ms: int) -> Proof:

@@ -9,27 +9,31 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
+from ha.apphbd.model import read_apphbd_cf
 from ha.cib.language.option_sets import cluster_options
 from ha.cib.language.option_types import AUTO
 from ha.cib.model.resource_tree import inline_references
 from ha.cib.model.stop_chain import largest_minority, longest_stop_chain_ms
-from ha.client.check.finding import Finding
+from ha.client.problems import Problem, error, problem
 from ha.config.timing_conditions import Timing, breaches
 from ha.directives import ConfigError
 from ha.heartbeat.model.ha_cf import HaCf
 from ha.pe.model.cluster import Cluster
 from ha.rmd.io.configuration import read_settings as read_rmd_settings
 from ha.root import Root
+from ha.whole_file import config_text
+
+NODE_SETTINGS = ("leave_timeout_ms", "watchdog_device", "watchdog_timeout_ms")
+"""These may differ between nodes. A breach of another setting is the whole cluster's."""
 
 
-def timing_findings(root: Root, ha_cf: HaCf | None, cluster: Cluster | None) -> Iterator[Finding]:
+def timing_findings(root: Root, ha_cf: HaCf | None, cluster: Cluster | None) -> Iterator[Problem]:
     """Yield the mistakes in rmd.cf and apphbd.cf, and the broken conditions. `ha_cf` is None if it is invalid."""
     timing = Timing()
     try:
-        timing = _with_the_root_pair(root, timing)
-    except ConfigError as error:
-        if ha_cf is not None or not str(error).startswith(f"{root.ha_cf}:"):  # else it is reported already
-            yield Finding("error", str(error))
+        timing = _with_the_root_pair(root, timing, is_ha_cf_valid=ha_cf is not None)
+    except ConfigError as failure:
+        yield error("file-invalid", [root.node_name()], str(failure))
     if ha_cf is None:
         return
     timing = replace(
@@ -43,12 +47,16 @@ def timing_findings(root: Root, ha_cf: HaCf | None, cluster: Cluster | None) -> 
     )
     if cluster is not None:
         timing = _with_the_cib(cluster, timing)
-    yield from (Finding(breach.weight, breach.what, breach.remedy, "timing") for breach in breaches(timing))
+    for each in breaches(timing):
+        node = root.node_name() if each.settings[0] in NODE_SETTINGS else ""
+        yield problem(each.weight, "timing", [node, *each.settings], each.what, each.remedy)
 
 
-def _with_the_root_pair(root: Root, timing: Timing) -> Timing:
+def _with_the_root_pair(root: Root, timing: Timing, *, is_ha_cf_valid: bool) -> Timing:
     """Return `timing` with the deadlines of rmd.cf and apphbd.cf filled in. Raises ConfigError."""
-    rmd, apphbd = read_rmd_settings(root), read_apphbd_settings(root)
+    rmd, path = read_rmd_settings(root), root.config_dir / "apphbd.cf"
+    # apphbd also reads ha.cf, whose mistakes are reported already.
+    apphbd = read_apphbd_settings(root) if is_ha_cf_valid else read_apphbd_cf(config_text(path), str(path))
     return replace(
         timing,
         watchdog_interval_ms=apphbd.watchdog_interval_ms,

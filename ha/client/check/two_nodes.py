@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 
 from ha import node_config
 from ha.cib.language.node_names import node_key
-from ha.client.check.finding import Finding
 from ha.client.fence_state import history
 from ha.client.fence_state.prediction import Fencer
+from ha.client.problems import Problem, warning
 from ha.client.source.cib import chosen_file
 from ha.corosync.io import conf
 from ha.crm.model import two_nodes
@@ -21,8 +21,6 @@ from ha.root import Root
 from ha.stonith.model.configuration import ConfigurationError
 from ha.stonith.model.device import Device
 from ha.stonith.msg import FenceEvent
-
-CODE = "fence-race"
 
 
 def is_pair(root: Root, cluster: Cluster) -> bool:
@@ -39,17 +37,18 @@ def is_pair(root: Root, cluster: Cluster) -> bool:
     return two_nodes.is_pair(votes, has_two_node_rule=has_rule, has_tie_breaker=ha_cf.has_tie_breaker)
 
 
-def race_findings(root: Root, ha_cf: HaCf | None, cluster: Cluster) -> Iterator[Finding]:
+def race_findings(root: Root, ha_cf: HaCf | None, cluster: Cluster) -> Iterator[Problem]:
     """Yield the advice of `slow_fencing`, from the history that this node's stonithd has."""
     if ha_cf is None or not cluster.fencing_enabled or not is_pair(root, cluster):
         return
     try:
         yield from slow_fencing(cluster, history.ask(root, "ha"), ha_cf.deadtime_ms)
-    except (history.HistoryError, ConfigurationError) as error:
-        yield Finding("warning", f"the times of the fence devices were not checked: {error}", "ha fencing status", CODE)
+    except (history.HistoryError, ConfigurationError) as failure:
+        text = f"the times of the fence devices were not checked: {failure}"
+        yield warning("fence-race", [root.node_name()], text, "ha fencing status")
 
 
-def slow_fencing(cluster: Cluster, events: Sequence[FenceEvent], deadtime_ms: int) -> Iterator[Finding]:
+def slow_fencing(cluster: Cluster, events: Sequence[FenceEvent], deadtime_ms: int) -> Iterator[Problem]:
     """Yield a warning if only the race delay decides a fence race, and a device has needed longer than that."""
     nodes, fencer = _cluster_nodes(cluster), Fencer(cluster.document.root, cluster.now)
     devices = {node: fencer.devices_for(node) for node in nodes}
@@ -67,12 +66,12 @@ def slow_fencing(cluster: Cluster, events: Sequence[FenceEvent], deadtime_ms: in
     device = devices[favoured][0]
     delay_s = -(-(device.delay_base_ms(favoured) + 2 * took_ms) // 1000)
     unset = " --unset pcmk_delay_max" if "pcmk_delay_max" in device.parameters else ""
-    yield Finding(
-        "warning", f"{slowest} has needed {took_ms / 1000:.1f} s for a fencing, and one of two nodes waits only "
-        f"{delay_ms / 1000:g} s for the other: after a network failure, they may fence each other",
-        f"give the node that should survive a fixed delay: ha resource set {device.id} "
-        f"pcmk_delay_base={favoured}:{delay_s}s{unset}", CODE,
-    )  # fmt: skip
+    text = (
+        f"{slowest} has needed {took_ms / 1000:.1f} s for a fencing, and one of two nodes waits only "
+        f"{delay_ms / 1000:g} s for the other: after a network failure, they may fence each other"
+    )
+    command = f"ha resource set {device.id} pcmk_delay_base={favoured}:{delay_s}s{unset}"
+    yield warning("fence-race", nodes, text, f"give the node that should survive a fixed delay: {command}")
 
 
 def _agent_delay_ms(device: Device, target: str) -> int:

@@ -13,12 +13,12 @@ from msgspec.structs import replace
 
 from ha.cib.language.values import integer
 from ha.client.fence_state.prediction import Fence
-from ha.client.problems import Problem
+from ha.client.problems import Problem, error
 from ha.client.rehearsal.baseline import Baseline, configuration_of, fencer_of
 from ha.client.rehearsal.convergence import MAX_TRANSITIONS, Converged, Simulator
 from ha.client.rehearsal.excerpts import ConcernsOthers, Excerpts
 from ha.client.rehearsal.losses import Loss, Membership
-from ha.client.rehearsal.model import DOWN, Case, Outcome, Reason
+from ha.client.rehearsal.model import DOWN, Case, Outcome
 from ha.client.rehearsal.outcomes import Census, compare, instances_by_id, reasons_of, without_nodes
 from ha.client.rehearsal.source import Settings
 from ha.crm.model.configuration import read_configuration
@@ -76,7 +76,7 @@ class Stage:
         if not survivors:
             nowhere = {each.resource: replace(each, nodes=(), promoted=()) for each in self._baseline.resources}
             outcomes = compare(self._baseline.resources, Census(nowhere, set()), (), case.nodes, 0)
-            reasons = (Reason("no node is left", "add a node"),)
+            reasons = (error("no-node-left", (), "no node is left", "add a node"),)
             return _with_outcomes(replace(case, has_quorum=False), [replace(o, reasons=reasons) for o in outcomes])
         cib = EditedCib(self._baseline.cib)
         members = [node for node in case.nodes if node in self._baseline.nodes]
@@ -102,7 +102,7 @@ class Stage:
         host = connection.active[0].name
         if _monitor(self._idle, connection, host) is None:
             text = f"the connection to {name} has no monitor, so the cluster does not notice the loss"
-            loss.obstacles.append(Reason(text, f"add a monitor operation to {name}"))
+            loss.obstacles.append(error("no-monitor", [name], text, f"add a monitor operation to {name}"))
             loss.notes.append(text)
             loss.unnoticed.add(name)
             return
@@ -146,16 +146,16 @@ class Stage:
         if old.is_fence_device:
             return replace(case, notes=(text,))
         after = without_nodes(Census({old.resource: old}, set()), case.nodes)
-        reasons = (Reason(text, f"add a monitor operation to {case.resource}"),)
+        reasons = (error("no-monitor", [case.resource], text, f"add a monitor operation to {case.resource}"),)
         outcomes = compare([old], after, (), (), 0)
         return _with_outcomes(case, [replace(outcome, reasons=reasons) for outcome in outcomes])
 
     def _conclude(
         self, case: Case, cib: EditedCib, end: Converged, detection_ms: int,
-        fences: Mapping[str, Fence | Problem], obstacles: Sequence[Reason],
+        fences: Mapping[str, Fence | Problem], obstacles: Sequence[Problem],
     ) -> Case:  # fmt: skip
         fenced = {name: fence for name, fence in fences.items() if isinstance(fence, Fence)}
-        refusals = {name: Reason(each.text, each.remedy) for name, each in fences.items() if isinstance(each, Problem)}
+        refusals = {name: each for name, each in fences.items() if isinstance(each, Problem)}
         lost = {*fenced, *(case.nodes if case.kind == "lose" else ())}
         lost |= {guest for guest, host in self._baseline.guest_hosts.items() if host in lost}
         played = sorted(self._positions[name] for name in end.census.placements if name in self._positions)
@@ -172,7 +172,7 @@ class Stage:
         return _with_outcomes(case, outcomes)
 
     def _explained(
-        self, outcomes: list[Outcome], cib: EditedCib, lost: Collection[str], obstacles: Sequence[Reason]
+        self, outcomes: list[Outcome], cib: EditedCib, lost: Collection[str], obstacles: Sequence[Problem]
     ) -> list[Outcome]:
         if not any(each.result in DOWN or each.is_problem for each in outcomes):
             return outcomes
@@ -199,26 +199,28 @@ class Stage:
 
 
 def _reasons(
-    judged: Judgement, parts: Sequence[Resource], outcome: Outcome, lost: Collection[str], obstacles: Sequence[Reason],
+    judged: Judgement, parts: Sequence[Resource], outcome: Outcome, lost: Collection[str], obstacles: Sequence[Problem],
     settings: Settings,
-) -> tuple[Reason, ...]:  # fmt: skip
+) -> tuple[Problem, ...]:  # fmt: skip
     """Return why a primitive is down. The scheduler knows that a node is unclean; `obstacles` say why it stays so."""
     cluster = judged.cluster
     arbiter = "a tie_breaker to ha.cf" if settings.corosync is None else "a quorum device to corosync.conf"
     if cluster.keeps_resources:
         if outcome.result == "blocked":
             text = "one of two nodes takes nothing over until its peer is fenced or confirmed as off"
-            return (*obstacles, Reason(text, "" if cluster.fencing_enabled else f"configure fencing, or add {arbiter}"))
+            remedy = "" if cluster.fencing_enabled else f"configure fencing, or add {arbiter}"
+            return (*obstacles, error("peer-unfenced", sorted(lost), text, remedy))
     elif not cluster.quorate and cluster.no_quorum_policy != "ignore":
         text = f"the remaining nodes have no quorum (no-quorum-policy is {cluster.no_quorum_policy})"
-        return (*obstacles, Reason(text, f"add a node, or {arbiter} if half of the votes are left"))
+        return (*obstacles, error("no-quorum", (), text, f"add a node, or {arbiter} if half of the votes are left"))
     if outcome.result == "blocked" and obstacles:
         return tuple(obstacles)
     if reasons := reasons_of(judged, parts, lost):
         return reasons
-    is_managed = all(part.managed for part in parts)
-    text = "no remaining node can run it" if is_managed else "it is not managed, so the cluster does not recover it"
-    return (Reason(text, f"ha explain {outcome.resource}"),)
+    name, remedy = outcome.resource, f"ha explain {outcome.resource}"
+    if all(part.managed for part in parts):
+        return (error("no-node-left", [name], "no remaining node can run it", remedy),)
+    return (error("resource-unmanaged", [name], "it is not managed, so the cluster does not recover it", remedy),)
 
 
 def _with_outcomes(case: Case, outcomes: Sequence[Outcome]) -> Case:

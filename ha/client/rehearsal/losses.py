@@ -14,7 +14,6 @@ from msgspec import Struct
 from ha.cib.language.survivor import Survivor, set_quorum
 from ha.client.fence_state.prediction import Fence, Fencer
 from ha.client.problems import Problem
-from ha.client.rehearsal.model import Reason
 from ha.client.rehearsal.pair import would_keep
 from ha.client.rehearsal.quorum import Survivors
 from ha.client.rehearsal.source import Settings
@@ -38,7 +37,7 @@ class Loss(Struct):
     wait_ms: int = 0
     """The time spent waiting for takeover-grace, or for the fencing that gives one of two nodes quorum."""
     fences: dict[str, Fence | Problem] = {}
-    obstacles: list[Reason] = []
+    obstacles: list[Problem] = []
     """Why resources are left on a lost node without fencing."""
     notes: list[str] = []
     unnoticed: set[str] = set()

@@ -7,6 +7,8 @@ from typing import Literal
 
 from msgspec import Struct
 
+from ha.client.problems import Problem
+
 Result = Literal["moved", "restarted", "promoted", "reduced", "started", "stopped", "demoted", "blocked"]
 """What becomes of a resource:
 
@@ -38,13 +40,6 @@ class Placement(Struct, frozen=True):
     """It is the container, the address or the connection of one of a bundle's several replicas."""
 
 
-class Reason(Struct, frozen=True):
-    """Why a resource does not run."""
-
-    text: str
-    remedy: str = ""
-
-
 class Recovery(Struct, frozen=True):
     """The time from the failure to the end of the last action, along the longest chain of actions."""
 
@@ -72,7 +67,7 @@ class Outcome(Struct, frozen=True, kw_only=True):
     promoted_after: tuple[str, ...] = ()
     is_problem: bool = False
     """True if the resource is down, unless it is a fence device that only a lost node could run."""
-    reasons: tuple[Reason, ...] = ()
+    reasons: tuple[Problem, ...] = ()
     recovery: Recovery | None = None
     """None if it does not come back, or needs no action."""
 
@@ -89,7 +84,7 @@ class Case(Struct, frozen=True, kw_only=True):
     """The primitive that fails."""
     has_quorum: bool = True
     fenced: tuple[str, ...] = ()
-    unfenceable: dict[str, Reason] = {}
+    unfenceable: dict[str, Problem] = {}
     """The nodes that would have to be fenced, and why each cannot be."""
     notes: tuple[str, ...] = ()
     """Sentences about the whole case: quorum, fencing, the DC."""
@@ -112,13 +107,12 @@ class Survival(Struct, frozen=True):
     """How long it waits before it fences, if it was not the DC and no priority decides."""
 
 
-class Violation(Struct, frozen=True):
+class Violation(Problem, frozen=True, kw_only=True):
     """One way in which a case fails an `expect` line."""
 
     case: str
     resource: str
     """Empty if the violation is about a node."""
-    text: str
 
 
 class ExpectationResult(Struct, frozen=True, kw_only=True):

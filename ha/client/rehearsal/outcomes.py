@@ -8,7 +8,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ha.client.rehearsal.model import DOWN, Outcome, Placement, Reason, Recovery, Result
+from ha.client.problems import Problem, error, numbered
+from ha.client.rehearsal.model import DOWN, Outcome, Placement, Recovery, Result
 from ha.client.rehearsal.timed_player import Elapsed, Performed, latest
 from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.explain.causes import root_causes, sentence
@@ -127,13 +128,15 @@ def _recovery(end: Elapsed, detection_ms: int) -> Recovery:
     )
 
 
-def reasons_of(judged: Judgement, parts: Sequence[Resource], lost: Collection[str] = ()) -> tuple[Reason, ...]:
+def reasons_of(judged: Judgement, parts: Sequence[Resource], lost: Collection[str] = ()) -> tuple[Problem, ...]:
     """Return why instances of one primitive do not run. The loss of the nodes in `lost` is not listed as a reason."""
-    found: dict[Reason, None] = {}
+    found = []
     stopped = [part for part in parts if not part.active]
     for part in (*(part for part in parts if part.active), *stopped[:1]):
         for cause in root_causes(judged, part):
             is_the_loss = bool(cause.nodes) and set(cause.nodes) <= set(lost)
             if not is_the_loss and set(lost).isdisjoint(cause.through):
-                found[Reason(sentence(part.xml_id, cause), cause.remedy)] = None
-    return tuple(found)
+                dependency = (part.xml_id, cause.through[-1]) if cause.through else ()
+                subjects = (*dependency, *cause.subjects, *sorted(cause.nodes))
+                found.append(error(cause.code, subjects, sentence(part.xml_id, cause), cause.remedy))
+    return tuple(numbered(found))

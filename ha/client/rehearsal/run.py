@@ -47,7 +47,7 @@ def rehearse(
             baseline = pool.settle(source, int(time.time()))
             if not baseline.nodes:
                 remedy = "start the cluster, or rehearse a file without a status section"
-                raise ClientError(Exit.UNAVAILABLE, f"no node is online, so there is nothing to rehearse: {remedy}")
+                raise ClientError(Exit.UNAVAILABLE, "no node is online, so there is nothing to rehearse: ", remedy)
             faults = _faults(source, baseline, lose)
             report_progress(0, len(faults))
             for case in pool.play(baseline, faults):
@@ -68,7 +68,7 @@ def _check_size(source: Source, lose: int) -> None:
     losses = sum(math.comb(count, size) for size in sizes)
     if losses > MAX_LOSSES:
         text = f"losing up to {max(sizes)} of {count} nodes makes {losses} cases; the limit is {MAX_LOSSES}"
-        raise ClientError(Exit.USAGE, f"{text}. Lose fewer, or name the nodes in `expect` lines")
+        raise ClientError(Exit.USAGE, f"{text}. ", "Lose fewer, or name the nodes in `expect` lines")
 
 
 def _faults(source: Source, baseline: Baseline, lose: int) -> list[Fault]:

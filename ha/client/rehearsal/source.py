@@ -106,7 +106,7 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
     nodes = _cluster_nodes(edited.root)
     if not nodes:
         remedy = "list them in the file, in YAML as `nodes: {alpha: {}, beta: {}}`"
-        raise ClientError(Exit.CONFIGURATION, f"the configuration has no nodes to rehearse on: {remedy}")
+        raise ClientError(Exit.CONFIGURATION, "the configuration has no nodes to rehearse on: ", remedy)
     assumptions = _bring_up(edited, nodes, is_live=is_live, is_form=isinstance(content, Form))
     settings, assumed = read_settings(root if is_live else None, nodes)
     devices = fencing_of(cib)

@@ -10,7 +10,7 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.node_names import node_key
 from ha.cib.language.survivor import Survivor
-from ha.client.rehearsal.model import Reason
+from ha.client.problems import Problem, error
 from ha.crm.core.takeover import verdict
 from ha.crm.core.takeover.commitments import commitments_for
 from ha.crm.model.configuration import Configuration
@@ -63,7 +63,7 @@ class Takeover:
         return {node_key(name): record for name, record in records.items()}
 
 
-def apply_verdict(cib: EditedCib, name: str, decided: verdict.Verdict) -> Reason | None:
+def apply_verdict(cib: EditedCib, name: str, decided: verdict.Verdict) -> Problem | None:
     """Give the node the state that it has once the takeover grace is over. Return why resources stay there, if any."""
     match decided:
         case verdict.HasLeft():
@@ -83,7 +83,8 @@ def apply_verdict(cib: EditedCib, name: str, decided: verdict.Verdict) -> Reason
     return None
 
 
-def _leave_to_operator(cib: EditedCib, name: str, why: str) -> Reason:
+def _leave_to_operator(cib: EditedCib, name: str, why: str) -> Problem:
     cib.node_state(name).set("awaited", why)
     text = f"fencing is disabled, and {name} would not stop it by itself ({why})"
-    return Reason(text, f"make sure that {name} is powered off, then: ha fencing confirm {name}")
+    remedy = f"make sure that {name} is powered off, then: ha fencing confirm {name}"
+    return error("node-unreachable", [name], text, remedy)

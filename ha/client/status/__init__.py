@@ -8,7 +8,7 @@ model        the records
 reading      asks the workers, and returns the status
 observations their answers, as values
 verdict      the status and its verdict, as a pure function of the CIB and the observations
-outlook      what the scheduler has left to do, and what it cannot do
+scheduling   what the scheduler has left to do, and what it cannot do
 fenceability whether every node can be fenced
 monitors     whether the monitors really run
 members      whether the workers of every member are up

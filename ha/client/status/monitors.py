@@ -11,13 +11,13 @@ from collections.abc import Iterator
 from ha.client.problems import error
 from ha.client.status.model import Finding
 from ha.client.status.observations import Observations
-from ha.client.status.outlook import Monitor, Outlook
+from ha.client.status.scheduling import Monitor, SchedulerRun
 from ha.config.name_lists import listed
 from ha.lrm.msg import RecurringLine
 from ha.pe.core.status.failcounts import base_name
 
 
-def monitor_findings(outlook: Outlook, observed: Observations, *, is_settled: bool) -> Iterator[Finding]:
+def monitor_findings(run: SchedulerRun, observed: Observations, *, is_settled: bool) -> Iterator[Finding]:
     """Yield an error for each monitor that does not run, and what could not be checked.
 
     A node without an account has its finding from `members`. Unless the DC `is_settled`, a monitor may be missing only
@@ -25,7 +25,7 @@ def monitor_findings(outlook: Outlook, observed: Observations, *, is_settled: bo
     """
     covered, lines = _accounts(observed)
     in_doubt, remote, uncovered = [], [], []
-    for monitor in outlook.monitors:
+    for monitor in run.monitors:
         line = lines.get(monitor)
         if monitor.node not in covered:
             uncovered += [] if monitor.node in observed.reports else [monitor.node]
@@ -50,8 +50,8 @@ def monitor_findings(outlook: Outlook, observed: Observations, *, is_settled: bo
         yield f"the monitors on {listed(remote)} are registered, but pacemaker-remoted does not report their last run"
     if uncovered and observed.node is not None:
         yield f"no node has reported the monitors on {listed(uncovered)}"
-    if outlook.unmonitored:
-        yield f"no monitor is configured for {listed(outlook.unmonitored)}, so a failure would go unnoticed"
+    if run.unmonitored:
+        yield f"no monitor is configured for {listed(run.unmonitored)}, so a failure would go unnoticed"
 
 
 def _accounts(observed: Observations) -> tuple[set[str], dict[Monitor, RecurringLine]]:

@@ -7,7 +7,6 @@ import os
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -20,12 +19,13 @@ from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.fence_state import history
 from ha.client.fence_state.reading import status as fencing_status
-from ha.client.problems import Problem, numbered, problem
+from ha.client.problems import Problem
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.cluster_layer import is_corosync, node_settings
 from ha.client.source.disks import cib_errors
 from ha.client.source.member_reports import MemberReport, member_reports
+from ha.client.source.optional import ANSWER_TIMEOUT_MS, try_ask
 from ha.client.source.tie_breaker import tie_breaker_findings
 from ha.client.source.unknown_nodes import unknown_node_findings
 from ha.client.status import local
@@ -44,7 +44,6 @@ from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import Connection, NotConnected
 from ha.ipc.disk_files import read_faults
 from ha.ipc.restrictions import are_files_closed
-from ha.machine import Message
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
 from ha.pe.view import is_there, view_of
@@ -53,15 +52,12 @@ from ha.rmd.msg import GetWorkers, Workers
 from ha.root import Root
 from ha.stonith.msg import FenceEvent, FencingStatus
 
-ANSWER_TIMEOUT_MS = 2_000
 DC_TIMEOUT_MS = 500
 """How long to wait for the DC's answer. It is short, because the DC may just have failed."""
 MEMBERS_TIMEOUT_MS = 2_000
 """The wait for all members together. It is a little longer than a crmd waits for its own workers."""
 PULSE_TIMEOUT_MS = 1_000
 DEFAULT_CLUSTER_NAME = "linux-ha"
-
-M = TypeVar("M", bound=Message)
 
 
 def read_status(root: Root) -> Status:
@@ -76,7 +72,7 @@ def read_status(root: Root) -> Status:
         return _pair_status(root) if haresources_mode(root) else live_status(root, read_cib(root, "ha"))
     except (SourceError, NotConnected) as failure:
         code = failure.code if isinstance(failure, SourceError) else Exit.NOT_CONNECTED
-        raise ClientError(code, f"{failure}{_hint(root, code, str(failure))}") from failure
+        raise _with_hint(root, code, failure) from failure
 
 
 def read_pulse(root: Root) -> Pulse:
@@ -84,16 +80,16 @@ def read_pulse(root: Root) -> Pulse:
 
     Raises ClientError if neither heartbeat nor rmd answers.
     """
-    nodes = _ask(root, "heartbeat", GetNodes(), Nodes, PULSE_TIMEOUT_MS)
-    if nodes is None and _ask(root, "rmd", GetWorkers(), Workers, PULSE_TIMEOUT_MS) is None:
+    nodes = try_ask(root, "heartbeat", GetNodes(), Nodes, PULSE_TIMEOUT_MS)
+    if nodes is None and try_ask(root, "rmd", GetWorkers(), Workers, PULSE_TIMEOUT_MS) is None:
         text = f"the cluster does not run on {root.node_name()}, or the node is frozen: heartbeat and rmd do not answer"
         raise ClientError(Exit.NOT_CONNECTED, text)
     lines = [] if nodes is None else nodes.nodes
     down = _down_workers(root, is_dc=False)
     manager: object = None
     if haresources_mode(root):
-        manager = _ask(root, "haresources", GetHolding(), Holding, PULSE_TIMEOUT_MS)
-    elif state := _ask(root, "crmd", GetState(request_id="pulse", node="dc"), State, DC_TIMEOUT_MS):
+        manager = try_ask(root, "haresources", GetHolding(), Holding, PULSE_TIMEOUT_MS)
+    elif state := try_ask(root, "crmd", GetState(request_id="pulse", node="dc"), State, DC_TIMEOUT_MS):
         restarts = [(loop.resource_id, loop.restarts) for loop in state.restart_loops]
         slow = [(each.resource_id, 2 * each.age_ms > each.timeout_ms) for each in state.running if is_slow(each.age_ms)]
         stalls = [(each.cause, each.node) for each in state.stalls]
@@ -160,7 +156,7 @@ def _disk_faults(root: Root, reports: dict[str, MemberReport], *, asks_cib: bool
 
 
 def _view_of_ccm(root: Root) -> View | None:
-    membership = _ask(root, "ccm", GetMembership(), MembershipEvent)
+    membership = try_ask(root, "ccm", GetMembership(), MembershipEvent)
     return None if membership is None else membership.view
 
 
@@ -168,7 +164,7 @@ def _ask_members(root: Root, members: list[str], *, has_dc: bool) -> tuple[dict[
     """Return the members' reports, and then the DC's state, which shows whether anything has changed meanwhile."""
     reports = member_reports(root, members, MEMBERS_TIMEOUT_MS)
     question = GetState(request_id=f"status-{os.urandom(8).hex()}", node="dc")
-    state = _ask(root, "crmd", question, State, DC_TIMEOUT_MS) if has_dc else None
+    state = try_ask(root, "crmd", question, State, DC_TIMEOUT_MS) if has_dc else None
     return reports, state if state is not None and state.fsm else None
 
 
@@ -220,29 +216,18 @@ def _check_problems(root: Root, cib: bytes | None, cluster: Cluster | None) -> t
     for finding in current_findings(root, cib, cluster):
         if finding.code not in ("no-fence-device", "disk"):
             remedy = finding.remedy or "correct it, then: ha config check"
-            if finding.checked_at and "ha config check" not in remedy:
+            if finding.checked_at_s and "ha config check" not in remedy:
                 remedy += "; then check again: ha config check"
-            made = problem(finding.weight, finding.code or "file-invalid", (), finding.what, remedy)
-            problems.append(replace(made, checked_at_s=finding.checked_at or None))
-    return tuple(numbered(problems))
-
-
-def _ask(root: Root, worker: str, question: Message, kind: type[M], timeout_ms: int = ANSWER_TIMEOUT_MS) -> M | None:
-    """Return the worker's answer, or None if none of this kind arrives in time."""
-    try:
-        with Connection.open(root, worker, program="ha", timeout_ms=timeout_ms) as link:
-            answer = link.ask(question, timeout_ms)
-    except NotConnected:
-        return None
-    return answer if isinstance(answer, kind) else None
+            problems.append(replace(finding, remedy=remedy))
+    return tuple(problems)
 
 
 def _down_workers(root: Root, *, is_dc: bool) -> dict[str, str]:
-    workers = _ask(root, "rmd", GetWorkers(), Workers)
+    workers = try_ask(root, "rmd", GetWorkers(), Workers)
     down = local.down_workers(workers.workers, (), is_dc=is_dc) if workers else {"rmd": "not answering"}
     if "apphbd" in down:
         return down
-    clients = _ask(root, "apphbd", GetClients(), Clients)
+    clients = try_ask(root, "apphbd", GetClients(), Clients)
     return (local.down_workers((), clients.clients, is_dc=is_dc) if clients else {"apphbd": "not answering"}) | down
 
 
@@ -250,13 +235,13 @@ def _corosync(root: Root, down: dict[str, str], timeout_ms: int = ANSWER_TIMEOUT
     """Return what ccm knows about corosync, or None on the built-in cluster layer."""
     if not is_corosync(root):
         return None
-    ring = None if "ccm" in down else _ask(root, "ccm", GetRing(), RingStatus, timeout_ms)
-    membership = None if ring is None else _ask(root, "ccm", GetMembership(), MembershipEvent, timeout_ms)
+    ring = None if "ccm" in down else try_ask(root, "ccm", GetRing(), RingStatus, timeout_ms)
+    membership = None if ring is None else try_ask(root, "ccm", GetMembership(), MembershipEvent, timeout_ms)
     return Corosync() if membership is None else Corosync(ring, membership.view)
 
 
 def _peer_problems(root: Root) -> Iterator[Problem]:
-    nodes = _ask(root, "heartbeat", GetNodes(), Nodes)
+    nodes = try_ask(root, "heartbeat", GetNodes(), Nodes)
     if nodes is None:
         return local.worker_problems(root, {"heartbeat": "not answering"})
     if nodes.cluster_layer == "corosync":
@@ -284,17 +269,16 @@ def _cluster_name(root: Root) -> str:
     return next((line.value for line in ha_cf_directives(root) if line.name == "cluster"), DEFAULT_CLUSTER_NAME)
 
 
-def _hint(root: Root, code: int, text: str) -> str:
-    """Return a second line for the message of a failed connection."""
-    if code != Exit.NOT_CONNECTED or "no permission" in text:
-        return ""
-    workers = _ask(root, "rmd", GetWorkers(), Workers)
-    if workers is not None and (down := local.down_workers(workers.workers, (), is_dc=False)):
-        return "".join(f"\n  {problem.text}; {problem.remedy}" for problem in local.worker_problems(root, down))
-    if (
-        workers is not None
-        and (corosync := _corosync(root, {}))
-        and (found := list(membership_problems(root.node_name(), corosync)))
-    ):
-        return "".join(f"\n  {problem.text}; {problem.remedy}" for problem in found)
-    return f"\n  to start this node: ha cluster start; if it should be running, see {root.log_dir}/rmd.log"
+def _with_hint(root: Root, code: int, failure: SourceError | NotConnected) -> ClientError:
+    """Return the error for a status that cannot be read. For a failed connection, further lines give the cause."""
+    refusal = failure if isinstance(failure, NotConnected) else failure.__cause__
+    if code != Exit.NOT_CONNECTED or isinstance(refusal and refusal.__cause__, PermissionError):
+        return ClientError(code, str(failure))
+    found: list[Problem] = []
+    if (workers := try_ask(root, "rmd", GetWorkers(), Workers)) is not None:
+        found += local.worker_problems(root, local.down_workers(workers.workers, (), is_dc=False))
+        found = found or list(membership_problems(root.node_name(), _corosync(root, {}) or Corosync()))
+    start = f"to start this node: ha cluster start; if it should be running, see {root.log_dir}/rmd.log"
+    lines = [f"{each.text}; {each.remedy}" for each in found] or [start]
+    remedies = [each.remedy for each in found] or [start]
+    return ClientError(code, "\n  ".join((str(failure), *lines))).quoting([failure.remedy, *remedies])

@@ -165,7 +165,7 @@ def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Ite
         yield error("resource-blocked", [name], text, remedy)
     is_in_maintenance = instance.cluster.in_maintenance or any(node.maintenance for node in instance.active)
     if not instance.managed and not is_in_maintenance and not instance.blocked:
-        yield _unmanaged(instance)
+        yield unmanaged_problem(instance)
     if len(instance.active) > 1 and instance.migration_target is None:  # an instance of a clone is on one node, too
         text = f"{name} is active on several nodes: {_listed(instance.cluster, instance.active)}"
         subjects = [name, *sorted(node.name for node in instance.active)]
@@ -176,7 +176,7 @@ def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Ite
         yield warning("failed-too-often", [name, *sorted(banned)], text, _cleanup(name))
 
 
-def _unmanaged(resource: Resource) -> Problem:
+def unmanaged_problem(resource: Resource) -> Problem:
     """Report unmanaged resources by where the meta attribute is set: on the resource, a parent or the defaults."""
     option = "maintenance" if resource.maintenance else "is-managed"
     pair = f"meta_attributes/nvpair[@name='{option}']"

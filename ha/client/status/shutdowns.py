@@ -9,7 +9,8 @@ from lxml import etree
 
 from ha.cib.model.stop_chain import stop_order
 from ha.client.problems import Problem, error
-from ha.pe.model.cluster import Cluster, Node
+from ha.client.status.resources import unmanaged_problem
+from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.view import is_there, primitives
 from ha.reachability import reachable
 
@@ -29,17 +30,17 @@ def shutdown_problems(cluster: Cluster) -> Iterator[Problem]:
             continue
         waiting = [each.xml_id for each in node.running if each.managed and each.is_primitive]
         stopped_first = {name: reachable(waits_for.get(name, ()), waits_for) for name in waiting}
-        for blocker in blockers:
+        for blocker, resource in blockers.items():
             if names := ", ".join(name for name in waiting if blocker in stopped_first[name]):
                 yield error(
                     "shutdown-blocked",
                     [node.name, blocker],
                     f"{node.name} cannot finish its shutdown: {names} must stop after {blocker}, which is not managed",
-                    f"let the cluster manage {blocker} again: ha resource set {blocker} --meta is-managed=true",
+                    f"let the cluster manage {blocker} again: {unmanaged_problem(resource).remedy}",
                 )
 
 
-def _unmanaged(cluster: Cluster, node: Node) -> list[str]:
+def _unmanaged(cluster: Cluster, node: Node) -> dict[str, Resource]:
     """Return the active, unmanaged primitives. An instance of a clone counts only on this node."""
     found = (each for each in primitives(cluster.resources) if each.active and not each.managed and not each.failed)
-    return list(dict.fromkeys(each.xml_id for each in found if each.id == each.xml_id or node in each.active))
+    return {each.xml_id: each for each in found if each.id == each.xml_id or node in each.active}

@@ -5,7 +5,7 @@ Problem. A list of known symptoms makes an unknown fault look like health.
 
 Rule. The verdict is "well" only if these conditions were checked and hold, and there is no other problem:
 
-    scheduler   it has nothing left to do, and nothing that it cannot do            outlook
+    scheduler   it has nothing left to do, and nothing that it cannot do            scheduling
                 and the DC makes progress                                           stalls
     fencing     every node that may run resources can be fenced                     fenceability
     monitors    every wanted resource runs, and lrmd has run its monitors lately    resources, monitors
@@ -30,7 +30,7 @@ from ha.client.status.members import member_findings
 from ha.client.status.model import Finding, Restarting, Status, Verdict
 from ha.client.status.monitors import monitor_findings
 from ha.client.status.observations import Observations
-from ha.client.status.outlook import outlook_of, scheduler_problems
+from ha.client.status.scheduling import run_scheduler, scheduler_problems
 from ha.client.status.stalls import stall_problems
 from ha.crm.msg import RestartLoop
 from ha.pe.core.status.failcounts import base_name
@@ -63,10 +63,10 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
         status = replace(status, actions=slow_actions(observed))
         found += slow_stop_problems(cluster, status.actions)
         is_settled = _is_settled(cluster, observed)
-        outlook = outlook_of(cluster)
-        status = replace(status, planned=len(outlook.work))
-        found += _of_check("scheduler", scheduler_problems(outlook, status, is_settled=is_settled))
-        found += _of_check("monitors", monitor_findings(outlook, observed, is_settled=is_settled))
+        run = run_scheduler(cluster)
+        status = replace(status, planned=len(run.work))
+        found += _of_check("scheduler", scheduler_problems(run, status, is_settled=is_settled))
+        found += _of_check("monitors", monitor_findings(run, observed, is_settled=is_settled))
     found += local.restart_problems(_restart_loops(status, observed))
     return concluded(status, (*found, *observed.other_findings))
 

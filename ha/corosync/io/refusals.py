@@ -17,12 +17,14 @@ from ha.corosync.model.local_node import local_entry
 from ha.root import Root
 
 
-def in_files(root: Root, conf: Conf) -> list[str]:
-    """Return the mistakes in corosync.conf and uidgid.d that can be found without the network."""
-    found = list(conf.mistakes) or _placed(conf, validation.problems(conf.values, conf.host))
+def in_conf(conf: Conf) -> list[str]:
+    """Return the mistakes in corosync.conf that can be found without the network."""
+    return list(conf.mistakes) or _placed(conf, validation.problems(conf.values, conf.host))
+
+
+def in_uidgid(root: Root, conf: Conf) -> Iterator[str]:
     for path in sorted(filter(os.path.isfile, (root.corosync_conf.parent / "uidgid.d").glob("*"))):
-        found += [f"{each} (this file is part of corosync.conf)" for each in _in_uidgid_file(path, conf.host)]
-    return found
+        yield from (f"{each} (this file is part of corosync.conf)" for each in _in_uidgid_file(path, conf.host))
 
 
 def in_links(root: Root, conf: Conf) -> list[str]:

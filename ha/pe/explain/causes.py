@@ -38,6 +38,10 @@ class Cause(Struct, frozen=True):
 
     text: str
     remedy: str
+    code: str
+    """The kind of cause. It is the code of the problem that a rehearsal reports."""
+    subjects: tuple[str, ...] = ()
+    """What it is about, apart from `nodes` and `through`."""
     nodes: tuple[str, ...] = ()
     """The nodes on which the cause applies. Empty if it applies on all."""
     through: tuple[str, ...] = ()
@@ -123,40 +127,38 @@ def _lost_nodes(judged: Judgement) -> Iterator[Cause]:
     for node in judged.cluster.nodes:
         confirm = f"make sure that it is powered off, then: ha fencing confirm {node.name}"
         if node.unclean and not node.is_guest:
-            yield Cause(
-                f"node {node.name} is unclean: it may still run resources and has not been fenced yet",
-                f"see why with `ha fencing history`; if no device can fence it, {confirm}",
-            )
+            text = f"node {node.name} is unclean: it may still run resources and has not been fenced yet"
+            remedy = f"see why with `ha fencing history`; if no device can fence it, {confirm}"
+            yield Cause(text, remedy, "node-unclean", (node.name,))
         elif node.is_unreachable:
-            yield Cause(f"node {node.name} is unreachable and may still run resources", f"bring it back; or {confirm}")
+            text = f"node {node.name} is unreachable and may still run resources"
+            yield Cause(text, f"bring it back; or {confirm}", "node-unreachable", (node.name,))
 
 
 def _of_cluster(judged: Judgement, part: Resource) -> Iterator[Cause]:
     cluster = judged.cluster
     if cluster.fencing_enabled and not cluster.have_fencing:
-        yield Cause(
-            "fencing is enabled and there is no fence device, so no resource is started",
-            "choose an agent from `ha agent list`, then: ha fencing add NAME AGENT KEY=VALUE...",
-        )
+        text = "fencing is enabled and there is no fence device, so no resource is started"
+        remedy = "choose an agent from `ha agent list`, then: ha fencing add NAME AGENT KEY=VALUE..."
+        yield Cause(text, remedy, "no-fence-device")
     is_without_quorum = not (cluster.quorate or cluster.keeps_resources or cluster.no_quorum_policy == "ignore")
     if is_without_quorum and (part.needs_quorum or part.needs_fencing):
         missing = " ".join(node.name for node in cluster.nodes if not node.is_remote_kind and not is_there(node))
         last_resort = f"; if they are permanently off: ha membership go-on-without {missing}" if missing else ""
-        yield Cause(
-            f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy})",
-            f"start the missing nodes or repair the network{last_resort}",
-        )
+        text = f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy})"
+        yield Cause(text, f"start the missing nodes or repair the network{last_resort}", "no-quorum")
     if cluster.in_maintenance:
-        yield Cause("the cluster is in maintenance mode", "ha option unset maintenance-mode")
+        yield Cause("the cluster is in maintenance mode", "ha option unset maintenance-mode", "maintenance-mode")
     if cluster.stop_all:
-        yield Cause("stop-all-resources is set", "ha option unset stop-all-resources")
+        yield Cause("stop-all-resources is set", "ha option unset stop-all-resources", "all-stopped")
 
 
 def _of_resource(judged: Judgement, part: Resource) -> Iterator[Cause]:
     cluster = judged.cluster
     if part.meta.get("target-role", "").lower() == "stopped":
         name = _holder(part, "target-role")
-        yield Cause(f"{name} is disabled: its target-role is Stopped", f"ha resource start {name}")
+        text = f"{name} is disabled: its target-role is Stopped"
+        yield Cause(text, f"ha resource start {name}", "target-role", (name,))
     elif part.blocked or any(
         role is Role.STOPPED and rule in ("on-fail=stop", "failure") for role, rule in judged.reasons.roles(part)
     ):
@@ -166,7 +168,8 @@ def _of_resource(judged: Judgement, part: Resource) -> Iterator[Cause]:
     if not (part.managed or part.blocked or is_held or (cluster.fencing_enabled and not cluster.have_fencing)):
         key, value = ("maintenance", "false") if part.maintenance else ("is-managed", "true")
         name = _holder(part, key)
-        yield Cause(f"{name} is not managed ({key})", f"ha resource set {name} --meta {key}={value}")
+        text = f"{name} is not managed ({key})"
+        yield Cause(text, f"ha resource set {name} --meta {key}={value}", "resource-unmanaged", (name,))
 
 
 def _holder(part: Resource, key: str) -> str:
@@ -215,12 +218,12 @@ def _not_promoted(judged: Judgement, part: Resource) -> Iterator[Cause]:
         return
     name = clone.outermost.id
     if part.meta.get("target-role", "").lower() in ("unpromoted", "slave"):
-        yield Cause(f"{name} is not promoted: its target-role is Unpromoted", f"ha resource start {name}")
+        text = f"{name} is not promoted: its target-role is Unpromoted"
+        yield Cause(text, f"ha resource start {name}", "target-role", (name,))
         return
-    yield Cause(
-        f"no instance of {name} is promoted: none has a promotion score that allows it",
-        "the agent sets these scores: see `crm_mon -1A`, and its messages in: ha log show",
-    )
+    text = f"no instance of {name} is promoted: none has a promotion score that allows it"
+    remedy = "the agent sets these scores: see `crm_mon -1A`, and its messages in: ha log show"
+    yield Cause(text, remedy, "not-promoted", (name,))
 
 
 # One node ------------------------------------------------------------------------------------------------------------
@@ -237,7 +240,8 @@ def _on_node(judged: Judgement, part: Resource, node: Node) -> Iterator[Cause | 
     elif node.id not in part.allowed:
         if not node.is_bundle_node and not part.is_bundled:
             name = part.outermost.id
-            yield Cause(f"no location constraint lets {name} run there", f"ha constraint location {name} NODE")
+            text = f"no location constraint lets {name} run there"
+            yield Cause(text, f"ha constraint location {name} NODE", "not-allowed", (name,))
     elif part.allowed[node.id].score < 0:
         for term in counting(judged.reasons.terms(part, node)):
             if term.amount < 0:
@@ -249,17 +253,19 @@ def _node_state(node: Node) -> Iterator[Cause]:
     if node.unclean or node.is_unreachable:
         return  # `_lost_nodes` reports this
     if node.pending:
-        yield Cause("the node is still joining the cluster", "wait; if it takes long, run there: ha status")
+        text = "the node is still joining the cluster"
+        yield Cause(text, "wait; if it takes long, run there: ha status", "node-joining")
     elif node.is_remote_kind and (not node.online or node.shutdown):
-        yield Cause("the node is offline or its connection is stopping", "see: ha status")
+        yield Cause("the node is offline or its connection is stopping", "see: ha status", "node-offline")
     elif not node.online or node.shutdown:
-        yield Cause("the node is offline or shutting down", "run there: ha cluster start")
+        yield Cause("the node is offline or shutting down", "run there: ha cluster start", "node-offline")
     elif node.fail_standby:
-        yield Cause("the node is in standby after a failure", f"fix the cause, then: ha resource cleanup --node {name}")
+        text = "the node is in standby after a failure"
+        yield Cause(text, f"fix the cause, then: ha resource cleanup --node {name}", "node-failed-standby")
     elif node.standby:
-        yield Cause("the node is in standby", f"ha node online {name}")
+        yield Cause("the node is in standby", f"ha node online {name}", "node-standby")
     elif is_in_maintenance(node):
-        yield Cause("the node is in maintenance", f"ha node maintenance {name} --off")
+        yield Cause("the node is in maintenance", f"ha node maintenance {name} --off", "node-maintenance")
 
 
 def _of_term(judged: Judgement, part: Resource, node: Node, rule: str) -> Iterator[Cause | Resource]:
@@ -273,22 +279,24 @@ def _of_term(judged: Judgement, part: Resource, node: Node, rule: str) -> Iterat
     elif rule == GROUP_MEMBERS and part.parent is not None:
         yield from _group_members(judged, part, node, part.parent.children)
     elif rule == "no sbd daemon":
-        yield Cause("no sbd daemon runs, so the node could not be fenced", "to see how to start it: ha fencing status")
+        text = "no sbd daemon runs, so the node could not be fenced"
+        yield Cause(text, "to see how to start it: ha fencing status", "sbd-not-running")
     elif rule.startswith("utilization: "):
-        yield Cause(
-            f"not enough capacity for {name} ({rule})", "raise the node's utilization, or lower that of the resource"
-        )
+        text = f"not enough capacity for {name} ({rule})"
+        yield Cause(text, "raise the node's utilization, or lower that of the resource", "no-capacity", (name,))
     elif tickets := [
         each.ticket.id for one in lineage(part) for each in one.tickets if rule.startswith(f"{each.id}: ")
     ]:
         ticket = tickets[0]
         remedy = f"make sure that no other site has it, then: crm_ticket --ticket {ticket} --grant --force"
         if judged.cluster.tickets[ticket].has_lapsed:
-            yield Cause(f"ticket {ticket} has expired", "check that boothd runs at this site: booth status")
+            text = f"ticket {ticket} has expired"
+            yield Cause(text, "check that boothd runs at this site: booth status", "ticket-expired", (ticket,))
         elif judged.cluster.tickets[ticket].granted:
-            yield Cause(f"ticket {ticket} is in standby", f"crm_ticket --ticket {ticket} --activate")
+            text = f"ticket {ticket} is in standby"
+            yield Cause(text, f"crm_ticket --ticket {ticket} --activate", "ticket-inactive", (ticket,))
         else:
-            yield Cause(f"ticket {ticket} is not granted to this site", remedy)
+            yield Cause(f"ticket {ticket} is not granted to this site", remedy, "ticket-inactive", (ticket,))
     elif rule != NODE_STATE:
         yield from _of_constraint(judged, part, node, rule)
 
@@ -320,21 +328,25 @@ def _of_constraint(judged: Judgement, part: Resource, node: Node, rule: str) -> 
             if not any(reaches(each, other) for each in primitives([primary]) for other in judged.cluster.nodes):
                 return
         relation = "with" if colocation.score > 0 else "apart from"
-        yield Cause(f"{name} must run {relation} {primary.id} (colocation {rule})", f"ha constraint delete {rule}")
+        text = f"{name} must run {relation} {primary.id} (colocation {rule})"
+        yield Cause(text, f"ha constraint delete {rule}", "kept-away", (name, rule))
         return
     for location in (each for level in levels for each in level.locations if each.id == rule):
         constraint = _location_id(judged, rule)
         owner = location.resource.xml_id
         if constraint.startswith("cli-ban-"):
-            yield Cause(f"{owner} is banned by hand", f"ha resource clear {owner}")
+            yield Cause(f"{owner} is banned by hand", f"ha resource clear {owner}", "placed-by-hand", (owner,))
         else:
             text = f"location constraint {constraint} keeps {owner} away"
-            yield Cause(text, f"change it, or remove it: ha constraint delete {constraint}")
+            remedy = f"change it, or remove it: ha constraint delete {constraint}"
+            yield Cause(text, remedy, "kept-away", (owner, constraint))
         return
     if constraint_named(judged, rule) is not None:
-        yield Cause(f"{cause_in_words(judged, rule)} keeps {name} away", "see: ha constraint list")
+        text = f"{cause_in_words(judged, rule)} keeps {name} away"
+        yield Cause(text, "see: ha constraint list", "kept-away", (name, rule))
     elif part.outermost is part or part.outermost.is_group:  # a clone's own rules are no root cause
-        yield Cause(cause_in_words(judged, rule), f"see the scores: ha explain {name} --node {node.name}")
+        text = cause_in_words(judged, rule)
+        yield Cause(text, f"see the scores: ha explain {name} --node {node.name}", "not-allowed", (name, node.name))
     else:
         yield from _companions(part)
 
@@ -354,20 +366,22 @@ def _failures(judged: Judgement, part: Resource, node: Node) -> list[Cause]:
         if is_unexplained or failure.element.get("op-status") == str(Execution.NOT_INSTALLED.value):
             causes.append(_missing_agent(part))
         else:
-            text = f"{failure.element.get('operation')} of {name} failed: {reason_of(failure)}"
-            causes.append(Cause(text, f"fix the cause (see `ha log show`), then: ha resource cleanup {name}"))
+            task = str(failure.element.get("operation"))
+            text = f"{task} of {name} failed: {reason_of(failure)}"
+            remedy = f"fix the cause (see `ha log show`), then: ha resource cleanup {name}"
+            causes.append(Cause(text, remedy, "operation-failed", (name, task)))
     return causes
 
 
 def _missing_agent(part: Resource) -> Cause:
-    return Cause(
-        f"the agent {agent_name(part)} of {part.xml_id}, or a program that it needs, is not installed",
-        f"install it or correct its name (see `ha config check`), then: ha resource cleanup {part.xml_id}",
-    )
+    text = f"the agent {agent_name(part)} of {part.xml_id}, or a program that it needs, is not installed"
+    remedy = f"install it or correct its name (see `ha config check`), then: ha resource cleanup {part.xml_id}"
+    return Cause(text, remedy, "agent", (part.xml_id,))
 
 
 def _unrecorded_failure(judged: Judgement, part: Resource, rule: str) -> Cause:
     if rule in ("not installed", "masked probe failure"):
         return _missing_agent(part)
     name = part.xml_id
-    return Cause(f"{name}: {cause_in_words(judged, rule)}", f"fix the cause, then: ha resource cleanup {name}")
+    text = f"{name}: {cause_in_words(judged, rule)}"
+    return Cause(text, f"fix the cause, then: ha resource cleanup {name}", "failed-too-often", (name,))

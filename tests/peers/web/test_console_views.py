@@ -9,7 +9,8 @@ import msgspec
 import pytest
 from playwright.sync_api import expect
 
-from ha.client.rehearsal.model import Case, Outcome, Placement, Reason, Report
+from ha.client.problems import error
+from ha.client.rehearsal.model import Case, Outcome, Placement, Report
 from tests.real.support.browser import DESCRIPTION, scrolls_sideways
 
 pytestmark = pytest.mark.release  # The gate opens each view, in test_console.py.
@@ -104,7 +105,7 @@ def large_report():
     def after_loss(each):
         if each.resource != "r999":
             return Outcome(resource=each.resource, result="moved", before=each.nodes, after=("spare",))
-        reasons = (Reason("<b>banned</b>"),)
+        reasons = (error("kept-away", (), "<b>banned</b>"),)
         return Outcome(resource="r999", result="stopped", before=each.nodes, after=(), is_problem=True, reasons=reasons)
 
     cases = []
@@ -137,7 +138,7 @@ def test_the_matrix_of_a_large_cluster_is_paged_and_filtered(console, page):
 
 
 def test_a_node_that_cannot_be_fenced_fails_the_rehearsal(console, page):
-    reason = Reason("n3 cannot be fenced: no fence device covers it", "check the devices")
+    reason = error("node-unfenceable", ["n3"], "n3 cannot be fenced: no fence device covers it", "check the devices")
     case = Case(name="lose n3", kind="lose", nodes=("n3",), unfenceable={"n3": reason}, is_problem=True)
     report = Report(
         passed=False, nodes=("n3",), resources=(), assumptions=(), warnings=(), cases=(case,), expectations=()

@@ -7,7 +7,7 @@ import pytest
 from ha import log_events as logged
 from ha.client.alerts.cases import reviewed
 from ha.client.alerts.evidence import Evidence
-from ha.client.alerts.model import Ledger
+from ha.client.alerts.model import History
 from ha.client.problems import error
 from ha.client.source.log_lines import LogLine
 from ha.client.status.model import Action, NodeStatus, ResourceStatus, Restarting, Status, UnfencedPeer
@@ -16,7 +16,7 @@ from ha.client.timeline.incidents import incidents_in
 
 class Story:
     def __init__(self):
-        self.now_ms, self.ledger, self.lines, self.sent = 1_700_000_000_000, Ledger(), [], []
+        self.now_ms, self.history, self.lines, self.sent = 1_700_000_000_000, History(), [], []
 
     def log(self, event):
         self.lines.append(LogLine(self.now_ms, "n1", "crmd", 1, "notice", "", event))
@@ -43,10 +43,10 @@ class Story:
         status = Status(
             "lab", quorum, dc, nodes, resources, tuple(error("some", [text], text) for text in texts), **more
         )
-        ledger = reviewed(self.ledger, Evidence("n1", self.now_ms, status, incidents_in(self.lines)), 0)
-        new, ledger.unsent = ledger.unsent, []
+        history = reviewed(self.history, Evidence("n1", self.now_ms, status, incidents_in(self.lines)), 0)
+        new, history.unsent = history.unsent, []
         self.sent += new
-        self.ledger = msgspec.json.decode(msgspec.json.encode(ledger), type=Ledger)
+        self.history = msgspec.json.decode(msgspec.json.encode(history), type=History)
         return [each.subject.removeprefix("[lab] ") for each in new]
 
 

@@ -87,7 +87,7 @@ def test_each_recipient_gets_each_message_once(dc, capfd):
     assert capfd.readouterr().err.count("alert team/ops: sent") == 2
 
 
-def test_the_ledger_stays_out_of_the_cib_and_is_written_only_for_a_change(dc):
+def test_the_history_stays_out_of_the_cib_and_is_written_only_for_a_change(dc):
     requests = []
     dc.node.on_request = requests.append
     dc.recover()
@@ -158,7 +158,7 @@ def test_a_failure_in_the_rotated_log_is_reported(dc):
 
 
 @pytest.mark.parametrize("value", ["?", "AAAA", "eJyrBgAAfAB8"], ids=["base64", "zlib", "json"])
-def test_a_damaged_ledger_only_repeats_messages(dc, capfd, value):
+def test_a_damaged_history_only_repeats_messages(dc, capfd, value):
     dc.recover()
     dc.review()
     dc.node.attributes = dict.fromkeys(dc.node.attributes, value)

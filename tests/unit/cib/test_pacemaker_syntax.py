@@ -17,8 +17,8 @@ from ha.cib.model.pacemaker_syntax import guard
 from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load
+from ha.client.check.cib_traps import traps
 from ha.config import cib_findings
-from ha.config.cib_traps import traps
 from ha.config.convert import older_cib, pacemaker, way_back
 from ha.config.form.merging import merge
 from ha.config.form.mistakes import FormError
@@ -214,7 +214,7 @@ def test_there_is_no_way_back_without_pacemaker(tmp_path: Path) -> None:
 
 
 def warnings(data: bytes) -> str:
-    return "\n".join(what for what, _ in traps(read(etree.fromstring(data), NOW_S)))
+    return "\n".join(each.text for each in traps(read(etree.fromstring(data), NOW_S)))
 
 
 @pytest.mark.parametrize("name", ["remote-tls-port", "remote-clear-port"])

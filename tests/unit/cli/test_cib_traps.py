@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.config.cib_traps import traps
+from ha.client.check.cib_traps import traps
 from ha.pe.view import view_of
 from tests.unit.pe.small_cib import NOW, absent, cib, plan, primitive, running
 
@@ -17,7 +17,7 @@ ON_N1 = (running("A", "n1"), running("B", "n1"), absent("A", ("n2",)), absent("B
 
 
 def said(text: bytes) -> list[str]:
-    return [f"{what} | {remedy}" for what, remedy in traps(view_of(text, NOW))]
+    return [f"{each.text} | {each.remedy}" for each in traps(view_of(text, NOW))]
 
 
 def cluster(*, meta: dict[str, str] | None = None, constraints: str = "", monitor_s: int = 10) -> bytes:

@@ -53,7 +53,7 @@ def text_of(totem="", nodes=("name: a\nring0_addr: 192.0.2.1",), more=""):
 
 def mistakes(tmp_path, content, release=OLD):
     conf = Conf(content, "c", FakeHost(release))
-    found = refusals.in_files(Root(str(tmp_path)), conf)
+    found = [*refusals.in_conf(conf), *refusals.in_uidgid(Root(str(tmp_path)), conf)]
     return found or [f"{conf.place_of(k)}: {t}" for k, t in links.problems(conf.values, "nodelist.node.0.", conf.host)]
 
 

@@ -81,7 +81,7 @@ def test_the_unit_requires_sbd_exactly_where_it_has_a_disk(tmp_path, text, disks
 )
 def test_the_check_reports_unsafe_sbd_settings(tmp_path, settings, watchdog, error):
     root = node_with(tmp_path, settings, f"watchdog_device {watchdog}\n" if watchdog else "")
-    found = [(weight, error in what + remedy) for weight, what, remedy in sbd_findings(root, None)]
+    found = [(each.severity, error in each.text + each.remedy) for each in sbd_findings(root, None)]
     assert found == ([("error", True)] if error else [])
 
 

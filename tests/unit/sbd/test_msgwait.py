@@ -42,7 +42,7 @@ def findings(root, options="", parameters="", level=""):
     </crm_config><resources><primitive id="disk" class="stonith" type="fence_sbd"><instance_attributes id="p">
     {pairs(parameters)}</instance_attributes></primitive></resources><fencing-topology>{levels}</fencing-topology>
     </configuration>"""
-    return list(sbd_timeout_findings(root, cib.encode()))
+    return [(each.severity, each.text, each.remedy) for each in sbd_timeout_findings(root, cib.encode())]
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.config.fence_traps import fence_traps
+from ha.client.check.fence_traps import fence_traps
 from ha.stonith.model.device import AgentCapabilities, Device, parse_host_list, parse_host_map
 from tests.unit.pe.small_cib import cib
 
@@ -94,7 +94,7 @@ def warnings(agent, parameters, provides="unfencing"):
         f'<primitive id="dev" class="stonith" type="{agent}"><instance_attributes id="p">{pairs}</instance_attributes>'
         f'<meta_attributes id="m"><nvpair id="m-p" name="provides" value="{provides}"/></meta_attributes></primitive>'
     )
-    return [what for what, _ in fence_traps(cib(resources=device))]
+    return [each.text for each in fence_traps(cib(resources=device))]
 
 
 SCSI = {"sg_persist_path": "/bin/sh", "sg_turs_path": "sh"}

@@ -35,7 +35,7 @@ class Monitor(Struct, frozen=True):
     node: str
 
 
-class Outlook(Struct, frozen=True, kw_only=True):
+class SchedulerRun(Struct, frozen=True, kw_only=True):
     """The result of one scheduler run, as far as the verdict needs it."""
 
     failure: str = ""
@@ -52,7 +52,7 @@ class Outlook(Struct, frozen=True, kw_only=True):
     """The running resources that have no monitor for their role. Fence devices are tested by stonithd instead."""
 
 
-def outlook_of(cluster: Cluster) -> Outlook:
+def run_scheduler(cluster: Cluster) -> SchedulerRun:
     """Schedule a cluster that has just been read. This modifies it."""
     configuration = cluster.document.root.find("configuration")
     assert configuration is not None
@@ -60,13 +60,13 @@ def outlook_of(cluster: Cluster) -> Outlook:
         cycles = order_cycles(configuration)
         graphed = {synapse.action for synapse in decide_on(cluster).synapses}
     except CibError as failure:
-        return Outlook(failure=str(failure))
+        return SchedulerRun(failure=str(failure))
     work = [action for action in cluster.actions if action.id in graphed and _is_work(action)]
     changing = {action.resource for action in work}
     parts = list(primitives(cluster.resources))
     monitors = {part: list(_monitors(part)) for part in parts if part not in changing and _is_monitorable(part)}
     unmonitored = (part.xml_id for part, own in monitors.items() if not (own or part.fence_device))
-    return Outlook(
+    return SchedulerRun(
         work=tuple(map(_in_words, work)),
         blocked=tuple(numbered(filter(None, map(_blocked, parts)))),
         cycles=tuple(cycles),
@@ -76,29 +76,29 @@ def outlook_of(cluster: Cluster) -> Outlook:
     )
 
 
-def scheduler_problems(outlook: Outlook, status: Status, *, is_settled: bool) -> Iterator[Problem]:
+def scheduler_problems(run: SchedulerRun, status: Status, *, is_settled: bool) -> Iterator[Problem]:
     """Yield what the scheduler cannot do, and the work that an idle DC has left undone.
 
     A resource that is missing or blocked has its error already. An action may also be blocked only until the others
     have run, for example until a node is probed, so it counts only if there are none.
     """
-    if outlook.failure:
-        text = f"the scheduler fails, so no resource is recovered: {outlook.failure}"
+    if run.failure:
+        text = f"the scheduler fails, so no resource is recovered: {run.failure}"
         yield error("scheduler-fails", (), text, "ha config check")
-    yield from (error("order-cycle", sorted(cycle.constraints), cycle.text, cycle.remedy) for cycle in outlook.cycles)
-    for name, ticket in outlook.frozen:
+    yield from (error("order-cycle", sorted(cycle.constraints), cycle.text, cycle.remedy) for cycle in run.cycles)
+    for name, ticket in run.frozen:
         text = f"{name} is frozen, because the ticket {ticket} is not granted: the cluster does not stop or recover it"
         remedy = f"grant {ticket} to this site again, or stop {name} by hand before another site gets the ticket"
         yield error("resource-frozen", [name, ticket], text, remedy)
     known = {each.id for each in status.resources if each.is_missing or each.state == "blocked"}
-    is_changing = bool(outlook.work) or any(node.state == "pending" for node in status.nodes)
-    yield from (each for each in outlook.blocked if not is_changing and each.subjects[0] not in known)
-    if outlook.work and is_settled:
-        more = f" and {len(outlook.work) - 1} more actions are" if len(outlook.work) > 1 else " is"
+    is_changing = bool(run.work) or any(node.state == "pending" for node in status.nodes)
+    yield from (each for each in run.blocked if not is_changing and each.subjects[0] not in known)
+    if run.work and is_settled:
+        more = f" and {len(run.work) - 1} more actions are" if len(run.work) > 1 else " is"
         yield warning(
             "actions-overdue",
             (),
-            f"the DC is idle, although {outlook.work[0]}{more} due",
+            f"the DC is idle, although {run.work[0]}{more} due",
             "it looks again within cluster-recheck-interval, or after any change; to see the actions: crm_simulate -LR",
         )
 

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from lxml import etree
 
+from ha.client.problems import Problem, warning
 from ha.pe.model.document import lxml_tree
 from ha.runner.places import SYSTEM_PATH
 from ha.stonith.io.scsi_keys import FENCE_SCSI
@@ -27,22 +28,21 @@ PROGRAMS = {
 """By agent: the parameter that names a program, its default, and Debian's package."""
 RESERVATION_KEY = re.compile(r"[1-9a-f][0-9a-f]{0,15}")
 """Matches a key as mpathpersist prints it. fence_mpath compares keys as text, so no other spelling works."""
+_USELESS = "can neither fence nor unfence"
 
 
-def fence_traps(cib: bytes) -> Iterator[tuple[str, str]]:
-    """Yield the problem and the remedy for each fence device that does not work as its author expects.
+def fence_traps(cib: bytes) -> Iterator[Problem]:
+    """Yield a warning for each fence device that does not work as its author expects.
 
     Raises CibError for an invalid CIB.
     """
     configuration = parse_configuration(etree.tostring(lxml_tree(cib), encoding="unicode"))
     for device in configuration.devices.values():
         for name in device.ignored_actions:
-            yield (
-                f"fence device {device.id}: {name}={device.parameters[name]} is ignored, because a fence with that "
-                "action might succeed and switch nothing off",
-                "if the agent has its own name for switching off, give it as pcmk_off_action or pcmk_reboot_action. "
-                f"Remove this one: crm_resource --resource {device.id} --delete-parameter {name}",
-            )
+            risk = "a fence with that action might succeed and switch nothing off"
+            advice = "if the agent has its own name for switching off, give it as pcmk_off_action or pcmk_reboot_action"
+            remedy = f"{advice}. Remove this one: crm_resource --resource {device.id} --delete-parameter {name}"
+            yield _warning(device, name, f"{name}={device.parameters[name]} is ignored, because {risk}", remedy)
         if device.agent in PROGRAMS:
             nodes = sorted(device.host_list or configuration.node_attributes)
             yield from _missing_programs(device)
@@ -50,49 +50,42 @@ def fence_traps(cib: bytes) -> Iterator[tuple[str, str]]:
             yield from _bad_keys(device, nodes)
 
 
-def _missing_programs(device: Device) -> Iterator[tuple[str, str]]:
+def _missing_programs(device: Device) -> Iterator[Problem]:
     for parameter, default, package in PROGRAMS[device.agent]:
         program = (device.parameters.get(parameter, "").split() or [default])[0]
         if shutil.which(program, path=SYSTEM_PATH) is None:
-            yield (
-                f"fence device {device.id}: {device.agent} needs {program}, which is not installed on this node, so it "
-                "can neither fence nor unfence",
-                f"install {package} on every node, or set {parameter}",
-            )
+            text = f"{device.agent} needs {program}, which is not installed on this node, so it {_USELESS}"
+            yield _warning(device, parameter, text, f"install {package} on every node, or set {parameter}")
 
 
-def _missing_settings(device: Device) -> Iterator[tuple[str, str]]:
+def _missing_settings(device: Device) -> Iterator[Problem]:
     if not device.provides_unfencing:
-        yield (
-            f"fence device {device.id}: {device.agent} lacks the meta attribute provides=unfencing, so no node "
-            "registers its key, and a fence may succeed without cutting off the disk",
-            f"crm_resource --resource {device.id} --meta --set-parameter provides --parameter-value unfencing",
-        )
+        risk = "no node registers its key, and a fence may succeed without cutting off the disk"
+        text = f"{device.agent} lacks the meta attribute provides=unfencing, so {risk}"
+        remedy = f"crm_resource --resource {device.id} --meta --set-parameter provides --parameter-value unfencing"
+        yield _warning(device, "provides", text, remedy)
     if device.agent == FENCE_MPATH and not device.parameters.get("devices"):
-        yield (
-            f"fence device {device.id}: fence_mpath lacks the parameter devices, so it can neither fence nor unfence",
-            f"crm_resource --resource {device.id} --set-parameter devices --parameter-value /dev/mapper/NAME",
-        )
+        remedy = f"crm_resource --resource {device.id} --set-parameter devices --parameter-value /dev/mapper/NAME"
+        yield _warning(device, "devices", f"fence_mpath lacks the parameter devices, so it {_USELESS}", remedy)
 
 
-def _bad_keys(device: Device, nodes: list[str]) -> Iterator[tuple[str, str]]:
+def _bad_keys(device: Device, nodes: list[str]) -> Iterator[Problem]:
     keys = {node: _key(device, node) for node in nodes}
     remedy = "remove the parameters key and key_value, so that each node gets a key of its own"
     if device.agent == FENCE_MPATH:
         remedy = "map each node to the reservation_key of its multipath.conf, without 0x: pcmk_host_map=NODE:KEY;..."
         if invalid := [node for node, key in keys.items() if not RESERVATION_KEY.fullmatch(key)]:
-            yield (
-                f"fence device {device.id}: fence_mpath has no valid reservation key for {', '.join(invalid)} (up to "
-                "16 lower-case hexadecimal digits, no leading zero), so a fence succeeds without cutting off the disk",
-                remedy,
-            )
+            rule = "up to 16 lower-case hexadecimal digits, no leading zero"
+            text = f"fence_mpath has no valid reservation key for {', '.join(invalid)} ({rule})"
+            yield _warning(device, "pcmk_host_map", f"{text}, so a fence succeeds without cutting off the disk", remedy)
     values = list(keys.values())
     if sharing := [node for node, key in keys.items() if values.count(key) > 1]:
-        yield (
-            f"fence device {device.id}: {device.agent} uses the same reservation key for {', '.join(sharing)}, so "
-            "these nodes cannot fence each other",
-            remedy,
-        )
+        text = f"{device.agent} uses the same reservation key for {', '.join(sharing)}"
+        yield _warning(device, "key", f"{text}, so these nodes cannot fence each other", remedy)
+
+
+def _warning(device: Device, setting: str, text: str, remedy: str) -> Problem:
+    return warning("fence-device-setting", [device.id, setting], f"fence device {device.id}: {text}", remedy)
 
 
 def _key(device: Device, node: str) -> str:

@@ -17,13 +17,11 @@ from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.cib.language.values import interval_ms
 from ha.cib.model import unique_clones
 from ha.cib.model.pacemaker_syntax import guard
+from ha.client.problems import Problem, warning
 from ha.config.without_effect import CIB_ATTRIBUTES
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.view import primitives
-
-Trap = tuple[str, str]
-"""The behaviour, and the remedy."""
 
 SAFETY_OPTIONS = (
     *ClusterOptions.maintenance_mode.names, *ClusterOptions.no_quorum_policy.names,
@@ -31,7 +29,7 @@ SAFETY_OPTIONS = (
 )  # fmt: skip
 
 
-def traps(cluster: Cluster) -> Iterator[Trap]:
+def traps(cluster: Cluster) -> Iterator[Problem]:
     """Yield the traps. One that concerns several resources is reported once."""
     services = {
         base_name(one.id): one for one in primitives(cluster.resources) if not (one.fence_device or one.removed)
@@ -46,42 +44,42 @@ def traps(cluster: Cluster) -> Iterator[Trap]:
         yield from _infinite_preferences(cluster)
 
 
-def _differences_from_pacemaker(root: Element) -> Iterator[Trap]:
+def _differences_from_pacemaker(root: Element) -> Iterator[Problem]:
     for name, remedy in CIB_ATTRIBUTES.items():
         if root.get(name, "0") != "0":
-            yield f"{name} of the CIB has no effect: nothing listens on port {root.get(name)}", remedy
-    for breach in guard.breaches(root).values():
-        yield f"{breach.element}: {breach.rule}", "change it, or Pacemaker 3's tools reject a file with this CIB"
+            text = f"{name} of the CIB has no effect: nothing listens on port {root.get(name)}"
+            yield warning("pacemaker-differs", [name], text, remedy)
+    for key, breach in guard.breaches(root).items():
+        text = f"{breach.element}: {breach.rule}"
+        yield warning("beyond-schema", key[:1], text, "change it, or Pacemaker 3's tools reject a file with this CIB")
     for clone in unique_clones.anonymous_in_pacemaker_2(root):
-        yield f"clone {clone.get('id')}: {unique_clones.DIFFERENCE}", unique_clones.REMEDY
+        text = f"clone {clone.get('id')}: {unique_clones.DIFFERENCE}"
+        yield warning("pacemaker-differs", [clone.get("id") or ""], text, unique_clones.REMEDY)
 
 
-def _unmonitored(services: dict[str, Resource]) -> Iterator[Trap]:
+def _unmonitored(services: dict[str, Resource]) -> Iterator[Problem]:
     names = [name for name, resource in services.items() if not _is_monitored(resource)]
     if names:
-        yield (
-            f"no recurring monitor operation: {', '.join(names)}. Failures are not detected",
-            "give each a monitor: `monitor: 10s` in `ha config edit`",
-        )
+        text = f"no recurring monitor operation: {', '.join(names)}. Failures are not detected"
+        yield warning("no-monitor", sorted(names), text, "give each a monitor: `monitor: 10s` in `ha config edit`")
 
 
 def _is_monitored(resource: Resource) -> bool:
     return any(op.get("name") == "monitor" and interval_ms(op.get("interval")) > 0 for op in resource.operations)
 
 
-def _options_by_rule(cluster: Cluster) -> Iterator[Trap]:
+def _options_by_rule(cluster: Cluster) -> Iterator[Problem]:
     section = cluster.document.section("crm_config")
     for properties in children(section, "cluster_property_set") if section is not None else ():
         names = [name for pair in children(properties, "nvpair") if (name := pair.get("name") or "") in SAFETY_OPTIONS]
         if names and children(properties, "rule"):
-            yield (
-                f"{properties.get('id')} has a rule for {', '.join(names)}. Each node evaluates it by its own "
-                "clock, so the nodes can disagree on what happens when one is lost",
-                "remove the rule, and run `ha option set` from a timer",
-            )
+            name = properties.get("id") or ""
+            remedy = "remove the rule, and run `ha option set NAME=VALUE` from a timer"
+            risk = "Each node evaluates it by its own clock, so the nodes can disagree on what happens when one is lost"
+            yield warning("option-by-rule", [name], f"{name} has a rule for {', '.join(names)}. {risk}", remedy)
 
 
-def _devices_without_hosts(cluster: Cluster) -> Iterator[Trap]:
+def _devices_without_hosts(cluster: Cluster) -> Iterator[Problem]:
     """Report fence devices that share an agent and do not list their nodes.
 
     Such devices are usually one per node and ignore the target's name, so the wrong machine may be fenced.
@@ -95,36 +93,31 @@ def _devices_without_hosts(cluster: Cluster) -> Iterator[Trap]:
     topology = cluster.document.section("fencing-topology")
     for devices in map(sorted, by_agent.values()):
         if len(devices) > 1 and (topology is None or not children(topology, "fencing-level")):
-            yield (
-                f"fence devices that do not list the nodes they can fence: {', '.join(devices)}. Unless their "
-                "agent knows, any of them is tried for any node, and the wrong machine may be reset",
-                f"ha resource set {devices[0]} pcmk_host_list=NODE",
-            )
+            risk = "Unless their agent knows, any of them is tried for any node, and the wrong machine may be reset"
+            text = f"fence devices that do not list the nodes they can fence: {', '.join(devices)}. {risk}"
+            yield warning("no-host-list", devices, text, f"ha resource set {devices[0]} pcmk_host_list=NODE")
 
 
-def _without_stickiness(services: dict[str, Resource]) -> Iterator[Trap]:
+def _without_stickiness(services: dict[str, Resource]) -> Iterator[Problem]:
     names = [name for name, one in services.items() if one.stickiness == 0 and not one.top.is_clone]
     if names:
-        yield (
-            f"resource-stickiness is 0: {', '.join(names)}. When a node comes back, resources may move to it, which "
-            "interrupts them",
-            "crm_attribute --type rsc_defaults --name resource-stickiness --update 1",
-        )
+        risk = "When a node comes back, resources may move to it, which interrupts them"
+        remedy = "crm_attribute --type rsc_defaults --name resource-stickiness --update 1"
+        yield warning("no-stickiness", sorted(names), f"resource-stickiness is 0: {', '.join(names)}. {risk}", remedy)
 
 
-def _banned_for_good(services: dict[str, Resource]) -> Iterator[Trap]:
+def _banned_for_good(services: dict[str, Resource]) -> Iterator[Problem]:
     names = [
         name for name, one in services.items() if one.ban_after_failures < INFINITY and one.failure_expiration_ms == 0
     ]
     if names:
-        yield (
-            f"migration-threshold without failure-timeout: {', '.join(names)}. A node where one failed that often "
-            "stays banned until a cleanup, and eventually no node is left",
-            f"crm_resource --resource {names[0]} --meta --set-parameter failure-timeout --parameter-value 10min",
-        )
+        risk = "A node where one failed that often stays banned until a cleanup, and eventually no node is left"
+        text = f"migration-threshold without failure-timeout: {', '.join(names)}. {risk}"
+        remedy = f"crm_resource --resource {names[0]} --meta --set-parameter failure-timeout --parameter-value 10min"
+        yield warning("no-failure-timeout", sorted(names), text, remedy)
 
 
-def _infinite_preferences(cluster: Cluster) -> Iterator[Trap]:
+def _infinite_preferences(cluster: Cluster) -> Iterator[Problem]:
     """Report INFINITY location scores that conflict with a ban or with stickiness, or that cause a failback."""
     section = cluster.document.section("constraints")
     against: dict[tuple[str, str], str] = {}
@@ -140,13 +133,14 @@ def _infinite_preferences(cluster: Cluster) -> Iterator[Trap]:
         resource = cluster.find(name)
         preference = f"{id} wants {name} on {node} with INFINITY"
         if ban := against.get((name, node_key(node))):
+            text = f"{preference}, and {ban} forbids it there: the ban wins"
             remedy = f"delete one of them: ha constraint delete {id}"
-            yield f"{preference}, and {ban} forbids it there: the ban wins", remedy
         elif resource is not None and resource.stickiness >= INFINITY:
-            yield (
-                f"{preference}, but resource-stickiness is INFINITY, too: it stays where it is",
-                "make one of them finite",
-            )
+            text = f"{preference}, but resource-stickiness is INFINITY, too: it stays where it is"
+            remedy = "make one of them finite"
         elif not id.startswith("cli-prefer-"):
+            text = f"{preference}: whenever {node} comes back, it is moved there, which interrupts it"
             remedy = "a score below its resource-stickiness lets it stay where it is"
-            yield f"{preference}: whenever {node} comes back, it is moved there, which interrupts it", remedy
+        else:
+            continue
+        yield warning("infinite-preference", [id], text, remedy)
