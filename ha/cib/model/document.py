@@ -198,8 +198,3 @@ class Document:
             digest.update(part.digest)
         if len(element):
             parts.append(f"</{element.tag}>".encode())
-
-
-def digest_of(data: bytes) -> str:
-    """Return the digest of a serialised CIB, which is the same on every node. Raises Refusal if it is not a CIB."""
-    return Document.from_bytes(data).snapshot().digest

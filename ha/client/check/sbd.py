@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from ha.apphbd.daemon import read_settings
 from ha.client.problems import Problem, Severity, error, problem, warning
 from ha.client.source.cib import chosen_file
-from ha.ipc.client import Connection, NotConnected
+from ha.client.source.optional import try_ask
 from ha.root import Root
 from ha.saved_text import ConfigError
 from ha.sbd.settings import read_sbd_settings, refuse_shared_watchdog
@@ -104,11 +104,5 @@ def _nodes(root: Root, configuration: Configuration) -> Iterator[Problem]:
 
 
 def fencing_status(root: Root) -> FencingStatus | None:
-    if chosen_file() is not None:
-        return None
-    try:
-        with Connection.open(root, "stonithd", program="ha") as stonithd:
-            answer = stonithd.ask(GetFencingStatus(request_id=stonithd.new_request_id()), ANSWER_TIMEOUT_MS)
-    except NotConnected:
-        return None
-    return answer if isinstance(answer, FencingStatus) else None
+    request = GetFencingStatus(request_id="check")
+    return try_ask(root, "stonithd", request, FencingStatus, ANSWER_TIMEOUT_MS) if chosen_file() is None else None

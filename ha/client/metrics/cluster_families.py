@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from ha.cib.language import scores
 from ha.cib.language.element import children
 from ha.cib.language.scores import INFINITY
-from ha.client.metrics.family import Family
+from ha.client.metrics.family import Family, single_value
 from ha.client.source.operation_history import histories_of, resource_entries, states_online
 from ha.masking import is_counter, mask_value
 from ha.pe.model.cluster import Cluster, Resource
@@ -29,12 +29,12 @@ def families_of(cluster: Cluster) -> Iterator[Family]:
     yield _resources(cluster)
     yield from _failures(cluster)
     yield _location_constraints(cluster)
-    fencing = Family(f"{PREFIX}_stonith_enabled", "Whether fencing is enabled.")
-    fencing.add(cluster.fencing_enabled)
-    yield fencing
-    maintenance = Family(f"{PREFIX}_maintenance_mode_enabled", "Whether the whole cluster is in maintenance-mode.")
-    maintenance.add(cluster.in_maintenance)
-    yield maintenance
+    yield single_value(f"{PREFIX}_stonith_enabled", "Whether fencing is enabled.", cluster.fencing_enabled)
+    yield single_value(
+        f"{PREFIX}_maintenance_mode_enabled",
+        "Whether the whole cluster is in maintenance-mode.",
+        cluster.in_maintenance,
+    )
     changed = Family(f"{PREFIX}_config_last_change", "When the configuration was changed last, in Unix seconds.")
     if (at_s := last_change_s(str(cluster.document.root.get("cib-last-written") or ""))) is not None:
         changed.add(at_s)

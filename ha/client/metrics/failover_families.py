@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from ha.client.metrics.family import Family, duration_families
+from ha.client.metrics.family import Family, duration_families, single_value
 from ha.client.source.log_lines import read_log
 from ha.client.timeline.incidents import Incident, incidents_in
 from ha.client.timeline.release_0_1 import PHASE_MARK
@@ -26,13 +26,12 @@ def last_recovery(paths: list[Path]) -> Incident | None:
 def families_of(incident: Incident) -> Iterator[Family]:
     phases = incident.phases
     assert phases is not None, "last_recovery returns only incidents with phases"
-    seen = Family(
+    yield single_value(
         "ha_failover_loss_seen_timestamp_seconds",
         "When the last loss or failure was seen, in Unix seconds.",
+        phases.at_ms["loss-seen"] / 1000,
         unit="seconds",
     )
-    seen.add(phases.at_ms["loss-seen"] / 1000)
-    yield seen
     yield from duration_families(
         "ha_failover_phase",
         "When each phase of the last recovery was over, since its loss was seen. A node that is not the DC knows the "
@@ -41,10 +40,9 @@ def families_of(incident: Incident) -> Iterator[Family]:
     )
     state = incident.outcome.state
     if state != "unknown":
-        recovered = Family(
+        yield single_value(
             "ha_failover_recovered",
             "1 if the resources that the last loss or failure affected run again, else 0. Only the DC of that "
             "recovery knows it.",
+            int(state == "recovered"),
         )
-        recovered.add(int(state == "recovered"))
-        yield recovered

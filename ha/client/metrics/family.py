@@ -47,6 +47,11 @@ class Family(Struct):
         self.samples[key] = value
 
 
+def single_value(name: str, help: str, value: float, unit: str = "") -> Family:
+    """Return a gauge that has one sample, without labels."""
+    return Family(name, help, unit=unit, samples={(): value})
+
+
 def duration_families(name: str, help: str, samples: Sequence[tuple[int, dict[str, str]]]) -> Iterator[Family]:
     """Yield NAME_seconds, as Prometheus' conventions ask, and NAME_milliseconds. A sample is (milliseconds, labels)."""
     for unit, unit_ms in (("milliseconds", 1), ("seconds", 1000)):

@@ -16,7 +16,7 @@ from ha.ccm.core import quorum
 from ha.ccm.msg import GetMembership, MembershipEvent, RingStatus, View
 from ha.cib.msg import GetStorage, Storage
 from ha.client.metrics import group_families
-from ha.client.metrics.family import Family, duration_families
+from ha.client.metrics.family import Family, duration_families, single_value
 from ha.crm.msg import GetState, State
 from ha.haresources.msg import GetHolding, Holding
 from ha.heartbeat.msg import GetNodes, Nodes
@@ -103,9 +103,9 @@ def families_of(
         for node in storage.failing:
             failing.add(1, node=node)
         yield failing
-        count = Family("ha_cib_disks_failing", "How many nodes cannot write the CIB to their disks.")
-        count.add(len(storage.failing))
-        yield count
+        yield single_value(
+            "ha_cib_disks_failing", "How many nodes cannot write the CIB to their disks.", len(storage.failing)
+        )
     if (clients := _of(answers, "apphbd", Clients)) is not None:
         yield from _clients(clients.clients)
     if (workers := _of(answers, "rmd", Workers)) is not None:
@@ -146,9 +146,7 @@ def _on_corosync(event: MembershipEvent | None, nodes: Nodes | None, ring: RingS
         yield from _membership(event)
     if ring is None:
         return
-    quorate = Family("ha_cluster_corosync_quorate", "Whether this node's corosync has quorum.")
-    quorate.add(ring.quorate)
-    yield quorate
+    yield single_value("ha_cluster_corosync_quorate", "Whether this node's corosync has quorum.", ring.quorate)
     if ring.expected_votes:
         yield _quorum_votes(ring.expected_votes, ring.total_votes, ring.quorum)
     if nodes is None or ring.unavailable:
@@ -163,26 +161,26 @@ def _on_corosync(event: MembershipEvent | None, nodes: Nodes | None, ring: RingS
 
 
 def _quorate(name: str, event: MembershipEvent) -> Family:
-    family = Family(name, "Whether this node is in a view with quorum.")
-    family.add(event.view is not None and event.view.quorate)
-    return family
+    return single_value(
+        name, "Whether this node is in a view with quorum.", event.view is not None and event.view.quorate
+    )
 
 
 def _membership(event: MembershipEvent) -> Iterator[Family]:
-    doubt = Family(
-        "ha_membership_in_doubt", "Whether a member of the current view is silent, which delays new actions."
+    yield single_value(
+        "ha_membership_in_doubt",
+        "Whether a member of the current view is silent, which delays new actions.",
+        event.event == "NOT_PRIMARY",
     )
-    doubt.add(event.event == "NOT_PRIMARY")
-    yield doubt
-    number = Family("ha_membership_view", "The number of the current view, 0 without one.")
-    number.add(event.view.id.instance if event.view is not None else 0)
-    yield number
+    yield single_value(
+        "ha_membership_view",
+        "The number of the current view, 0 without one.",
+        event.view.id.instance if event.view is not None else 0,
+    )
     member = Family("ha_membership_member", "The members of the current view; always 1.")
     for name in event.view.names() if event.view is not None else ():
         member.add(1, node=name)
-    count = Family("ha_membership_members", "How many members the current view has.")
-    count.add(len(member.samples))
-    yield count
+    yield single_value("ha_membership_members", "How many members the current view has.", len(member.samples))
     yield member
 
 
@@ -212,15 +210,9 @@ def _ring_errors(nodes: Nodes) -> Family:
 
 
 def _crmd(state: State) -> Iterator[Family]:
-    dc = Family("ha_crmd_is_dc", "Whether this node is the DC.")
-    dc.add(state.dc == state.node and bool(state.dc))
-    yield dc
-    known = Family("ha_crmd_has_dc", "Whether this node knows a DC.")
-    known.add(bool(state.dc))
-    yield known
-    idle = Family("ha_crmd_idle", "Whether there is nothing to do for the crmd of this node.")
-    idle.add(state.idle)
-    yield idle
+    yield single_value("ha_crmd_is_dc", "Whether this node is the DC.", state.dc == state.node and bool(state.dc))
+    yield single_value("ha_crmd_has_dc", "Whether this node knows a DC.", bool(state.dc))
+    yield single_value("ha_crmd_idle", "Whether there is nothing to do for the crmd of this node.", state.idle)
 
 
 def _last_fencing(history: FenceHistory) -> Family:

@@ -13,7 +13,7 @@ from ha.cib.io.reader import CibReader, SharedMemoryError
 from ha.cib.msg import CibCopy
 from ha.client.errors import ClientError
 from ha.client.metrics import cluster_families, failover_families, node_families, status_families
-from ha.client.metrics.family import Family
+from ha.client.metrics.family import Family, single_value
 from ha.client.source.cluster_layer import is_corosync, read_ring
 from ha.client.source.log_lines import own_logs
 from ha.client.status.reading import read_status, status_of_view
@@ -65,9 +65,8 @@ def read_metrics(root: Root, *, keep_stale: bool = False) -> Metrics:
         sources["corosync"] = ring is not None and not ring.unavailable
     node = node_families.families_of(answers, sources, ring=ring)
     is_current = cluster is not None and node_families.is_cib_current(answers)
-    current = Family("ha_cluster_state_current", "Whether this node knows the current state of nodes and resources.")
-    current.add(is_current)
-    state = [current]
+    help = "Whether this node knows the current state of nodes and resources."
+    state = [single_value("ha_cluster_state_current", help, is_current)]
     if cluster is not None and (is_current or keep_stale):
         state += cluster_families.families_of(cluster)
     if cib is not None and cluster is not None and is_current:

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import get_args
 
-from ha.client.metrics.family import Family
+from ha.client.metrics.family import Family, single_value
 from ha.client.problems import Severity
 from ha.client.status.model import Status, Verdict
 
@@ -39,9 +39,8 @@ def verdict_families(status: Status) -> Iterator[Family]:
     problems = Family("ha_cluster_problems", "How many problems `ha status` finds.")
     for severity in get_args(Severity):
         problems.add(sum(problem.severity == severity for problem in status.problems), severity=severity)
-    unchecked = Family("ha_cluster_unchecked", "How many things `ha status` could not check.")
-    unchecked.add(len(status.unchecked))
-    yield from (verdict, problems, unchecked)
+    yield from (verdict, problems)
+    yield single_value("ha_cluster_unchecked", "How many things `ha status` could not check.", len(status.unchecked))
 
 
 def _remote_families(status: Status) -> Iterator[Family]:

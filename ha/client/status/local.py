@@ -9,7 +9,7 @@ from ha.apphbd.msg import ClientLine
 from ha.client.problems import Problem, error, warning
 from ha.crm.msg import RestartLoop
 from ha.heartbeat.model.ha_cf import PROFILES
-from ha.heartbeat.msg import NodeLine
+from ha.heartbeat.msg import NodeLine, Strangers
 from ha.ipc.links import WITHOUT_CRM, WORKERS
 from ha.rmd.msg import WorkerLine
 from ha.root import Root
@@ -58,6 +58,18 @@ def silence_problems(root: Root, nodes: Sequence[NodeLine]) -> Iterator[Problem]
         f"{worst.deadtime_ms} ms{others}: a longer pause gets a healthy node declared dead",
         f"in {root.ha_cf} on every node, set {profile}a longer deadtime, such as `deadtime {suggested_s}`",
     )
+
+
+def rejection_problems(root: Root, answer: Strangers) -> Iterator[Problem]:
+    """Yield a warning if this node was deleted from the cluster, or if its peers fail authentication."""
+    node = root.node_name()
+    if answer.deleted:
+        remedy = f"to take it back, run `ha node add {node}` on a member; otherwise: systemctl disable --now heartbeat"
+        yield warning("node-deleted", [node], "this node was deleted from the cluster", remedy)
+    if answer.unopened:
+        text = f"packets from {', '.join(answer.unopened)} fail authentication"
+        remedy = f"check that {root.authkeys} is the same on all nodes; a change takes effect within two seconds"
+        yield warning("authentication-fails", [node], text, remedy)
 
 
 def restart_problems(loops: Sequence[RestartLoop]) -> Iterator[Problem]:

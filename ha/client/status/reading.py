@@ -18,7 +18,6 @@ from ha.client.check import current_findings
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.fence_state import history
-from ha.client.fence_state.reading import status as fencing_status
 from ha.client.problems import Problem
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import chosen_file, read_cib
@@ -27,7 +26,6 @@ from ha.client.source.disks import cib_errors
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.client.source.optional import ANSWER_TIMEOUT_MS, try_ask
 from ha.client.source.tie_breaker import tie_breaker_findings
-from ha.client.source.unknown_nodes import unknown_node_findings
 from ha.client.status import local
 from ha.client.status.absent_peer import newer_configurations
 from ha.client.status.actions import is_slow
@@ -40,7 +38,7 @@ from ha.client.status.observations import Observations
 from ha.client.status.verdict import concluded, judge
 from ha.crm.msg import GetState, State
 from ha.haresources.msg import GetHolding, Holding
-from ha.heartbeat.msg import GetNodes, Nodes
+from ha.heartbeat.msg import GetNodes, GetStrangers, Nodes, Strangers
 from ha.ipc.client import Connection, NotConnected
 from ha.ipc.disk_files import read_faults
 from ha.ipc.restrictions import are_files_closed
@@ -50,7 +48,7 @@ from ha.pe.view import is_there, view_of
 from ha.rmd.io.mode import ha_cf_directives, haresources_mode
 from ha.rmd.msg import GetWorkers, Workers
 from ha.root import Root
-from ha.stonith.msg import FenceEvent, FencingStatus
+from ha.stonith.msg import FenceEvent, FencingStatus, GetFencingStatus
 
 DC_TIMEOUT_MS = 500
 """How long to wait for the DC's answer. It is short, because the DC may just have failed."""
@@ -120,7 +118,8 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
     members, has_dc = [] if is_partial else online_members(cluster), cluster.dc is not None
     with ThreadPoolExecutor(2) as pool:
         of_crmd = None if "crmd" in down else pool.submit(_ask_members, root, members, has_dc=has_dc)
-        of_stonithd = None if "stonithd" in down else pool.submit(_ask_stonithd, root)
+        request = GetFencingStatus(request_id="status")
+        of_stonithd = None if "stonithd" in down else pool.submit(try_ask, root, "stonithd", request, FencingStatus)
         corosync = _corosync(root, down)
         findings = (*_node_findings(root, cluster, down, corosync), *_check_problems(root, cib, cluster))
     reports, dc = of_crmd.result() if of_crmd else ({}, None)
@@ -168,13 +167,6 @@ def _ask_members(root: Root, members: list[str], *, has_dc: bool) -> tuple[dict[
     return reports, state if state is not None and state.fsm else None
 
 
-def _ask_stonithd(root: Root) -> FencingStatus | None:
-    try:
-        return fencing_status(root, ANSWER_TIMEOUT_MS)
-    except ClientError:
-        return None
-
-
 def _node_findings(root: Root, cluster: Cluster, down: dict[str, str], corosync: Corosync | None) -> Iterator[Finding]:
     """Yield the problems of this node's tie-breaker, saved configurations and links."""
     if are_files_closed(root):
@@ -185,8 +177,9 @@ def _node_findings(root: Root, cluster: Cluster, down: dict[str, str], corosync:
     if "heartbeat" not in down:
         yield from _peer_problems(root)
         is_whole = cluster.quorate and all(is_there(each) or each.is_remote_kind for each in cluster.nodes)
-        if corosync is None and not is_whole:  # otherwise the packets are another cluster's
-            yield from unknown_node_findings(root)
+        # In a whole cluster, the rejected packets are another cluster's.
+        if corosync is None and not is_whole and (answer := try_ask(root, "heartbeat", GetStrangers(), Strangers)):
+            yield from local.rejection_problems(root, answer)
 
 
 def _pair_status(root: Root) -> Status:

@@ -32,8 +32,6 @@ from ha.crm.model.history_text import history_text
 from ha.lrm.msg import Resource
 from ha.pe.model.commitments import StopCommitment, read_commitment
 
-JoinState = Literal["member", "pending", "down"]
-
 
 class StatusWrite(NamedTuple):
     """One write to the CIB: either delete all elements that `xpath` selects, or merge `xml` into the status section."""

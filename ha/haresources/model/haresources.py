@@ -56,12 +56,6 @@ class Haresources(Struct, frozen=True):
         text = "\n".join(f"{group.node} {' '.join(r.text for r in group.resources)}" for group in self.groups)
         return hashlib.sha256(text.encode()).hexdigest()[:16]
 
-    def at_home_on(self, node: str) -> tuple[Group, ...]:
-        return tuple(group for group in self.groups if group.node == node)
-
-    def elsewhere_than(self, node: str) -> tuple[Group, ...]:
-        return tuple(group for group in self.groups if group.node != node)
-
     def group(self, key: str) -> Group | None:
         return next((group for group in self.groups if group.key == key), None)
 

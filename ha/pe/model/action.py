@@ -85,7 +85,6 @@ TASK_DONE = {
 TASK_BEGUN = {done: task for task, done in TASK_DONE.items() if task != "notify"}
 KNOWN_TASKS = frozenset((*TASK_DONE, *TASK_DONE.values(), "monitor", "do_shutdown", "stonith"))
 UP_TASKS = frozenset(("start", "promote", "migrate_from"))
-DOWN_TASKS = frozenset(("stop", "demote", "migrate_to"))
 
 
 def newest_action(resource: Resource, task: str, place: Place | None = None) -> Action | None:

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Which messages follow from a series of reviews."""
 
+import secrets
+
 import msgspec
 import pytest
 
@@ -8,14 +10,26 @@ from ha import log_events as logged
 from ha.client.alerts.cases import reviewed
 from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import History
+from ha.client.alerts.release_0_3 import from_stored, to_stored
 from ha.client.problems import error
 from ha.client.source.log_lines import LogLine
 from ha.client.status.model import Action, NodeStatus, ResourceStatus, Restarting, Status, UnfencedPeer
 from ha.client.timeline.incidents import incidents_in
 
+UNCLEAN = error("node-unclean", ["n2"], "n2 is unclean")
+NO_QUORUM = error("no-quorum", (), "no quorum")
+UNFENCED = error("peer-unfenced", ["n2"], "n2 is lost")
+
+
+def overdue(age_s, resource="web"):
+    return error("monitor-overdue", [resource], f"overdue by {age_s} s")
+
 
 class Story:
-    def __init__(self):
+    """Each review gets the history as the one before has stored it. `words` gives the text of each error."""
+
+    def __init__(self, words=str):
+        self.words = words
         self.now_ms, self.history, self.lines, self.sent = 1_700_000_000_000, History(), [], []
 
     def log(self, event):
@@ -39,11 +53,12 @@ class Story:
         states = dict.fromkeys(standby, "standby") | dict.fromkeys(lost, "offline")
         nodes = tuple(NodeStatus(name, states.get(name, "online"), lost=name in lost) for name in ("n1", "n2", "n3"))
         resources = tuple(ResourceStatus(name, "started", (), running=int(name not in down)) for name in ("web", "db"))
-        texts = (*errors, *(f"{name} is offline" for name in lost), *(f"{name} is not running" for name in down))
-        status = Status(
-            "lab", quorum, dc, nodes, resources, tuple(error("some", [text], text) for text in texts), **more
-        )
-        history = reviewed(self.history, Evidence("n1", self.now_ms, status, incidents_in(self.lines)), 0)
+        errors += tuple(error("node-offline", [name], f"{name} is offline") for name in lost)
+        errors += tuple(error("resource-not-running", [name], f"{name} is not running") for name in down)
+        problems = tuple(msgspec.structs.replace(each, text=self.words(each.text)) for each in errors)
+        status = Status("lab", quorum, dc, nodes, resources, problems, **more)
+        evidence = Evidence("n1", self.now_ms, status, incidents_in(self.lines))
+        history = to_stored(reviewed(from_stored(self.history, problems), evidence, 0), problems)
         new, history.unsent = history.unsent, []
         self.sent += new
         self.history = msgspec.json.decode(msgspec.json.encode(history), type=History)
@@ -68,7 +83,7 @@ def test_each_quick_recovery_gives_both_messages(story):
 
 def test_the_loss_of_a_node_is_over_without_the_node(story):
     story.lose("n2")
-    assert story.after(2, "n2 is unclean", down=["web"], planned=2) == ["PROBLEM: n2 was lost"]
+    assert story.after(2, UNCLEAN, down=["web"], planned=2) == ["PROBLEM: n2 was lost"]
     story.log(logged.NodeFenced("n2"))
     assert story.after(30, lost=["n2"], down=["web"], planned=1) == []
     story.recover("web")
@@ -78,20 +93,20 @@ def test_the_loss_of_a_node_is_over_without_the_node(story):
 
 def test_failed_fencing_and_the_loss_of_quorum_are_reported_once_each(story):
     story.lose("n2")
-    assert story.after(2, "n2 is unclean", planned=1) == ["PROBLEM: n2 was lost"]
+    assert story.after(2, UNCLEAN, planned=1) == ["PROBLEM: n2 was lost"]
     for expected in (["UPDATE: fencing of n2 failed"], [], []):
         story.log(logged.FencingFailed("n2"))
-        assert story.after(400, "n2 is unclean", planned=1) == expected
+        assert story.after(400, UNCLEAN, planned=1) == expected
     story.lose("n3")
-    assert story.after(2, "no quorum", quorum=False, down=["db"]) == ["UPDATE: n3 was lost"]
+    assert story.after(2, NO_QUORUM, quorum=False, down=["db"]) == ["UPDATE: n3 was lost"]
     assert story.sent[-1].effect == "there is no quorum; not running: db"
-    assert story.after(60, "no quorum", quorum=False, down=["db"]) == []
+    assert story.after(60, NO_QUORUM, quorum=False, down=["db"]) == []
     assert story.after(60) == ["OVER: n2 was lost, fencing of n2 failed, n3 was lost"]
 
 
 def test_a_problem_that_stays_hides_no_other(story):
     story.lose("n2")
-    assert story.after(2, "n2 is unclean", planned=1) == ["PROBLEM: n2 was lost"]
+    assert story.after(2, UNCLEAN, planned=1) == ["PROBLEM: n2 was lost"]
     assert story.after(4, down=["db"]) == []
     assert story.after(30, down=["db"]) == ["UPDATE: db is not running"]
     story.lose("n2")
@@ -129,7 +144,7 @@ def test_a_long_start_and_a_failure_of_a_resource_that_need_not_run_are_not_repo
 
 
 def test_an_error_without_a_failure_is_reported_if_it_lasts(story):
-    told = [story.after(60, f"overdue by {age} s") for age in (1, 61, 121)]
+    told = [story.after(60, overdue(age)) for age in (1, 61, 121)]
     assert told == [[], ["PROBLEM: overdue by 61 s"], []]
     assert story.after(60) == ["OVER: overdue by 61 s"]
 
@@ -165,7 +180,61 @@ def test_a_clock_that_was_set_back_hides_no_failure(story):
 def test_the_case_of_a_survivor_is_open_until_its_peer_is_fenced(story, fencing, keeps, effect):
     alone = {"lost": ["n2"], "quorum": False, "unfenced_peer": UnfencedPeer("n2", keeps, (), fencing)}
     story.lose("n2")
-    assert story.after(1, "n2 is lost", **alone) == ["PROBLEM: n2 was lost"]
+    assert story.after(1, UNFENCED, **alone) == ["PROBLEM: n2 was lost"]
     assert story.sent[0].effect == effect
-    assert story.after(60, "n2 is lost", **alone) == []
+    assert story.after(60, UNFENCED, **alone) == []
     assert story.after(60, lost=["n2"]) == ["OVER: n2 was lost (still offline: n2)"]
+
+
+def test_no_decision_depends_on_the_words_of_an_error():
+    def course(story):
+        story.lose("n2")
+        story.after(2, UNCLEAN, down=["web", "db"], planned=2)
+        for _ in range(4):
+            story.after(60, overdue(1), lost=["n2"], down=["db"])
+        story.fail("db")
+        for _ in range(3):
+            story.after(60, lost=["n2"], down=["db"])
+        story.after(60, lost=["n2"])
+        return [(each.at_ms, each.state, [one.id for one in each.problems]) for each in story.sent]
+
+    expected = course(Story())
+    assert {state for _, state, _ in expected} == {"problem", "update", "over"}
+    assert course(Story(words=lambda _: secrets.token_hex())) == expected
+
+
+def test_errors_with_the_same_words_are_reported_separately(story):
+    assert [len(story.after(60, overdue(1))) for _ in range(3)] == [0, 1, 0]
+    assert [len(story.after(60, overdue(1), overdue(1, "db"))) for _ in range(3)] == [0, 1, 0]
+
+
+def test_a_message_has_its_failures_and_problems_without_secrets(story):
+    story.lose("n2")
+    story.after(2, error("fencing-failed", ["n2"], "no answer from https://me:hunter22@pdu/"), planned=1)
+    body = msgspec.json.encode(story.sent[0])
+    assert [(each["code"], each["subjects"], each["id"]) for each in msgspec.json.decode(body)["problems"]] == [
+        ("node-lost", ["n2"], "node-lost:n2"), ("fencing-failed", ["n2"], "fencing-failed:n2"),
+    ]  # fmt: skip
+    assert b"hunter22" not in body
+
+
+def stored_by_release_0_3(now_ms):
+    """Return the history after that release has reported `overdue`."""
+    key = "overdue by "
+    case = {"title": "overdue by 61 s", "began_ms": now_ms, "causes": [], "errors": [key], "mentioned": [key]}
+    fields = {"cases": [case], "settled_ms": 0, "first_seen_ms": {key: now_ms}, "offline": [], "unsent": []}
+    return msgspec.convert(fields, History)
+
+
+@pytest.mark.parametrize("reviews", [0, 3])
+def test_an_error_that_release_0_3_has_reported_is_not_repeated_and_ends_when_it_is_gone(story, reviews):
+    story.history = stored_by_release_0_3(story.now_ms)
+    assert [story.after(60, overdue(99)) for _ in range(reviews)] == [[]] * reviews
+    assert story.after(60) == ["OVER: overdue by 61 s"]
+
+
+def test_release_0_3_finds_its_keys_in_the_history(story):
+    for age_s in (1, 61):
+        story.after(60, overdue(age_s))
+    (case,) = story.history.cases
+    assert case.errors == case.mentioned == story.history.first_seen_ms.keys() == {"overdue by ", "monitor-overdue:web"}

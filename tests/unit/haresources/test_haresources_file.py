@@ -21,7 +21,6 @@ def test_groups_with_continued_lines_comments_and_addresses() -> None:
     ]  # fmt: skip
     assert groups[0].key == "192.0.2.1/24/eth0"
     assert groups[1].key == "IPaddr::192.0.2.2"
-    assert parse(text, "h").at_home_on("beta") == groups[1:]
 
 
 @pytest.mark.parametrize(
