@@ -12,6 +12,7 @@ from ha.config.validation.constraints import colocated_tags
 from ha.config.validation.finding import Finding
 from ha.lrm.model.limits import LIMITS, LimitError, read_limits
 from ha.pe.model.cluster import Cluster, Resource
+from ha.pe.model.resource import with_descendants
 from ha.pe.model.roles import Role, parse_role
 
 TYPO_SIMILARITY = 0.85
@@ -24,7 +25,7 @@ def value_errors(cluster: Cluster) -> Iterator[tuple[tuple[str, str], str]]:
     for name, agent_class in cluster.unpromotable.items():
         text = f"{name} is ignored: class {agent_class} cannot be promotable. Use an OCF agent, or a plain clone"
         yield (name, "promotable"), text
-    for resource in _all(cluster.resources):
+    for resource in (each for top in cluster.resources for each in with_descendants(top)):
         yield from (((resource.id, "target-role"), text) for text in _target_role_errors(resource))
         yield from _limit_errors(resource)
 
@@ -49,12 +50,6 @@ def unknown_options(cluster: Cluster) -> Iterator[str]:
     for name in sorted(cluster.options.others().keys() - KNOWN_NAMES):
         if like := nearest(name, KNOWN_NAMES, TYPO_SIMILARITY):
             yield with_suggestion(f"unknown cluster option {name!r} is ignored", like)
-
-
-def _all(resources: list[Resource]) -> Iterator[Resource]:
-    for resource in resources:
-        yield resource
-        yield from _all(resource.children)
 
 
 def _target_role_errors(resource: Resource) -> Iterator[str]:

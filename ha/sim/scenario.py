@@ -41,15 +41,13 @@ from ha.sim.programs import Program
 from ha.sim.register import Register
 from ha.sim.remote.hosts import RemoteHost, add_guest, add_remote_host
 from ha.sim.rings.service import corosync_of
-from ha.sim.world import Stack, Violation, World
+from ha.sim.world import Violation, World
 
 DIVIDER = "----"
 MAX_SCENARIO_BYTES = 1_000_000
 MAX_NODES = 128
 DEFAULT_SEED = 1
 OPERATION = "(?P<operation>start|stop|monitor|promote|demote|notify|migrate_to|migrate_from)"
-
-StackChoice = Callable[[], Stack]
 
 
 class ScenarioError(Exception):

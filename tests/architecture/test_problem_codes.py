@@ -11,12 +11,11 @@ from typing import get_args
 from ha.config.validation.finding import Kind
 from tests.architecture.messages import REPOSITORY
 
-MAKERS = {
-    "ha.client.problems": {"error": 0, "warning": 0, "problem": 1},
-    "ha.pe.explain.causes": {"Cause": 2},
-    "ha.admin.adoption.model": {"blocker": 0, "difference": 0},
-}
-"""By module: the functions that take a code, and its position among their arguments."""
+MAKERS = re.compile(r"from ha\.(client\.problems|admin\.adoption\.model) import")
+POSITIONS = {"error": 0, "warning": 0, "problem": 1, "blocker": 0, "difference": 0, "concern": 0}
+"""The functions that take a code, with its position among their arguments."""
+CAUSES = REPOSITORY / "ha/pe/explain/causes.py"
+"""A rehearsal reports the scheduler's causes as problems."""
 
 
 def literals(code: ast.expr) -> Iterator[str]:
@@ -30,12 +29,14 @@ def literals(code: ast.expr) -> Iterator[str]:
 
 def codes_in_source() -> Iterator[str]:
     for path in (REPOSITORY / "ha").rglob("*.py"):
-        source, own = path.read_text(), ".".join(path.relative_to(REPOSITORY).with_suffix("").parts)
-        modules = [module for module in MAKERS if module == own or f"from {module} import" in source]
-        positions = {name: position for module in modules for name, position in MAKERS[module].items()}
-        for call in ast.walk(ast.parse(source)) if positions else ():
-            if isinstance(call, ast.Call) and isinstance(call.func, ast.Name) and call.func.id in positions:
-                yield from literals(call.args[positions[call.func.id]])
+        source = path.read_text()
+        positions = {"Cause": 2} if path == CAUSES else POSITIONS if MAKERS.search(source) else {}
+        for node in ast.walk(ast.parse(source)) if positions else ():
+            match node:
+                case ast.Call(ast.Name(name), arguments) if positions.get(name, len(arguments)) < len(arguments):
+                    yield from literals(arguments[positions[name]])
+                case ast.Assign([ast.Name("code" | "CODE")], value):
+                    yield from literals(value)
 
 
 def test_the_reference_lists_each_code_once() -> None:

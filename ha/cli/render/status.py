@@ -10,6 +10,7 @@ from ha.cli.render.screen import Screen
 from ha.cli.render.terminal import Part, Style, Styled
 from ha.client.problems import Problem
 from ha.client.status.model import BundleStatus, NodeStatus, ReplicaStatus, ResourceStatus, Status, Verdict
+from ha.crm.model.stalls import operation_wait
 
 MAX_RESOURCES = 40
 """With more resources than this, healthy ones are only counted, and at most this many others are listed."""
@@ -53,15 +54,15 @@ def status_lines(status: Status, screen: Screen, *, full: bool = False) -> Itera
 
 def _activity(status: Status, screen: Screen, full: bool) -> Iterator[str]:
     """Yield what is in progress. The DC's sentence about a slow action is replaced by one with its age."""
-    names = [f"{each.operation} of {each.resource} on {each.node} " for each in status.actions]
     if status.planned or status.actions:
         yield ""
         left = f"{status.planned} {'action is' if status.planned == 1 else 'actions are'} left to do"
         yield from screen.text(Styled("In progress:", "bold"), left if status.planned else "")
-    for name, each in list(zip(names, status.actions, strict=True))[: None if full else MAX_PROBLEMS]:
+    for each in status.actions[: None if full else MAX_PROBLEMS]:
         times = f"has run for {each.age_ms // 1000} s (timeout {each.timeout_ms / 1000:g} s)"
-        yield from screen.text("-", name + times, indent=2)
-    yield from waiting_lines([wait for wait in status.waiting if not wait.startswith(tuple(names))], screen)
+        yield from screen.text("-", f"{each.operation} of {each.resource} on {each.node} {times}", indent=2)
+    listed = {operation_wait(each.operation, each.resource, each.node, each.timeout_ms) for each in status.actions}
+    yield from waiting_lines([wait for wait in status.waiting if wait not in listed], screen)
 
 
 def waiting_lines(waits: Sequence[str], screen: Screen) -> Iterator[str]:

@@ -24,7 +24,7 @@ from ha.client.exit_codes import Exit
 from ha.client.problems import Problem, error, numbered, warning
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.cluster_layer import is_corosync
-from ha.client.source.disks import cib_errors
+from ha.client.source.optional import cib_errors
 from ha.config.watchdog_findings import watchdog_concerns
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.pe.model.cluster import Cluster

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 from ha.apphbd.daemon import read_settings
 from ha.client.problems import Problem, Severity, error, problem, warning
+from ha.client.source import optional
 from ha.client.source.cib import chosen_file
-from ha.client.source.optional import try_ask
 from ha.root import Root
 from ha.saved_text import ConfigError
 from ha.sbd.settings import read_sbd_settings, refuse_shared_watchdog
@@ -17,7 +17,7 @@ from ha.stonith.io.sbd import msgwait_s
 from ha.stonith.model.configuration import Configuration, ConfigurationError, parse_configuration
 from ha.stonith.model.sbd import REQUIRED_SETTINGS, disks_of, remedy, sbd_devices
 from ha.stonith.model.sbd_timeout import short_timeouts
-from ha.stonith.msg import FencingStatus, GetFencingStatus
+from ha.stonith.msg import FencingStatus
 
 ANSWER_TIMEOUT_MS = 5_000
 
@@ -104,5 +104,4 @@ def _nodes(root: Root, configuration: Configuration) -> Iterator[Problem]:
 
 
 def fencing_status(root: Root) -> FencingStatus | None:
-    request = GetFencingStatus(request_id="check")
-    return try_ask(root, "stonithd", request, FencingStatus, ANSWER_TIMEOUT_MS) if chosen_file() is None else None
+    return optional.fencing_status(root, ANSWER_TIMEOUT_MS) if chosen_file() is None else None

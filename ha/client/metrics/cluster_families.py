@@ -30,11 +30,8 @@ def families_of(cluster: Cluster) -> Iterator[Family]:
     yield from _failures(cluster)
     yield _location_constraints(cluster)
     yield single_value(f"{PREFIX}_stonith_enabled", "Whether fencing is enabled.", cluster.fencing_enabled)
-    yield single_value(
-        f"{PREFIX}_maintenance_mode_enabled",
-        "Whether the whole cluster is in maintenance-mode.",
-        cluster.in_maintenance,
-    )
+    help = "Whether the whole cluster is in maintenance-mode."
+    yield single_value(f"{PREFIX}_maintenance_mode_enabled", help, cluster.in_maintenance)
     changed = Family(f"{PREFIX}_config_last_change", "When the configuration was changed last, in Unix seconds.")
     if (at_s := last_change_s(str(cluster.document.root.get("cib-last-written") or ""))) is not None:
         changed.add(at_s)

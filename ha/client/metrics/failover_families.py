@@ -26,12 +26,8 @@ def last_recovery(paths: list[Path]) -> Incident | None:
 def families_of(incident: Incident) -> Iterator[Family]:
     phases = incident.phases
     assert phases is not None, "last_recovery returns only incidents with phases"
-    yield single_value(
-        "ha_failover_loss_seen_timestamp_seconds",
-        "When the last loss or failure was seen, in Unix seconds.",
-        phases.at_ms["loss-seen"] / 1000,
-        unit="seconds",
-    )
+    help = "When the last loss or failure was seen, in Unix seconds."
+    yield single_value("ha_failover_loss_seen_timestamp_seconds", help, phases.at_ms["loss-seen"] / 1000, "seconds")
     yield from duration_families(
         "ha_failover_phase",
         "When each phase of the last recovery was over, since its loss was seen. A node that is not the DC knows the "

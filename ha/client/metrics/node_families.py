@@ -103,9 +103,8 @@ def families_of(
         for node in storage.failing:
             failing.add(1, node=node)
         yield failing
-        yield single_value(
-            "ha_cib_disks_failing", "How many nodes cannot write the CIB to their disks.", len(storage.failing)
-        )
+        help = "How many nodes cannot write the CIB to their disks."
+        yield single_value("ha_cib_disks_failing", help, len(storage.failing))
     if (clients := _of(answers, "apphbd", Clients)) is not None:
         yield from _clients(clients.clients)
     if (workers := _of(answers, "rmd", Workers)) is not None:
@@ -161,22 +160,15 @@ def _on_corosync(event: MembershipEvent | None, nodes: Nodes | None, ring: RingS
 
 
 def _quorate(name: str, event: MembershipEvent) -> Family:
-    return single_value(
-        name, "Whether this node is in a view with quorum.", event.view is not None and event.view.quorate
-    )
+    is_quorate = event.view is not None and event.view.quorate
+    return single_value(name, "Whether this node is in a view with quorum.", is_quorate)
 
 
 def _membership(event: MembershipEvent) -> Iterator[Family]:
-    yield single_value(
-        "ha_membership_in_doubt",
-        "Whether a member of the current view is silent, which delays new actions.",
-        event.event == "NOT_PRIMARY",
-    )
-    yield single_value(
-        "ha_membership_view",
-        "The number of the current view, 0 without one.",
-        event.view.id.instance if event.view is not None else 0,
-    )
+    help = "Whether a member of the current view is silent, which delays new actions."
+    yield single_value("ha_membership_in_doubt", help, event.event == "NOT_PRIMARY")
+    number = event.view.id.instance if event.view is not None else 0
+    yield single_value("ha_membership_view", "The number of the current view, 0 without one.", number)
     member = Family("ha_membership_member", "The members of the current view; always 1.")
     for name in event.view.names() if event.view is not None else ():
         member.add(1, node=name)

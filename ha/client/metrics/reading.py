@@ -4,13 +4,12 @@
 from __future__ import annotations
 
 import time
-from contextlib import closing
 
 from msgspec import Struct
 
 from ha import __version__
-from ha.cib.io.reader import CibReader, SharedMemoryError
-from ha.cib.msg import CibCopy
+from ha.cib.io.read_once import newest_xml
+from ha.cib.io.reader import SharedMemoryError
 from ha.client.errors import ClientError
 from ha.client.metrics import cluster_families, failover_families, node_families, status_families
 from ha.client.metrics.family import Family, single_value
@@ -47,7 +46,7 @@ def read_metrics(root: Root, *, keep_stale: bool = False) -> Metrics:
     warnings = []
     cib = cluster = recovery = None
     try:
-        cib = _read_cib(root)
+        cib = newest_xml(root)
         cluster = None if cib is None else view_of(cib, int(time.time()))
     except (SharedMemoryError, CibError) as error:
         warnings.append(f"skipping the metrics of the CIB: {error}")
@@ -83,13 +82,6 @@ def _pair_metrics(root: Root, build: Family) -> Metrics:
         return Metrics((*families, *status_families.verdict_families(read_status(root))))
     except ClientError as error:
         return Metrics(families, (f"skipping the metrics of the verdict: {error}",))
-
-
-def _read_cib(root: Root) -> bytes | None:
-    """Return None if no CIB is published. Raises SharedMemoryError."""
-    with closing(CibReader(root)) as reader:
-        copy = reader.read()
-    return copy.xml if isinstance(copy, CibCopy) else None
 
 
 def _read_recovery(root: Root) -> list[Family] | None:

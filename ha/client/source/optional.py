@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A request to a worker of this node, for a report that goes on without the answer."""
+"""Requests to the workers of this node, for a report that goes on without the answer."""
 
 from __future__ import annotations
 
 from typing import TypeVar
 
+from ha.cib.msg import GetStorage, Storage
 from ha.ipc.client import Connection, NotConnected
 from ha.machine import Message
 from ha.root import Root
+from ha.stonith.msg import FencingStatus, GetFencingStatus
 
 ANSWER_TIMEOUT_MS = 2_000
 
@@ -22,3 +24,13 @@ def try_ask(root: Root, worker: str, request: Message, kind: type[M], timeout_ms
     except NotConnected:
         return None
     return answer if isinstance(answer, kind) else None
+
+
+def cib_errors(root: Root) -> dict[str, str]:
+    """Return the error of each node that cannot write the CIB, which the CIB itself does not record."""
+    answer = try_ask(root, "cib", GetStorage(request_id="report"), Storage)
+    return {} if answer is None else answer.failing
+
+
+def fencing_status(root: Root, timeout_ms: int = ANSWER_TIMEOUT_MS) -> FencingStatus | None:
+    return try_ask(root, "stonithd", GetFencingStatus(request_id="report"), FencingStatus, timeout_ms)

@@ -53,13 +53,10 @@ def slow_stop_problems(cluster: Cluster, actions: Iterable[Action]) -> Iterator[
         if action.operation == "stop" and 2 * action.age_ms > action.timeout_ms:
             name = base_name(action.resource)
             outcome = f"{action.node} is fenced" if _failed_stop_fences(cluster, action) else "it counts as failed"
-            yield warning(
-                "stop-slow",
-                [name, action.node],
-                f"the stop of {name} on {action.node} has used more than half of its timeout of "
-                f"{action.timeout_ms / 1000:g} s: if it times out, {outcome}",
-                f"find out on {action.node} what keeps {name} from stopping",
-            )
+            used = f"has used more than half of its timeout of {action.timeout_ms / 1000:g} s"
+            text = f"the stop of {name} on {action.node} {used}: if it times out, {outcome}"
+            remedy = f"find out on {action.node} what keeps {name} from stopping"
+            yield warning("stop-slow", [name, action.node], text, remedy)
 
 
 def _failed_stop_fences(cluster: Cluster, action: Action) -> bool:

@@ -33,13 +33,9 @@ def cluster_problems(
         yield waiting_for_proof(cluster, missing_proof or {}) or _no_quorum(cluster, corosync, has_tie_breaker)
     yield from _fencing_problems(cluster, "a tie_breaker" if corosync is None else "a quorum device")
     if cluster.in_maintenance and restore_maintenance.backup_id_in(cluster.document.root):
-        yield error(
-            "restore-unconfirmed",
-            (),
-            "the cluster was restored from a backup, and stays in maintenance mode until that is confirmed: "
-            "no resource starts and no node is fenced",
-            f"make sure that the original cluster is off, then: {restore_maintenance.CONFIRM}",
-        )
+        state = "the cluster was restored from a backup, and stays in maintenance mode until that is confirmed"
+        remedy = f"make sure that the original cluster is off, then: {restore_maintenance.CONFIRM}"
+        yield error("restore-unconfirmed", (), f"{state}: no resource starts and no node is fenced", remedy)
     elif cluster.in_maintenance:
         text = "the cluster is in maintenance mode: it does not start, stop or monitor resources"
         yield warning("maintenance-mode", (), text, "when the work is done: ha option unset maintenance-mode")
@@ -76,12 +72,9 @@ def _no_quorum(cluster: Cluster, corosync: Corosync | None, has_tie_breaker: boo
     if peer and has_tie_breaker:
         return waiting_with_tie_breaker(cluster, peer)
     if peer:
-        return error(
-            "no-quorum",
-            (),
-            f"there is no quorum: this node waits for {peer}, or for proof that it is powered off",
-            f"start {peer} or repair the network; if it is off and cannot return: ha membership go-on-without {peer}",
-        )
+        text = f"there is no quorum: this node waits for {peer}, or for proof that it is powered off"
+        last_resort = f"if it is off and cannot return: ha membership go-on-without {peer}"
+        return error("no-quorum", (), text, f"start {peer} or repair the network; {last_resort}")
     missing = " ".join(_missing_members(cluster))
     last_resort = f"; if they are permanently off: ha membership go-on-without {missing}" if missing else ""
     return _by_policy(cluster, "", f"start the missing nodes or repair the network{last_resort}")
@@ -90,13 +83,9 @@ def _no_quorum(cluster: Cluster, corosync: Corosync | None, has_tie_breaker: boo
 def _by_policy(cluster: Cluster, cause: str, remedy: str) -> Problem:
     because = f": {cause}" if cause else ""
     if cluster.no_quorum_policy == "ignore":
-        return warning(
-            "running-without-quorum",
-            (),
-            f"this partition has no quorum and runs resources anyway (no-quorum-policy is ignore){because}; "
-            "if only the network has failed, the other nodes may be running them too",
-            remedy,
-        )
+        text = f"this partition has no quorum and runs resources anyway (no-quorum-policy is ignore){because}"
+        risk = "if only the network has failed, the other nodes may be running them too"
+        return warning("running-without-quorum", (), f"{text}; {risk}", remedy)
     text = f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy}){because}"
     return error("no-quorum", (), text, remedy)
 

@@ -51,13 +51,10 @@ def silence_problems(root: Root, nodes: Sequence[NodeLine]) -> Iterator[Problem]
     others = f" (also: {', '.join(other for other in silences if other != name)})" if len(silences) > 1 else ""
     suggested_s = -(-DEADTIME_MARGIN * worst.silent_ms // 1000)
     profile = "`profile vm` or " if worst.deadtime_ms < PROFILES["vm"].deadtime_ms else ""
-    yield warning(
-        "long-silence",
-        sorted(silences),
-        f"{name} was silent for {worst.silent_ms} ms, {worst.age_ms // 1000} s ago, close to the deadtime of "
-        f"{worst.deadtime_ms} ms{others}: a longer pause gets a healthy node declared dead",
-        f"in {root.ha_cf} on every node, set {profile}a longer deadtime, such as `deadtime {suggested_s}`",
-    )
+    text = f"{name} was silent for {worst.silent_ms} ms, {worst.age_ms // 1000} s ago, close to the deadtime of "
+    text += f"{worst.deadtime_ms} ms{others}: a longer pause gets a healthy node declared dead"
+    remedy = f"in {root.ha_cf} on every node, set {profile}a longer deadtime, such as `deadtime {suggested_s}`"
+    yield warning("long-silence", sorted(silences), text, remedy)
 
 
 def rejection_problems(root: Root, answer: Strangers) -> Iterator[Problem]:

@@ -27,21 +27,19 @@ def monitor_findings(run: SchedulerRun, observed: Observations, *, is_settled: b
     in_doubt, remote, uncovered = [], [], []
     for monitor in run.monitors:
         line = lines.get(monitor)
+        subjects = [monitor.resource, monitor.node, f"{monitor.operation}_{monitor.interval_ms}"]
         if monitor.node not in covered:
             uncovered += [] if monitor.node in observed.reports else [monitor.node]
         elif line is None and not is_settled:
             in_doubt.append(monitor.resource)
         elif line is None:
-            yield error(
-                "monitor-missing",
-                _subjects(monitor),
-                f"{_name(monitor)} does not run, although the CIB has it: a failure would go unnoticed",
-                f"the DC starts it again within 30 s; if not: crm_resource --refresh -r {base_name(monitor.resource)}",
-            )
+            text = f"{_name(monitor)} does not run, although the CIB has it: a failure would go unnoticed"
+            refresh = f"crm_resource --refresh -r {base_name(monitor.resource)}"
+            yield error("monitor-missing", subjects, text, f"the DC starts it again within 30 s; if not: {refresh}")
         elif line.is_overdue:
             text = f"{_name(monitor)} is overdue: a failure would go unnoticed"
             remedy = f"check the load on {monitor.node}, and run there: ha log show"
-            yield error("monitor-overdue", _subjects(monitor), text, remedy)
+            yield error("monitor-overdue", subjects, text, remedy)
         elif line.node:
             remote.append(line.node)
     if in_doubt:
@@ -70,7 +68,3 @@ def _accounts(observed: Observations) -> tuple[set[str], dict[Monitor, Recurring
 
 def _name(monitor: Monitor) -> str:
     return f"the {monitor.operation} of {monitor.resource} on {monitor.node} (every {monitor.interval_ms / 1000:g} s)"
-
-
-def _subjects(monitor: Monitor) -> list[str]:
-    return [monitor.resource, monitor.node, f"{monitor.operation}_{monitor.interval_ms}"]

@@ -22,9 +22,8 @@ from ha.client.problems import Problem
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.cluster_layer import is_corosync, node_settings
-from ha.client.source.disks import cib_errors
 from ha.client.source.member_reports import MemberReport, member_reports
-from ha.client.source.optional import ANSWER_TIMEOUT_MS, try_ask
+from ha.client.source.optional import ANSWER_TIMEOUT_MS, cib_errors, fencing_status, try_ask
 from ha.client.source.tie_breaker import tie_breaker_findings
 from ha.client.status import local
 from ha.client.status.absent_peer import newer_configurations
@@ -48,7 +47,7 @@ from ha.pe.view import is_there, view_of
 from ha.rmd.io.mode import ha_cf_directives, haresources_mode
 from ha.rmd.msg import GetWorkers, Workers
 from ha.root import Root
-from ha.stonith.msg import FenceEvent, FencingStatus, GetFencingStatus
+from ha.stonith.msg import FenceEvent
 
 DC_TIMEOUT_MS = 500
 """How long to wait for the DC's answer. It is short, because the DC may just have failed."""
@@ -118,8 +117,7 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
     members, has_dc = [] if is_partial else online_members(cluster), cluster.dc is not None
     with ThreadPoolExecutor(2) as pool:
         of_crmd = None if "crmd" in down else pool.submit(_ask_members, root, members, has_dc=has_dc)
-        request = GetFencingStatus(request_id="status")
-        of_stonithd = None if "stonithd" in down else pool.submit(try_ask, root, "stonithd", request, FencingStatus)
+        of_stonithd = None if "stonithd" in down else pool.submit(fencing_status, root)
         corosync = _corosync(root, down)
         findings = (*_node_findings(root, cluster, down, corosync), *_check_problems(root, cib, cluster))
     reports, dc = of_crmd.result() if of_crmd else ({}, None)
@@ -205,14 +203,14 @@ def _view(cib: bytes) -> Cluster:
 
 def _check_problems(root: Root, cib: bytes | None, cluster: Cluster | None) -> tuple[Problem, ...]:
     """Return the errors of `ha config check`, except a missing fence device and disks, which have their own."""
-    problems = []
-    for finding in current_findings(root, cib, cluster):
-        if finding.code not in ("no-fence-device", "disk"):
-            remedy = finding.remedy or "correct it, then: ha config check"
-            if finding.checked_at_s and "ha config check" not in remedy:
-                remedy += "; then check again: ha config check"
-            problems.append(replace(finding, remedy=remedy))
-    return tuple(problems)
+    found = current_findings(root, cib, cluster)
+    return tuple(_with_next_step(each) for each in found if each.code not in ("no-fence-device", "disk"))
+
+
+def _with_next_step(found: Problem) -> Problem:
+    is_stored = found.checked_at_s and found.code != "outdated"
+    again = "; then check again: ha config check" if is_stored else ""
+    return replace(found, remedy=found.remedy + again if found.remedy else "correct it, then: ha config check")
 
 
 def _down_workers(root: Root, *, is_dc: bool) -> dict[str, str]:

@@ -145,11 +145,8 @@ def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
         alike.setdefault(key, set()).add(failure.node)
     for (name, task, reason), nodes in alike.items():
         text = f"{task} of {name} failed on {_listed(cluster, nodes)}: {reason}"
-        yield warning("operation-failed", [name, task, *sorted(node.name for node in nodes)], text, _cleanup(name))
-
-
-def _cleanup(name: str) -> str:
-    return f"fix the cause, then: ha resource cleanup {name}"
+        remedy = f"fix the cause, then: ha resource cleanup {name}"
+        yield warning("operation-failed", [name, task, *sorted(node.name for node in nodes)], text, remedy)
 
 
 def _listed(cluster: Cluster, nodes: Collection[Node]) -> str:
@@ -173,7 +170,8 @@ def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Ite
     threshold = instance.ban_after_failures
     if banned := [node.name for node in failing_nodes if 0 < threshold <= fail_count(node, instance)[0]]:
         text = f"{name} failed too often on {', '.join(banned)} and may not run there"
-        yield warning("failed-too-often", [name, *sorted(banned)], text, _cleanup(name))
+        remedy = f"fix the cause, then: ha resource cleanup {name}"
+        yield warning("failed-too-often", [name, *sorted(banned)], text, remedy)
 
 
 def unmanaged_problem(resource: Resource) -> Problem:

@@ -10,10 +10,10 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+from ha.client.check import cib as check
 from ha.client.problems import Problem, error, numbered, warning
 from ha.client.status.model import Status
 from ha.pe.core.engine import decide_on
-from ha.pe.explain.order_cycles import OrderCycle, order_cycles
 from ha.pe.model.action import OPTIONAL, PSEUDO, RUNNABLE
 from ha.pe.model.cluster import Action, Cluster, Resource
 from ha.pe.model.constraint import LossPolicy
@@ -38,15 +38,12 @@ class Monitor(Struct, frozen=True):
 class SchedulerRun(Struct, frozen=True, kw_only=True):
     """The result of one scheduler run, as far as the verdict needs it."""
 
-    failure: str = ""
-    """Why the CIB cannot be scheduled. The other fields are then empty."""
+    errors: tuple[Problem, ...] = ()
+    """The order cycles and the frozen resources. Or why the CIB cannot be scheduled, with the other fields empty."""
     work: tuple[str, ...] = ()
     """The actions of the next transition, in words."""
     blocked: tuple[Problem, ...] = ()
     """For each instance, the first action that it needs and that cannot run. The first subject is the resource."""
-    cycles: tuple[OrderCycle, ...] = ()
-    frozen: tuple[tuple[str, str], ...] = ()
-    """Each resource that loss-policy=freeze has made unmanaged, with its ticket."""
     monitors: tuple[Monitor, ...] = ()
     unmonitored: tuple[str, ...] = ()
     """The running resources that have no monitor for their role. Fence devices are tested by stonithd instead."""
@@ -54,13 +51,12 @@ class SchedulerRun(Struct, frozen=True, kw_only=True):
 
 def run_scheduler(cluster: Cluster) -> SchedulerRun:
     """Schedule a cluster that has just been read. This modifies it."""
-    configuration = cluster.document.root.find("configuration")
-    assert configuration is not None
     try:
-        cycles = order_cycles(configuration)
+        cycles = list(check.cycles(cluster))
         graphed = {synapse.action for synapse in decide_on(cluster).synapses}
     except CibError as failure:
-        return SchedulerRun(failure=str(failure))
+        text = f"the scheduler fails, so no resource is recovered: {failure}"
+        return SchedulerRun(errors=(error("scheduler-fails", (), text, "ha config check"),))
     work = [action for action in cluster.actions if action.id in graphed and _is_work(action)]
     changing = {action.resource for action in work}
     parts = list(primitives(cluster.resources))
@@ -69,8 +65,7 @@ def run_scheduler(cluster: Cluster) -> SchedulerRun:
     return SchedulerRun(
         work=tuple(map(_in_words, work)),
         blocked=tuple(numbered(filter(None, map(_blocked, parts)))),
-        cycles=tuple(cycles),
-        frozen=tuple(dict.fromkeys(found for part in parts for found in _freezing_tickets(part))),
+        errors=(*cycles, *(found for part in parts for found in _frozen(part))),
         monitors=tuple(monitor for own in monitors.values() for monitor in own),
         unmonitored=tuple(dict.fromkeys(unmonitored)),
     )
@@ -82,25 +77,15 @@ def scheduler_problems(run: SchedulerRun, status: Status, *, is_settled: bool) -
     A resource that is missing or blocked has its error already. An action may also be blocked only until the others
     have run, for example until a node is probed, so it counts only if there are none.
     """
-    if run.failure:
-        text = f"the scheduler fails, so no resource is recovered: {run.failure}"
-        yield error("scheduler-fails", (), text, "ha config check")
-    yield from (error("order-cycle", sorted(cycle.constraints), cycle.text, cycle.remedy) for cycle in run.cycles)
-    for name, ticket in run.frozen:
-        text = f"{name} is frozen, because the ticket {ticket} is not granted: the cluster does not stop or recover it"
-        remedy = f"grant {ticket} to this site again, or stop {name} by hand before another site gets the ticket"
-        yield error("resource-frozen", [name, ticket], text, remedy)
+    yield from run.errors
     known = {each.id for each in status.resources if each.is_missing or each.state == "blocked"}
     is_changing = bool(run.work) or any(node.state == "pending" for node in status.nodes)
     yield from (each for each in run.blocked if not is_changing and each.subjects[0] not in known)
     if run.work and is_settled:
         more = f" and {len(run.work) - 1} more actions are" if len(run.work) > 1 else " is"
-        yield warning(
-            "actions-overdue",
-            (),
-            f"the DC is idle, although {run.work[0]}{more} due",
-            "it looks again within cluster-recheck-interval, or after any change; to see the actions: crm_simulate -LR",
-        )
+        remedy = "it looks again within cluster-recheck-interval, or after any change"
+        text = f"the DC is idle, although {run.work[0]}{more} due"
+        yield warning("actions-overdue", (), text, f"{remedy}; to see the actions: crm_simulate -LR")
 
 
 def _is_work(action: Action) -> bool:
@@ -127,12 +112,14 @@ def _blocked(part: Resource) -> Problem | None:
     return None
 
 
-def _freezing_tickets(part: Resource) -> Iterator[tuple[str, str]]:
+def _frozen(part: Resource) -> Iterator[Problem]:
     level: Resource | None = part if part.blocked and part.active and not part.failed else None
     while level is not None:
-        for each in level.tickets:
-            if each.loss_policy is LossPolicy.FREEZE and not each.ticket.granted:
-                yield level.xml_id, each.ticket.id
+        name, freezing = level.xml_id, (each.ticket for each in level.tickets if each.loss_policy is LossPolicy.FREEZE)
+        for ticket in (each.id for each in freezing if not each.granted):
+            text = f"{name} is frozen, because the ticket {ticket} is not granted"
+            remedy = f"grant {ticket} to this site again, or stop {name} by hand before another site gets the ticket"
+            yield error("resource-frozen", [name, ticket], f"{text}: the cluster does not stop or recover it", remedy)
         level = level.parent
 
 

@@ -32,12 +32,10 @@ def shutdown_problems(cluster: Cluster) -> Iterator[Problem]:
         stopped_first = {name: reachable(waits_for.get(name, ()), waits_for) for name in waiting}
         for blocker, resource in blockers.items():
             if names := ", ".join(name for name in waiting if blocker in stopped_first[name]):
-                yield error(
-                    "shutdown-blocked",
-                    [node.name, blocker],
-                    f"{node.name} cannot finish its shutdown: {names} must stop after {blocker}, which is not managed",
-                    f"let the cluster manage {blocker} again: {unmanaged_problem(resource).remedy}",
-                )
+                cause = f"{names} must stop after {blocker}, which is not managed"
+                text = f"{node.name} cannot finish its shutdown: {cause}"
+                remedy = f"let the cluster manage {blocker} again: {unmanaged_problem(resource).remedy}"
+                yield error("shutdown-blocked", [node.name, blocker], text, remedy)
 
 
 def _unmanaged(cluster: Cluster, node: Node) -> dict[str, Resource]:

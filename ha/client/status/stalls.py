@@ -46,6 +46,5 @@ def _problem(reporter: str, stall: Stall) -> Problem:
     else:
         awaited = AWAITED.get(stall.cause, "{node}").format(node=node)
         text = f"the DC {reporter} has made no progress for {time}: it waits for {awaited}"
-    return replace(
-        error("no-progress", [stall.cause, reporter, node], f"{text}; {CONSEQUENCE}", remedy), check="scheduler"
-    )
+    found = error("no-progress", [stall.cause, reporter, node], f"{text}; {CONSEQUENCE}", remedy)
+    return replace(found, check="scheduler")

@@ -55,13 +55,9 @@ def survivor_problems(cluster: Cluster, peer: UnfencedPeer) -> Iterator[Problem]
     confirm = f"make sure that {name} is powered off, then: ha fencing confirm {name}"
     back = f"start {name} or repair the network; or {confirm}"
     if _takes_over(cluster):
-        yield warning(
-            "running-without-quorum",
-            (),
-            f"{name} is lost and not confirmed as off: this node has no quorum and runs all resources anyway "
-            f"(no-quorum-policy is ignore); if only the network has failed, {name} may be running them too",
-            back,
-        )
+        text = f"{name} is lost and not confirmed as off: this node has no quorum and runs all resources anyway"
+        risk = f"if only the network has failed, {name} may be running them too"
+        yield warning("running-without-quorum", (), f"{text} (no-quorum-policy is ignore); {risk}", back)
     else:
         state = "not fenced yet" if cluster.fencing_enabled else "not confirmed as off, and fencing is disabled"
         waiting = f"; the recovery of {listed(peer.waiting)} waits" if peer.waiting else ""

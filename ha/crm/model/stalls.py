@@ -28,3 +28,8 @@ DC = "dc"
 """The DC does not acknowledge the result of an operation."""
 ELECTION = "election"
 """The view has quorum and no DC."""
+
+
+def operation_wait(operation: str, resource: str, node: str, timeout_ms: int) -> str:
+    """Return the DC's sentence for an operation that it waits for. `ha status` omits it if it lists the operation."""
+    return f"{operation} of {resource} on {node} (timeout {-(-timeout_ms // 1000)} s)"

@@ -12,7 +12,7 @@ IP, SERVER = f'<primitive id="ip" {AGENT}/>', f'<primitive id="server" {AGENT}>{
 ORDER = '<rsc_order id="o" first="ip" then="server"/>'
 
 
-def texts(resources, constraints="", shutdown="17"):
+def problems(resources, constraints="", shutdown="17"):
     history = "".join(
         f'<lrm_resource id="{name}" {AGENT}><lrm_rsc_op id="{name}_last_0" operation="start" call-id="1" rc-code="0" '
         'op-status="0" interval="0" transition-key="1:1:0:x" transition-magic="0:0;1:1:0:x"/></lrm_resource>'
@@ -28,7 +28,11 @@ def texts(resources, constraints="", shutdown="17"):
         f"</instance_attributes></transient_attributes><lrm><lrm_resources>{history}</lrm_resources></lrm>"
         "</node_state></status></cib>"
     )
-    return [each.text for each in status_of(view_of(cib.encode(), 20)).problems if "shutdown" in each.text]
+    return [each for each in status_of(view_of(cib.encode(), 20)).problems if each.code == "shutdown-blocked"]
+
+
+def texts(*configuration, **options):
+    return [each.text for each in problems(*configuration, **options)]
 
 
 @pytest.mark.parametrize("configuration", [(f'<group id="web">{IP}{SERVER}</group>',), (IP + SERVER, ORDER)])
@@ -40,3 +44,8 @@ def test_the_blocking_resource_is_named(configuration):
 @pytest.mark.parametrize("resources", [IP + SERVER, f'<group id="web">{SERVER}{IP}</group>'])
 def test_an_unmanaged_resource_that_blocks_nothing_is_not_blamed(resources):
     assert texts(resources) == []
+
+
+def test_the_remedy_for_a_resource_in_maintenance_ends_that():
+    (found,) = problems(IP + SERVER.replace('"is-managed" value="false"', '"maintenance" value="true"'), ORDER)
+    assert found.remedy.endswith(": ha resource set server --meta maintenance=false")

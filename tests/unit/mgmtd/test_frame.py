@@ -110,6 +110,7 @@ def test_a_stream_resumes_only_without_a_gap(last_id, resumed):
 def test_a_secret_is_masked_in_texts_but_not_in_names_and_commands():
     def document(known, embedded):
         problem = {"text": f"bad login {known} at db://me:{embedded}/", "remedy": "ha resource set db password=VALUE"}
+        problem |= {"code": "test-fails", "subjects": ["test1"], "id": "test-fails:test1"}
         return {"id": "test-db", "nodes": ["test1"], "problems": [problem]}
 
     shown = masked(document("test", "x@host"), {"test"})

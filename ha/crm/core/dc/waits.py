@@ -17,6 +17,7 @@ from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.dc.triggers import Demand
 from ha.crm.core.member.local_state import LocalState
+from ha.crm.model.stalls import operation_wait
 from ha.crm.msg import RunningAction
 from ha.machine import Instant
 
@@ -74,7 +75,7 @@ class Waits:
 
     def _for_agents(self) -> Iterator[str]:
         for _, node, each in self._actions.operations():
-            yield f"{each.operation} of {each.resource.id} on {node} (timeout {_seconds(each.timeout_ms)})"
+            yield operation_wait(each.operation, each.resource.id, node, each.timeout_ms)
 
 
 def _seconds(time_ms: int) -> str:

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The id of a problem tells it from all others, and is the same on every node and at every time."""
+
+import json
+import shlex
+
+from ha.client import check
+from ha.client.check import last_result
+from ha.client.problems import error, numbered
+from ha.client.status.from_cib import status_of
+from ha.pe.view import view_of
+from ha.root import Root
+from ha.sim.verdicts import Verdicts
+from tests.sim.recovering import SERVICE, dc_of, running_cluster
+from tests.unit.pe.small_cib import cib, primitive
+
+
+def test_an_id_is_one_short_word_and_differs_with_the_subjects():
+    lists = ([], ["a", "b"], ["a,b"], ["a b"], ["it's"], ["\udcff"], ["x" * 200], ["x" * 201])
+    ids = [error("some-code", subjects, "text").id for subjects in lists]
+    assert ids[:2] == ["some-code", "some-code:a,b"] and len(set(ids)) == len(ids)
+    assert all(shlex.quote(id) == id and len(id) < 120 for id in ids)
+
+
+def test_mistakes_with_the_same_subjects_are_numbered():
+    found = numbered(error("file-invalid", ["n1"], text) for text in ("one", "two", "one"))
+    assert [(each.id, each.text) for each in found] == [("file-invalid:n1", "one"), ("file-invalid:n1,2", "two")]
+
+
+def test_two_failures_of_one_operation_on_one_node_are_two_problems():
+    entries = "".join(
+        f'<lrm_rsc_op id="web_monitor_{ms}" operation_key="web_monitor_{ms}" operation="monitor" call-id="{ms}" '
+        f'rc-code="{rc}" op-status="0" interval="{ms}" transition-key="1:1:0:x" transition-magic="0:{rc};1:1:0:x"/>'
+        for ms, rc in ((1000, 1), (2000, 7))
+    )
+    history = f'<lrm_resource id="web" class="ocf" provider="heartbeat" type="Dummy">{entries}</lrm_resource>'
+    problems = status_of(view_of(cib(resources=primitive("web"), history=[("n1", history)]), 10)).problems
+    ids = [each.id for each in problems if each.code == "operation-failed"]
+    assert ids == ["operation-failed:web,monitor,n1", "operation-failed:web,monitor,n1,2"]
+
+
+def test_all_nodes_give_a_problem_the_same_id_while_it_lasts():
+    cluster, home = running_cluster(4, fencing=False)
+    ailing = next(name for name in cluster.world.nodes if name not in (home, dc_of(cluster)))
+    cluster.power_off(home)
+    cluster.fill_disk(ailing, full=True)
+    seen = set()
+    for _ in range(2):
+        cluster.world.run_for(6_000)
+        for node in cluster.powered():
+            seen.add(frozenset(each.id for each in Verdicts(cluster.world).status_on(node).problems))
+    (ids,) = seen
+    assert {f"recovery-delayed:{home}", f"resource-not-running:{SERVICE}", "no-fencing"} <= ids
+    assert any(id.startswith(f"disk-unwritable:{ailing},") for id in ids)
+
+
+def test_the_stored_check_is_read_from_release_0_3_and_keeps_its_fields(tmp_path):
+    root = Root(str(tmp_path))
+    root.run_dir.mkdir(parents=True)
+    file, node = root.run_dir / "last-check.json", root.node_name()
+    texts = [("tie-breaker", "the tie-breaker is unsafe and grants no quorum"), ("", "a"), ("worker", "b"), ("", "c")]
+    findings = [{"weight": "error", "what": what, "remedy": "r", "code": code} for code, what in texts]
+    file.write_text(json.dumps({"checked_at": 7, "stamp": last_result.files_stamp(root), "findings": findings}))
+    found = last_result.load(root)
+    ids = [f"tie-breaker:{node},unsafe", f"link-invalid:{node}", f"worker:{node}", f"link-invalid:{node},2"]
+    assert [each.id for each in found] == ids and isinstance(found[1], check.Finding)
+    assert (found[1].weight, found[1].what, found[1].remedy, found[1].checked_at) == ("error", "a", "r", 7)
+
+    last_result.store(root, last_result.files_stamp(root), found)
+    assert findings[0].items() <= json.loads(file.read_text())["findings"][0].items()
+    assert [each.id for each in last_result.load(root)] == ids
