@@ -11,9 +11,11 @@ from typing import Literal
 
 from msgspec import Struct
 
+from ha.cib.language.options import ClusterOptions
 from ha.crm.model.self_fencing import least_corosync_timeout_ms, least_wait_ms, wait_of
 from ha.crm.model.takeover import HUNG_WORKER_MS, SKEW_DEADTIMES
 
+GRACE, WATCHDOG_WAIT = ClusterOptions.takeover_grace_ms.name, ClusterOptions.fencing_watchdog_timeout_ms.name
 BACK_MS = 150
 """The time from a crash of heartbeat or rmd to the first packet of the new heartbeat worker.
 
@@ -139,7 +141,7 @@ def _grace(timing: Timing) -> Iterator[Breach]:
             f"need to stop its resources: {timing.stopped_ms} ms ({SKEW_DEADTIMES} deadtimes, {HUNG_WORKER_MS} ms "
             f"for a worker that hangs, {timing.stop_chain_ms} ms for the longest ordered chain of stops by timeouts)",
             "set takeover-grace to auto, or shorten the timeouts of the stops; 0 accepts the risk of split brain",
-            ("takeover-grace",),
+            (GRACE,),
         )  # fmt: skip
 
 
@@ -152,7 +154,7 @@ def _self_fencing(timing: Timing) -> Iterator[Breach]:
             "warning", "stonith-watchdog-timeout is set, and this node does not fence itself: apphbd.cf names no "
             "watchdog_device with its watchdog_timeout_ms",
             "set both, or add a fence device for this node: its resources are not recovered until it is fenced",
-            ("watchdog_device", "stonith-watchdog-timeout"),
+            ("watchdog_device", WATCHDOG_WAIT),
         )  # fmt: skip
     if not wait_ms:
         return
@@ -161,7 +163,7 @@ def _self_fencing(timing: Timing) -> Iterator[Breach]:
         yield Breach(
             "error", f"stonith-watchdog-timeout {wait_ms} ms: after its peers have lost it, a node may run for "
             f"{least_ms} ms until its watchdog ({timeout_ms} ms) resets it: it will not fence itself",
-            f"set stonith-watchdog-timeout to {-(-least_ms // 1000)}s or more", ("stonith-watchdog-timeout",),
+            f"set stonith-watchdog-timeout to {-(-least_ms // 1000)}s or more", (WATCHDOG_WAIT,),
         )  # fmt: skip
     ring_ms = least_corosync_timeout_ms(timing.deadtime_ms, timing.tie_breaker_wait_ms)
     if timing.on_corosync and 0 < timeout_ms < ring_ms:
@@ -174,7 +176,7 @@ def _self_fencing(timing: Timing) -> Iterator[Breach]:
         yield Breach(
             "error", f"takeover-grace {timing.takeover_grace_ms} ms is shorter than stonith-watchdog-timeout "
             f"{wait_ms} ms: peers do not wait for the watchdog of a node whose stops fail",
-            "set takeover-grace to auto", ("takeover-grace", "stonith-watchdog-timeout"),
+            "set takeover-grace to auto", (GRACE, WATCHDOG_WAIT),
         )  # fmt: skip
 
 
@@ -205,5 +207,5 @@ def _watchdog(timing: Timing) -> Iterator[Breach]:
             "warning", f"a frozen host is reset by its watchdog within {timeout_ms} ms, and its resources start "
             f"elsewhere after {covered_ms} ms (deadtime and takeover-grace): they may run twice meanwhile",
             f"set takeover-grace to more than {frozen_ms - timing.shortest_ms} ms, or configure fencing",
-            ("watchdog_timeout_ms", "takeover-grace"),
+            ("watchdog_timeout_ms", GRACE),
         )  # fmt: skip

@@ -26,6 +26,7 @@ from ha.pe.model.cluster import Cluster
 from ha.pe.view import primitives
 from ha.root import Root
 
+POLICY = ClusterOptions.no_quorum_policy.name
 PREVENT_A_START = ("agent", "missing-parameter")
 NOT_IN_VALUE_ERRORS = ("multiple-active", "requires")
 
@@ -42,7 +43,7 @@ def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Pro
             "without quorum is reset by its watchdog"
         )
         remedy = "set no-quorum-policy to stop, or stonith-watchdog-timeout to 0"
-        yield error("option-conflict", ["no-quorum-policy", "stonith-watchdog-timeout"], text, remedy)
+        yield error("option-conflict", [POLICY, ClusterOptions.fencing_watchdog_timeout_ms.name], text, remedy)
     yield from (error("value", subjects, text) for subjects, text in value_errors(cluster))
     yield from (error("constraint", [each.element, each.key], str(each)) for each in constraint_errors(cluster))
     checks = ResourceChecks(cluster)
@@ -108,8 +109,9 @@ def _without_fencing(cluster: Cluster, *, is_pair: bool) -> Iterator[Problem]:
     yield warning("no-fencing", (), f"stonith-enabled is false: {risk}", remedy)
     if policy == "freeze":
         risk = "a lost node may keep running its resources, so they move only when it is confirmed down by hand"
-        text, subjects = f"no-quorum-policy=freeze without fencing: {risk}", ["no-quorum-policy", "stonith-enabled"]
-        yield warning("option-conflict", subjects, text, "configure fencing, or set no-quorum-policy to stop")
+        text = f"no-quorum-policy=freeze without fencing: {risk}"
+        remedy = "configure fencing, or set no-quorum-policy to stop"
+        yield warning("option-conflict", [POLICY, ClusterOptions.fencing_enabled.name], text, remedy)
 
 
 def _active(cluster: Cluster) -> set[str]:

@@ -38,7 +38,7 @@ def cluster_problems(
         yield error("restore-unconfirmed", (), f"{state}: no resource starts and no node is fenced", remedy)
     elif cluster.in_maintenance:
         text = "the cluster is in maintenance mode: it does not start, stop or monitor resources"
-        yield warning("maintenance-mode", (), text, "when the work is done: ha option unset maintenance-mode")
+        yield warning("cluster-maintenance", (), text, "when the work is done: ha option unset maintenance-mode")
     if cluster.stop_all:
         text = "stop-all-resources is set, so no resource runs"
         yield warning("all-stopped", (), text, "ha option unset stop-all-resources")

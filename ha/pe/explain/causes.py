@@ -148,7 +148,7 @@ def _of_cluster(judged: Judgement, part: Resource) -> Iterator[Cause]:
         text = f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy})"
         yield Cause(text, f"start the missing nodes or repair the network{last_resort}", "no-quorum")
     if cluster.in_maintenance:
-        yield Cause("the cluster is in maintenance mode", "ha option unset maintenance-mode", "maintenance-mode")
+        yield Cause("the cluster is in maintenance mode", "ha option unset maintenance-mode", "cluster-maintenance")
     if cluster.stop_all:
         yield Cause("stop-all-resources is set", "ha option unset stop-all-resources", "all-stopped")
 

@@ -12,7 +12,7 @@ from ha.pe.view import view_of
 from ha.root import Root
 from ha.sim.verdicts import Verdicts
 from tests.sim.recovering import SERVICE, dc_of, running_cluster
-from tests.unit.pe.small_cib import cib, primitive
+from tests.unit.pe.small_cib import cib, operation, primitive
 
 
 def test_an_id_is_one_short_word_and_differs_with_the_subjects():
@@ -28,13 +28,9 @@ def test_mistakes_with_the_same_subjects_are_numbered():
 
 
 def test_two_failures_of_one_operation_on_one_node_are_two_problems():
-    entries = "".join(
-        f'<lrm_rsc_op id="web_monitor_{ms}" operation_key="web_monitor_{ms}" operation="monitor" call-id="{ms}" '
-        f'rc-code="{rc}" op-status="0" interval="{ms}" transition-key="1:1:0:x" transition-magic="0:{rc};1:1:0:x"/>'
-        for ms, rc in ((1000, 1), (2000, 7))
-    )
-    history = f'<lrm_resource id="web" class="ocf" provider="heartbeat" type="Dummy">{entries}</lrm_resource>'
-    problems = status_of(view_of(cib(resources=primitive("web"), history=[("n1", history)]), 10)).problems
+    failures = (operation("web", "monitor", "n1", interval_ms=n * 1000, call=n, rc=rc) for n, rc in ((2, 1), (3, 7)))
+    history = [{"n1": {"web": operation("web", "start", "n1", call=1) + "".join(failures)}}]
+    problems = status_of(view_of(cib(resources=primitive("web"), history=history), 10)).problems
     ids = [each.id for each in problems if each.code == "operation-failed"]
     assert ids == ["operation-failed:web,monitor,n1", "operation-failed:web,monitor,n1,2"]
 
