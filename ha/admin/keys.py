@@ -82,10 +82,8 @@ def write(path: Path, keys: AuthKeys) -> None:
 def load(root: Root, required: int | None = None) -> AuthKeys:
     """Return the keys with their secrets. There must be one with the number `required`."""
     refuse_on_corosync(root, CHANGING_KEYS)
-    try:
+    with ClientError.wrapping(AuthKeysError, Exit.CONFIGURATION):
         known = load_authkeys(root)
-    except AuthKeysError as error:
-        raise ClientError(Exit.CONFIGURATION, str(error)) from error
     if required is not None and known.key(required) is None:
         raise ClientError(Exit.NO_SUCH_OBJECT, f"{root.authkeys}: there is no key {required}")
     return known

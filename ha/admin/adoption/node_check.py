@@ -86,12 +86,12 @@ def _other_layer(root: Root, target: Manager) -> Concern:
 def _findings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Concern]:
     """Yield the findings of `ha config check`. A mistake in the CIB does not block, since Pacemaker has it too."""
     for each in check.before_start(root, data, cluster):
-        concern = blocker if each.weight == "error" else difference
+        concern = blocker if each.severity == "error" else difference
         code = each.code if each.code in _OWN_CODES else "files"
-        yield concern(code, each.what, each.remedy or "correct the file")
+        yield concern(code, each.text, each.remedy or "correct the file", each.subjects)
     for each in check.cib_findings(root, data, cluster):
         if each.code != "no-fencing":  # `differences` has this with the length of the takeover grace
-            yield difference(each.code if each.code in _OWN_CODES else "cib", each.what, each.remedy)
+            yield difference(each.code if each.code in _OWN_CODES else "cib", each.text, each.remedy, each.subjects)
 
 
 def _own_name(root: Root, name: str) -> Iterator[Concern]:

@@ -23,6 +23,7 @@ from ha.admin.backup.requests import Content, Description, Destruction, Inspecti
 from ha.admin.backup.services import Services
 from ha.admin.kit.cib_text import view
 from ha.admin.kit.server import Server, load_record, store_record
+from ha.admin.kit.shell import own_name
 from ha.admin.setup.own import with_own_interfaces
 from ha.admin.setup.plan import PlanError
 from ha.cib.io import pacemaker_folder
@@ -57,12 +58,7 @@ class Node(Server):
 
     def name(self) -> str:
         """Return the node's name, also if its settings are invalid or partly removed."""
-        if destruction := self._destruction():
-            return destruction.node
-        try:
-            return node_config.node_name(self._root)
-        except HaCfError:
-            return self._root.node_name()
+        return destruction.node if (destruction := self._destruction()) else own_name(self._root)
 
     def known_nodes(self) -> list[str]:
         """Return this node, and the others that its files name. Unlike a request, this waits for no other command."""

@@ -54,7 +54,9 @@ class Restore:
         obstacles = [f"on {name}: {text}" for name, each in found.items() for text in each.obstacles]
         if any(each.state == "occupied" for each in found.values()):
             refuse(Exit.EXISTS, obstacles, "Run `ha cluster destroy` there, or move these files away")
-        refuse(Exit.UNSATISFIED, obstacles, "Then run the command again")
+        if obstacles:  # each has its remedy
+            text = "\n".join((*obstacles, "Nothing was changed. "))
+            raise ClientError(Exit.UNSATISFIED, text, "Then run the command again").quoting(obstacles)
         return [name for name, each in found.items() if each.state == "empty"]
 
     def run(self, unwritten: Collection[str], report: Report) -> None:

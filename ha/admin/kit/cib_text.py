@@ -19,18 +19,14 @@ from ha.pe.view import is_there, view_of
 
 def parsed(data: bytes, name: str = "the CIB") -> Element:
     """Return the tree of a CIB."""
-    try:
+    with ClientError.wrapping(ConversionError, Exit.DATA_ERROR):
         return read((name, data))
-    except ConversionError as error:
-        raise ClientError(Exit.DATA_ERROR, str(error)) from error
 
 
 def view(data: bytes) -> Cluster:
     """Return the cluster that a CIB describes now."""
-    try:
+    with ClientError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
         return view_of(data, int(time.time()))
-    except CibError as error:
-        raise ClientError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
 
 
 def absent_nodes(cluster: Cluster, names: Iterable[str]) -> list[str]:

@@ -113,30 +113,27 @@ class ClusterLock:
         """Return what is worth waiting for, or "". Raises ClientError for an obstacle that may last long."""
         others: list[Holder] = []
         for node, state in states.items():
-            if (node == self._shell.own and self._is_held) or (
-                state.holder and state.holder.token == self.holder.token
-            ):
-                self._is_on_a_node |= self._is_held
+            is_ours = state.holder is not None and state.holder.token == self.holder.token
+            if is_ours or (self._is_held and node == self._shell.own):
+                self._is_on_a_node = True
             elif state.holder:
                 others.append(state.holder)
             elif state.is_locked:
                 raise _busy(f"a roll of release 0.3.0 is running on {node}")
-        if others and min(others) < self.holder:
-            raise _busy(str(min(others)))
-        if others:
-            return str(min(others))
-        for node in (node for node, state in states.items() if state.runs_command):
-            raise _busy(f"the command of an earlier roll still runs on {node}, and writes to {OUTPUT} there")
+        if first := min(others, default=None):
+            if first < self.holder:
+                raise _busy(str(first))
+            return str(first)
+        if busy := ", ".join(node for node, state in states.items() if state.runs_command):
+            raise _busy(f"the command of an earlier roll still runs on {busy}, and writes to {OUTPUT} there")
         busy = ", ".join(node for node, state in states.items() if state.runs_request)
         return busy and f"a request of another command still runs on {busy}"
 
     def _probe(self, node: str, timeout_s: float) -> _State:
         for _ in range(2):  # a new holder may be about to write its name
             output = self._shell.run(node, "sh", data=_PROBE.encode(), timeout_s=timeout_s)
-            try:
+            with ClientError.wrapping(msgspec.MsgspecError, Exit.PROTOCOL, f"invalid answer from {node}: "):
                 state = msgspec.json.decode(last_line(output), type=_State)
-            except msgspec.MsgspecError as error:
-                raise ClientError(Exit.PROTOCOL, f"invalid answer from {node}: {error}") from error
             if state.holder or not state.is_locked:
                 break
         return state

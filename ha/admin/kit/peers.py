@@ -66,12 +66,10 @@ class Peers:
 
     def ask(self, node: str, request: msgspec.Struct, kind: type[T]) -> T:
         """Return a node's answer. Raises ClientError, which names the node."""
-        try:
+        with ClientError.wrapping(msgspec.MsgspecError, Exit.PROTOCOL, f"invalid answer from {node}: "):
             reply = msgspec.json.decode(last_line(self._exchange(node, msgspec.json.encode(request))), type=Reply)
             reply.check(f"on {node}: ")
             return msgspec.convert(reply.answer, kind)
-        except msgspec.MsgspecError as error:
-            raise ClientError(Exit.PROTOCOL, f"invalid answer from {node}: {error}") from error
 
     def ask_all(self, requests: Mapping[str, msgspec.Struct], kind: type[T]) -> dict[str, T]:
         """Send each node its request at the same time, and return the answers by node."""

@@ -51,10 +51,8 @@ class Server(abc.ABC):
 
     def answer(self, data: bytes) -> str:
         """Serve a request in JSON, and return what the hidden verb has to print."""
-        try:
+        with ClientError.wrapping(msgspec.MsgspecError, Exit.PROTOCOL, f"invalid request for release {__version__}: "):
             request = msgspec.json.decode(data, type=self.REQUESTS)
-        except msgspec.MsgspecError as error:
-            raise ClientError(Exit.PROTOCOL, f"invalid request for release {__version__}: {error}") from error
         try:
             with self.admitted():
                 reply = Reply(self.serve(request))

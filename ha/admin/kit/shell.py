@@ -12,8 +12,10 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from ha import node_config
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.client.process.remote_shell import TIMEOUT_S, cannot_run, output_of, playground_node, remote_command_line
+from ha.heartbeat.model.ha_cf import HaCfError
 from ha.root import Root
 
 REACH_TIMEOUT_S = 30
@@ -59,6 +61,14 @@ class Shell:
             return remote_command_line(node, command)
         path = f"PATH={os.path.dirname(sys.executable)}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
         return ["env", path, *([f"HA_ROOT={local.prefix}"] if local.prefix else []), *command]
+
+
+def own_name(root: Root) -> str:
+    """Return this node's name, also if its settings are invalid. A command's check reports that."""
+    try:
+        return node_config.node_name(root)
+    except HaCfError:
+        return root.node_name()
 
 
 def last_line(output: bytes) -> str:

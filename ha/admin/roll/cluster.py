@@ -45,10 +45,8 @@ class LiveCluster:
         return [node_key(name) for name in online_members(read_cluster(self._root))]
 
     def await_idle(self, timeout_s: float) -> None:
-        try:
+        with ClientError.wrapping(NotConnected, Exit.NOT_CONNECTED):
             is_idle = await_idle(self._root, time.monotonic() + timeout_s, unless_stalled=True)
-        except NotConnected as error:
-            raise ClientError(Exit.NOT_CONNECTED, str(error)) from error
         if not is_idle:
             raise ClientError(Exit.TIMEOUT, f"the cluster is still busy after {timeout_s:g} s", "see ha status")
 
@@ -70,12 +68,10 @@ class LiveCluster:
     def rehearse(self, names: Iterable[str]) -> dict[str, list[str]]:
         """Return, for each of these nodes without which a service would stay down, the reasons."""
         source = read_source(self._root, None)
-        try:
+        with ClientError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
             baseline = settle(source.cib, source.settings, int(time.time()))
             online = {node_key(name): name for name in baseline.nodes}
             found = {name: obstacles_to_absence(baseline, online[name]) for name in names if name in online}
-        except CibError as error:
-            raise ClientError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
         return {name: reasons for name, reasons in found.items() if reasons}
 
     def is_in_standby(self, node: str) -> bool:
@@ -104,8 +100,8 @@ class LiveCluster:
             set_transient(self._root, copy.node, ATTRIBUTE, None)
 
     def _copies(self) -> list[Attribute]:
-        try:
-            with Connection.open(self._root, "attrd", program="ha") as attrd:
-                return query(attrd, "", ATTRIBUTE, ASK_TIMEOUT_MS)
-        except NotConnected as error:
-            raise ClientError(Exit.NOT_CONNECTED, str(error)) from error
+        with (
+            ClientError.wrapping(NotConnected, Exit.NOT_CONNECTED),
+            Connection.open(self._root, "attrd", program="ha") as attrd,
+        ):
+            return query(attrd, "", ATTRIBUTE, ASK_TIMEOUT_MS)

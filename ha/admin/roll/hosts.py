@@ -109,10 +109,8 @@ class Hosts:
     def errors_on(self, node: str) -> list[Problem]:
         """Return the errors that `ha status` shows on the node. Some, such as a full disk, show only there."""
         output = self._shell.run(node, "ha", "status", "--output-as", "json")
-        try:
+        with ClientError.wrapping(msgspec.MsgspecError, Exit.PROTOCOL, f"invalid status from {node}: "):
             status = msgspec.json.decode(output[output.rfind(b"\n{") + 1 :], type=_Status)  # a login script may print
-        except msgspec.MsgspecError as error:
-            raise ClientError(Exit.PROTOCOL, f"invalid status from {node}: {error}") from error
         errors = (each for each in status.problems if each.severity == "error")
         return [Problem("error", each.text, "", each.code, each.subjects, id="") for each in errors]
 

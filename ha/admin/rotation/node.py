@@ -29,12 +29,6 @@ _CHANGED = "another command has changed the keys meanwhile"
 class Node(Server):
     REQUESTS = Request
 
-    def serve(self, request: Request) -> object:
-        try:
-            return self._serve(request)
-        except ConfigError as error:
-            raise ClientError(Exit.CONFIGURATION, str(error)) from error
-
     def all_nodes(self) -> list[str]:
         """Return the cluster's nodes. Raises ClientError while one is away."""
         lines = [line for line in self.ask_heartbeat().nodes if line.kind == "normal"]
@@ -46,7 +40,8 @@ class Node(Server):
     def ask_heartbeat(self) -> Nodes:
         return ask(self._root, "heartbeat", Nodes, lambda _: GetNodes())
 
-    def _serve(self, request: Request) -> object:
+    @ClientError.wrapping(ConfigError, Exit.CONFIGURATION)
+    def serve(self, request: Request) -> object:
         self.all_nodes()
         match request:
             case requests.GetKeys():

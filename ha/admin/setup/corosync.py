@@ -6,10 +6,9 @@ from __future__ import annotations
 import secrets
 from collections.abc import Sequence
 
-from ha.admin.setup.plan import Node, PlanError
+from ha.admin.setup.plan import Node, PlanError, checked_ha_cf
 from ha.heartbeat.model.directives import REPLACED_ON_COROSYNC
-from ha.heartbeat.model.ha_cf import PROFILES, HaCfError
-from ha.heartbeat.model.ha_cf_parser import parse
+from ha.heartbeat.model.ha_cf import PROFILES
 
 KEY_BYTES = 256
 _TOKEN_MS = {"fast": 1000, "vm": PROFILES["vm"].deadtime_ms}
@@ -68,9 +67,4 @@ def render_ha_cf(name: str, profile: str, directives: Sequence[str]) -> str:
     for word in (word for line in directives for word in line.split()[:1] if word in REPLACED_ON_COROSYNC):
         raise PlanError(f"--directive {word} has no effect on corosync: {REPLACED_ON_COROSYNC[word]}")
     heading = f"# Cluster {name}. Written by `ha cluster init`; the nodes and timings are in corosync.conf."
-    text = "\n".join([heading, "cluster_layer corosync", f"profile {profile}", *directives]) + "\n"
-    try:
-        parse(text, "ha.cf")
-    except HaCfError as error:
-        raise PlanError("\n".join(error.problems)) from error
-    return text
+    return checked_ha_cf([heading, "cluster_layer corosync", f"profile {profile}", *directives])

@@ -111,11 +111,16 @@ def render_ha_cf(
             lines.append(f"bindaddr {address}")
         lines += [f"{kind} {interface} {node.addresses[place]}" for node in nodes]
     lines.append(f"node {' '.join(node.name for node in nodes)}")
+    return checked_ha_cf(lines)
+
+
+def checked_ha_cf(lines: Sequence[str]) -> str:
+    """Return the text of an ha.cf with these lines. Raises PlanError if it is invalid."""
     text = "\n".join(lines) + "\n"
     try:
         parse(text, "ha.cf")
     except HaCfError as error:
-        raise PlanError("\n".join(error.problems)) from error
+        raise PlanError(str(error)) from error
     return text
 
 

@@ -7,7 +7,6 @@ from collections.abc import Collection
 
 import click
 
-from ha import node_config
 from ha.admin.adoption import dlm, node
 from ha.admin.adoption.model import COMMAND, OTHER, Concern, Manager
 from ha.admin.adoption.move import END_MAINTENANCE, UNFINISHED, Move, way_out
@@ -16,14 +15,13 @@ from ha.admin.adoption.tools import Tools
 from ha.admin.kit.lock import cluster_lock
 from ha.admin.kit.peers import Peers
 from ha.admin.kit.progress import unfinished
-from ha.admin.kit.shell import Shell
+from ha.admin.kit.shell import Shell, own_name
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Command, Duration, examples, root_option
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Styled
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.workers import require_running_cluster
-from ha.heartbeat.model.ha_cf import HaCfError
 from ha.root import Root
 
 
@@ -64,7 +62,7 @@ def hand_back(check: bool, dry_run: bool, timeout: float, root: Root) -> None:
 def _move(root: Root, target: Manager, timeout_s: float, *, only_check: bool) -> None:
     require_running_cluster("changing the cluster manager")
     node.require_own_machine(root)
-    shell = Shell(root, _own_name(root))
+    shell = Shell(root, own_name(root))
     peers, tools = Peers(shell, "adoption", timeout_s), {each: Tools(root, each) for each in OTHER}
     with cluster_lock(shell, COMMAND[target], dry_run=only_check) as lock:
         with terminal.progress("checking all nodes"):
@@ -80,13 +78,6 @@ def _move(root: Root, target: Manager, timeout_s: float, *, only_check: bool) ->
             stays_in_maintenance = move.run()
     if not found.is_done:
         _show_outcome(found, stays_in_maintenance)
-
-
-def _own_name(root: Root) -> str:
-    try:
-        return node_config.node_name(root)
-    except HaCfError:
-        return root.node_name()  # the check reports the mistake in corosync.conf
 
 
 def _show_survey(found: Survey) -> None:

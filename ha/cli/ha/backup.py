@@ -17,7 +17,8 @@ from ha.admin.kit.server import require_root
 from ha.admin.kit.shell import Shell, playground_folder
 from ha.cli.ha.applying import ask_to_go_ahead
 from ha.cli.ha.changing import carry_out, show_plan
-from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, Mode, UsageError, examples, root_option, warn_if_given
+from ha.cli.ha.command_line import UsageError
+from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, Mode, examples, root_option, warn_if_given
 from ha.cli.render import json_answer, terminal
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -116,10 +117,8 @@ def _restore_nodes(root: Root, saved: archive.Backup, timeout_s: float, *, seeks
 def _require_same_playground(root: Root, saved: archive.Backup) -> None:
     if (folder := playground_folder(root)) is None:
         return
-    try:
+    with ClientError.wrapping(layout.PlaygroundError, Exit.UNAVAILABLE):
         ports = layout.load(folder).ports
-    except layout.PlaygroundError as error:
-        raise ClientError(Exit.UNAVAILABLE, str(error)) from error
     if any(each.port != ports.get(name) for name, copy in saved.copies.items() for each in copy.endpoints):
         text = "a playground restores only its own backups, because ha.cf has the ports of its switch"
         raise ClientError(Exit.UNIMPLEMENTED, text, "to copy a configuration, use `ha config export` and `ha apply`")

@@ -208,10 +208,8 @@ def invite_command(prefix: str | None, output: Path | None) -> None:
         json_answer.add_fields(invitation=invitation.to_text())
         click.echo(invitation.to_text())
     else:
-        try:
+        with ClientError.wrapping(PlacingError, Exit.CANNOT_CREATE):
             place([NewFile(output.absolute(), invitation.to_text().encode() + b"\n", 0o600)])
-        except PlacingError as error:
-            raise ClientError(Exit.CANNOT_CREATE, str(error)) from error
     click.echo(f"fingerprint: {invitation.fingerprint}", err=True)
 
 
@@ -277,10 +275,8 @@ def join(
     address = plan.read_address(bind) if bind else None
     if not any(medium.bind_address for medium in ha_cf.media):
         warn_if_given("--bind", because="on this node's ha.cf: the cluster's has no bindaddr line")
-    try:
+    with ClientError.wrapping(HaCfError, Exit.CONFIGURATION):
         ha_cf = host_names.with_addresses(ha_cf, host_names.resolve(root, ha_cf))
-    except HaCfError as error:
-        raise ClientError(Exit.CONFIGURATION, str(error)) from error
     text = (adapt_to_newcomer if is_new else adapt)(content.ha_cf, ha_cf, address)
     files = [_authkeys_file(root, content.authkeys), *_node_files(root, name, text)]
     changes_layer = not is_new and _is_same_cluster_on_corosync(root, ha_cf)

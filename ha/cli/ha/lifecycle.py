@@ -30,10 +30,8 @@ class Playground:
         self._folder = folder
 
     def start(self, node: str) -> None:
-        try:
+        with ClientError.wrapping(PlaygroundError, Exit.UNAVAILABLE):
             control.order(layout.load(self._folder), f"on {node}")
-        except PlaygroundError as error:
-            raise ClientError(Exit.UNAVAILABLE, str(error)) from error
 
     def stop(self, node: str) -> None:
         lifecycle.stop_local(Root.choose(self._folder / node))

@@ -19,7 +19,8 @@ from ha.admin.roll.job import Job
 from ha.admin.roll.run import Roll, RollPlan
 from ha.admin.roll.steps import Event, Steps
 from ha.cli.ha.applying import ask_to_go_ahead
-from ha.cli.ha.conventions import Duration, UsageError, examples, root_option
+from ha.cli.ha.command_line import UsageError
+from ha.cli.ha.conventions import Duration, examples, root_option
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Styled
 from ha.client.errors import ClientError

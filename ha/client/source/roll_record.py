@@ -57,8 +57,6 @@ class Record(msgspec.Struct, frozen=True, omit_defaults=True):
 
 def newest_record(values: Iterable[str | None]) -> Record | None:
     """Return the valid one of the nodes' copies, or None if no roll is unfinished. Raises ClientError."""
-    try:
+    with ClientError.wrapping(msgspec.MsgspecError, Exit.DATA_ERROR, f"the node attribute {ATTRIBUTE} is invalid: "):
         copies = [msgspec.json.decode(value, type=Record) for value in values if value]
-    except msgspec.MsgspecError as error:
-        raise ClientError(Exit.DATA_ERROR, f"the node attribute {ATTRIBUTE} is invalid: {error}") from error
     return max(copies, key=lambda each: each.serial, default=None)

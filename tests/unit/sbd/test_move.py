@@ -195,4 +195,4 @@ def test_the_conversion_reports_diskless_sbd_as_lost(options, is_lost):
 )
 def test_a_node_that_was_left_with_diskless_sbd_has_an_error(tmp_path, options, resources, apphbd_cf, is_error):
     found = sbd_findings(node_with(tmp_path, "", apphbd_cf), cib(options, resources))
-    assert [weight for weight, _, _ in found] == ["error"] * is_error
+    assert [each.severity for each in found] == ["error"] * is_error
