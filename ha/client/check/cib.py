@@ -135,4 +135,5 @@ def _finding(found: validation.Finding, *, is_error: bool) -> Problem:
         "missing-parameter": f"ha resource set {found.element} {found.key}=VALUE",
     }
     remedy = found.remedy or remedies.get(found.kind, "")
-    return problem("error" if is_error else "warning", found.kind, [found.element, found.key], found.problem, remedy)
+    subjects = [found.element, found.key, found.value if found.kind in ("node", "resource") else ""]  # never a secret
+    return problem("error" if is_error else "warning", found.kind, subjects, found.problem, remedy)

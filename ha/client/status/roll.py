@@ -24,11 +24,6 @@ def roll_problems(cluster: Cluster) -> Iterator[Problem]:
     if record.failure:
         yield warning("roll-unfinished", (), f"ha cluster roll {record.failure}", f"fix the cause and {again}")
     else:
-        where = f": it has reached {record.turn.node}" if record.turn else ""
+        where = f": it has reached {record.current.node}" if record.current else ""
         text = f"ha cluster roll has not finished{where}"
         yield warning("roll-unfinished", (), text, f"wait; if it was interrupted, {again}")
-
-
-def is_about_roll(problem: Problem) -> bool:
-    """Return True for the warning that a roll is unfinished."""
-    return problem.code == "roll-unfinished"

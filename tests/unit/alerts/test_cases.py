@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Which messages follow from a series of reviews."""
 
+import re
 import secrets
 
 import msgspec
@@ -16,20 +17,20 @@ from ha.client.source.log_lines import LogLine
 from ha.client.status.model import Action, NodeStatus, ResourceStatus, Restarting, Status, UnfencedPeer
 from ha.client.timeline.incidents import incidents_in
 
-UNCLEAN = error("node-unclean", ["n2"], "n2 is unclean")
-NO_QUORUM = error("no-quorum", (), "no quorum")
-UNFENCED = error("peer-unfenced", ["n2"], "n2 is lost")
-
-
-def overdue(age_s, resource="web"):
-    return error("monitor-overdue", [resource], f"overdue by {age_s} s")
+UNCLEAN = error("node-unclean", ["n2"], "")
+NO_QUORUM = error("no-quorum", (), "")
+UNFENCED = error("peer-unfenced", ["n2"], "")
+OVERDUE = error("monitor-overdue", ["web"], "")
 
 
 class Story:
-    """Each review gets the history as the one before has stored it. `words` gives the text of each error."""
+    """Each review gets the history as the one before has stored it.
 
-    def __init__(self, words=str):
-        self.words = words
+    No decision may depend on an error's text, so that is random at each review, unless a test sets `words`.
+    """
+
+    def __init__(self):
+        self.words, self.ids_by_text = lambda: secrets.token_hex(8), {}
         self.now_ms, self.history, self.lines, self.sent = 1_700_000_000_000, History(), [], []
 
     def log(self, event):
@@ -48,21 +49,23 @@ class Story:
         self.log(logged.RecoveryDone(self.now_ms, "idle", True, (), 0))
 
     def after(self, seconds, *errors, down=(), lost=(), standby=(), quorum=True, dc="n1", **more):
-        """Review a status with these errors, and return the subjects of the new messages."""
+        """Review a status with these errors, and return the subjects of the new messages, with ids for texts."""
         self.now_ms += seconds * 1000
         states = dict.fromkeys(standby, "standby") | dict.fromkeys(lost, "offline")
         nodes = tuple(NodeStatus(name, states.get(name, "online"), lost=name in lost) for name in ("n1", "n2", "n3"))
         resources = tuple(ResourceStatus(name, "started", (), running=int(name not in down)) for name in ("web", "db"))
-        errors += tuple(error("node-offline", [name], f"{name} is offline") for name in lost)
-        errors += tuple(error("resource-not-running", [name], f"{name} is not running") for name in down)
-        problems = tuple(msgspec.structs.replace(each, text=self.words(each.text)) for each in errors)
+        errors += tuple(error("node-offline", [name], "") for name in lost)
+        errors += tuple(error("resource-not-running", [name], "") for name in down)
+        problems = tuple(msgspec.structs.replace(each, text=self.words()) for each in errors)
+        self.ids_by_text |= {each.text: each.id for each in problems}
         status = Status("lab", quorum, dc, nodes, resources, problems, **more)
         evidence = Evidence("n1", self.now_ms, status, incidents_in(self.lines))
         history = to_stored(reviewed(from_stored(self.history, problems), evidence, 0), problems)
         new, history.unsent = history.unsent, []
         self.sent += new
         self.history = msgspec.json.decode(msgspec.json.encode(history), type=History)
-        return [each.subject.removeprefix("[lab] ") for each in new]
+        subjects = [each.subject.removeprefix("[lab] ") for each in new]
+        return [re.sub("[0-9a-f]{16}", lambda text: self.ids_by_text[text[0]], each) for each in subjects]
 
 
 @pytest.fixture
@@ -108,7 +111,7 @@ def test_a_problem_that_stays_hides_no_other(story):
     story.lose("n2")
     assert story.after(2, UNCLEAN, planned=1) == ["PROBLEM: n2 was lost"]
     assert story.after(4, down=["db"]) == []
-    assert story.after(30, down=["db"]) == ["UPDATE: db is not running"]
+    assert story.after(30, down=["db"]) == ["UPDATE: resource-not-running:db"]
     story.lose("n2")
     assert story.after(9, down=["db"]) == ["PROBLEM: n2 was lost", "OVER: n2 was lost"]
     assert story.after(60) == ["OVER: n2 was lost"]
@@ -144,9 +147,9 @@ def test_a_long_start_and_a_failure_of_a_resource_that_need_not_run_are_not_repo
 
 
 def test_an_error_without_a_failure_is_reported_if_it_lasts(story):
-    told = [story.after(60, overdue(age)) for age in (1, 61, 121)]
-    assert told == [[], ["PROBLEM: overdue by 61 s"], []]
-    assert story.after(60) == ["OVER: overdue by 61 s"]
+    told = [story.after(60, OVERDUE) for _ in range(3)]
+    assert told == [[], ["PROBLEM: monitor-overdue:web"], []]
+    assert story.after(60) == ["OVER: monitor-overdue:web"]
 
 
 def test_the_status_of_the_lost_dc_ends_nothing(story):
@@ -186,40 +189,25 @@ def test_the_case_of_a_survivor_is_open_until_its_peer_is_fenced(story, fencing,
     assert story.after(60, lost=["n2"]) == ["OVER: n2 was lost (still offline: n2)"]
 
 
-def test_no_decision_depends_on_the_words_of_an_error():
-    def course(story):
-        story.lose("n2")
-        story.after(2, UNCLEAN, down=["web", "db"], planned=2)
-        for _ in range(4):
-            story.after(60, overdue(1), lost=["n2"], down=["db"])
-        story.fail("db")
-        for _ in range(3):
-            story.after(60, lost=["n2"], down=["db"])
-        story.after(60, lost=["n2"])
-        return [(each.at_ms, each.state, [one.id for one in each.problems]) for each in story.sent]
-
-    expected = course(Story())
-    assert {state for _, state, _ in expected} == {"problem", "update", "over"}
-    assert course(Story(words=lambda _: secrets.token_hex())) == expected
-
-
 def test_errors_with_the_same_words_are_reported_separately(story):
-    assert [len(story.after(60, overdue(1))) for _ in range(3)] == [0, 1, 0]
-    assert [len(story.after(60, overdue(1), overdue(1, "db"))) for _ in range(3)] == [0, 1, 0]
+    story.words, other = lambda: "overdue", error("monitor-overdue", ["db"], "")
+    assert [len(story.after(60, OVERDUE)) for _ in range(3)] == [0, 1, 0]
+    assert [len(story.after(60, OVERDUE, other)) for _ in range(3)] == [0, 1, 0]
 
 
 def test_a_message_has_its_failures_and_problems_without_secrets(story):
     story.lose("n2")
-    story.after(2, error("fencing-failed", ["n2"], "no answer from https://me:hunter22@pdu/"), planned=1)
+    story.words = lambda: "no answer from https://me:hunter22@pdu/"
+    story.after(2, UNFENCED, planned=1)
     body = msgspec.json.encode(story.sent[0])
     assert [(each["code"], each["subjects"], each["id"]) for each in msgspec.json.decode(body)["problems"]] == [
-        ("node-lost", ["n2"], "node-lost:n2"), ("fencing-failed", ["n2"], "fencing-failed:n2"),
+        ("node-lost", ["n2"], "node-lost:n2"), ("peer-unfenced", ["n2"], "peer-unfenced:n2"),
     ]  # fmt: skip
     assert b"hunter22" not in body
 
 
 def stored_by_release_0_3(now_ms):
-    """Return the history after that release has reported `overdue`."""
+    """Return the history after that release has reported OVERDUE."""
     key = "overdue by "
     case = {"title": "overdue by 61 s", "began_ms": now_ms, "causes": [], "errors": [key], "mentioned": [key]}
     fields = {"cases": [case], "settled_ms": 0, "first_seen_ms": {key: now_ms}, "offline": [], "unsent": []}
@@ -228,13 +216,14 @@ def stored_by_release_0_3(now_ms):
 
 @pytest.mark.parametrize("reviews", [0, 3])
 def test_an_error_that_release_0_3_has_reported_is_not_repeated_and_ends_when_it_is_gone(story, reviews):
-    story.history = stored_by_release_0_3(story.now_ms)
-    assert [story.after(60, overdue(99)) for _ in range(reviews)] == [[]] * reviews
+    story.history, story.words = stored_by_release_0_3(story.now_ms), lambda: "overdue by 99 s"
+    assert [story.after(60, OVERDUE) for _ in range(reviews)] == [[]] * reviews
     assert story.after(60) == ["OVER: overdue by 61 s"]
 
 
 def test_release_0_3_finds_its_keys_in_the_history(story):
-    for age_s in (1, 61):
-        story.after(60, overdue(age_s))
+    story.words = lambda: "overdue by 99 s"
+    story.after(60, OVERDUE)
+    story.after(60, OVERDUE)
     (case,) = story.history.cases
     assert case.errors == case.mentioned == story.history.first_seen_ms.keys() == {"overdue by ", "monitor-overdue:web"}
