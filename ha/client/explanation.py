@@ -83,10 +83,8 @@ def explain_cib(
     cib: bytes, resource_id: str, node_name: str | None, now_s: int, clock: Callable[[], float] = time.monotonic
 ) -> Explanation:
     """Explain a resource of this CIB. `clock` limits the search for changes. Raises ClientError."""
-    try:
+    with ClientError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
         judged = judge(cib, now_s)
-    except CibError as error:
-        raise ClientError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
     resource, nodes = _resource(judged, resource_id), _nodes(judged, node_name)
     if resource.is_remote_connection and node_name is None:
         nodes = [node for node in nodes if not node.is_remote_kind]

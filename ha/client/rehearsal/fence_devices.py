@@ -24,10 +24,8 @@ from ha.stonith.msg import FencingStatus
 def fencing_of(cib: Element) -> Configuration:
     """Return the devices and options as stonithd reads them. Raises ClientError."""
     section = cib.find("configuration")
-    try:
+    with ClientError.wrapping(ConfigurationError, Exit.DATA_ERROR, "the CIB cannot be used: "):
         return parse_configuration(etree.tostring(cib if section is None else section), int(time.time()))
-    except ConfigurationError as error:
-        raise ClientError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
 
 
 def fencing_status(

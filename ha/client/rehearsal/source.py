@@ -121,10 +121,8 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
 
 def _parsed(xml: bytes) -> Element:
     """Return the <cib> element. A <configuration> is put into a new one."""
-    try:
+    with ClientError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
         element = lxml_tree(xml)
-    except CibError as error:
-        raise ClientError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
     if element.tag == "configuration":
         cib = Document.empty().root
         cib[:] = [element]

@@ -6,7 +6,7 @@ from __future__ import annotations
 from typing import TypeVar
 
 from ha.cib.msg import GetStorage, Storage
-from ha.ipc.client import Connection, NotConnected
+from ha.client.source.workers import ask_if_running
 from ha.machine import Message
 from ha.root import Root
 from ha.stonith.msg import FencingStatus, GetFencingStatus
@@ -17,13 +17,8 @@ M = TypeVar("M", bound=Message)
 
 
 def try_ask(root: Root, worker: str, request: Message, kind: type[M], timeout_ms: int = ANSWER_TIMEOUT_MS) -> M | None:
-    """Return the worker's answer, or None if none of this kind arrives in time."""
-    try:
-        with Connection.open(root, worker, program="ha", timeout_ms=timeout_ms) as link:
-            answer = link.ask(request, timeout_ms)
-    except NotConnected:
-        return None
-    return answer if isinstance(answer, kind) else None
+    """Like `ask_if_running`, for a request that is ready to be sent."""
+    return ask_if_running(root, worker, kind, lambda _: request, timeout_ms)
 
 
 def cib_errors(root: Root) -> dict[str, str]:

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -25,6 +24,7 @@ from ha.client.source.cluster_layer import is_corosync, node_settings
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.client.source.optional import ANSWER_TIMEOUT_MS, cib_errors, fencing_status, try_ask
 from ha.client.source.tie_breaker import tie_breaker_findings
+from ha.client.source.waits import dc_state
 from ha.client.status import local
 from ha.client.status.absent_peer import newer_configurations
 from ha.client.status.actions import is_slow
@@ -35,7 +35,7 @@ from ha.client.status.members import online_members
 from ha.client.status.model import Finding, Links, Peer, Pulse, Status
 from ha.client.status.observations import Observations
 from ha.client.status.verdict import concluded, judge
-from ha.crm.msg import GetState, State
+from ha.crm.msg import State
 from ha.haresources.msg import GetHolding, Holding
 from ha.heartbeat.msg import GetNodes, GetStrangers, Nodes, Strangers
 from ha.ipc.client import Connection, NotConnected
@@ -49,8 +49,6 @@ from ha.rmd.msg import GetWorkers, Workers
 from ha.root import Root
 from ha.stonith.msg import FenceEvent
 
-DC_TIMEOUT_MS = 500
-"""How long to wait for the DC's answer. It is short, because the DC may just have failed."""
 MEMBERS_TIMEOUT_MS = 2_000
 """The wait for all members together. It is a little longer than a crmd waits for its own workers."""
 PULSE_TIMEOUT_MS = 1_000
@@ -86,7 +84,7 @@ def read_pulse(root: Root) -> Pulse:
     manager: object = None
     if haresources_mode(root):
         manager = try_ask(root, "haresources", GetHolding(), Holding, PULSE_TIMEOUT_MS)
-    elif state := try_ask(root, "crmd", GetState(request_id="pulse", node="dc"), State, DC_TIMEOUT_MS):
+    elif state := dc_state(root):
         restarts = [(loop.resource_id, loop.restarts) for loop in state.restart_loops]
         slow = [(each.resource_id, 2 * each.age_ms > each.timeout_ms) for each in state.running if is_slow(each.age_ms)]
         stalls = [(each.cause, each.node) for each in state.stalls]
@@ -160,8 +158,7 @@ def _view_of_ccm(root: Root) -> View | None:
 def _ask_members(root: Root, members: list[str], *, has_dc: bool) -> tuple[dict[str, MemberReport], State | None]:
     """Return the members' reports, and then the DC's state, which shows whether anything has changed meanwhile."""
     reports = member_reports(root, members, MEMBERS_TIMEOUT_MS)
-    question = GetState(request_id=f"status-{os.urandom(8).hex()}", node="dc")
-    state = try_ask(root, "crmd", question, State, DC_TIMEOUT_MS) if has_dc else None
+    state = dc_state(root) if has_dc else None
     return reports, state if state is not None and state.fsm else None
 
 
@@ -195,10 +192,8 @@ def _pair_status(root: Root) -> Status:
 
 
 def _view(cib: bytes) -> Cluster:
-    try:
+    with ClientError.wrapping(CibError, Exit.CONFIGURATION, "the CIB cannot be read: "):
         return view_of(cib, int(time.time()))
-    except CibError as failure:
-        raise ClientError(Exit.CONFIGURATION, f"the CIB cannot be read: {failure}") from failure
 
 
 def _check_problems(root: Root, cib: bytes | None, cluster: Cluster | None) -> tuple[Problem, ...]:
