@@ -32,6 +32,16 @@ ANSWER_TIMEOUT_MS = 2_000
 ASKED = tuple(worker for worker in WORKERS if worker in ACCEPTS_PROGRAMS)
 STATES = ("starting", "well", "late", "hung")
 """The states of an apphbd client, from best to worst. A `starting` client has not sent a heartbeat yet."""
+_REQUESTS: dict[str, Message] = {
+    "apphbd": GetClients(),
+    "rmd": GetWorkers(),
+    "cib": GetStorage(request_id="metrics"),
+    "heartbeat": GetNodes(),
+    "ccm": GetMembership(),
+    "crmd": GetState(request_id="metrics"),
+    "stonithd": GetFenceHistory(request_id="metrics"),
+    "haresources": GetHolding(),
+}
 
 M = TypeVar("M", bound=Message)
 
@@ -51,24 +61,7 @@ def ask_all(
 def _ask(root: Root, worker: str, timeout_ms: int) -> tuple[bool, Message | None]:
     try:
         with Connection.open(root, worker, program="ha", timeout_ms=timeout_ms) as link:
-            match worker:
-                case "apphbd":
-                    return True, link.ask(GetClients(), timeout_ms)
-                case "rmd":
-                    return True, link.ask(GetWorkers(), timeout_ms)
-                case "cib":
-                    return True, link.ask(GetStorage(request_id=link.new_request_id()), timeout_ms)
-                case "heartbeat":
-                    return True, link.ask(GetNodes(), timeout_ms)
-                case "ccm":
-                    return True, link.ask(GetMembership(), timeout_ms)
-                case "crmd":
-                    return True, link.ask(GetState(request_id=link.new_request_id()), timeout_ms)
-                case "stonithd":
-                    return True, link.ask(GetFenceHistory(request_id=link.new_request_id()), timeout_ms)
-                case "haresources":
-                    return True, link.ask(GetHolding(), timeout_ms)
-            return True, None
+            return True, link.ask(_REQUESTS[worker], timeout_ms) if worker in _REQUESTS else None
     except NotConnected:
         return False, None
 
