@@ -49,8 +49,8 @@ def take(hook, count):
 
 def test_the_verbs(c, hook):
     c.load(f"<configuration><alerts>{BY_PCS}</alerts></configuration>")
-    assert "has no sendmail" in ha(c, f"alert add team --mail root PATH={c.folder}")
-    assert "alert team: n1 has no sendmail" in ha(c, "config check")
+    assert "install a mail transport" in ha(c, f"alert add team --mail root PATH={c.folder}")
+    assert "alert:team,n1" in [each["id"] for each in json.loads(ha(c, "config check --output-as json"))["problems"]]
     install_sendmail(c.folder)
     ha(c, "alert add team --mail root", 108)
     ha(c, f"alert add other --webhook {hook.url}/{SECRET} --dry-run")

@@ -127,9 +127,9 @@ def test_an_alert_that_cannot_be_sent_is_added_with_a_warning(node, tmp_path):
     def warnings(agent, *recipients):
         return " ".join(configuration.add(node.root, "new", agent, recipients, params={"PATH": str(tmp_path)}).warnings)
 
-    assert "n1 has no sendmail" in warnings("mail", "root")
+    assert "install a mail transport" in warnings("mail", "root")
     (tmp_path / "sendmail").touch(0o755)
     assert warnings("mail", "root") == ""
-    assert "/missing is not an executable file on n1" in warnings("/missing")
+    assert "install the agent" in warnings("/missing")
     node.earlier_release.add("n2")
     assert "upgrade n2" in warnings("webhook", HOOK)
