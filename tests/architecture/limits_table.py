@@ -15,7 +15,7 @@ This page lists those that ordinary use can reach. A number in the last column i
 `python -m tests.architecture.limits_table` generates this page from the constants.
 """
 
-REFUSED = "refused"
+CLOSED, REFUSED = "disconnected", "refused"
 HELD = "the oldest without a caller is dropped, else refused"
 
 # constant below `ha`, unit, what it bounds, what happens beyond
@@ -28,6 +28,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("cib.model.query.MAX_XPATH_STEPS", "steps", "its tests, axes and unions", REFUSED),
         ("cib.model.query.MAX_XPATH_HITS", "elements", "an XPath's matches", REFUSED),
         ("cib.model.acl_xpath.MAX_LEGS", "legs", "an ACL's XPath", REFUSED),
+        ("cib.core.callers.MAX_WAITING", "writes", "writes queued on a node", 'refused: "try again"'),
         ("cib.core.callers.MAX_HELD", "writes", "changes that wait for a fencing", HELD),
         ("cib.core.callers.MAX_HOLD_MS", "ms", "their wait", REFUSED),
         ("lrm.model.admission.MAX_RESOURCES", "resources", "a cluster node or remote node", "more are refused"),
@@ -52,17 +53,32 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
     "Agents and the log": (
         ("runner.model.MAX_JOB_BYTES", "bytes", "an agent's arguments, environment and input", "the operation fails"),
         ("runner.model.MAX_OUTPUT_BYTES", "bytes", "its output, and its errors", "truncated"),
+        ("lrm.model.classes.MAX_OUTPUT_LENGTH", "characters", "output in a result", "truncated"),
         ("lrm.model.classes.MAX_EXIT_REASON_LENGTH", "characters", "a resource agent's exit reason", "truncated"),
-        ("logd.model.MAX_LINE_CHARACTERS", "characters", "a line of the log", "cut; its length is told"),
+        ("stonith.io.agents.MAX_REASON_LENGTH", "characters", "a fence agent's reason", "truncated"),
+        ("lrm.io.alerts.MAX_OUTPUT_BYTES", "bytes", "an alert agent's output", "truncated"),
+        ("logd.model.MAX_LINE_CHARACTERS", "characters", "a line of the log", "truncated"),
+        ("logd.core.logd.MAX_QUEUED_LINES", "lines", "lines queued for the log", "dropped, and counted"),
+        ("logd.core.evidence.MAX_ARCHIVES", "requests", "simultaneous reports of a node", REFUSED),
+    ),
+    "Connections": (
+        ("remote.model.frames.MAX_FRAME_BYTES", "bytes", "a remote host's message, with an agent's output", CLOSED),
+        ("remote.core.proxy.router.MAX_SESSIONS", "connections", "tools on one remote host", REFUSED),
+        ("heartbeat.model.wire.line.MAX_LINE_PACKET_BYTES", "bytes", "a packet on a serial line", "dropped"),
+        ("heartbeat.model.api.MAX_API_CLIENTS", "connections", "Heartbeat 3's client API", REFUSED),
+        ("heartbeat.model.api.MAX_API_MESSAGE_BYTES", "bytes", "a message to it", CLOSED),
     ),
     "Applications that are watched": (
         ("apphbd.core.applications.MAX_APPLICATIONS", "applications", "a node", "refused with ENOSPC"),
         ("apphbd.core.applications.MAX_PER_USER", "applications", "a user other than root", "refused with ENOSPC"),
+        ("apphbd.model.notices.MAX_NOTICE_BYTES", "bytes", "a datagram to NOTIFY_SOCKET", "dropped"),
     ),
     "The HTTP API": (
         ("mgmtd.security.limits.MAX_BODY_BYTES", "bytes", "a body for an admin's route", "413"),
         ("mgmtd.security.limits.MAX_SMALL_BODY_BYTES", "bytes", "any other body", "413"),
         ("mgmtd.security.limits.BODY_TIMEOUT_S", "s", "the wait for a body", "408"),
+        ("mgmtd.security.limits.MAX_HEADER_BYTES", "bytes", "unfinished headers", "400"),
+        ("mgmtd.security.limits.HEADER_TIMEOUT_S", "s", "the wait for headers", CLOSED),
         ("mgmtd.security.limits.MAX_CONNECTIONS", "connections", "one mgmtd", "an old one is closed"),
         ("mgmtd.security.limits.REQUEST_BURST", "requests", "a burst of one token, or address without token", "429"),
         ("mgmtd.security.limits.REQUESTS_PER_SECOND", "a second", "its further requests, except /health", "429"),

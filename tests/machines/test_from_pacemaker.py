@@ -31,7 +31,7 @@ TO_THE_BUILT_IN_LAYER = (
     ("alpha", "crm_mon -1r"),
     ("alpha", "crm_attribute --name maintenance-mode --delete"),
 )
-"""Replaces Pacemaker and corosync at once. The manual takes two moves for that: it adopts, then changes the layer."""
+"""Replaces Pacemaker and corosync at once. docs/howto/change-layer.md describes these steps in prose."""
 
 
 def install(cluster):
