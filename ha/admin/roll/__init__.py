@@ -6,7 +6,7 @@ interrupted roll continues from any node.
 
     job             what the operator has asked for, and the order of the nodes     pure
     problems        which problems of the status are new                            pure
-    release_0_3_0   how that release recognises a problem                       pure
+    release_0_3_0   how that release recognises a problem                           pure
     cluster         reads and changes the cluster, through this node's workers
     hosts           runs commands on the nodes, and reboots them
     steps           the steps for one node

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Release 0.3.0 has no codes, and recognises a problem by its sentence without numbers and nodes.
 
-Such marks stand in for those of codes in a record that 0.3.0 has written, and for a problem that one of its
-nodes has reported. Every record also has the marks of all sentences, so that one of its nodes can continue the roll.
+A mark is a short digest of a problem. The marks of sentences count in a record that 0.3.0 has written, and for a
+problem that a node of 0.3.0 has reported. Every record has them too, so that such a node can continue the roll.
 """
 
 from __future__ import annotations

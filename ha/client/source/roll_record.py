@@ -47,10 +47,6 @@ class Record(msgspec.Struct, frozen=True, omit_defaults=True):
     failure: str = ""
     """Why the roll has stopped. It is empty while the roll runs, and after it was killed."""
 
-    @property
-    def turn(self) -> NodeProgress | None:
-        return self.current
-
     def to_text(self) -> str:
         return msgspec.json.encode(self).decode()
 
