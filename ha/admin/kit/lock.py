@@ -26,11 +26,11 @@ import msgspec
 
 from ha.admin.kit.peers import on_each, refuse, require_reachable
 from ha.admin.kit.progress import wait_while
+from ha.admin.kit.server import FOLDER, lock_folder
 from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell, last_line
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 
-FOLDER = "/run/ha-roll"
 LOCK, COMMAND_LOCK, OUTPUT = f"{FOLDER}/roll.lock", f"{FOLDER}/command.lock", f"{FOLDER}/output"
 """The last two belong to the operator's command in a roll, which outlives the roll."""
 WAIT_S = 60
@@ -45,7 +45,7 @@ is_held() {{
     case $? in 0) echo false ;; 75) echo true ;; *) return 1 ;; esac
 }}
 [ ! -d "$HA_ROOT{FOLDER}" ] || cd "$HA_ROOT{FOLDER}" || exit
-lock=$(is_held {LOCK}) && command=$(is_held {COMMAND_LOCK}) && request=$(is_held /etc/ha.d) || exit
+lock=$(is_held {LOCK}) && command=$(is_held {COMMAND_LOCK}) && request=$(is_held {FOLDER}) || exit
 $lock && read -r descriptor holder <"$HA_ROOT{LOCK}" && [ "$descriptor" -ef "$HA_ROOT{LOCK}" ] || holder=null
 printf '\\n[%s, %s, %s, %s]\\n' $lock "$holder" $command $request
 """
@@ -142,8 +142,7 @@ class ClusterLock:
         """Take the flock on this machine, which is enough to keep every later command from beginning."""
         root = self._shell.root
         try:
-            root.path(FOLDER).parent.mkdir(exist_ok=True)
-            root.path(FOLDER).mkdir(mode=0o700, exist_ok=True)
+            lock_folder(root)
             file = self._cleanup.enter_context(root.path(LOCK).open("a", encoding="utf-8"))
             if text := wait_while(lambda: self._try_flock(file), self._wait_s):
                 raise _busy(text)

@@ -19,6 +19,8 @@ from ha.client.exit_codes import Exit
 from ha.root import Root
 
 T = TypeVar("T")
+FOLDER = "/run/ha-roll"
+"""Has the locks of all commands. Its name is the one that a roll of release 0.3.0 looks for."""
 
 
 class Reply(msgspec.Struct, frozen=True):
@@ -71,12 +73,18 @@ class Server(abc.ABC):
 @contextlib.contextmanager
 def _one_at_a_time(root: Root) -> Iterator[None]:
     """Wait for the request of an interrupted command, which may still run. The cluster-wide lock sees this flock."""
-    descriptor = os.open(root.config_dir if root.config_dir.is_dir() else root.path("/"), os.O_RDONLY)
+    descriptor = os.open(lock_folder(root), os.O_RDONLY)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX)
         yield
     finally:
         os.close(descriptor)
+
+
+def lock_folder(root: Root) -> Path:
+    """Create FOLDER, and return it. It is closed to other users, who could otherwise lock it. Raises OSError."""
+    root.path(FOLDER).mkdir(mode=0o700, parents=True, exist_ok=True)
+    return root.path(FOLDER)
 
 
 def require_root(root: Root) -> None:

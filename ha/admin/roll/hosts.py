@@ -11,8 +11,9 @@ from collections.abc import Callable, Iterable, Sequence
 
 import msgspec
 
-from ha.admin.kit.lock import COMMAND_LOCK, FOLDER, OUTPUT
+from ha.admin.kit.lock import COMMAND_LOCK, OUTPUT
 from ha.admin.kit.peers import require_reachable
+from ha.admin.kit.server import FOLDER
 from ha.admin.kit.shell import CONNECTION_LOST, REACH_TIMEOUT_S, Shell, last_line, playground_folder
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit

@@ -14,6 +14,7 @@ from click.testing import CliRunner
 
 from ha.admin.adoption.survey import survey
 from ha.admin.backup import archive, saving
+from ha.admin.backup.node import Node as BackupNode
 from ha.admin.kit import lock as lock_module
 from ha.admin.kit.lock import FOLDER, LOCK, cluster_lock
 from ha.admin.kit.peers import on_each
@@ -221,10 +222,18 @@ def test_another_nodes_probe_does_not_refuse_a_command(shells):
 
 
 def test_the_request_of_a_killed_command_is_waited_for(shells):
-    shells["n3"].root.config_dir.mkdir(parents=True)
-    with flocked(shells["n3"].root.config_dir):
+    with BackupNode(shells["n3"].root).admitted():
         assert refusal(shells["n1"], wait_s=0).startswith("a request of another command still runs on n3.")
     assert not refusal(shells["n1"], wait_s=0)
+
+
+def test_no_other_user_can_keep_a_command_from_beginning(shells):
+    root = shells["n3"].root
+    root.config_dir.mkdir(parents=True)
+    with flocked(root.config_dir), flocked(root.path("/")), BackupNode(root).admitted():
+        assert root.path(FOLDER).stat().st_mode & 0o077 == 0
+    with flocked(root.config_dir):
+        assert not refusal(shells["n1"], wait_s=0)
 
 
 def test_the_successor_of_a_roll_has_the_lock_before_the_coordinator_ends(shells):

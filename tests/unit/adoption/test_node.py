@@ -12,6 +12,7 @@ from ha.admin.adoption import maintenance, model, node
 from ha.admin.adoption.leftovers import PACEMAKER_SECRETS
 from ha.admin.adoption.model import OTHER, Carried, GetCib, GetState, NodeState, Start, Stop, Store, Switch
 from ha.admin.kit.peers import Peers
+from ha.admin.kit.server import FOLDER
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.root import Root
@@ -122,7 +123,7 @@ def test_a_request_waits_for_the_stop_of_an_interrupted_move(machine):
 
 def test_a_request_excludes_others_until_it_has_ended(machine):
     def is_locked():
-        descriptor = os.open(machine.root.config_dir, os.O_RDONLY)
+        descriptor = os.open(machine.root.path(FOLDER), os.O_RDONLY)
         try:
             fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except BlockingIOError:
