@@ -47,6 +47,9 @@ class Parser(argparse.ArgumentParser):
         self._refuses_surplus = refuses_surplus
         self._alternatives: frozenset[str] = frozenset()
 
+    def add_root(self) -> None:
+        self.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
+
     def set_alternatives(self, destinations: Iterable[str]) -> None:
         """Name the options that replace each other, such as a tool's commands. Only the last one given counts."""
         self._alternatives = frozenset(destinations)

@@ -43,7 +43,7 @@ from ha.client.plan.planning import Planner
 from ha.client.plan.planning import configuration_digest as configuration_digest
 from ha.client.plan.three_way import Conflict, merged_cib
 from ha.client.source.access import sees_whole_cib
-from ha.client.source.cib import CibSource, LiveCib, chosen_file, open_cib, read_cib
+from ha.client.source.cib import chosen_file, opened_cib, read_cib
 from ha.client.source.idle import STALLED_AFTER_S, Stalled, await_idle, is_idle_at
 from ha.ipc.accounts import name_of
 from ha.ipc.admission import MAX_NAME_LENGTH
@@ -104,8 +104,7 @@ def plan_edit(root: Root, edit: Edit, *, cib: Element | None = None) -> Plan:
     before = current_cib(root) if cib is None else cib
     after = copy.deepcopy(before)
     edit(after)
-    plan = _planned(root, before, after, int(time.time()), stops_deleted=is_live())
-    return msgspec.structs.replace(plan, configuration=configuration_digest(before))
+    return _plan_to(root, before, after)
 
 
 def plan_between(before: bytes, after: bytes, now_s: int, root: Root | None = None) -> Plan:
@@ -367,7 +366,7 @@ def _remove_stopped(root: Root, ids: tuple[str, ...], deadline: float) -> str:
 
 def _write_patch(root: Root, plan: Plan) -> str:
     deadline: float | None = None
-    with _opened(root) as source:
+    with opened_cib(root, author()) as source:
         while True:
             patch = _patch_for(plan, _parsed(source.read())) if plan.configuration else plan.patch
             written = source.write("patch", xml=patch)
@@ -461,16 +460,6 @@ def wait(
 def _await_idle(root: Root, deadline: float, while_busy: Callable[[], None] | None = None) -> bool:
     with PlanError.wrapping(NotConnected, Exit.NOT_CONNECTED):
         return await_idle(root, deadline, while_busy, unless_stalled=True)
-
-
-@contextlib.contextmanager
-def _opened(root: Root) -> Iterator[CibSource]:
-    source = open_cib(root, author())
-    try:
-        yield source
-    finally:
-        if isinstance(source, LiveCib):
-            source.close()
 
 
 def _parsed(xml: bytes) -> Element:

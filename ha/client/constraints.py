@@ -159,8 +159,7 @@ def delete(root: Root, ids: Sequence[str]) -> Proposal:
     proposer = Proposer(root)
     for name in ids:
         definition(proposer.before, name)
-    configuration = copy.deepcopy(proposer.before.find("configuration"))
-    assert configuration is not None, "a constraint was found in it"
+    configuration = proposer.configuration()
     references.delete_with_references(configuration, "constraints", ids)
     return proposer.propose(configuration=configuration)
 

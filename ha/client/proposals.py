@@ -19,6 +19,7 @@ from lxml.etree import _Element as Element
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.language.parse import parse
 from ha.client import changes
 from ha.client.editing import fence_guard
 from ha.client.editing.draft import Draft
@@ -32,6 +33,7 @@ from ha.client.plan.outcome import Progress
 from ha.client.source.cib import CibSource, open_cib
 from ha.client.source.pairs import Pairs
 from ha.config.agents import Catalog, installed_catalog
+from ha.config.form.export import configuration_of
 from ha.config.name_lists import listed
 from ha.config.validation import Finding, validate
 from ha.errors import Error
@@ -136,6 +138,10 @@ class Proposer:
         self.catalog: Catalog = installed_catalog(root)
         self._draft = Draft(self.before)
         self.editor = Editor(self._draft)
+
+    def configuration(self) -> Element:
+        """Return a copy of the <configuration> with the editor's writes, to change further and pass to `propose`."""
+        return configuration_of(parse(self.editor.cib.read()))
 
     def propose(
         self, *goals: Goal, configuration: Element | None = None, transient: Sequence[TransientValue] = (),

@@ -11,7 +11,6 @@
 
 from __future__ import annotations
 
-import copy
 import grp
 import os
 import secrets
@@ -162,8 +161,7 @@ def delete(root: Root, name: str) -> Proposal:
     if node.unclean and node.running:
         text = f"{node.name} is lost and may still run resources"
         raise ClientError(Exit.UNSAFE, text, f"fence it first: ha fencing fence {node.name}")
-    configuration = copy.deepcopy(proposer.before.find("configuration"))
-    assert configuration is not None, "a node was found in it"
+    configuration = proposer.configuration()
     if node.remote is not None:
         references.delete_with_references(configuration, "resources", [node.remote.id])
     references.delete_with_references(configuration, "nodes", [node.id])

@@ -14,7 +14,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.element import Element as Node
-from ha.cib.language.parse import parse
 from ha.client import changes
 from ha.client.constraints import Constraint, configured
 from ha.client.editing import failures, fence_guard, moves, references
@@ -167,21 +166,16 @@ def start(root: Root, names: Sequence[str]) -> Proposal:
                     if is_stopped or (pair is None and outer is resource and view.disabled(resource)):
                         meta.set(element, "target-role", "Started")
             outer = outer.parent
-    configuration = _edited(proposer)
+    configuration = proposer.configuration()
     _release_enabled(configuration, proposer.editor, names)
     return proposer.propose(*(Goal("running", each.id) for each in resources), configuration=configuration)
-
-
-def _edited(proposer: Proposer) -> Element:
-    """Return a copy of the <configuration> with the editor's writes."""
-    return configuration_of(parse(proposer.editor.cib.read()))
 
 
 def _clear_trials(proposer: Proposer, names: Iterable[str]) -> None:
     """Remove what ended trials have left in the groups and clones of these resources. Refuse (75) if one still runs."""
     editor, before = proposer.editor, configuration_of(proposer.before)
     if ended := [each for name in names for each in ended_locks(proposer.root, before, _configured(editor, name))]:
-        configuration = _edited(proposer)
+        configuration = proposer.configuration()
         for lock in ended:
             trial_settings.clear(configuration, lock.id)
         editor.write("replace", etree.tostring(configuration, encoding="unicode"), scope="configuration")
@@ -243,7 +237,7 @@ def set_values(
                     values.delete(element, key)
                 else:
                     values.set(element, key, as_text(value))
-    configuration = _edited(proposer)
+    configuration = proposer.configuration()
     if operations or monitor is not None:
         change_operations(configuration, _only_primitive(editor, name), operations or {}, monitor, proposer.catalog)
     if "target-role" in (meta or {}):
@@ -372,7 +366,7 @@ def delete(root: Root, names: Iterable[str]) -> Proposal:
     proposer = Proposer(root)
     names = list(names)
     _clear_trials(proposer, names)
-    configuration = _edited(proposer)
+    configuration = proposer.configuration()
     references.delete_with_references(configuration, "resources", names)
     return proposer.propose(configuration=configuration)
 

@@ -21,7 +21,6 @@ class Switch:
     def __init__(self, layout: Layout, selector: selectors.BaseSelector) -> None:
         self._ports = layout.ports
         self.cuts: set[tuple[str, str]] = set()
-        self._sockets: list[socket.socket] = []
         for a, uplinks in layout.uplinks.items():
             for b, port in uplinks.items():
                 self._open_uplink(a, b, port, selector)
@@ -30,7 +29,6 @@ class Switch:
         uplink = socket.socket(socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
         uplink.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * 1024 * 1024)
         uplink.bind(("127.0.0.1", port))
-        self._sockets.append(uplink)
         selector.register(uplink, selectors.EVENT_READ, lambda: self._forward(uplink, a, b))
 
     def _forward(self, uplink: socket.socket, a: str, b: str) -> None:

@@ -13,14 +13,15 @@ import sys
 from ha import __version__
 from ha.attrd.msg import Attribute, Refresh, UpdateAttribute
 from ha.cib.language.node_names import node_key
-from ha.cli.compat.tool_options import HIDDEN, ToolParser, duration_or_none, for_terminal, tool_main
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, duration_or_none, exit_code_of, for_terminal, tool_main
 from ha.cli.render.result import emit
-from ha.client.errors import SourceError
+from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.attributes import expect_updated, name_pattern, query, update
 from ha.client.source.nodes import target_node
+from ha.client.source.workers import connected
 from ha.escaping import printable
-from ha.ipc.client import Connection, NotConnected, TimedOut
+from ha.ipc.client import Connection
 from ha.root import Root, RootError
 
 PROGRAM = "attrd_updater"
@@ -73,15 +74,15 @@ def parser() -> argparse.ArgumentParser:
 def main(options: argparse.Namespace) -> int:
     try:
         found = _run(options)
-    except SourceError as failure:
-        return emit(options, options.request, [], code=failure.code, errors=[str(failure)])
+    except (ClientError, RootError) as failure:
+        return emit(options, options.request, [], code=exit_code_of(failure), errors=[str(failure)])
     lines = [for_terminal(f'name="{each.name}" host="{each.node}" value="{each.value}"') for each in found]
     items = [("attribute", {"name": each.name, "value": each.value, "host": each.node}) for each in found]
-    return emit(options, options.request, lines if options.output_as == "text" else [], items)
+    return emit(options, options.request, lines, items)
 
 
 def _run(options: argparse.Namespace) -> list[Attribute]:
-    """Run the command, and return the queried attributes, if any. Raises SourceError."""
+    """Run the command, and return the queried attributes, if any. Raises ClientError, RootError."""
     if options.command is None and not options.refresh:
         options.command = "query"
     options.node = node_key(target_node(options.node) or "")
@@ -96,20 +97,13 @@ def _run(options: argparse.Namespace) -> list[Attribute]:
             return []
     if not (options.name or options.pattern or options.refresh or (options.command == "query" and options.all)):
         raise SourceError(Exit.USAGE, "name the attribute with -n NAME")
-    try:
-        with Connection.open(Root.choose(options.root), "attrd", program=PROGRAM) as attrd:
-            if options.refresh:
-                _refresh(attrd)
-            if options.command == "query":
-                return _query(attrd, options)
-            if options.command is not None and (options.name or options.pattern):
-                _update(attrd, options)
-    except RootError as error:
-        raise SourceError(Exit.USAGE, str(error)) from error
-    except TimedOut as error:
-        raise SourceError(Exit.TIMEOUT, str(error)) from error
-    except NotConnected as error:
-        raise SourceError(Exit.NOT_CONNECTED, str(error)) from error
+    with connected(Root.choose(options.root), "attrd", PROGRAM) as attrd:
+        if options.refresh:
+            expect_updated(attrd.ask_with_retry(Refresh(request_id=attrd.new_request_id()), TIMEOUT_MS))
+        if options.command == "query":
+            return _query(attrd, options)
+        if options.command is not None and (options.name or options.pattern):
+            _update(attrd, options)
     return []
 
 
@@ -125,10 +119,6 @@ def _delay_ms(options: argparse.Namespace) -> int | None:
         fault = "missing --delay" if options.delay is None else f"invalid --delay {options.delay!r}"
         print(printable(f"{PROGRAM}: {fault}: expected a time such as 5s; the dampening is unchanged"), file=sys.stderr)
     return None
-
-
-def _refresh(attrd: Connection) -> None:
-    expect_updated(attrd.ask_with_retry(Refresh(request_id=attrd.new_request_id()), TIMEOUT_MS))
 
 
 def _query(attrd: Connection, options: argparse.Namespace) -> list[Attribute]:

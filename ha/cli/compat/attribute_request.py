@@ -12,7 +12,7 @@ import sys
 from collections.abc import Sequence
 
 from ha.cib.language.node_names import is_same_node
-from ha.cli.compat.tool_options import for_terminal
+from ha.cli.compat.tool_options import exit_code_of, for_terminal
 from ha.cli.render.api_form import OLDEST, installed_form
 from ha.cli.render.result import emit
 from ha.client.editing.transient import set_transient
@@ -59,11 +59,8 @@ def run(options: argparse.Namespace) -> int:
     try:
         _fill_in_defaults(options)
         return _run_command(Root.choose(options.root), options)
-    except ClientError as error:
-        code, text = error.code, str(error)
-    except RootError as error:
-        code, text = Exit.USAGE, str(error)
-    code = emit(options, options.request, [], code=code, errors=[text])
+    except (ClientError, RootError) as error:
+        code = emit(options, options.request, [], code=exit_code_of(error), errors=[str(error)])
     if options.output_as == "text" and code != Exit.USAGE:
         print(f"Error performing operation: {words(code)}", file=sys.stderr)
     return code
@@ -175,7 +172,7 @@ def _print(found: Sequence[Pair], node: str, options: argparse.Namespace) -> int
     start = f"scope={options.type} {f'id={options.id}' if options.id else ''}"
     lines = [value if options.quiet else for_terminal(f"{start} name={name} value={value}") for name, value in values]
     items = [("attribute", {"name": name, "value": value, **more}) for name, value in values]
-    return emit(options, options.request, lines if options.output_as == "text" else [], items)
+    return emit(options, options.request, lines, items)
 
 
 def _update(pairs: Pairs, found: Sequence[Pair], options: argparse.Namespace) -> None:
@@ -195,4 +192,4 @@ def _delete(pairs: Pairs, found: Sequence[Pair], options: argparse.Namespace) ->
         print(printable(f"{options.request[0]}: {options.name} is still set: {listed(left)}"), file=sys.stderr)
     kind = "attribute" if options.type in NODE_SECTIONS else "option"
     lines = [printable(f"Deleted {options.type} {kind}: id={pair.id} name={pair.name}") for pair in deleted]
-    return emit(options, options.request, lines if options.output_as == "text" and not options.quiet else [])
+    return emit(options, options.request, [] if options.quiet else lines)

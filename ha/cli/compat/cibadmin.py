@@ -14,11 +14,10 @@ import sys
 from collections.abc import Iterator, Sequence
 
 from lxml import etree
-from lxml.etree import _Element as Element
 
 from ha import __version__
 from ha.cib.io.users import named_user
-from ha.cib.language.parse import parse, parse_own
+from ha.cib.language.parse import parse_own
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.xml_text import as_xml, quoteattr
 from ha.cib.model.document import Document
@@ -27,13 +26,13 @@ from ha.cib.msg import Operation, Written
 from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION, FEATURES
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, duration_or_none
 from ha.cli.render.api_form import installed_form
-from ha.cli.render.result import Result, document_result, text_element
+from ha.cli.render.result import Result, add_version, document_result, text_element
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit, words
 from ha.client.source.access import marked_lines
 from ha.client.source.checksums import on_disk_sum, versioned_sum
 from ha.client.source.cib import CibSource, open_cib, places
-from ha.client.source.xml_input import STANDARD_INPUT, read_argument, read_file
+from ha.client.source.xml_input import STANDARD_INPUT, parsed, read_argument, read_file
 from ha.escaping import printable
 from ha.root import Root
 
@@ -58,7 +57,7 @@ def parser() -> ToolParser:
     p = ToolParser(PROGRAM, "Read and change the cluster information base (CIB).",
                    ("commands", "data", "additional", "output"), add_help=False, refuses_surplus=True)  # fmt: skip
     p.add_argument("--help", action="help", help="show this help")
-    p.add_argument("-$", "--version", action="version", version=f"cibadmin (Heartbeat) {__version__}")
+    add_version(p)
     p.add_argument("-!", "--feature-set", dest="features", action="store_true", help=HIDDEN)
     p.add_root()
     for short, name, text in (
@@ -166,7 +165,7 @@ def run_command(order: str, options: argparse.Namespace) -> Result:
 
 
 def checksum(order: str, xml: bytes | str) -> Result:
-    digest = (on_disk_sum if order == "md5_sum" else versioned_sum)(_parsed(xml))
+    digest = (on_disk_sum if order == "md5_sum" else versioned_sum)(parsed(xml))
     return Result([digest], [("md5-sum", {"digest": digest})])
 
 
@@ -219,7 +218,7 @@ def show_access(cib: CibSource, options: argparse.Namespace) -> Result:
     if not options.user:
         raise SourceError(Exit.USAGE, "--show-access needs --user")
     form = options.show_access if options.show_access != "auto" else "color" if sys.stdout.isatty() else "text"
-    root = _parsed(cib.read())
+    root = parsed(cib.read())
     with SourceError.wrapping(Refusal):
         parts = select(root, options.xpath) if options.xpath else [section(root, options.scope)]
     user = named_user(options.user)
@@ -228,11 +227,6 @@ def show_access(cib: CibSource, options: argparse.Namespace) -> Result:
         raise SourceError(Exit.NO_SUCH_OBJECT, f"no element matches {options.xpath or options.scope}")
     heading = printable(f"<!-- ACLs as evaluated for user {options.user} -->")
     return document_result("output", "\n".join((heading, *lines)))
-
-
-def _parsed(xml: bytes | str) -> Element:
-    with SourceError.wrapping(Refusal):
-        return parse(xml)
 
 
 def write(cib: CibSource, order: str, xml: str, options: argparse.Namespace) -> Result:

@@ -14,18 +14,22 @@ from collections.abc import Sequence
 
 from lxml.etree import _Element as Element
 
-from ha.cib.language.parse import parse
-from ha.cib.language.refusal import Refusal
 from ha.cli.render.result import add_version
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.secrets import stored as stored_secrets
 from ha.client.source.cib import open_cib, read_cib
+from ha.client.source.xml_input import parsed
 from ha.escaping import printable
 from ha.root import Root, RootError
 from ha.runner import secrets as files
 
 PROGRAM = "cibsecret"
+CODES: dict[type, int] = {
+    files.NoSecret: Exit.NO_SUCH_OBJECT,
+    files.NoSum: Exit.NO_SYSTEM_FILE,
+    files.WrongSum: Exit.DIGEST,
+}
 
 EPILOG = """commands:
   set RESOURCE PARAMETER [VALUE]   keep a value as a secret (asked for when it is not given)
@@ -68,18 +72,11 @@ def main(argv: Sequence[str] | None = None) -> int:
         print(f"{PROGRAM}: {options.command} needs {'RESOURCE PARAMETER' if needs_names else 'no arguments'}",
               file=sys.stderr)  # fmt: skip
         return Exit.USAGE
-    codes = {files.NoSecret: Exit.NO_SUCH_OBJECT, files.NoSum: Exit.NO_SYSTEM_FILE, files.WrongSum: Exit.DIGEST}
     try:
         Command(Root.choose(options.root), options).run()
-    except ClientError as failure:
-        print(printable(f"ERROR: {failure}"))
-        return failure.code
-    except files.SecretError as error:
+    except (ClientError, files.SecretError, OSError, RootError) as error:
         print(printable(f"ERROR: {error}"))
-        return codes.get(type(error), Exit.ERROR)
-    except (OSError, RootError) as error:
-        print(printable(f"ERROR: {error}"))
-        return Exit.ERROR
+        return error.code if isinstance(error, ClientError) else CODES.get(type(error), Exit.ERROR)
     return Exit.OK
 
 
@@ -185,5 +182,4 @@ class Command:
             )
 
     def _cib(self) -> Element:
-        with ClientError.wrapping(Refusal):
-            return parse(read_cib(self.root, PROGRAM), comments=False)
+        return parsed(read_cib(self.root, PROGRAM), comments=False)

@@ -11,7 +11,7 @@ import argparse
 import sys
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-from typing import NoReturn, TypeAlias
+from typing import NamedTuple, NoReturn, TypeAlias
 
 from ha.client.source.cluster_layer import is_corosync
 from ha.client.source.corosync_nodes import CorosyncNodes
@@ -24,13 +24,12 @@ DEFAULT_TIMEOUT_MS = 5_000
 Source: TypeAlias = ApiClient | CorosyncNodes
 
 
-class Answer:
+class Answer(NamedTuple):
     """The result of a subcommand: its short text, its sentence for -m, and the exit code."""
 
-    def __init__(self, text: str, sentence: str, status: int = GOOD) -> None:
-        self.text = text
-        self.sentence = sentence
-        self.status = status
+    text: str
+    sentence: str
+    status: int = GOOD
 
 
 class Parser(argparse.ArgumentParser):
@@ -86,15 +85,11 @@ def main(argv: list[str] | None = None) -> int:
         else:
             print(f"cl_status: {error}; check that the node is started", file=sys.stderr)
         return FAILURE
-    except ApiTimeout as error:
+    except (ApiError, RootError) as error:
         print(f"cl_status: {error}", file=sys.stderr)
-        return TIMEOUT
-    except (Refused, RootError) as error:
-        print(f"cl_status: {error}", file=sys.stderr)
-        return BAD_PARAMETER
-    except ApiError as error:
-        print(f"cl_status: {error}", file=sys.stderr)
-        return UNKNOWN
+        if isinstance(error, ApiTimeout):
+            return TIMEOUT
+        return BAD_PARAMETER if isinstance(error, Refused | RootError) else UNKNOWN
     text = answer.sentence if options.sentence else answer.text
     if text:
         print(text)

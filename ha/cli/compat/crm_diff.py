@@ -10,19 +10,18 @@ from collections.abc import Iterator, Sequence
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha import __version__
-from ha.cib.language.parse import describe, parse
+from ha.cib.language.parse import describe
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.diff import apply_diff, diff_of
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
 from ha.cib.model.version import COUNTERS, version_of
 from ha.cli.compat.tool_options import ToolParser
-from ha.cli.render.result import Result, document_result
+from ha.cli.render.result import Result, add_version, document_result
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.checksums import versioned_sum
-from ha.client.source.xml_input import read_argument, read_file, read_stream
+from ha.client.source.xml_input import parsed, read_argument, read_file, read_stream
 
 PROGRAM = "crm_diff"
 FRAGMENT_PATH = "/cib/configuration"
@@ -31,7 +30,7 @@ FRAGMENT_PATH = "/cib/configuration"
 def parser() -> ToolParser:
     p = ToolParser(PROGRAM, "Compare two configurations, or apply a patch to one.",
                    ("xml", "operation", "additional", "output"))  # fmt: skip
-    p.add_argument("-$", "--version", action="version", version=f"crm_diff (Heartbeat) {__version__}")
+    add_version(p)
     p.add_argument("-o", "--original", metavar="FILE")
     p.add_argument("-O", "--original-string", metavar="XML")
     p.add_argument("-n", "--new", metavar="FILE")
@@ -90,8 +89,7 @@ def _input(file: str | None, text: str | None, name: str, *, from_stdin: bool) -
         data = read_file(file)
     else:
         raise SourceError(Exit.DATA_ERROR, f"the {name} XML is missing", "see --help")
-    with SourceError.wrapping(Refusal, prefix=f"the {name} XML: "):
-        return parse(data)
+    return parsed(data, prefix=f"the {name} XML: ")
 
 
 def _as_document(root: Element) -> Document:

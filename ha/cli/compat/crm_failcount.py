@@ -108,10 +108,8 @@ def _fail_counts(root: Root, node: str) -> dict[str, int]:
 
 
 def forget(root: Root, node: str, options: argparse.Namespace) -> int:
-    try:
+    with ClientError.wrapping(DurationError, Exit.INVALID_PARAMETER, "--interval: "):
         interval_ms = int(parse_duration(options.interval or "0") * 1000)
-    except DurationError as error:
-        raise ClientError(Exit.INVALID_PARAMETER, f"--interval: {error}") from error
     editor = Editor(open_cib(root, PROGRAM))
     failures.forget(root, editor, options.resource, node, operation=options.operation or "", interval_ms=interval_ms)
     print(printable(f"Cleaned up {options.resource} on {node}"), file=sys.stderr)

@@ -29,8 +29,9 @@ from ha.client.exit_codes import Exit
 from ha.client.source import cluster_layer
 from ha.client.source.cib import open_cib
 from ha.client.source.nodes import node_entries, query_elements
+from ha.client.source.workers import connected
 from ha.crm.msg import Done, RemoveNode
-from ha.ipc.client import READ_ONLY_VARIABLE, Connection, NotConnected, TimedOut
+from ha.ipc.client import READ_ONLY_VARIABLE, NotConnected
 from ha.root import Root
 
 PROGRAM = "crm_node"
@@ -66,12 +67,9 @@ def _run(options: argparse.Namespace) -> Result:
     if options.command is None:
         raise ClientError(Exit.USAGE, "give a command, such as --list or --name", "see --help")
     root = Root.choose(options.root)
-    try:
-        if options.command == "remove":
-            return _remove(root, _removable(root, node_key(options.operand)), options.force)
-        return _query(root, options)
-    except NotConnected as error:
-        raise ClientError(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED, str(error)) from error
+    if options.command == "remove":
+        return _remove(root, _removable(root, node_key(options.operand)), options.force)
+    return _query(root, options)
 
 
 def _query(root: Root, options: argparse.Namespace) -> Result:
@@ -132,7 +130,7 @@ def _membership(root: Root) -> tuple[str, list[str], bool | None]:
 
     The last is None if the CIB has the answer: on the survivor of two nodes, the DC decides what is reported.
     """
-    with Connection.open(root, "ccm", program=PROGRAM) as ccm:
+    with connected(root, "ccm", PROGRAM) as ccm:
         answer = ccm.ask(GetMembership(), TIMEOUT_MS)
         if not isinstance(answer, MembershipEvent):
             raise NotConnected(f"unexpected reply {type(answer).__name__} from ccm: it may belong to another release")
@@ -191,10 +189,10 @@ def _remove(root: Root, node: str, force: bool) -> Result:
         print(f"Remove node {node} with its history and attributes? [y/N] ", end="", file=sys.stderr, flush=True)
         if sys.stdin.readline().strip().lower() not in ("y", "yes"):
             raise ClientError(Exit.ERROR, "nothing was changed")
-    with Connection.open(root, "crmd", program=PROGRAM) as crmd:
+    with connected(root, "crmd", PROGRAM) as crmd:
         answer = crmd.ask(RemoveNode(request_id=crmd.new_request_id(), node=node), TIMEOUT_MS)
-    if not isinstance(answer, Done):
-        raise NotConnected(f"unexpected reply {type(answer).__name__} from crmd: it may belong to another release")
+        if not isinstance(answer, Done):
+            raise NotConnected(f"unexpected reply {type(answer).__name__} from crmd: it may belong to another release")
     if answer.rc:
         raise ClientError(answer.rc, answer.reason)
     return Result()

@@ -21,11 +21,10 @@ from ha.cli.render.result import Result, add_version
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import read_cib
-from ha.client.source.xml_input import read_argument, read_file
+from ha.client.source.xml_input import STANDARD_INPUT, read_argument, read_file
 from ha.root import Root
 
 PROGRAM = "crm_rule"
-STANDARD_INPUT = "-"
 MESSAGES = {
     Exit.OK: "Rule {rule} is still in effect",
     Exit.EXPIRED: "Rule {rule} is expired",
@@ -34,12 +33,8 @@ MESSAGES = {
 }
 
 
-class Undecided(Exception):
-    """The rule cannot be evaluated by date alone. `code` is the exit code."""
-
-    def __init__(self, code: int, text: str) -> None:
-        super().__init__(text)
-        self.code = code
+class Undecided(ClientError):
+    """The rule cannot be evaluated by date alone."""
 
 
 def parser() -> ToolParser:

@@ -11,7 +11,6 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from pathlib import Path
 
 from lxml import etree
 
@@ -86,7 +85,7 @@ def which(options: argparse.Namespace) -> Result:
 
 
 def show_file(options: argparse.Namespace) -> Result:
-    path = str(_file(_active()))
+    path = str(shadow_file(_active()))
     return Result([path], [("shadow", {"instance": _active(), "file": path})])
 
 
@@ -102,7 +101,7 @@ def _shadow_element(*children: etree._Element) -> etree._Element:
 
 
 def edit(options: argparse.Namespace) -> Result:
-    file = _file(_active())
+    file = shadow_file(_active())
     _require_existing(_active())
     editor = os.environ.get("EDITOR") or "vi"
     return Result(code=subprocess.run([*editor.split(), str(file)], check=False).returncode)
@@ -190,7 +189,7 @@ def commit(options: argparse.Namespace) -> Result:
 
 def delete(options: argparse.Namespace) -> Result:
     _require_force(options)
-    _file(options.delete).unlink(missing_ok=True)
+    shadow_file(options.delete).unlink(missing_ok=True)
     lines = _how_to_leave(options.delete)
     return _instruction(lines) if os.environ.get("CIB_shadow") == options.delete else Result(lines)
 
@@ -202,19 +201,15 @@ def _active() -> str:
     return name
 
 
-def _file(name: str) -> Path:
-    return shadow_file(name)
-
-
 def _require_existing(name: str) -> None:
     """Raise ClientError if the copy does not exist. It is not parsed, so a damaged copy can be edited or reset."""
-    if not _file(name).exists():
-        raise ClientError(Exit.NO_SUCH_OBJECT, f"there is no shadow copy '{name}': {_file(name)} is missing")
+    if not shadow_file(name).exists():
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"there is no shadow copy '{name}': {shadow_file(name)} is missing")
 
 
 def _read(name: str) -> bytes:
     try:
-        return read_file(_file(name))
+        return read_file(shadow_file(name))
     except SourceError as error:
         code = Exit.NO_SUCH_OBJECT if error.code == Exit.NO_INPUT else error.code
         raise ClientError(code, f"cannot read shadow copy '{name}': {error}") from error
@@ -222,7 +217,7 @@ def _read(name: str) -> bytes:
 
 def _write(name: str, data: bytes) -> None:
     """Write a shadow copy atomically, readable only by its owner, because a CIB can contain passwords."""
-    whole_file.replace(_file(name), data)
+    whole_file.replace(shadow_file(name), data)
 
 
 def _source(options: argparse.Namespace) -> CibSource:
@@ -237,7 +232,7 @@ def _cluster(options: argparse.Namespace) -> bytes:
 
 
 def _refuse_existing(name: str, force: bool) -> None:
-    if _file(name).exists() and not force:
+    if shadow_file(name).exists() and not force:
         raise ClientError(Exit.CANNOT_CREATE, f"shadow copy '{name}' already exists: ", "add --force to overwrite it")
 
 

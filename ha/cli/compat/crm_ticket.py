@@ -14,20 +14,17 @@ from collections.abc import Sequence
 
 from lxml import etree
 
-from ha.cib.language.parse import parse
-from ha.cib.language.refusal import Refusal
 from ha.cib.language.tickets import STAMPS, is_ticket, visible_state
 from ha.cib.language.values import is_true
 from ha.cib.language.xml_text import quoteattr
 from ha.cib.model.tickets import states_in
-from ha.cib.msg import Operation
 from ha.cli.compat.tool_options import HIDDEN, ToolParser
 from ha.cli.render import ticket_xml
 from ha.cli.render.result import Result, add_version
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import CibSource, open_cib
-from ha.client.source.xml_input import read_file
+from ha.client.source.cib import CibSource, open_cib, write_or_fail
+from ha.client.source.xml_input import parsed, read_file
 from ha.escaping import printable, printable_lines
 from ha.root import Root
 
@@ -109,8 +106,15 @@ def main(argv: Sequence[str] | None = None) -> int:
 def _run(options: argparse.Namespace) -> Result:
     _check(options)
     if options.xml_file and not options.changes and options.command != "cleanup":
-        return query(_parsed(read_file(options.xml_file)), options)
+        return query(parsed(read_file(options.xml_file), comments=False), options)
     return run_command(open_cib(Root.choose(options.root), PROGRAM), options, int(time.time()))
+
+
+def run_command(cib: CibSource, options: argparse.Namespace, now: int) -> Result:
+    root = parsed(cib.read(), comments=False)
+    if options.changes:
+        return change(cib, root, options, now)
+    return cleanup(cib, root, options) if options.command == "cleanup" else query(root, options)
 
 
 def _needs_force(options: argparse.Namespace, reason: str, advice: str) -> Result:
@@ -134,14 +138,6 @@ def _check(options: argparse.Namespace) -> None:
         raise ClientError(Exit.NO_SUCH_OBJECT, "name the ticket with --ticket")
 
 
-def run_command(cib: CibSource, options: argparse.Namespace, now: int) -> Result:
-    if options.changes:
-        return change(cib, _parsed(cib.read()), options, now)
-    if options.command == "cleanup":
-        return cleanup(cib, _parsed(cib.read()), options)
-    return query(_parsed(cib.read()), options)
-
-
 def query(root: etree._Element, options: argparse.Namespace) -> Result:
     if options.command == "get-attr":
         return get_attribute(root, options)
@@ -150,11 +146,6 @@ def query(root: etree._Element, options: argparse.Namespace) -> Result:
     if options.command == "query-xml":
         return query_xml(root, options)
     return listing(root, options)
-
-
-def _parsed(data: bytes) -> etree._Element:
-    with ClientError.wrapping(Refusal):
-        return parse(data, comments=False)
 
 
 def constraints(root: etree._Element, options: argparse.Namespace) -> Result:
@@ -253,9 +244,10 @@ def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, no
         state["last-granted"] = str(now)
         named.add("last-granted")
     if _has_state(root, options.ticket) and any(value is None for _, value in options.changes):
-        _write(cib, "replace", xml=_element(options.ticket, state))
+        write_or_fail(cib, "replace", scope="status", xml=_element(options.ticket, state))
     elif changed := {name: value for name, value in state.items() if name in named}:
-        _write(cib, "modify", xml=f"<status><tickets>{_element(options.ticket, changed)}</tickets></status>")
+        xml = f"<status><tickets>{_element(options.ticket, changed)}</tickets></status>"
+        write_or_fail(cib, "modify", scope="status", xml=xml)
     return Result()
 
 
@@ -270,7 +262,7 @@ def cleanup(cib: CibSource, root: etree._Element, options: argparse.Namespace) -
         )  # fmt: skip
     if not _has_state(root, options.ticket):
         return Result()
-    _write(cib, "delete", xml=f"<ticket_state id={quoteattr(options.ticket)}/>")
+    write_or_fail(cib, "delete", scope="status", xml=f"<ticket_state id={quoteattr(options.ticket)}/>")
     return Result([f"Deleted the state of ticket {options.ticket}"])
 
 
@@ -281,9 +273,3 @@ def _has_state(root: etree._Element, ticket: str) -> bool:
 def _element(ticket: str, state: dict[str, str]) -> str:
     attributes = "".join(f" {name}={quoteattr(value)}" for name, value in state.items())
     return f"<ticket_state id={quoteattr(ticket)}{attributes}/>"
-
-
-def _write(cib: CibSource, operation: Operation, *, xml: str) -> None:
-    written = cib.write(operation, scope="status", xml=xml, allow_create=operation == "modify")
-    if written.outcome != "committed":
-        raise ClientError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")

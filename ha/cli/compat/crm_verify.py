@@ -9,6 +9,7 @@ import time
 from collections.abc import Sequence
 
 from ha.cib.language.refusal import Refusal
+from ha.cli.compat.tool_options import exit_code_of
 from ha.cli.option_syntax import Parser
 from ha.cli.render.result import add_output_options, add_version, emit
 from ha.client.errors import SourceError
@@ -29,7 +30,7 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("-?", "--help-all", "--help-data", "--help-additional", "--help-output", action="help",
                    help=argparse.SUPPRESS)  # fmt: skip
     add_version(p)
-    p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
+    p.add_root()
     source = p.add_argument_group("the CIB to check (if several are given, the first in this list)")
     source.add_argument("-L", "--live-check", action="store_true", help="the CIB of the running cluster")
     source.add_argument("-x", "--xml-file", metavar="FILE", help='"-" is standard input')
@@ -75,12 +76,10 @@ def check(options: argparse.Namespace) -> tuple[int, list[str], Findings]:
         if options.save_xml:
             with open(options.save_xml, "wb") as file:
                 file.write(data)
-    except SourceError as error:
+    except (SourceError, RootError) as error:
         if isinstance(error.__cause__, Refusal):  # The input was read, and its encoding or compression is invalid.
             return Exit.CONFIGURATION, [], Findings(errors=[str(error)])
-        return error.code, [str(error)], Findings()
-    except RootError as error:
-        return Exit.USAGE, [str(error)], Findings()
+        return exit_code_of(error), [str(error)], Findings()
     except OSError as error:
         return Exit.CANNOT_CREATE, [f"{error.filename}: {error.strerror}"], Findings()
     return (Exit.CONFIGURATION if found.errors else Exit.OK), [], found

@@ -14,16 +14,17 @@ from lxml import etree
 
 from ha import __version__
 from ha.cib.language.node_names import node_key
-from ha.cli.compat.tool_options import HIDDEN, ToolParser, tool_main
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of, tool_main
 from ha.cli.render.result import Item, emit
-from ha.client.errors import SourceError
+from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import open_cib
 from ha.client.source.durations import MAX_SECONDS, DurationError, parse_duration
 from ha.client.source.nodes import guest_nodes, node_entries, remote_nodes
+from ha.client.source.workers import connected
 from ha.crm.msg import GetState, State
 from ha.escaping import printable
-from ha.ipc.client import Connection, NotConnected, TimedOut
+from ha.ipc.client import NotConnected
 from ha.rmd.msg import GetWorkers, Workers
 from ha.root import Root, RootError
 
@@ -58,17 +59,9 @@ def parser() -> argparse.ArgumentParser:
 def main(options: argparse.Namespace) -> int:
     try:
         lines, items = _report(Root.choose(options.root), options)
-    except SourceError as error:
-        code, text = error.code, str(error)
-    except RootError as error:
-        code, text = Exit.USAGE, str(error)
-    except TimedOut as error:
-        code, text = Exit.TIMEOUT, str(error)
-    except NotConnected as error:
-        code, text = Exit.NOT_CONNECTED, str(error)
-    else:
-        return emit(options, options.request, lines if options.output_as == "text" else [], items)
-    return emit(options, options.request, [], code=code, errors=[text])
+    except (ClientError, RootError) as error:
+        return emit(options, options.request, [], code=exit_code_of(error), errors=[str(error)])
+    return emit(options, options.request, lines, items)
 
 
 def _report(root: Root, options: argparse.Namespace) -> Report:
@@ -103,11 +96,11 @@ def _dc(root: Root, timeout_ms: int, quiet: bool) -> Report:
 
 
 def _ask_state(root: Root, node: str, timeout_ms: int) -> State:
-    with Connection.open(root, "crmd", program=PROGRAM) as crmd:
+    with connected(root, "crmd", PROGRAM) as crmd:
         answer = crmd.ask(GetState(request_id=crmd.new_request_id(), node=node), timeout_ms)
-    if not isinstance(answer, State):
-        raise NotConnected(f"unexpected reply {type(answer).__name__} from crmd: it may belong to another release")
-    return answer
+        if not isinstance(answer, State):
+            raise NotConnected(f"unexpected reply {type(answer).__name__} from crmd: it may belong to another release")
+        return answer
 
 
 def _nodes(root: Root, options: argparse.Namespace) -> Report:
@@ -132,7 +125,7 @@ def _nodes(root: Root, options: argparse.Namespace) -> Report:
 
 
 def _running(root: Root, timeout_ms: int, quiet: bool) -> Report:
-    with Connection.open(root, "rmd", program=PROGRAM) as rmd:
+    with connected(root, "rmd", PROGRAM) as rmd:
         answer = rmd.ask(GetWorkers(), timeout_ms)
     workers = answer.workers if isinstance(answer, Workers) else []
     down = [
@@ -148,8 +141,6 @@ def _running(root: Root, timeout_ms: int, quiet: bool) -> Report:
 
 def _timeout_ms(text: str) -> int:
     """Parse --timeout. As in Pacemaker, a number without a unit is in seconds, and 0 means no limit."""
-    try:
+    with SourceError.wrapping(DurationError, Exit.USAGE, f"invalid --timeout {text!r}: "):
         seconds = min(int(text), MAX_SECONDS) if text.isdecimal() and len(text) < 10 else parse_duration(text)
-    except DurationError as error:
-        raise SourceError(Exit.USAGE, f"invalid --timeout {text!r}: {error}") from error
     return round((seconds or MAX_SECONDS) * 1000)

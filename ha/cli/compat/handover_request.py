@@ -13,7 +13,6 @@ from ha.root import Root, RootError
 
 WHAT = ("all", "local", "foreign", "failback")
 TIMEOUT_MS = 5_000
-REFUSED = Exit.ERROR
 
 
 def request_parser(program: str, description: str) -> argparse.ArgumentParser:
@@ -53,4 +52,4 @@ def _ask(program: str, options: argparse.Namespace) -> tuple[int, str]:
     except NotConnected as error:
         return Exit.NOT_CONNECTED, str(error)
     assert isinstance(answer, Answer), answer
-    return (Exit.OK if answer.accepted else REFUSED), answer.text
+    return (Exit.OK if answer.accepted else Exit.ERROR), answer.text

@@ -15,7 +15,7 @@ from lxml import etree
 from ha import __version__
 from ha.cib.model.document import FEATURE_SET
 from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION, FEATURES
-from ha.cli.compat.tool_options import ToolParser, tool_main
+from ha.cli.compat.tool_options import ToolParser, exit_code_of, tool_main
 from ha.cli.render.result import emit
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
@@ -32,7 +32,7 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("-$", "--version", action="store_true", help="print the compatible Pacemaker version")
     p.add_argument("-F", "--features", action="store_true", help="print the version and the supported features")
     p.add_argument("-S", "--shutdown", action="store_true", help="shut down the cluster manager on this node cleanly")
-    p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
+    p.add_root()
     p.add_argument("-V", "--verbose", action="count", default=0)
     for short, name in (("-f", "foreground"), ("-s", "standby")):
         p.add_argument(short, f"--{name}", action="store_true", help=argparse.SUPPRESS)
@@ -61,8 +61,6 @@ def main(options: argparse.Namespace) -> int:
 
 def features(options: argparse.Namespace, build: str) -> int:
     lines = [f"Pacemaker {COMPATIBLE_VERSION} (Build: {build})", f" Supporting v{FEATURE_SET}: {' '.join(FEATURES)}"]
-    if options.output_as != "xml":
-        return emit(options, options.request, lines)
     element = etree.Element("pacemakerd", version=COMPATIBLE_VERSION, build=build, feature_set=FEATURE_SET)
     listed = etree.SubElement(element, "features")
     for feature in FEATURES:
@@ -78,10 +76,8 @@ def shutdown(options: argparse.Namespace) -> int:
         if pid is None:
             raise ProcessLookupError
         os.kill(pid, signal.SIGTERM)
-    except SourceError as error:
-        code, text = error.code, str(error)
-    except RootError as error:
-        code, text = Exit.USAGE, str(error)
+    except (SourceError, RootError) as error:
+        code, text = exit_code_of(error), str(error)
     except ProcessLookupError:
         code, text = Exit.NOT_CONNECTED, "Heartbeat is not running on this node"
     except PermissionError:

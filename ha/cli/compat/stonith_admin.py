@@ -23,10 +23,10 @@ from lxml import etree
 from ha import __version__
 from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import as_xml
-from ha.cli.compat.tool_options import ToolParser, duration_or_none
+from ha.cli.compat.tool_options import ToolParser, duration_or_none, exit_code_of
 from ha.cli.render.xml_result import XmlResult
 from ha.client.errors import ClientError
-from ha.client.exit_codes import Exit, words
+from ha.client.exit_codes import Exit
 from ha.client.fence_state.history import append_events, moment
 from ha.client.fencing.requests import confirm, fence, history
 from ha.client.source.cib import open_cib
@@ -169,12 +169,10 @@ def _run(options: argparse.Namespace, argv: Sequence[str] | None) -> int:
     code, error = 0, ""
     try:
         code = _Command(options, Root.choose(options.root), result).run()
-    except ClientError as refusal:
-        code, error = refusal.code, str(refusal)
-    except RootError as problem:
-        code, error = Exit.USAGE, str(problem)
+    except (ClientError, RootError) as refusal:
+        code, error = exit_code_of(refusal), str(refusal)
     if result is not None:
-        print(result.finish(code, words(code), [error] if error else []), end="")
+        print(result.finish(code, [error] if error else []), end="")
     elif error:
         print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
     return code
@@ -183,20 +181,20 @@ def _run(options: argparse.Namespace, argv: Sequence[str] | None) -> int:
 class _Command:
     """One run of stonith_admin. With XML output, `xml` is the element that collects the result."""
 
-    def __init__(self, options: argparse.Namespace, root: Root, xml: object) -> None:
+    def __init__(self, options: argparse.Namespace, root: Root, xml: XmlResult | None) -> None:
         self.options = options
         self.root = root
         self.program: str = options.tag or PROGRAM
-        self.xml = xml if isinstance(xml, XmlResult) else None
+        self.xml = xml
 
     def run(self) -> int:
         options = self.options
-        for name in ("fence", "reboot", "unfence"):
-            target = getattr(options, name)
-            if target is not None:
-                return self._fence(self._node(target), ACTIONS[name])
+        for name, action in ACTIONS.items():
+            if (target := getattr(options, name)) is not None:
+                return self._fence(self._node(target), action)
         if options.confirm is not None:
-            return self._confirm(self._node(options.confirm))
+            confirm(self.root, self._node(options.confirm), timeout_ms=options.timeout * 1000, program=self.program)
+            return Exit.OK
         if options.list_registered:
             return self._list(None)
         if options.list is not None:
@@ -250,10 +248,6 @@ class _Command:
             for event in self._events(target)
         )
 
-    def _confirm(self, target: str) -> int:
-        confirm(self.root, target, timeout_ms=self.options.timeout * 1000, program=self.program)
-        return Exit.OK
-
     # Devices ---------------------------------------------------------------------------------------------------------
 
     def _list(self, target: str | None) -> int:
@@ -272,12 +266,9 @@ class _Command:
 
         if device not in known(""):
             raise ClientError(Exit.NO_SUCH_OBJECT, f"fence device {device} not found")
-        nodes = [node.node for node in self._status().nodes]
+        nodes = [node.node for node in self._ask(FencingStatus, lambda n: GetFencingStatus(request_id=n)).nodes]
         self._print_list([node for node in nodes if device in known(node)], "fence target", "Fence Targets")
         return Exit.OK
-
-    def _status(self) -> FencingStatus:
-        return self._ask(FencingStatus, lambda number: GetFencingStatus(request_id=number))
 
     def _query(self, device: str) -> int:
         """Monitor a fence device from this node. Raises ClientError if that fails or times out."""
@@ -402,7 +393,8 @@ class _Command:
             self.print_line(printable(_sentence(event)))
         self.print_line(f"{len(events) or 'No'} event{'' if len(events) == 1 else 's'} found")
         if self.xml is not None:
-            _events_as_xml(self.xml.root, events)
+            listed = etree.SubElement(self.xml.root, "list", {"name": "Fencing history", "count": str(len(events))})
+            append_events(listed, events)
         return Exit.OK
 
     def _last(self, target: str) -> int:
@@ -434,35 +426,19 @@ class _Command:
 
 
 def _sentence(event: FenceEvent) -> str:
-    whom = f"node {event.target} on behalf of {event.client} from {event.origin}"
-    match event.state:
-        case "pending":
-            return f"{event.executor or event.origin} wishes to {ACTION_VERBS[event.action]} {whom}"
-        case "success":
-            by = f" (device {event.device})" if event.device else ""
-            return f"{event.executor} was able to {ACTION_VERBS[event.action]} {whom} at {moment(event.at_s)}{by}"
-        case "failed":
-            return (
-                f"{event.origin} failed to {ACTION_VERBS[event.action]} {whom} at {moment(event.at_s)}: {event.reason}"
-            )
+    what = f"{ACTION_VERBS[event.action]} node {event.target} on behalf of {event.client} from {event.origin}"
+    if event.state == "pending":
+        return f"{event.executor or event.origin} wishes to {what}"
+    if event.state == "failed":
+        return f"{event.origin} failed to {what} at {moment(event.at_s)}: {event.reason}"
+    by = f" (device {event.device})" if event.device else ""
+    return f"{event.executor} was able to {what} at {moment(event.at_s)}{by}"
 
 
-def _events_as_xml(root: object, events: Sequence[FenceEvent]) -> None:
-    assert isinstance(root, etree._Element)
-    listed = etree.SubElement(root, "list", {"name": "Fencing history", "count": str(len(events))})
-    append_events(listed, events)
-
-
-def _validation(root: object, agent: str, valid: bool, done: object) -> None:
-    assert isinstance(root, etree._Element)
-    assert isinstance(done, subprocess.CompletedProcess)
+def _validation(root: etree._Element, agent: str, valid: bool, done: CompletedProcess[str]) -> None:
     element = etree.SubElement(root, "validate", {"agent": agent, "valid": "true" if valid else "false"})
     command = etree.SubElement(element, "command", {"code": str(done.returncode)})
     for source, text in (("stdout", done.stdout), ("stderr", done.stderr)):
         if text:
             clean = "".join(c if c.isprintable() or c in "\n\t" else "?" for c in text)
             etree.SubElement(command, "output", {"source": source}).text = clean
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -41,9 +41,6 @@ class ToolParser(Parser):
         more.setdefault("nargs", None if "metavar" in more else 0)
         self.add_argument(*spellings, action=_Command, dest=command, default=argparse.SUPPRESS, **more)
 
-    def add_root(self) -> None:
-        self.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
-
     def add_output(self) -> None:
         """Add --output-as and --output-to. The hidden switches change nothing in the output of the small tools."""
         self.add_argument("--output-as", choices=("text", "xml", "none"), default="text", help="default: text")
@@ -59,10 +56,8 @@ class ToolParser(Parser):
             return code
         try:
             result = work(options)
-        except ClientError as error:
-            result = Result(code=error.code, errors=[printable(str(error))])
-        except RootError as error:
-            result = Result(code=Exit.USAGE, errors=[printable(str(error))])
+        except (ClientError, RootError) as error:
+            result = Result(code=exit_code_of(error), errors=[printable(str(error))])
         return emit(options, self._request, *result)
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
@@ -105,6 +100,11 @@ def _parse_and_call(
         return Exit.USAGE if ended.code and not isinstance(parser, ToolParser) else int(ended.code or Exit.OK)
     options.request = [parser.prog, *(sys.argv[1:] if argv is None else argv)]
     return work(options)
+
+
+def exit_code_of(error: ClientError | RootError) -> int:
+    """Return the exit code for an error. An invalid root directory is bad usage."""
+    return error.code if isinstance(error, ClientError) else Exit.USAGE
 
 
 def duration_or_none(text: str) -> float | None:

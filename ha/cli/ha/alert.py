@@ -8,7 +8,7 @@ import sys
 import click
 
 from ha.cli.ha.changing import carry_out, deleted
-from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, key_values, output_option, root_option
+from ha.cli.ha.conventions import Mode, Verbs, changing_verb, examples, key_values, reading_verb
 from ha.cli.render import terminal
 from ha.client.alerts import configuration
 from ha.client.alerts.sample import Sample, send_samples
@@ -35,8 +35,7 @@ def alert() -> None:
 @click.option("--path", metavar="FILE", help="Call this agent, written as for Pacemaker, for every event.")
 @click.option("--recipient", multiple=True, metavar="VALUE", help="A recipient for --path. May be repeated.")
 @click.option("--meta", multiple=True, metavar="KEY=VALUE", help="A meta attribute, such as timeout=10s.")
-@change_options
-@root_option
+@changing_verb
 def add(
     name: str, params: tuple[str, ...], mail: tuple[str, ...], webhook: tuple[str, ...], path: str | None,
     recipient: tuple[str, ...], meta: tuple[str, ...], mode: Mode, root: Root,
@@ -60,8 +59,7 @@ def add(
 
 
 @alert.command(name="list", epilog=examples("ha alert list"))
-@output_option
-@root_option
+@reading_verb
 def list_alerts(as_json: bool, root: Root) -> None:
     """List the alerts and their recipients, without secrets."""
     found = configuration.configured(root)
@@ -71,8 +69,7 @@ def list_alerts(as_json: bool, root: Root) -> None:
 
 @alert.command(epilog=examples("ha alert delete pager"))
 @click.argument("names", metavar="NAME...", nargs=-1, required=True)
-@change_options
-@root_option
+@changing_verb
 def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
     """Delete alerts."""
     proposal = configuration.delete(root, names)
@@ -82,8 +79,7 @@ def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
 @alert.command(name="test", epilog=examples("ha alert test", "ha alert test team"))
 @click.argument("names", metavar="[NAME]...", nargs=-1)
 @click.option("--dry-run", is_flag=True, help="List the recipients and send nothing.")
-@output_option
-@root_option
+@reading_verb
 def send_test(names: tuple[str, ...], dry_run: bool, as_json: bool, root: Root) -> None:
     """Send a sample through these alerts, or through all.
 

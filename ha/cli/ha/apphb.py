@@ -19,7 +19,7 @@ from ha.apphbd.client import Application, Refused
 from ha.apphbd.model.applications import MAX_MS
 from ha.apphbd.msg import ClientEvent, ClientLine, Clients, GetClients, Subscribe
 from ha.apphbd.relay import LAST_LINE, Outcome, Relay
-from ha.cli.ha.conventions import examples
+from ha.cli.ha.conventions import ROOT_HELP, examples
 from ha.cli.render import json_answer, terminal
 from ha.client.exit_codes import Exit
 from ha.ipc.client import Connection, NotConnected, TimedOut
@@ -48,9 +48,7 @@ MEANINGS = {
     "HBUNREG": "ended its watch",
 }
 
-root_option = click.option(
-    "--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own)."
-)
+root_option = click.option("--root", "prefix", help=ROOT_HELP)
 output_option = click.option("--output-as", type=click.Choice(["text", "json"]), default="text", show_default=True)
 
 

@@ -62,8 +62,7 @@ def write(
             applied = configuration.apply(root, plan, timeout_s=mode.timeout_s)
         record_written()
         terminal.line(f"Applied as revision {applied.revision}.")
-        for warning in applied.warnings:
-            terminal.warn(warning)
+        terminal.warn(*applied.warnings)
         return plan
 
     def unless_reviewed() -> Plan:

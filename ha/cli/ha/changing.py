@@ -31,8 +31,7 @@ def carry_out(root: Root, proposal: Proposal, mode: Mode, done: str, *, unchange
 
     The message `done` is printed after the write, or `unchanged` if there was nothing to write.
     """
-    for warning in proposal.warnings:
-        terminal.warn(warning)
+    terminal.warn(*proposal.warnings)
     if mode.dry_run:
         show_plan(proposal)
         return
@@ -123,8 +122,7 @@ def show_result(result: Result, *, has_waited: bool = True) -> None:
     if result.stopped:
         names = enumerate_names(result.stopped)
         terminal.warn(f"not running: {names}; for the reason, run: ha explain {result.stopped[0]}")
-    for note in result.notes[:MAX_LISTED]:
-        terminal.warn(note)
+    terminal.warn(*result.notes[:MAX_LISTED])
     if result.failures:
         raise ClientError(Exit.ERROR, "\n".join(result.failures)).quoting(result.remedies)
 

@@ -12,7 +12,7 @@ import click
 from lxml.etree import _Element as Element
 
 from ha.cli.ha import applying
-from ha.cli.ha.conventions import Mode, change_options, examples, root_option
+from ha.cli.ha.conventions import Mode, changing_verb, examples
 from ha.cli.render import json_answer, terminal
 from ha.client import changes, configuration
 from ha.client.errors import ClientError
@@ -26,8 +26,7 @@ from ha.root import Root
 
 @click.command(epilog=examples("ha config edit", "EDITOR=nano ha config edit"))
 @applying.yes_option
-@change_options
-@root_option
+@changing_verb
 def edit(root: Root, yes: bool, mode: Mode) -> None:
     """Edit the configuration as YAML in $VISUAL or $EDITOR, then apply it as 'ha apply' does.
 
@@ -75,8 +74,7 @@ def _edited_plan(root: Root, cib: Element, file: Path, exported: bytes) -> Plan 
         else:
             if proposal.plan.configuration != changes.configuration_digest(cib):
                 raise ClientError(Exit.OLD, "the configuration was changed while you were editing; nothing was written")
-            for warning in (*proposal.warnings, *_removed_sections(exported, form)):
-                terminal.warn(warning)
+            terminal.warn(*proposal.warnings, *_removed_sections(exported, form))
             return proposal.plan
 
 

@@ -9,7 +9,7 @@ from datetime import datetime
 import click
 
 from ha.cli.ha import applying
-from ha.cli.ha.conventions import Mode, change_options, examples, output_option, root_option
+from ha.cli.ha.conventions import Mode, changing_verb, examples, reading_verb
 from ha.cli.render import terminal
 from ha.cli.render.plan import SIGNS, show_differences
 from ha.cli.render.terminal import Styled
@@ -22,18 +22,14 @@ MAX_NAMED = 3
 
 @click.command(epilog=examples("ha config history"))
 @click.option("--all", "everything", is_flag=True, help=f"List all that are stored, not only the last {DEFAULT_LIMIT}.")
-@output_option
-@root_option
+@reading_verb
 def history(root: Root, everything: bool, as_json: bool) -> None:
     """List earlier configurations: who changed what, and when.
 
     A configuration's number is the same on every node and never changes. Each node keeps the last 100.
     """
     revisions = stored.revisions(root, None if everything else DEFAULT_LIMIT)[::-1]
-    if as_json:
-        terminal.print_json({"configurations": revisions})
-    else:
-        terminal.table(("N", "When", "Who", "Changes"), map(_row, revisions))
+    terminal.listing(as_json, "configurations", revisions, ("N", "When", "Who", "Changes"), map(_row, revisions), "")
 
 
 def _row(revision: stored.Revision) -> list[terminal.Cell]:
@@ -50,8 +46,7 @@ def _row(revision: stored.Revision) -> list[terminal.Cell]:
 @click.command(epilog=examples("ha config diff 12", "ha config diff 12 15"))
 @click.argument("old", metavar="N")
 @click.argument("new", metavar="[M]", required=False)
-@output_option
-@root_option
+@reading_verb
 def diff(root: Root, old: str, new: str | None, as_json: bool) -> None:
     """Show what has changed from configuration N to M, or to the current one."""
     differences = stored.diff(root, old, new)
@@ -66,8 +61,7 @@ def diff(root: Root, old: str, new: str | None, as_json: bool) -> None:
 @click.command(epilog=examples("ha config restore 12 --dry-run", "ha config restore 12"))
 @click.argument("number", metavar="N")
 @applying.yes_option
-@change_options
-@root_option
+@changing_verb
 def restore(root: Root, number: str, yes: bool, mode: Mode) -> None:
     """Return to configuration N of 'ha config history'.
 

@@ -9,7 +9,7 @@ import click
 
 from ha.cli.ha.changing import carry_out, deleted
 from ha.cli.ha.command_line import UsageError
-from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, is_given, output_option, root_option
+from ha.cli.ha.conventions import Mode, Verbs, changing_verb, examples, is_given, reading_verb
 from ha.cli.render import terminal
 from ha.client import constraints
 from ha.client.proposals import Proposal
@@ -38,8 +38,7 @@ def constraint() -> None:
 @_score
 @_role
 @_id
-@change_options
-@root_option
+@changing_verb
 def location(
     resource: str, node: str, operand: str | None, score: str, role: str | None, id: str | None, mode: Mode, root: Root
 ) -> None:
@@ -57,8 +56,7 @@ def location(
 @_role
 @click.option("--with-role", type=_ROLES, help="Follow only this role of OTHER.")
 @_id
-@change_options
-@root_option
+@changing_verb
 def colocation(
     words: tuple[str, ...], score: str, role: str | None, with_role: str | None, id: str | None, mode: Mode, root: Root
 ) -> None:
@@ -83,8 +81,7 @@ def colocation(
 @click.option("--kind", type=click.Choice(["Mandatory", "Optional", "Serialize"], case_sensitive=False),
               help="Optional orders the actions only if both happen anyway.")  # fmt: skip
 @_id
-@change_options
-@root_option
+@changing_verb
 def order(
     words: tuple[str, ...], first_action: str | None, then_action: str | None, kind: str | None, id: str | None,
     mode: Mode, root: Root,
@@ -121,8 +118,7 @@ def _add(root: Root, proposal: Proposal, mode: Mode) -> None:
 
 @constraint.command(name="list", epilog=examples("ha constraint list", "ha constraint list web"))
 @click.argument("resource", required=False)
-@output_option
-@root_option
+@reading_verb
 def list_constraints(resource: str | None, as_json: bool, root: Root) -> None:
     """List all constraints, or those of RESOURCE."""
     found = constraints.configured(root, resource)
@@ -133,8 +129,7 @@ def list_constraints(resource: str | None, as_json: bool, root: Root) -> None:
 
 @constraint.command(epilog=examples("ha constraint delete cli-prefer-web"))
 @click.argument("ids", metavar="ID...", nargs=-1, required=True)
-@change_options
-@root_option
+@changing_verb
 def delete(ids: tuple[str, ...], mode: Mode, root: Root) -> None:
     """Delete constraints.
 

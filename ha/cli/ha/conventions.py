@@ -17,6 +17,7 @@ from ha.client.source.durations import DurationError, parse_duration
 from ha.root import Root
 
 DEFAULT_TIMEOUT = "5min"
+ROOT_HELP = "The node's root directory (default: HA_ROOT, else this machine's own)."
 OUTPUT_HELP = "Print text for people, or JSON for programs."
 
 Command = Callable[..., Any]
@@ -65,8 +66,7 @@ def root_option(command: Command) -> Command:
     def with_root(*arguments: object, prefix: str | None, **options: object) -> object:
         return command(*arguments, root=Root.choose(prefix), **options)
 
-    text = "The node's root directory (default: HA_ROOT, else this machine's own)."
-    return click.option("--root", "prefix", metavar="DIR", help=text)(with_root)
+    return click.option("--root", "prefix", metavar="DIR", help=ROOT_HELP)(with_root)
 
 
 def output_option(command: Command) -> Command:
@@ -93,6 +93,16 @@ def change_options(command: Command) -> Command:
     ):  # fmt: skip
         decorated = option(decorated)
     return decorated
+
+
+def changing_verb(command: Command) -> Command:
+    """Add the options of a verb that changes the cluster: `change_options` and `root_option`."""
+    return change_options(root_option(command))
+
+
+def reading_verb(command: Command) -> Command:
+    """Add the options of a verb that shows something: `output_option` and `root_option`."""
+    return output_option(root_option(command))
 
 
 def is_given(name: str) -> bool:

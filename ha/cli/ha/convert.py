@@ -246,4 +246,4 @@ def _emit(form: str, made: Conversion | None, code: int, problems: tuple[str, ..
         attributes |= {"advice": as_xml(remark.advice)} if remark.advice else {}
         attributes |= {"source": as_xml(remark.source)} if remark.source else {}
         etree.SubElement(result_xml.root, "remark", attributes)
-    click.echo(result_xml.finish(code, words(code), problems), nl=False)
+    click.echo(result_xml.finish(code, problems), nl=False)

@@ -7,7 +7,7 @@ import gc
 
 import click
 
-from ha.cli.ha.conventions import examples, output_option, root_option
+from ha.cli.ha.conventions import examples, reading_verb
 from ha.cli.render.explanation import explanation_lines
 from ha.cli.render.screen import standard_output
 from ha.cli.render.terminal import print_json, progress
@@ -19,8 +19,7 @@ from ha.root import Root
 @click.command(epilog=examples("ha explain web", "ha explain web --node n2"))
 @click.argument("resource")
 @click.option("--node", metavar="NODE", help="Show the scores and changes for this node only.")
-@output_option
-@root_option
+@reading_verb
 def explain(root: Root, resource: str, node: str | None, as_json: bool) -> None:
     """Explain why RESOURCE runs where it does, or not at all, and show the remedy.
 

@@ -15,10 +15,11 @@ from ha.cli.ha.changing import WAITING, carry_out, deleted, show_result, waiting
 from ha.cli.ha.conventions import (
     Mode,
     Verbs,
-    change_options,
+    changing_verb,
     examples,
     key_values,
     output_option,
+    reading_verb,
     root_option,
     warn_of_change_options,
 )
@@ -26,7 +27,7 @@ from ha.cli.render import fencing as report
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Style, Styled
 from ha.client.errors import ClientError
-from ha.client.exit_codes import Exit, words
+from ha.client.exit_codes import Exit
 from ha.client.fence_state import arming
 from ha.client.fencing import by_hand, devices, requests
 from ha.client.proposals import Proposer, commit, enumerate_names
@@ -85,8 +86,7 @@ def _survivals(root: Root) -> Sequence[Survival]:
 @click.argument("parameters", metavar="[KEY=VALUE]...", nargs=-1)
 @click.option("--monitor", metavar="TIME", help="The monitor's interval.")
 @click.option("--meta", metavar="KEY=VALUE", multiple=True, help="Set a meta attribute. May be repeated.")
-@change_options
-@root_option
+@changing_verb
 def add(
     name: str, agent: str, parameters: tuple[str, ...], monitor: str | None, meta: tuple[str, ...], mode: Mode,
     root: Root,
@@ -102,8 +102,7 @@ def add(
 
 @fencing.command(epilog=examples("ha fencing delete ipmi-n1"))
 @click.argument("names", metavar="NAME...", nargs=-1, required=True)
-@change_options
-@root_option
+@changing_verb
 def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
     """Delete fence devices, with the levels that use them."""
     proposal = devices.delete(root, names)
@@ -119,8 +118,7 @@ def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
 @click.argument("names", metavar="[DEVICE]...", nargs=-1)
 @click.option("--delete", "is_deletion", is_flag=True, help="Delete this level of NODE, or all its levels.")
 @output_option
-@change_options
-@root_option
+@changing_verb
 def level(
     node: str | None, index: int | None, names: tuple[str, ...], is_deletion: bool, as_json: bool, mode: Mode,
     root: Root,
@@ -167,8 +165,7 @@ def drill(device: str, timeout: str, form: str, root: Root) -> None:
 @click.argument("node")
 @click.option("--action", type=click.Choice(["reboot", "off"]),
               help="What the device does (default: the option stonith-action).")  # fmt: skip
-@change_options
-@root_option
+@changing_verb
 def fence(node: str, action: Literal["reboot", "off"] | None, mode: Mode, root: Root) -> None:
     """Fence NODE now: it loses its power without a shutdown.
 
@@ -193,8 +190,7 @@ def fence(node: str, action: Literal["reboot", "off"] | None, mode: Mode, root: 
 
 @fencing.command(epilog=examples("ha fencing confirm n2"))
 @click.argument("node")
-@change_options
-@root_option
+@changing_verb
 def confirm(node: str, mode: Mode, root: Root) -> None:
     """Tell the cluster that NODE is powered off.
 
@@ -231,8 +227,7 @@ def _show_recovery(target: by_hand.Target) -> None:
 
 @fencing.command(epilog=examples("ha fencing history", "ha fencing history n2 --output-as json"))
 @click.argument("node", default="")
-@output_option
-@root_option
+@reading_verb
 def history(node: str, as_json: bool, root: Root) -> None:
     """Show the fencing of NODE, or of all nodes, oldest first."""
     events = by_hand.history(root, node)
@@ -250,8 +245,7 @@ def _history_row(event: FenceEvent) -> tuple[str | Styled, ...]:
 
 @fencing.command(epilog=examples("ha fencing disarm --for 30min"))
 @click.option("--for", "duration", required=True, metavar="TIME", help="How long, such as 30min; at most a day.")
-@change_options
-@root_option
+@changing_verb
 def disarm(duration: str, mode: Mode, root: Root) -> None:
     """Suspend automatic fencing on all nodes for some time.
 
@@ -270,8 +264,7 @@ def disarm(duration: str, mode: Mode, root: Root) -> None:
 
 
 @fencing.command(epilog=examples("ha fencing arm"))
-@change_options
-@root_option
+@changing_verb
 def arm(mode: Mode, root: Root) -> None:
     """Resume automatic fencing.
 
@@ -301,7 +294,7 @@ def _finish(answer: FencingStatus, form: str, device: str = "", survivals: Seque
     if form == "json":
         json_answer.set_document(report.as_json(shown, survivals))
     elif form == "xml":
-        click.echo(report.result_as_xml(shown, [PROGRAM, *sys.argv[2:]], code, words(code)), nl=False)
+        click.echo(report.result_as_xml(shown, [PROGRAM, *sys.argv[2:]], code), nl=False)
     else:
         report.show(shown, time.time(), survivals)
     raise SystemExit(code)

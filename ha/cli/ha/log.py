@@ -74,8 +74,7 @@ def _print(lines: Sequence[LogLine], logs: client.Logs, *, as_json: bool) -> Non
         level = terminal.Styled(line.level, _STYLES.get(line.level, "plain"))
         source = f" {line.node} {line.module}[{line.pid}]: "
         terminal.line(terminal.Styled(stamp(line.at_ms), "dim"), source, level, f": {line.text}")
-    for problem in (*logs.unreadable, *logs.unasked):
-        terminal.warn(problem)
+    terminal.warn(*logs.unreadable, *logs.unasked)
 
 
 def _as_builtins(line: LogLine) -> dict[str, object]:

@@ -9,7 +9,7 @@ import click
 
 from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import await_recovery, waiting, warn_of_idle_timeout
-from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, output_option, root_option
+from ha.cli.ha.conventions import Mode, Verbs, changing_verb, examples, reading_verb
 from ha.cli.render import terminal
 from ha.client import nodes
 from ha.client.fencing import membership as members
@@ -24,8 +24,7 @@ def membership() -> None:
 
 @membership.command(epilog=examples("ha membership why n2"))
 @click.argument("node")
-@output_option
-@root_option
+@reading_verb
 def why(node: str, as_json: bool, root: Root) -> None:
     """Show which members declared NODE dead, and on what evidence.
 
@@ -48,8 +47,7 @@ def why(node: str, as_json: bool, root: Root) -> None:
 
 @membership.command(name="go-on-without", epilog=examples("ha membership go-on-without n2 n3"))
 @click.argument("names", metavar="NODE...", nargs=-1, required=True)
-@change_options
-@root_option
+@changing_verb
 def go_on_without(names: tuple[str, ...], mode: Mode, root: Root) -> None:
     """Give the remaining nodes quorum, because each NODE is off and stays off.
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from ha import whole_file
-from ha.cli.ha.conventions import examples
+from ha.cli.ha.conventions import ROOT_HELP, examples
 from ha.cli.ha.failure import exit_on_error
 from ha.cli.render import json_answer, terminal
 from ha.client.errors import ClientError
@@ -22,7 +22,7 @@ FILE_MODE = 0o644
 
 
 @click.command(epilog=examples("ha metrics", "ha metrics --output-to /var/lib/prometheus/node-exporter/ha.prom"))
-@click.option("--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own).")
+@click.option("--root", "prefix", help=ROOT_HELP)
 @click.option("--output-to", "target", type=click.Path(path_type=Path, dir_okay=False), metavar="FILE",
               help="Replace FILE as a whole instead of writing to standard output: for node_exporter's textfile "
               "collector, which reads files named *.prom.")  # fmt: skip

@@ -13,12 +13,12 @@ from ha.cli.ha.command_line import UsageError
 from ha.cli.ha.conventions import (
     Mode,
     Verbs,
-    change_options,
     changed_values,
+    changing_verb,
     examples,
     is_given,
     output_option,
-    root_option,
+    reading_verb,
     warn_if_given,
     warn_of_change_options,
 )
@@ -44,8 +44,7 @@ def node() -> None:
 
 
 @node.command(name="list", epilog=examples("ha node list"))
-@output_option
-@root_option
+@reading_verb
 def list_nodes(root: Root, as_json: bool) -> None:
     """List the nodes and their votes.
 
@@ -70,8 +69,7 @@ def list_nodes(root: Root, as_json: bool) -> None:
 
 @node.command(epilog=examples("ha node standby n1", "ha node standby n1 --dry-run"))
 @_names_or_local
-@change_options
-@root_option
+@changing_verb
 def standby(names: tuple[str, ...], mode: Mode, root: Root) -> None:
     """Move all resources off a node.
 
@@ -85,8 +83,7 @@ def standby(names: tuple[str, ...], mode: Mode, root: Root) -> None:
 @node.command(epilog=examples("ha node maintenance n1"))
 @_names_or_local
 @click.option("--off", is_flag=True, help="End the maintenance, and leave a standby as it is.")
-@change_options
-@root_option
+@changing_verb
 def maintenance(names: tuple[str, ...], off: bool, mode: Mode, root: Root) -> None:
     """Leave a node's resources running, but unmanaged.
 
@@ -99,8 +96,7 @@ def maintenance(names: tuple[str, ...], off: bool, mode: Mode, root: Root) -> No
 
 @node.command(epilog=examples("ha node online n1"))
 @_names_or_local
-@change_options
-@root_option
+@changing_verb
 def online(names: tuple[str, ...], mode: Mode, root: Root) -> None:
     """End a node's standby and maintenance.
 
@@ -122,8 +118,7 @@ def _state(names: tuple[str, ...], state: str) -> str:
 @click.option("--unset", metavar="KEY", multiple=True, help="Remove this attribute.")
 @click.option("--transient", is_flag=True, help="Keep the values only until the node leaves the cluster.")
 @output_option
-@change_options
-@root_option
+@changing_verb
 def attribute(
     name: str | None, words: tuple[str, ...], unset: tuple[str, ...], transient: bool, as_json: bool, mode: Mode,
     root: Root,
@@ -167,8 +162,7 @@ def attribute(
 @click.option(
     "--force", is_flag=True, help="Add the remote node without trying it. If it is unreachable, it is fenced."
 )
-@change_options
-@root_option
+@changing_verb
 def add(
     names: tuple[str, ...], votes: int, remote: bool, force: bool, mode: Mode, root: Root, **connection: Any
 ) -> None:
@@ -209,8 +203,7 @@ def _check_options(names: tuple[str, ...], remote: bool, remote_options: dict[st
 
 @node.command(epilog=examples("ha node delete n4", "ha node delete r1"))
 @_names
-@change_options
-@root_option
+@changing_verb
 def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
     """Delete nodes, with their history and attributes.
 

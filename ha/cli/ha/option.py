@@ -82,10 +82,8 @@ def describe(name: str | None, as_json: bool) -> None:
     """Explain one option, or list all with their meaning. No cluster needs to run."""
     if name is None:
         known = list(CLUSTER_OPTIONS.values())
-        if as_json:
-            terminal.print_json({"options": known})
-        else:
-            terminal.table(("Option", "Default", "Meaning"), ((o.name, o.default, o.description) for o in known))
+        meanings = ((each.name, each.default, each.description) for each in known)
+        terminal.listing(as_json, "options", known, ("Option", "Default", "Meaning"), meanings, "")
         return
     found = options.describe(name)
     if as_json:

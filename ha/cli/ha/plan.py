@@ -11,7 +11,7 @@ import click
 from ha.cib.language.node_names import node_key
 from ha.cli.ha import applying
 from ha.cli.ha.command_line import UsageError
-from ha.cli.ha.conventions import Mode, examples, output_option, root_option, warn_if_given
+from ha.cli.ha.conventions import Mode, examples, reading_verb, root_option, warn_if_given
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.change_fields import record_plan, record_written
 from ha.cli.render.plan import show_plan
@@ -42,8 +42,7 @@ FILE = click.Path(path_type=Path)
 @click.option("--cib", "xml", type=FILE, metavar="FILE", help="The change is in this edited copy of the CIB.")
 @click.option("--save", "save", type=FILE, metavar="FILE", help="Save the plan for 'ha apply'.")
 @click.option("--all", "everything", is_flag=True, help="List everything, probes and monitors too.")
-@output_option
-@root_option
+@reading_verb
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
 def plan(
     root: Root, yaml: Path | None, edit: bool, xml: Path | None, save: Path | None, everything: bool, as_json: bool,
@@ -80,8 +79,7 @@ def plan(
             )
     if save is not None:
         made.save(save)
-    for warning in warnings:
-        terminal.warn(warning)
+    terminal.warn(*warnings)
     if as_json:
         shown = {name: getattr(made, name) for name in ("revision", "differences", "steps", "rests")}
         terminal.print_json({"changed": not made.is_empty, **shown, "warnings": warnings})
@@ -150,8 +148,7 @@ def apply(
         _store_secrets(root, content, dry_run)
     elif not isinstance(content, Plan):
         made, warnings = _plan_of_form(root, content, file, new_nodes)
-        for warning in warnings:
-            terminal.warn(warning)
+        terminal.warn(*warnings)
         applying.carry_out(root, made, mode, approved=yes, again=lambda: _plan_of_form(root, content, file).plan)
     elif content.configuration:
         made = changes.refresh(root, content)

@@ -88,8 +88,7 @@ def _read_configuration(folder: Path, count: int, file: Path) -> configuration.I
         initial = configuration.read_initial(Root(str(folder.absolute() / names[0])), file, names)
     except ClientError as error:
         raise PlaygroundError(printable_lines(str(error))) from error
-    for warning in initial.warnings:
-        terminal.warn(warning)
+    terminal.warn(*initial.warnings)
     return initial
 
 

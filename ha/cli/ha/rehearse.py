@@ -9,7 +9,7 @@ from pathlib import Path
 
 import click
 
-from ha.cli.ha.conventions import examples, output_option, root_option
+from ha.cli.ha.conventions import examples, reading_verb
 from ha.cli.render import terminal
 from ha.cli.render.rehearsal import show_rehearsal
 from ha.client import configuration
@@ -26,8 +26,7 @@ from ha.root import Root
 @click.option("--file", type=click.Path(path_type=Path), metavar="FILE", help="Rehearse this YAML or XML file.")
 @click.option("--lose", type=click.IntRange(min=1), default=1, metavar="N", help="Lose each set of up to N nodes.")
 @click.option("--all", "everything", is_flag=True, help="List every case and every resource.")
-@output_option
-@root_option
+@reading_verb
 def rehearse(root: Root, file: Path | None, lose: int, everything: bool, as_json: bool) -> None:
     """Show what the loss of each node and the failure of each resource would do. Nothing is changed.
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from ha.cli.ha.conventions import warn_if_given
+from ha.cli.ha.conventions import ROOT_HELP, warn_if_given
 from ha.cli.render import terminal
 from ha.cli.report.making import Wanted, make
 from ha.client.exit_codes import Exit
@@ -28,7 +28,7 @@ from ha.root import Root, RootError
 @click.option("--playground", type=click.Path(path_type=Path, file_okay=False), metavar="DIR",
               help="Collect from all nodes of the playground in DIR.")  # fmt: skip
 @click.option("--logs-only", is_flag=True, help="Collect only the cluster's logs, which `ha timeline` reads.")
-@click.option("--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own).")
+@click.option("--root", "prefix", help=ROOT_HELP)
 def report(
     target: str, since: str, here: bool, hosts: tuple[str, ...], given: tuple[Path, ...], playground: Path | None,
     logs_only: bool, prefix: str | None,

@@ -7,16 +7,7 @@ import click
 
 from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import carry_out, deleted, show_plan, show_result, waiting, warn_of_idle_timeout
-from ha.cli.ha.conventions import (
-    Mode,
-    Verbs,
-    change_options,
-    changed_values,
-    examples,
-    key_values,
-    output_option,
-    root_option,
-)
+from ha.cli.ha.conventions import Mode, Verbs, changed_values, changing_verb, examples, key_values, reading_verb
 from ha.cli.ha.resource_trial import try_resource
 from ha.cli.render import terminal
 from ha.cli.render.plan import MAX_LISTED
@@ -64,8 +55,7 @@ def resource() -> None:
 @_op
 @click.option("--stopped", is_flag=True, help="Do not start it. Until it is started, its failures fence no node.")
 @_meta
-@change_options
-@root_option
+@changing_verb
 def create(
     name: str, agent: str, words: tuple[str, ...], group: str | None, clone: bool, promotable: bool,
     monitor: str | None, operations: tuple[str, ...], stopped: bool, meta: tuple[str, ...], mode: Mode, root: Root,
@@ -85,8 +75,7 @@ def create(
 
 @resource.command(name="list", epilog=examples("ha resource list", "ha resource list --node n1 --output-as json"))
 @click.option("--node", metavar="NODE", help="List only the resources that are active on this node.")
-@output_option
-@root_option
+@reading_verb
 def list_resources(node: str | None, as_json: bool, root: Root) -> None:
     """List the resources, and where they run."""
     found = resources.statuses(root, node=node)
@@ -118,8 +107,7 @@ def _state(status: ResourceStatus) -> Styled:
 
 @resource.command(epilog=examples("ha resource show vip"))
 @_name
-@output_option
-@root_option
+@reading_verb
 def show(name: str, as_json: bool, root: Root) -> None:
     """Show a resource's definition, state, constraints and failures."""
     details = resources.details(root, name)
@@ -155,8 +143,7 @@ def _failures(found: list[resources.FailedOperation]) -> None:
 @click.option("--unset", metavar="KEY", multiple=True, help="Remove a parameter.")
 @click.option("--unset-meta", metavar="KEY", multiple=True, help="Remove a meta attribute.")
 @click.option("--unset-op", metavar="ACTION[.KEY]", multiple=True, help="Remove an operation, or one of its keys.")
-@change_options
-@root_option
+@changing_verb
 def set_values(
     name: str, words: tuple[str, ...], meta: tuple[str, ...], unset: tuple[str, ...], unset_meta: tuple[str, ...],
     monitor: str | None, operations: tuple[str, ...], unset_op: tuple[str, ...], mode: Mode, root: Root,
@@ -180,8 +167,7 @@ resource.add_command(try_resource)
 
 @resource.command(epilog=examples("ha resource start web"))
 @_names
-@change_options
-@root_option
+@changing_verb
 def start(names: tuple[str, ...], mode: Mode, root: Root) -> None:
     """Start resources that are stopped or were created with --stopped."""
     named = ", ".join(names)
@@ -190,8 +176,7 @@ def start(names: tuple[str, ...], mode: Mode, root: Root) -> None:
 
 @resource.command(epilog=examples("ha resource stop web", "ha resource stop db --dry-run"))
 @_names
-@change_options
-@root_option
+@changing_verb
 def stop(names: tuple[str, ...], mode: Mode, root: Root) -> None:
     """Stop resources, and keep them stopped.
 
@@ -204,8 +189,7 @@ def stop(names: tuple[str, ...], mode: Mode, root: Root) -> None:
 @resource.command(epilog=examples("ha resource restart nginx", "ha resource restart db n2"))
 @_name
 @_node
-@change_options
-@root_option
+@changing_verb
 def restart(name: str, node: str | None, mode: Mode, root: Root) -> None:
     """Stop a resource and start it again.
 
@@ -225,8 +209,7 @@ def restart(name: str, node: str | None, mode: Mode, root: Root) -> None:
 @_name
 @_node
 @_for
-@change_options
-@root_option
+@changing_verb
 def move(name: str, node: str | None, lifetime: str | None, mode: Mode, root: Root) -> None:
     """Move a resource to NODE, or away from its node.
 
@@ -242,8 +225,7 @@ def move(name: str, node: str | None, lifetime: str | None, mode: Mode, root: Ro
 @_node
 @_for
 @click.option("--promoted", is_flag=True, help="Ban only the promoted role.")
-@change_options
-@root_option
+@changing_verb
 def ban(name: str, node: str | None, lifetime: str | None, promoted: bool, mode: Mode, root: Root) -> None:
     """Keep a resource off NODE, or off its present node.
 
@@ -261,8 +243,7 @@ def _until(name: str, lifetime: str | None) -> str:
 @resource.command(epilog=examples("ha resource clear web"))
 @_name
 @_node
-@change_options
-@root_option
+@changing_verb
 def clear(name: str, node: str | None, mode: Mode, root: Root) -> None:
     """Remove a resource's moves and bans.
 
@@ -277,8 +258,7 @@ def clear(name: str, node: str | None, mode: Mode, root: Root) -> None:
 @resource.command(epilog=examples("ha resource cleanup web", "ha resource cleanup --node n1"))
 @click.argument("name", required=False)
 @click.option("--node", metavar="NODE", help="Forget only the failures on this node.")
-@change_options
-@root_option
+@changing_verb
 def cleanup(name: str | None, node: str | None, mode: Mode, root: Root) -> None:
     """Forget failures, so that the cluster tries again.
 
@@ -304,8 +284,7 @@ def cleanup(name: str | None, node: str | None, mode: Mode, root: Root) -> None:
 @click.option(
     "--abandon", is_flag=True, help="For a resource that is blocked after --stopped or a trial: do not stop it."
 )
-@change_options
-@root_option
+@changing_verb
 def delete(names: tuple[str, ...], abandon: bool, mode: Mode, root: Root) -> None:
     """Stop resources and delete them.
 

@@ -10,7 +10,7 @@ import time
 import click
 import msgspec
 
-from ha.cli.ha.conventions import examples, output_option, root_option
+from ha.cli.ha.conventions import examples, reading_verb
 from ha.cli.ha.status import show
 from ha.cli.render import json_answer
 from ha.cli.render.screen import standard_output
@@ -31,8 +31,7 @@ CLEAR_SCREEN = "\x1b[H\x1b[2J"
     help="Exit with 1 if a node is lost, a wanted resource is not running, or a problem is an error.",
 )  # fmt: skip
 @click.option("--full", is_flag=True, help="List every resource and every problem of a large cluster.")
-@output_option
-@root_option
+@reading_verb
 def status(root: Root, as_json: bool, watch: bool, check: bool, full: bool) -> None:
     """Show what runs where, what is wrong, and the remedy.
 

@@ -46,8 +46,7 @@ def timeline(
     with ClientError.wrapping(PlaygroundError, Exit.NO_INPUT):
         roots = [root] if folder is None else load(folder).roots()
     found = read_timeline(roots, ask_members=not here and folder is None, files=given, since_s=since_s)
-    for problem in found.logs.unreadable:
-        terminal.warn(problem)
+    terminal.warn(*found.logs.unreadable)
     shown = Timeline(found.incidents[-1:], found.logs) if last else found
     if as_json:
         terminal.print_json(as_document(shown))

@@ -7,7 +7,7 @@ import time
 
 import click
 
-from ha.cli.ha.conventions import Duration, Verbs, examples, output_option, root_option
+from ha.cli.ha.conventions import Duration, Verbs, examples, reading_verb, root_option
 from ha.cli.render import json_answer, terminal
 from ha.client import tokens
 from ha.client.tokens import Role
@@ -38,8 +38,7 @@ def create(name: str, role: str, expires: float | None, root: Root) -> None:
 
 
 @token.command(name="list", epilog=examples("ha web token list"))
-@output_option
-@root_option
+@reading_verb
 def list_tokens(as_json: bool, root: Root) -> None:
     """List the tokens, without their secrets."""
     found = tokens.list_tokens(root)

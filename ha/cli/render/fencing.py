@@ -138,7 +138,7 @@ def as_json(answer: FencingStatus, survivals: Sequence[Survival] = ()) -> str:
     return json.dumps(as_document(answer) | more, indent=2)
 
 
-def result_as_xml(answer: FencingStatus, request: Sequence[str], code: int, words: str) -> str:
+def result_as_xml(answer: FencingStatus, request: Sequence[str], code: int) -> str:
     result = XmlResult(request)
     attributes = {
         "enabled": yes_no(answer.enabled), "armed": yes_no(not answer.disarmed_until_s),
@@ -173,4 +173,4 @@ def result_as_xml(answer: FencingStatus, request: Sequence[str], code: int, word
         element = etree.SubElement(top, "finding", {name: value for name, value in given.items() if value})
         etree.SubElement(element, "what").text = as_xml(finding.what)
         etree.SubElement(element, "remedy").text = as_xml(finding.remedy)
-    return result.finish(code, words)
+    return result.finish(code)

@@ -22,6 +22,6 @@ def rc_in_xml(rc: int, form: ApiForm) -> str:
     return words(rc) if form.is_pacemaker_3 else RC_WORDS.get(rc, "unknown")
 
 
-def status_in_xml(status: int | None, form: ApiForm, unknown: str = "unknown") -> str:
+def status_words(status: int | None, form: ApiForm, unknown: str = "unknown") -> str:
     known = _STATUS_WORDS_3 if form.is_pacemaker_3 else STATUS_WORDS
     return unknown if status is None else known.get(status, unknown)

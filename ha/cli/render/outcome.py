@@ -47,7 +47,6 @@ def show_outcome(plan: Plan, outcome: Outcome) -> None:
         terminal.warn(f"{name} stays stopped; for the reason, run: ha explain {name}")
     if len(outcome.stopped) > MAX_LISTED:
         terminal.warn(f"{len(outcome.stopped) - MAX_LISTED} more resources stay stopped; see 'ha status'")
-    for note in outcome.notes[:MAX_LISTED]:
-        terminal.warn(note)
+    terminal.warn(*outcome.notes[:MAX_LISTED])
     if not outcome.failures:
         terminal.line(Styled("Done", "good"), f" after {outcome.seconds:.1f} s.")

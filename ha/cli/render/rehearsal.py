@@ -17,8 +17,7 @@ _SHORT_LIST = 8
 def show_rehearsal(report: Report, *, everything: bool = False) -> None:
     """Print the cases, the assumptions and the verdict."""
     limit = None if everything else _SHORT_LIST
-    for warning in report.warnings:
-        terminal.warn(warning)
+    terminal.warn(*report.warnings)
     plain = [] if everything else [case for case in report.cases if _is_plain_restart(case)]
     folded = {case.name for case in plain}
     losses = [case for case in report.cases if case.kind == "lose" and len(case.nodes) == 1]

@@ -15,7 +15,7 @@ from lxml import etree
 from ha import __version__
 from ha.cib.language.xml_text import as_xml
 from ha.cli.render.xml_result import XmlResult
-from ha.client.exit_codes import Exit, words
+from ha.client.exit_codes import Exit
 from ha.escaping import printable_lines
 
 Item = tuple[str, Mapping[str, str]] | etree._Element
@@ -74,7 +74,7 @@ def emit(
                 etree.SubElement(result.root, item[0], {name: as_xml(value) for name, value in item[1].items()})
             else:
                 result.root.append(item)
-        text = result.finish(code, words(code), errors)
+        text = result.finish(code, errors)
     else:
         for error in errors:
             print(f"{request[0]}: {printable_lines(error)}", file=sys.stderr)

@@ -70,10 +70,11 @@ def heading(text: str) -> None:
     line(Styled(text, "bold"))
 
 
-def warn(text: str) -> None:
-    """Print a warning to standard error."""
-    json_answer.add_warning(text)
-    line(Styled("warning: ", "warning"), text, err=True)
+def warn(*texts: str) -> None:
+    """Print each text as a warning to standard error."""
+    for text in texts:
+        json_answer.add_warning(text)
+        line(Styled("warning: ", "warning"), text, err=True)
 
 
 def error(program: str, text: str, code: int, remedy: str = "") -> int:

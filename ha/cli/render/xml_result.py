@@ -13,6 +13,7 @@ from lxml import etree
 
 from ha.cib.language.xml_text import as_xml
 from ha.cli.render.api_form import installed_form
+from ha.client.exit_codes import words
 
 
 class XmlResult:
@@ -22,9 +23,9 @@ class XmlResult:
         asked = as_xml(shlex.join(request))
         self.root = etree.Element("pacemaker-result", {"api-version": installed_form().version, "request": asked})
 
-    def finish(self, code: int, message: str, errors: Sequence[str] = ()) -> str:
+    def finish(self, code: int, errors: Sequence[str] = ()) -> str:
         """Append the <status> element, and return the document as text. Call this only once."""
-        status = etree.SubElement(self.root, "status", {"code": str(code), "message": message})
+        status = etree.SubElement(self.root, "status", {"code": str(code), "message": words(code)})
         if errors:
             listed = etree.SubElement(status, "errors")
             for text in errors:

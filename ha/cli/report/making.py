@@ -89,8 +89,10 @@ def _gather(roots: list[Root], wanted: Wanted, now_s: int) -> list[Evidence]:
         since_s = now_s - wanted.seconds
         evidence = [collect(root, since_s, logs_only=wanted.logs_only, more_logs=wanted.more_logs) for root in roots]
         for path in wanted.given:
-            with path.open("rb") as file:
-                evidence += _read(str(path), file.read())
+            try:
+                evidence += read_archive(io.BytesIO(path.read_bytes()))
+            except ArchiveError as error:
+                fail(f"{path}: {error}", Exit.DATA_ERROR)
         for answer in asked:
             evidence += answer.result()
     # If a node was collected twice, keep the result with more files.
@@ -124,13 +126,6 @@ def _fetch_by_ssh(host: str, seconds: int) -> list[Evidence]:
         return read_archive(io.BytesIO(done.stdout))
     except (OSError, subprocess.TimeoutExpired, ArchiveError) as error:
         return [Evidence(host.rpartition("@")[2], remarks=[f"not asked: {error}"])]
-
-
-def _read(name: str, data: bytes) -> list[Evidence]:
-    try:
-        return read_archive(io.BytesIO(data))
-    except ArchiveError as error:
-        fail(f"{name}: {error}", Exit.DATA_ERROR)
 
 
 def fail(text: str, code: int, remedy: str = "") -> NoReturn:

@@ -6,7 +6,6 @@ All functions raise ClientError.
 
 from __future__ import annotations
 
-import copy
 import time
 from collections.abc import Iterable, Mapping, Sequence
 
@@ -73,8 +72,7 @@ def delete(root: Root, names: Sequence[str]) -> Proposal:
     """Delete alerts with their recipients."""
     proposer = Proposer(root)
     require_alerts(proposer.before, names)
-    configuration = copy.deepcopy(proposer.before.find("configuration"))
-    assert configuration is not None, "an alert was found in it"
+    configuration = proposer.configuration()
     references.delete_with_references(configuration, "alerts", names)
     return proposer.propose(configuration=configuration)
 

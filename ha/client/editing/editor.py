@@ -12,7 +12,7 @@ from ha.cib.language.ids import derive_id
 from ha.cib.msg import Operation
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import CibSource
+from ha.client.source.cib import CibSource, write_or_fail
 from ha.client.source.names import unknown_name
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.document import CibError
@@ -43,10 +43,10 @@ class Editor:
     def resource(self, name: str) -> Resource:
         """Return the resource of this name. For a cloned resource, that is its first instance."""
         found = self.cluster.find(name) or next(
-            (each for each in _all(self.cluster.resources) if each.xml_id == name), None
+            (each for each in with_members(self.cluster.resources) if each.xml_id == name), None
         )
         if found is None:
-            raise unknown_name("resource", name, (each.xml_id for each in _all(self.cluster.resources)))
+            raise unknown_name("resource", name, (each.xml_id for each in with_members(self.cluster.resources)))
         return found
 
     def whole_resource(self, name: str) -> Resource:
@@ -73,12 +73,11 @@ class Editor:
 
     def write(self, operation: Operation, xml: str, *, scope: str = "", xpath: str = "") -> None:
         """Change the CIB. A "modify" creates what is missing."""
-        written = self.cib.write(operation, scope=scope, xpath=xpath, xml=xml, allow_create=operation == "modify")
-        if written.outcome != "committed":
-            raise ClientError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")
+        write_or_fail(self.cib, operation, scope=scope, xpath=xpath, xml=xml)
 
 
-def _all(resources: Iterable[Resource]) -> Iterator[Resource]:
+def with_members(resources: Iterable[Resource]) -> Iterator[Resource]:
+    """Yield each resource, and after it all that it contains."""
     for resource in resources:
         yield resource
-        yield from _all(resource.children)
+        yield from with_members(resource.children)

@@ -3,17 +3,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 from ha.cib.language.options import ClusterOptions
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import CibSource
 from ha.client.source.option_pairs import OptionPairs
-from ha.machine import Message
-
-Question = Callable[[str], Message]
-"""A function that builds a request from its request id."""
 
 OPTION = ClusterOptions.fencing_disarmed_until_s.name
 

@@ -46,22 +46,20 @@ _REQUESTS: dict[str, Message] = {
 M = TypeVar("M", bound=Message)
 
 
-def ask_all(
-    root: Root, workers: Sequence[str] = ASKED, timeout_ms: int = ANSWER_TIMEOUT_MS
-) -> dict[str, Message | None]:
+def ask_all(root: Root, workers: Sequence[str] = ASKED) -> dict[str, Message | None]:
     """Query the workers in parallel, and return the answers by worker. Workers that do not respond are left out.
 
     The answer is None for a worker that is only checked by connecting to it.
     """
     with ThreadPoolExecutor(len(workers)) as pool:
-        asked = {worker: pool.submit(_ask, root, worker, timeout_ms) for worker in workers}
+        asked = {worker: pool.submit(_ask, root, worker) for worker in workers}
     return {worker: answer for worker, (lives, answer) in ((w, f.result()) for w, f in asked.items()) if lives}
 
 
-def _ask(root: Root, worker: str, timeout_ms: int) -> tuple[bool, Message | None]:
+def _ask(root: Root, worker: str) -> tuple[bool, Message | None]:
     try:
-        with Connection.open(root, worker, program="ha", timeout_ms=timeout_ms) as link:
-            return True, link.ask(_REQUESTS[worker], timeout_ms) if worker in _REQUESTS else None
+        with Connection.open(root, worker, program="ha", timeout_ms=ANSWER_TIMEOUT_MS) as link:
+            return True, link.ask(_REQUESTS[worker], ANSWER_TIMEOUT_MS) if worker in _REQUESTS else None
     except NotConnected:
         return False, None
 

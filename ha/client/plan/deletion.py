@@ -45,7 +45,7 @@ def keep_disabled(before: Element, after: Element, running: set[str]) -> tuple[s
     resources, constraints = after.find("configuration/resources"), after.find("configuration/constraints")
     if resources is None or constraints is None:
         return ()
-    taken, surviving = _ids(after), _units(after)
+    taken, surviving = {each.get("id", "") for each in after.iterfind("configuration//*[@id]")}, _units(after)
     definitions = {each.get("id"): each for each in before.iterfind("configuration//*[@id]")}
     kept: list[Element] = []
     for original in before.iterfind("configuration/resources/*"):
@@ -75,10 +75,6 @@ def remove(cib: Element, ids: tuple[str, ...]) -> None:
 def _units(cib: Element) -> set[str]:
     sections = cib.iterfind("configuration/resources")
     return {each.get("id", "") for section in sections for each in section.iter("primitive", "bundle")}
-
-
-def _ids(cib: Element) -> set[str]:
-    return {each.get("id", "") for each in cib.iterfind("configuration//*[@id]")}
 
 
 def _disabled_copy(original: Element, surviving: set[str], definitions: dict[str | None, Element]) -> Element:

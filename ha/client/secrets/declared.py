@@ -29,7 +29,8 @@ class DeclaredSecrets:
 
         A name then counts for all resources, since groups, clones and templates pass their parameters on.
         """
-        names = {name for part in parts for done in part.iter("lrm_rsc_op") for name in _private(done)}
+        recorded = (done.get("op-secure-params", "") for part in parts for done in part.iter("lrm_rsc_op"))
+        names = {name for text in recorded for name in text.split()}
         agents = {agent for part in parts for agent in _agents(part)} if self._catalogs else set()
         for catalog in self._catalogs:
             catalog.load(agents)
@@ -43,10 +44,6 @@ class DeclaredSecrets:
 def declared_secrets(root: Root | None, *parts: Element) -> frozenset[str]:
     """Return `DeclaredSecrets.of` for a single use."""
     return DeclaredSecrets(root).of(*parts)
-
-
-def _private(done: Element) -> list[str]:
-    return done.get("op-secure-params", "").split()
 
 
 def _agents(part: Element) -> Iterator[Agent]:

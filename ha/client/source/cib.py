@@ -197,6 +197,13 @@ class LiveCib:
         return self._link
 
 
+def write_or_fail(cib: CibSource, operation: Operation, *, scope: str = "", xpath: str = "", xml: str = "") -> None:
+    """Change the CIB, and raise SourceError unless that is committed. A "modify" creates what is missing."""
+    written = cib.write(operation, scope=scope, xpath=xpath, xml=xml, allow_create=operation == "modify")
+    if written.outcome != "committed":
+        raise SourceError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")
+
+
 def part_of(cib: bytes, scope: str, xpath: str, no_children: bool) -> str:
     """Evaluate a query on the text of the cluster's CIB, as the cib worker would. Raises SourceError."""
     with SourceError.wrapping(Refusal):
@@ -256,6 +263,17 @@ def open_cib(root: Root, program: str, timeout_ms: int | None = None, *, shadow:
     return CibFile(path, program)
 
 
+@contextlib.contextmanager
+def opened_cib(root: Root, program: str) -> Iterator[CibSource]:
+    """Like `open_cib`, and close the connection to the cib worker at the end."""
+    source = open_cib(root, program)
+    try:
+        yield source
+    finally:
+        if isinstance(source, LiveCib):
+            source.close()
+
+
 def connect(root: Root, program: str, timeout_ms: int | None = None) -> LiveCib:
     """Return the running cluster's CIB, ignoring CIB_shadow and CIB_file."""
     return LiveCib(root, program, timeout_ms)
@@ -263,11 +281,5 @@ def connect(root: Root, program: str, timeout_ms: int | None = None) -> LiveCib:
 
 def read_cib(root: Root, program: str) -> bytes:
     """Return the XML of the CIB that CIB_shadow or CIB_file selects, or else of the cluster. Raises SourceError."""
-    path = chosen_file()
-    if path is not None:
-        return open_cib(root, program).read()
-    live = connect(root, program)
-    try:
-        return live.read()
-    finally:
-        live.close()
+    with opened_cib(root, program) as source:
+        return source.read()

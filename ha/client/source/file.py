@@ -12,7 +12,6 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.io.users import named_user
-from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.saved_xml import compress, compression_of
 from ha.cib.model.acl import Permissions, User, acls_apply_to
@@ -23,7 +22,7 @@ from ha.cib.msg import Operation, Write, Written
 from ha.cib.schema import load as load_schema
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.xml_input import STANDARD_INPUT, read_file
+from ha.client.source.xml_input import STANDARD_INPUT, parsed, read_file
 
 
 class CibFile:
@@ -59,8 +58,7 @@ class CibFile:
         return Written(request_id=order.request_id, outcome="committed", version=document.version)
 
     def _tree(self) -> Element:
-        with SourceError.wrapping(Refusal, prefix=f"{self._path}: "):
-            tree = parse(read_file(self._path))
+        tree = parsed(read_file(self._path), prefix=f"{self._path}: ")
         if tree.tag != "cib":
             raise SourceError(Exit.DATA_ERROR, f"{self._path}: a CIB begins with <cib>, not <{tree.tag}>")
         return tree

@@ -27,6 +27,7 @@ ANSWER_TIMEOUT_S = 5.0
 """A node that sends nothing for this long is skipped. A node that is still collecting sends empty answers."""
 TOTAL_TIMEOUT_S = 120.0
 """The limit for the whole collection. It allows for overloaded nodes: a report needs half a second of CPU time."""
+_ABSENCES = {"left": "it has shut down", "init": "it has not been seen yet"}
 
 
 def evidence_of_members(
@@ -45,21 +46,12 @@ def evidence_of_members(
     others = [line for line in answer.nodes if line.kind == "normal" and line.node != own]
     others = [line for line in others if not only or find_node_name(line.node, only)]
     there = [line.node for line in others if line.state in ("up", "active")]
-    found = [
-        _empty_evidence(line.node, f"not asked: {_why_absent(line.state)}") for line in others if line.node not in there
-    ]
+    absent = {line.node: _ABSENCES.get(line.state, f"it is {line.state}") for line in others if line.node not in there}
+    found = [Evidence(node, remarks=[f"not asked: {why}"]) for node, why in absent.items()]
     if there:
         with Connection.open(root, "logd", program="ha") as logd:
             found += _Collector(logd, there, seconds, logs_only).answers()
     return sorted(found, key=lambda each: each.node)
-
-
-def _why_absent(state: str) -> str:
-    return {"left": "it has shut down", "init": "it has not been seen yet"}.get(state, f"it is {state}")
-
-
-def _empty_evidence(node: str, why: str) -> Evidence:
-    return Evidence(node, remarks=[why])
 
 
 class _Download(msgspec.Struct):
@@ -102,7 +94,7 @@ class _Collector:
         asked = self.open[part.node]
         asked.answered_s = now_s
         if part.trouble:
-            self._end(part.node, _empty_evidence(part.node, part.trouble))
+            self._skip(part.node, part.trouble)
             return
         if not part.data or part.offset != len(asked.archive):
             return  # the archive is not ready, or this answers a resent request
@@ -116,19 +108,20 @@ class _Collector:
             for evidence in read_archive(io.BytesIO(asked.archive)):
                 self._end(part.node, evidence)
         except ArchiveError as error:
-            self._end(part.node, _empty_evidence(part.node, str(error)))
+            self._skip(part.node, str(error))
 
     def _resend_or_time_out(self, now_s: float) -> None:
         for node, asked in list(self.open.items()):
             if now_s - self.began_s > TOTAL_TIMEOUT_S:
-                self._end(node, _empty_evidence(node, f"it took longer than {TOTAL_TIMEOUT_S:g} s"))
+                self._skip(node, f"it took longer than {TOTAL_TIMEOUT_S:g} s")
             elif now_s - asked.answered_s > ANSWER_TIMEOUT_S:
-                self._end(
-                    node, _empty_evidence(node, f"no answer within {ANSWER_TIMEOUT_S:g} s; check that its logd runs")
-                )
+                self._skip(node, f"no answer within {ANSWER_TIMEOUT_S:g} s; check that its logd runs")
             elif now_s - max(asked.answered_s, asked.sent_s) > RESEND_INTERVAL_S:
                 asked.sent_s = now_s
                 self.logd.send(asked.request)
+
+    def _skip(self, node: str, why: str) -> None:
+        self._end(node, Evidence(node, remarks=[why]))
 
     def _end(self, node: str, evidence: Evidence) -> None:
         self.open.pop(node, None)

@@ -9,10 +9,9 @@ from msgspec import Struct
 
 from ha.cib.language.ids import derive_id
 from ha.cib.language.xml_text import quoteattr
-from ha.cib.msg import Operation
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import CibSource
+from ha.client.source.cib import CibSource, write_or_fail
 from ha.client.source.nodes import find_node, query_elements
 
 NODE_SECTIONS = ("nodes", "status")
@@ -99,11 +98,11 @@ class Pairs:
         for tag, attributes in reversed([*self._parents, (self._set_tag, {"id": pair.set_id})]):
             written = "".join(f" {name}={quoteattr(text)}" for name, text in attributes.items())
             xml = f"<{tag}{written}>{xml}</{tag}>"
-        self._write("modify", scope=self._scope, xml=xml)
+        write_or_fail(self._cib, "modify", scope=self._scope, xml=xml)
 
     def delete(self, pair: Pair) -> None:
         in_set = f"{self._set_tag}[@id={_literal(pair.set_id)}]/nvpair[@id={_literal(pair.id)}]"
-        self._write("delete", xpath=f"{self._xpath}/{in_set}")
+        write_or_fail(self._cib, "delete", xpath=f"{self._xpath}/{in_set}")
 
     def _unused_id(self, wanted: str) -> str:
         """Different names can give one id (`db:0` and `db#0`), and a merge by id would overwrite the other pair."""
@@ -111,11 +110,6 @@ class Pairs:
         taken = {attributes["id"] for _, attributes in query_elements(self._cib, xpath=xpath, no_children=True)}
         candidates = (wanted, *(f"{wanted}-{number}" for number in range(2, len(taken) + 2)))
         return next(candidate for candidate in candidates if candidate not in taken)
-
-    def _write(self, operation: Operation, *, scope: str = "", xml: str = "", xpath: str = "") -> None:
-        written = self._cib.write(operation, scope=scope, xml=xml, xpath=xpath, allow_create=operation == "modify")
-        if written.outcome != "committed":
-            raise SourceError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")
 
 
 def listed(pairs: Sequence[Pair]) -> str:

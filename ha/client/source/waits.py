@@ -21,9 +21,3 @@ def dc_waits(root: Root) -> tuple[str, ...]:
     """Return what keeps the DC from being idle. Empty if it does not answer, or a file is read instead."""
     state = dc_state(root) if chosen_file() is None else None
     return () if state is None else tuple(state.waits)
-
-
-def told_waits(root: Root) -> list[str]:
-    """Return `dc_waits` as lines under a heading. An idle DC gives no lines."""
-    waits = dc_waits(root)
-    return ["", "The DC is waiting:", *(f"  - {wait}" for wait in waits)] if waits else []

@@ -9,7 +9,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import BinaryIO
 
+from lxml.etree import _Element as Element
+
 from ha.cib.language.limits import MAX_DOCUMENT_BYTES
+from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.saved_xml import to_utf8
 from ha.client.errors import SourceError
@@ -64,6 +67,12 @@ def read_stream(stream: BinaryIO, name: str = "standard input") -> bytes:
 def read_argument(text: str) -> bytes:
     """Return XML that was given on the command line as plain UTF-8. Raises SourceError."""
     return _as_utf8(text.encode("utf-8", "surrogateescape"), "the XML argument")
+
+
+def parsed(xml: bytes | str, *, comments: bool = True, prefix: str = "") -> Element:
+    """Return the root element of the XML. Raises SourceError, with `prefix` before the reason."""
+    with SourceError.wrapping(Refusal, prefix=prefix):
+        return parse(xml, comments=comments)
 
 
 def _as_utf8(data: bytes, name: str) -> bytes:

@@ -52,7 +52,8 @@ def _problems(faults: Faults, view: View | None) -> Iterator[Problem]:
         text = (
             "the configuration cannot be changed, because too few members can store it; resources are still recovered"
         )
-        yield error("too-few-disks", (), text, f"{remedy}, or start the absent nodes" if _absent(view) else remedy)
+        absent = view.votes.keys() - set(view.names())
+        yield error("too-few-disks", (), text, f"{remedy}, or start the absent nodes" if absent else remedy)
     elif needed := [name for name in sorted(view.names()) if _is_needed(name, view, failing)]:
         text = _cost(" or ".join(needed), view, failing)
         yield warning("no-spare-disk", sorted(failing), text, f"before you stop a node, {remedy}")
@@ -79,10 +80,6 @@ def _cost(nodes: str, view: View, failing: Set[str]) -> str:
 
 def _without_storage(faults: Faults, view: View) -> set[str]:
     return {node for node in view.names() if any(_place_of(each).endswith(STATE_DIR) for each in faults.get(node, ()))}
-
-
-def _absent(view: View) -> Set[str]:
-    return view.votes.keys() - set(view.names())
 
 
 def _place_of(fault: DiskFault) -> str:

@@ -12,13 +12,11 @@ from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
-from ha.cib.language.parse import parse
 from ha.client import changes, resources
 from ha.client.editing.editor import Editor
 from ha.client.editing.values import Values
 from ha.client.proposals import Proposal, Proposer
 from ha.client.secrets.masked_cib import for_plan
-from ha.config.form.export import configuration_of
 from ha.config.validation import Finding
 from ha.masking import mask, secrets_in
 from ha.mgmtd.forms import resource_forms
@@ -65,7 +63,7 @@ def edit(root: Root, name: str, values: Entries, *, for_writing: bool) -> Propos
 
     def propose(entries: Entries) -> Proposal:
         _set_pairs(proposer.editor, element, entries)
-        configuration = configuration_of(parse(proposer.editor.cib.read()))
+        configuration = proposer.configuration()
         edited = definition(configuration, name)
         if description := entries.get("description"):
             edited.set("description", description)

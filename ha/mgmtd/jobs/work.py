@@ -162,7 +162,7 @@ class Work:
             intent = propose(self._root, subject, for_writing=for_writing)
             if intent.proposal.plan.configuration == changes.configuration_digest(cib):
                 return intent, cib
-        raise _keeps_changing()
+        raise ClientError(Exit.TRY_AGAIN, "others keep changing the configuration; nothing was changed. ", "Try again")
 
     def _current(self, tags: Tags) -> Element:
         cib = changes.current_cib(self._root)
@@ -224,7 +224,3 @@ class Work:
             os.killpg(os.getpid(), signal.SIGTERM)
 
         threading.Thread(target=watch, daemon=True).start()
-
-
-def _keeps_changing() -> ClientError:
-    return ClientError(Exit.TRY_AGAIN, "others keep changing the configuration; nothing was changed. ", "Try again")

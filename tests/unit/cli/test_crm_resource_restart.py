@@ -56,7 +56,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FileCluster:
     file.write_bytes(cib(resources=CLONE + primitive("db"), history=history))
     monkeypatch.setenv("CIB_file", str(file))
     made = FileCluster(file)
-    monkeypatch.setattr(restart, "settle", made.settle)
+    monkeypatch.setattr(restart, "wait", made.settle)
     return made
 
 

@@ -102,7 +102,7 @@ def test_readiness_as_text(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_readiness_as_xml() -> None:
-    text = report.result_as_xml(status([]), ["ha fencing"], 0, "OK")
+    text = report.result_as_xml(status([]), ["ha fencing"], 0)
     root = etree.fromstring(text)
     levels = [(level.getparent().get("name"), level.get("proved-at")) for level in root.iter("level")]  # type: ignore[union-attr]
     assert levels == [("n1", "0"), ("n2", "1000"), ("n2", "0")]

@@ -9,10 +9,10 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import suppress
-from copy import copy
 from typing import TextIO
 
-from ha import __version__
+from msgspec.structs import replace
+
 from ha.cib.language.node_names import is_same_node
 from ha.cli.compat.crm_mon.background import keep_up_to_date
 from ha.cli.compat.crm_mon.changes import changes_of_cluster, changes_of_file
@@ -24,11 +24,12 @@ from ha.cli.render.monitor.fences import Fences
 from ha.cli.render.monitor.html_report import page
 from ha.cli.render.monitor.sections import ALL, DEFAULT, FENCING, SectionError, Sections, chosen
 from ha.cli.render.monitor.text_report import counted, report
+from ha.cli.render.result import add_version
 from ha.cli.render.status_style import Style
 from ha.cli.render.status_text import resource_counts
 from ha.cli.render.xml_result import XmlResult
 from ha.client.errors import SourceError
-from ha.client.exit_codes import Exit, words
+from ha.client.exit_codes import Exit
 from ha.client.fence_state import history as fencing_history
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.durations import DurationError, parse_duration
@@ -49,8 +50,8 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("-?", "--help", "--help-all", action="help", help="show this help and exit")
     topics = ("display", "additional", "deprecated", "output")
     p.add_argument(*(f"--help-{topic}" for topic in topics), action="help", help=argparse.SUPPRESS)
-    p.add_argument("-$", "--version", action="version", version=f"crm_mon (Heartbeat) {__version__}")
-    p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
+    add_version(p)
+    p.add_root()
     mode = p.add_argument_group("mode")
     mode.add_argument("-1", "--one-shot", action="store_true", help="show the status once and exit")
     mode.add_argument(
@@ -181,10 +182,7 @@ def filter_sections(sections: Sections, options: argparse.Namespace, cluster: Cl
         )
     if options.resource not in (None, "*"):
         resources = frozenset({options.resource, *cluster.tags.get(options.resource, ())})
-    found = copy(sections)
-    found.style = copy(sections.style)
-    found.style.nodes, found.style.resources = nodes, resources
-    return found
+    return replace(sections, style=replace(sections.style, nodes=nodes, resources=resources))
 
 
 @tool_main(parser)
@@ -192,32 +190,26 @@ def main(options: argparse.Namespace) -> int:
     try:
         interval_s = parse_duration(options.interval)
     except DurationError as error:
-        print(f"{PROGRAM}: --interval: {error}", file=sys.stderr)
-        return Exit.USAGE
+        return _bad_usage(f"--interval: {error}")
     form = "xml" if options.as_xml else "html" if options.as_html or options.html_cgi else options.output_as
     try:
         options.sections = sections_of(options, form)
         root = Root.choose(options.root)
     except (RootError, SectionError) as error:
-        print(f"{PROGRAM}: {error}", file=sys.stderr)
-        return Exit.USAGE
+        return _bad_usage(str(error))
     if options.external_agent and not os.access(options.external_agent, os.X_OK):
-        print(
-            f"{PROGRAM}: invalid --external-agent {options.external_agent!r}: expected an executable file",
-            file=sys.stderr,
-        )
-        return Exit.USAGE
+        return _bad_usage(f"invalid --external-agent {options.external_agent!r}: expected an executable file")
     if options.xml_file is not None:
         os.environ["CIB_file"] = options.xml_file
         os.environ.pop("CIB_shadow", None)
         options.one_shot = True
-    options.caller = _external_agent(options)
+    agent = options.external_agent
+    options.caller = ExternalAgent(os.path.abspath(agent), options.external_recipient) if agent else None
     if options.simple_status:
         return simple_status(root)
     if options.daemonize:
         if (options.as_html or options.output_to) == "-" and not options.external_agent:
-            print(f"{PROGRAM}: --daemonize needs --as-html=FILE, --output-to=FILE or --external-agent", file=sys.stderr)
-            return Exit.USAGE
+            return _bad_usage("--daemonize needs --as-html=FILE, --output-to=FILE or --external-agent")
         keep_up_to_date(root, options.pid_file, interval_s, lambda: show_once(root, options, form))
     is_once = options.one_shot or options.output_to != "-"
     if form == "console" and not is_once and (chosen_file() is None or sys.stdout.isatty()):
@@ -227,10 +219,9 @@ def main(options: argparse.Namespace) -> int:
     return show_once(root, options, form)
 
 
-def _external_agent(options: argparse.Namespace) -> ExternalAgent | None:
-    if not options.external_agent:
-        return None
-    return ExternalAgent(os.path.abspath(options.external_agent), options.external_recipient)
+def _bad_usage(text: str) -> int:
+    print(f"{PROGRAM}: {text}", file=sys.stderr)
+    return Exit.USAGE
 
 
 def fences_of(root: Root, options: argparse.Namespace) -> Fences:
@@ -289,7 +280,7 @@ def print_result(
         result = XmlResult(options.request)
         if cluster is not None:
             xml_report.report(result.root, cluster, sections, fences, options.origin)
-        out.write(xml_report.legacy(result.root) if _is_legacy(options) else result.finish(code, words(code), errors))
+        out.write(xml_report.legacy(result.root) if _is_legacy(options) else result.finish(code, errors))
     elif form == "html" and cluster is not None:
         if options.html_cgi:
             print("Content-Type: text/html\n", file=out)

@@ -20,7 +20,7 @@ from ha.cib.language.element import Element
 from ha.cib.language.values import integer
 from ha.cli.render.operation_words import STATUS_WORDS
 from ha.client.fence_state.history import sentence
-from ha.client.source.operation_history import states_online
+from ha.client.source.operation_history import resource_entries, states_online
 from ha.escaping import printable
 from ha.pe.core.status.history_facts import expected_exit_code
 from ha.pe.model.cluster import Cluster
@@ -94,7 +94,7 @@ def _fencing_variables(event: FenceEvent, events: Sequence[FenceEvent]) -> dict[
 def _results(cluster: Cluster) -> Iterator[tuple[Result, dict[str, str]]]:
     """Yield each reportable operation result, with the CRM_notify_* environment variables that describe it."""
     for node, state in states_online(cluster):
-        for resource in state.iterfind("lrm/lrm_resources/lrm_resource"):
+        for resource in resource_entries(state):
             for entry in resource.iterfind("lrm_rsc_op"):
                 values = _describe(entry)
                 is_expected = (

@@ -16,7 +16,7 @@ from msgspec import Struct
 from ha.cib.language.xml_text import as_xml
 from ha.cli.compat.crm_resource.session import CommandError
 from ha.cli.render.api_form import installed_form
-from ha.cli.render.operation_words import rc_in_xml, status_in_xml
+from ha.cli.render.operation_words import rc_in_xml, status_words
 from ha.client.exit_codes import Exit
 from ha.escaping import printable, printable_lines
 from ha.lrm.msg import Resource as Agent
@@ -90,7 +90,7 @@ def report_element(
     form = installed_form()
     status = etree.SubElement(element, "agent-status", {
         "code": str(int(outcome.code)), "message": rc_in_xml(outcome.code, form),
-        "execution_code": str(outcome.execution), "execution_message": status_in_xml(outcome.execution, form),
+        "execution_code": str(outcome.execution), "execution_message": status_words(outcome.execution, form),
     })  # fmt: skip
     if outcome.reason:
         status.set("reason", as_xml(outcome.reason))

@@ -3,7 +3,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import sys
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from ha.cli.compat.crm_resource.session import CommandError, Session
@@ -18,20 +19,8 @@ STANDARDS = ("lsb", "ocf", "service", "stonith", "systemd")
 every listed class, and would find both the OCF agent and the haresources script of that name."""
 
 
-def list_standards(session: Session) -> int:
-    return _print(STANDARDS)
-
-
-def list_ocf_providers(session: Session) -> int:
-    return _print(ocf_providers(session))
-
-
 def ocf_providers(session: Session) -> list[str]:
     return list_providers(AgentPlaces.choose(session.root).ocf)
-
-
-def list_alternatives(session: Session) -> int:
-    return _print(alternatives(session))
 
 
 def alternatives(session: Session) -> list[str]:
@@ -41,10 +30,6 @@ def alternatives(session: Session) -> list[str]:
     if not found:
         raise CommandError(Exit.NO_SUCH_OBJECT, f"no provider has an agent {wanted!r}")
     return found
-
-
-def list_of_class(session: Session) -> int:
-    return _print(of_class(session))
 
 
 def of_class(session: Session) -> list[str]:
@@ -59,9 +44,8 @@ def of_class(session: Session) -> list[str]:
     return found
 
 
-def show_metadata(session: Session) -> int:
+def show_metadata(session: Session) -> None:
     print(metadata(session), end="")
-    return Exit.OK
 
 
 def metadata(session: Session) -> str:
@@ -87,13 +71,11 @@ def agent_path(
     return path
 
 
-def _print(names: Iterable[str]) -> int:
-    for name in names:
-        print(name)
-    return Exit.OK
+def one_per_line(find: Callable[[Session], Iterable[str]]) -> Callable[[Session], None]:
+    """Return the command that prints the names which `find` returns."""
+    return lambda session: sys.stdout.writelines(f"{name}\n" for name in find(session))
 
 
-def list_options(session: Session) -> int:
+def list_options(session: Session) -> None:
     """Print the options that a resource has whatever its agent."""
     print(*option_lists.as_lines(session.options.list_options, shows_all=session.options.all), sep="\n")
-    return Exit.OK

@@ -22,15 +22,17 @@ from ha.cli.compat.crm_resource import (
     why,
 )
 from ha.cli.compat.crm_resource.in_xml import FORMS
-from ha.cli.compat.crm_resource.session import CommandError, Session, print_note
+from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.cli.compat.tool_options import tool_main
 from ha.cli.option_syntax import Parser
+from ha.cli.render.people import echo
 from ha.cli.render.result import emit
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
 from ha.root import Root, RootError
 
-Handler = Callable[[Session], int]
+Handler = Callable[[Session], int | None]
+"""Returns the exit code, or None for success. It may also raise ClientError."""
 
 RUNS_AGENT = ("validate", "force_start", "force_stop", "force_check", "force_promote", "force_demote")
 
@@ -45,10 +47,10 @@ COMMANDS: dict[str, Handler] = {
     "list_all_operations": listing.list_operations,
     "constraints": relations.list_constraints,
     "stack": relations.list_constraints,
-    "list_standards": agents.list_standards,
-    "list_ocf_providers": agents.list_ocf_providers,
-    "list_ocf_alternatives": agents.list_alternatives,
-    "list_agents": agents.list_of_class,
+    "list_standards": agents.one_per_line(lambda _: agents.STANDARDS),
+    "list_ocf_providers": agents.one_per_line(agents.ocf_providers),
+    "list_ocf_alternatives": agents.one_per_line(agents.alternatives),
+    "list_agents": agents.one_per_line(agents.of_class),
     "show_metadata": agents.show_metadata,
     "list_options": agents.list_options,
     "get_parameter": parameters.get_parameter,
@@ -89,7 +91,7 @@ def parser() -> argparse.ArgumentParser:
     p = Parser(prog="crm_resource", description="Query and control the cluster's resources.")
     p.set_alternatives(COMMANDS)
     p.add_argument("--version", "-$", action="version", version=f"crm_resource (Heartbeat) {__version__}")
-    p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
+    p.add_root()
     p.add_argument("-x", "--xml-file", metavar="FILE", help="look at this CIB, not at the running cluster")
     look = p.add_argument_group("look")
     for name, short, text in (
@@ -212,7 +214,7 @@ def main(options: argparse.Namespace) -> int:
         with open(target, "w") as file, redirect_stdout(file):
             return _run(options)
     except OSError as error:
-        print_note(f"crm_resource: {error.filename or target}: {error.strerror}")
+        echo(f"crm_resource: {error.filename or target}: {error.strerror}", err=True)
         return Exit.CANNOT_CREATE
 
 
@@ -256,7 +258,7 @@ def _run(options: argparse.Namespace) -> int:
         session = Session(Root.choose(options.root), options)
         if options.output_as == "xml" and name not in IN_XML:
             return emit(options, options.request, [], [FORMS[name](session)])
-        code = COMMANDS[name](session)
+        code = COMMANDS[name](session) or Exit.OK
         if options.output_as == "xml" and name in SILENT:
             return emit(options, options.request, [], session.results)
         return code
@@ -266,7 +268,7 @@ def _run(options: argparse.Namespace) -> int:
         code, text = Exit.DATA_ERROR, str(error)
     if options.output_as == "xml":
         return emit(options, options.request, [], code=code, errors=[text])
-    print_note(f"crm_resource: {text}")
+    echo(f"crm_resource: {text}", err=True)
     if code != Exit.USAGE:
-        print_note(f"Error performing operation: {words(code)}")
+        echo(f"Error performing operation: {words(code)}", err=True)
     return code

@@ -9,13 +9,14 @@ from ha.client.exit_codes import Exit
 from ha.client.source.durations import DurationError
 
 
-def move(session: Session) -> int:
+def move(session: Session) -> None:
     """Run --move: prefer --node, or else ban the current node. With --node and --force, do both."""
     options = session.options
     if options.node is None:
-        return ban(session)
+        ban(session)
+        return
     resource, name = session.whole_resource(), options.resource
-    target = session.require_node(options.node)
+    target = session.editor.node(options.node)
     if options.promoted and not moves.can_be_promoted(resource):
         session.inform(f"Ignoring --promoted: {name} is not promotable", err=True)
         options.promoted = False
@@ -27,15 +28,13 @@ def move(session: Session) -> int:
     moves.prefer(session.editor, name, target, promoted=options.promoted, end=end)
     if options.force and len(here) == 1 and here != [target]:
         _ban(session, name, here[0], end)
-    return Exit.OK
 
 
-def ban(session: Session) -> int:
+def ban(session: Session) -> None:
     """Run --ban: ban the resource from --node, or by default from the node where it runs or is promoted."""
     resource, name, node = session.whole_resource(), session.options.resource, session.options.node
-    target = moves.only_node(resource, name, "Name a node with --node") if node is None else session.require_node(node)
+    target = moves.only_node(resource, name, "Name a node with --node") if node is None else session.editor.node(node)
     _ban(session, name, target, end_of_lifetime(session))
-    return Exit.OK
 
 
 def _ban(session: Session, name: str, node: str, end: str | None) -> None:
@@ -51,7 +50,7 @@ def _ban(session: Session, name: str, node: str, end: str | None) -> None:
     )
 
 
-def clear(session: Session) -> int:
+def clear(session: Session) -> None:
     """Run --clear: remove the constraints made by --move and --ban, only those for --node if it is given.
 
     --force also removes a move to any other node. --expired removes only constraints whose lifetime is over, and
@@ -60,7 +59,7 @@ def clear(session: Session) -> int:
     options, editor = session.options, session.editor
     if options.resource or not options.expired:
         session.whole_resource()
-    node = session.require_node(options.node) if options.node else None
+    node = editor.node(options.node) if options.node else None
     if options.expired:
         identities = moves.expired(editor, options.resource, node, promoted=options.promoted)
     else:
@@ -68,7 +67,6 @@ def clear(session: Session) -> int:
     for identity in identities:
         moves.delete(editor, identity)
         session.inform(f"Removing constraint: {identity}", err=True)
-    return Exit.OK
 
 
 def end_of_lifetime(session: Session) -> str | None:

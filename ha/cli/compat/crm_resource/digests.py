@@ -27,7 +27,7 @@ def digests(session: Session) -> int:
         raise CommandError(Exit.USAGE, "--digests needs --node")
     if not resource.is_primitive:
         raise CommandError(Exit.UNIMPLEMENTED, f"--digests needs a primitive resource; {options.resource} is not one")
-    node = session.cluster.node(session.require_node(options.node))
+    node = session.cluster.node(session.editor.node(options.node))
     assert node is not None, options.node
     overrides = dict(pair(word) for word in options.overrides)
     interval_ms = integer(overrides.get("CRM_meta_interval")) or 0

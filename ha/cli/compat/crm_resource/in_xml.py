@@ -18,7 +18,7 @@ from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.cli.render import option_lists
 from ha.cli.render.api_form import installed_form
 from ha.cli.render.monitor.xml_resources import append_resource, append_resources
-from ha.cli.render.operation_words import status_in_xml
+from ha.cli.render.operation_words import status_words
 from ha.cli.render.primitive_text import is_pending_recovery
 from ha.cli.render.status_style import EVERYTHING, Style
 from ha.client.exit_codes import Exit
@@ -30,25 +30,20 @@ from ha.pe.model.roles import Role
 from ha.pe.view import moment, primitives, running_nodes
 
 
-def _element(
-    tag: str, attributes: Mapping[str, str], children: Iterable[etree._Element | tuple[str, str]] = ()
-) -> etree._Element:
-    """Build an element. Each child is an element or a (tag, text) pair."""
+def _element(tag: str, attributes: Mapping[str, str], children: Iterable[etree._Element] = ()) -> etree._Element:
     element = etree.Element(tag, dict(attributes))
-    for child in children:
-        if isinstance(child, tuple):
-            etree.SubElement(element, child[0]).text = child[1]
-        else:
-            element.append(child)
+    element.extend(list(children))
+    return element
+
+
+def _text(tag: str, text: str, attributes: dict[str, str] | None = None) -> etree._Element:
+    element = etree.Element(tag, attributes)
+    element.text = text
     return element
 
 
 def _list(name: str, items: Iterable[tuple[dict[str, str], str]]) -> etree._Element:
-    found = []
-    for attributes, text in items:
-        item = etree.Element("item", attributes)
-        item.text = text
-        found.append(item)
+    found = [_text("item", text, attributes) for attributes, text in items]
     return _element("list", {"name": name, "count": str(len(found))}, found)
 
 
@@ -63,11 +58,8 @@ def _names(session: Session) -> etree._Element:
 
 
 def _places(session: Session) -> etree._Element:
-    found = places(session)
-    element = etree.Element("nodes", resource=str(session.options.resource))
-    for node, is_promoted in found:
-        etree.SubElement(element, "node", {"state": "promoted"} if is_promoted else {}).text = node
-    return element
+    nodes = [_text("node", node, {"state": "promoted"} if promoted else {}) for node, promoted in places(session)]
+    return _element("nodes", {"resource": str(session.options.resource)}, nodes)
 
 
 def _definition(session: Session) -> etree._Element:
@@ -79,23 +71,20 @@ def _definition(session: Session) -> etree._Element:
 
 
 def _operations(session: Session) -> etree._Element:
-    return _element("operations", {}, _each_operation(session))
-
-
-def _each_operation(session: Session) -> Iterator[etree._Element]:
-    form = installed_form()
+    listed, form = etree.Element("operations"), installed_form()
     for node, entry in entries_of(session):
         known = session.cluster.find(str(entry.get("id")))
         for done in operations_of(session, entry):
             attributes = {
                 "op": done.get("operation_key") or done.get("id"), "node": node, "call": done.get("call-id"),
-                "rc": done.get("rc-code"), "status": status_in_xml(integer(done.get("op-status")), form, "UNKNOWN!"),
+                "rc": done.get("rc-code"), "status": status_words(integer(done.get("op-status")), form, "UNKNOWN!"),
                 "rsc": entry.get("id"), "agent": _agent(entry if known is None else known.xml),
             }  # fmt: skip
             changed = moment(done.get("last-rc-change"))
             if changed or "exec-time" in done.attrib:  # the schema requires both or neither
                 attributes |= {"last-rc-change": changed, "exec-time": done.get("exec-time", "0")}
-            yield _element("operation", {name: str(value) for name, value in attributes.items() if value is not None})
+            etree.SubElement(listed, "operation", {key: text for key, text in attributes.items() if text is not None})
+    return listed
 
 
 def _agent(definition: etree._Element) -> str:
@@ -139,7 +128,7 @@ def _colocations(
 
 def _reason(session: Session) -> etree._Element:
     """Return the <reason> element of --why: whether resources run, and what blocks them. The text form has more."""
-    node = session.cluster.node(session.require_node(session.options.node)) if session.options.node else None
+    node = session.cluster.node(session.editor.node(session.options.node)) if session.options.node else None
     if session.options.resource:
         resource = session.resource()
         here = running_nodes(resource)
@@ -181,18 +170,19 @@ def _standards(session: Session) -> etree._Element:
 
 
 def _providers(session: Session) -> etree._Element:
-    return _element("providers", {"standard": "ocf"}, [("provider", name) for name in agents.ocf_providers(session)])
+    found = [_text("provider", name) for name in agents.ocf_providers(session)]
+    return _element("providers", {"standard": "ocf"}, found)
 
 
 def _alternatives(session: Session) -> etree._Element:
-    found = agents.alternatives(session)
-    return _element("providers", {"for": session.options.list_ocf_alternatives}, [("provider", name) for name in found])
+    found = [_text("provider", name) for name in agents.alternatives(session)]
+    return _element("providers", {"for": session.options.list_ocf_alternatives}, found)
 
 
 def _agents(session: Session) -> etree._Element:
     standard, _, provider = session.options.list_agents.partition(":")
     given = {"standard": standard} | ({"provider": provider} if provider else {})
-    return _element("agents", given, [("agent", name) for name in agents.of_class(session)])
+    return _element("agents", given, [_text("agent", name) for name in agents.of_class(session)])
 
 
 def _metadata(session: Session) -> etree._Element:
@@ -207,18 +197,17 @@ def _options(session: Session) -> etree._Element:
 
 def _property(session: Session) -> etree._Element:
     name = session.options.get_property
-    value = definition(session).get(name)
-    if value is None:
-        raise CommandError(Exit.OK, f"Attribute '{name}' not found for '{session.options.resource}'")
-    return _list("properties", [({"name": name}, str(value))])
+    return _value(session, "properties", name, definition(session).get(name))
 
 
 def _parameter(session: Session) -> etree._Element:
-    name = session.options.get_parameter
-    value = value_of(session)
+    return _value(session, "attributes", session.options.get_parameter, value_of(session))
+
+
+def _value(session: Session, title: str, name: str, value: str | None) -> etree._Element:
     if value is None:
         raise CommandError(Exit.OK, f"Attribute '{name}' not found for '{session.options.resource}'")
-    return _list("attributes", [({"name": name}, value)])
+    return _list(title, [({"name": name}, value)])
 
 
 FORMS: dict[str, Callable[[Session], etree._Element]] = {

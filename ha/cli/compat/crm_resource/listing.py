@@ -10,39 +10,37 @@ from lxml import etree
 from ha.cib.language.element import Element, attribute_values, children
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer
-from ha.cli.compat.crm_resource.session import Session, print_note
-from ha.cli.render.operation_words import STATUS_WORDS
+from ha.cli.compat.crm_resource.session import Session
+from ha.cli.render.api_form import ApiForm
+from ha.cli.render.operation_words import status_words
 from ha.cli.render.people import echo
 from ha.cli.render.primitive_text import primitive_text
 from ha.cli.render.resource_text import resource_lines
 from ha.cli.render.status_style import Style, parts_of
-from ha.client.exit_codes import Exit
+from ha.client.editing.editor import with_members
 from ha.client.source.pending_operations import without_hidden_operations
-from ha.pe.model.cluster import Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import instances, moment, primitives
 
 
-def list_resources(session: Session) -> int:
+def list_resources(session: Session) -> None:
     """Run --list: print all resources in crm_mon's format."""
     if not session.cluster.resources:
         print("No resources")
-        return Exit.OK
+        return
     print("Full List of Resources:")
     for resource in session.cluster.resources:
         for line in resource_lines(resource, Style(places=False)):
             echo(f"  {line}")
-    return Exit.OK
 
 
-def list_raw(session: Session) -> int:
+def list_raw(session: Session) -> None:
     """Run --list-raw: print the id of each primitive on its own line."""
     for resource in primitives(session.cluster.resources):
         print(resource.id)
-    return Exit.OK
 
 
-def locate(session: Session) -> int:
+def locate(session: Session) -> None:
     """Run --locate: print a line for each node where the resource runs; with --quiet, only the node's name.
 
     "NOT running" goes to standard error. The exit code is 0 in both cases.
@@ -54,8 +52,7 @@ def locate(session: Session) -> int:
         else:
             echo(f"resource {name} is running on: {node}{' Promoted' if is_promoted else ''}")
     if not found:
-        print_note(f"resource {name} is NOT running")
-    return Exit.OK
+        echo(f"resource {name} is NOT running", err=True)
 
 
 def places(session: Session) -> list[tuple[str, bool]]:
@@ -70,7 +67,7 @@ def places(session: Session) -> list[tuple[str, bool]]:
         everything = list(parts_of(resource))
         parts = [each for each in everything if each.top.is_clone and each.active] or everything
     elif resource.top.is_clone and ":" not in session.options.resource:
-        parts = [each for each in _within(resource.top) if each.xml.get("id") == resource.xml.get("id")]
+        parts = [each for each in with_members(resource.top.children) if each.xml.get("id") == resource.xml.get("id")]
     else:
         parts = [resource]
     found: dict[tuple[str, str], bool] = {}
@@ -82,13 +79,7 @@ def places(session: Session) -> list[tuple[str, bool]]:
     return [(node, is_promoted) for (_, node), is_promoted in reversed(found.items())]
 
 
-def _within(resource: Resource) -> Iterator[Resource]:
-    for child in resource.children:
-        yield child
-        yield from _within(child)
-
-
-def query_xml(session: Session) -> int:
+def query_xml(session: Session) -> None:
     """Run --query-xml: print the resource's definition. With --query-xml-raw, its template is not merged in."""
     resource = session.resource()
     lines = list(resource_lines(resource, Style(inactive=False)))
@@ -96,7 +87,6 @@ def query_xml(session: Session) -> int:
         print(line.strip().removeprefix("* "))
     print("Resource XML:")
     print(definition_text(session), end="")
-    return Exit.OK
 
 
 def definition_text(session: Session) -> str:
@@ -111,11 +101,10 @@ def definition_text(session: Session) -> str:
     return etree.tostring(copy(element), encoding="unicode", pretty_print=True)
 
 
-def list_operations(session: Session) -> int:
+def list_operations(session: Session) -> None:
     """Run --list-operations: print the operation history, one line per operation."""
     for node, entry in entries_of(session):
         _print_operations(session, node, entry)
-    return Exit.OK
 
 
 def entries_of(session: Session) -> Iterator[tuple[str, Element]]:
@@ -124,7 +113,7 @@ def entries_of(session: Session) -> Iterator[tuple[str, Element]]:
     --resource may name a resource that is no longer configured.
     """
     options = session.options
-    wanted_node = session.require_node(options.node) if options.node else None
+    wanted_node = session.editor.node(options.node) if options.node else None
     wanted = None
     if options.resource:
         known = session.cluster.find(options.resource)
@@ -177,10 +166,5 @@ def _print_operations(session: Session, node: str, entry: Element) -> None:
         if changed := moment(operation.get("last-rc-change")):
             details += f", last-rc-change='{changed}', exec={operation.get('exec-time', '0')}ms"
         key = operation.get("operation_key") or operation.get("id")
-        echo(f"{title}: {key} ({details}): {execution_words(operation.get('op-status'))}")
-
-
-def execution_words(status: str | None) -> str:
-    """Return the text for an operation's execution status, as clients of Pacemaker expect it."""
-    code = integer(status)
-    return "UNKNOWN!" if code is None else STATUS_WORDS.get(code, "UNKNOWN!")
+        status = status_words(integer(operation.get("op-status")), ApiForm(), "UNKNOWN!")
+        echo(f"{title}: {key} ({details}): {status}")

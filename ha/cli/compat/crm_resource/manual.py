@@ -134,7 +134,5 @@ def _timeout_s(session: Session, resource: Resource | None, operation: str) -> f
     given = session.options.timeout or (config.get("timeout") if config is not None else None)
     if given is None:
         return DEFAULT_TIMEOUT_S
-    try:
+    with CommandError.wrapping(DurationError, Exit.INVALID_PARAMETER, f"--timeout {given!r}: "):
         return parse_duration(given)
-    except DurationError as error:
-        raise CommandError(Exit.INVALID_PARAMETER, f"--timeout {given!r}: {error}") from error

@@ -17,7 +17,7 @@ from ha.ipc.client import NotConnected
 DEFAULT_WAIT_S = 3600.0
 
 
-def delete(session: Session) -> int:
+def delete(session: Session) -> None:
     """Run --delete: remove --resource from the configuration. A resource that does not exist is not an error."""
     options = session.options
     if not options.resource:
@@ -27,10 +27,9 @@ def delete(session: Session) -> int:
     if not options.resource_type.isalnum():
         raise CommandError(Exit.USAGE, f"invalid --resource-type {options.resource_type!r}; try primitive or group")
     session.editor.write("delete", f"<{options.resource_type} id={quoteattr(options.resource)}/>", scope="resources")
-    return Exit.OK
 
 
-def forget(session: Session) -> int:
+def forget(session: Session) -> None:
     """Run --refresh or --cleanup: clear the history of all or of the failed resources, so that they are probed."""
     options, only_failed = session.options, session.options.cleanup
     failures.forget(
@@ -40,38 +39,25 @@ def forget(session: Session) -> int:
     where = f" on {options.node}" if options.node else ""
     verb = "Cleaned up" if only_failed else "Refreshed"
     session.inform(f"{verb} {options.resource or 'all resources'}{where}", err=True)
-    return Exit.OK
 
 
-def fail(session: Session) -> int:
+def fail(session: Session) -> None:
     """Run --fail: report to the cluster that the resource has failed on --node."""
     session.resource()
     if not session.options.node:
         raise CommandError(Exit.USAGE, "--fail needs --node")
     failures.inject_failure(session.root, session.editor, session.options.resource, session.options.node)
-    return Exit.OK
 
 
-def wait(session: Session) -> int:
+def wait(session: Session) -> None:
     """Run --wait: wait until the cluster is idle. The exit code is 124 if that takes longer than --timeout."""
-    settle(session)
-    return Exit.OK
-
-
-def settle(session: Session) -> None:
     require_running_cluster("waiting")
     timeout_s = _seconds(session.options.timeout) if session.options.timeout else DEFAULT_WAIT_S
-    deadline = time.monotonic() + timeout_s
-    try:
-        idle = await_idle(session.root, deadline)
-    except NotConnected as error:
-        raise CommandError(Exit.NOT_CONNECTED, str(error)) from error
-    if not idle:
-        raise CommandError(Exit.TIMEOUT, f"the cluster was still busy after {timeout_s:g} s; see ha status")
+    with CommandError.wrapping(NotConnected, Exit.NOT_CONNECTED):
+        if not await_idle(session.root, time.monotonic() + timeout_s):
+            raise CommandError(Exit.TIMEOUT, f"the cluster was still busy after {timeout_s:g} s; see ha status")
 
 
 def _seconds(text: str) -> float:
-    try:
+    with CommandError.wrapping(DurationError, Exit.INVALID_PARAMETER, f"{text!r}: "):
         return parse_duration(text)
-    except DurationError as error:
-        raise CommandError(Exit.INVALID_PARAMETER, f"{text!r}: {error}") from error

@@ -10,8 +10,9 @@ from lxml import etree
 from ha.cib.language.element import Element
 from ha.cib.language.parse import parse_own
 from ha.cib.language.xml_text import quoteattr
-from ha.cli.compat.crm_resource.session import CommandError, Session, print_note
+from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.cli.render.api_form import Addition, installed_form
+from ha.cli.render.people import echo
 from ha.client.editing.values import META, PARAMETERS, UTILIZATION, Values, find_pair
 from ha.client.exit_codes import Exit
 from ha.pe.core.configuration.operations import parameters
@@ -37,14 +38,13 @@ def _values(session: Session) -> Values:
     return Values(session.editor, block_tag(session), session.options.set_name, session.options.nvpair)
 
 
-def get_parameter(session: Session) -> int:
+def get_parameter(session: Session) -> None:
     """Run --get-parameter: print the value. If it is unset, print only a note on standard error, and return 0."""
     value = value_of(session)
     if value is None:
-        print_note(f"Attribute '{session.options.get_parameter}' not found for '{session.options.resource}'")
-        return Exit.OK
-    print(value)
-    return Exit.OK
+        echo(f"Attribute '{session.options.get_parameter}' not found for '{session.options.resource}'", err=True)
+    else:
+        print(value)
 
 
 def value_of(session: Session) -> str | None:
@@ -64,7 +64,7 @@ def value_of(session: Session) -> str | None:
     return parameters(resource, Candidate(nodes[0], 0) if len(nodes) == 1 else None).get(name)
 
 
-def set_parameter(session: Session) -> int:
+def set_parameter(session: Session) -> None:
     """Run --set-parameter: write --parameter-value to the resource's definition."""
     options, tag, resource = session.options, block_tag(session), session.resource()
     name, value = options.set_parameter, options.parameter_value
@@ -73,7 +73,7 @@ def set_parameter(session: Session) -> int:
     if options.element:
         _change_element(session, name, value)
         session.inform(f"Set attribute: name={name} value={value}")
-        return Exit.OK
+        return
     if tag == PARAMETERS and not options.force:
         _refuse_meta_name(resource, name)
     holders = _holders(session, resource, name)
@@ -90,7 +90,6 @@ def set_parameter(session: Session) -> int:
         etree.SubElement(block, "nvpair", id=pair_id, value=value, name=name)
     if installed_form().has(Addition.RESOURCE_SETTINGS):
         session.results.append(settings)
-    return Exit.OK
 
 
 def _refuse_meta_name(resource: Resource, name: str) -> None:
@@ -121,28 +120,26 @@ def _dependents(session: Session, resource: Resource) -> list[Resource]:
     return found[1:]
 
 
-def delete_parameter(session: Session) -> int:
+def delete_parameter(session: Session) -> None:
     """Run --delete-parameter. A parameter that is not set is not an error."""
     name = session.options.delete_parameter
     if session.options.element:
         _change_element(session, name, None)
         session.inform(f"Deleted attribute: {name}")
-        return Exit.OK
+        return
     for element in _holders(session, session.resource(), name):
         if deleted := _values(session).delete(element, name):
             session.inform(f"Deleted '{element.get('id')}' option: id={deleted} name={name}")
-    return Exit.OK
 
 
-def get_property(session: Session) -> int:
+def get_property(session: Session) -> None:
     """Run --get-property: print an XML attribute of the resource's definition, or nothing if it is not set."""
     value = definition(session).get(session.options.get_property)
     if value is not None:
         print(value)
-    return Exit.OK
 
 
-def set_property(session: Session) -> int:
+def set_property(session: Session) -> None:
     """Run --set-property: set an XML attribute of the resource's definition, whose tag must equal --resource-type."""
     options, element = session.options, definition(session)
     if options.parameter_value is None or options.resource_type is None:
@@ -151,7 +148,6 @@ def set_property(session: Session) -> int:
         what = "an id cannot be changed" if options.set_property == "id" else f"{element.get('id')} is a {element.tag}"
         raise CommandError(Exit.NO_SUCH_OBJECT, what)
     _change_element(session, options.set_property, options.parameter_value)
-    return Exit.OK
 
 
 def _xml_name(name: str) -> str:
@@ -165,7 +161,7 @@ def _change_element(session: Session, name: str, value: str | None) -> None:
     element = definition(session)
     if _xml_name(name) == "id":
         raise CommandError(Exit.NO_SUCH_OBJECT, "an id cannot be changed")
-    stored = parse_own(session.cib.query(scope="resources"))  # the scheduler's copy has generated resources too
+    stored = parse_own(session.editor.cib.query(scope="resources"))  # the scheduler's copy has generated resources too
     found = next((each for each in stored.iter(str(element.tag)) if each.get("id") == element.get("id")), None)
     if found is None:
         raise CommandError(Exit.NO_SUCH_OBJECT, f"{element.get('id')} has no definition of its own in the CIB")

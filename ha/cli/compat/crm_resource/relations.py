@@ -8,13 +8,12 @@ from collections.abc import Iterator
 from ha.cib.language import scores
 from ha.cli.compat.crm_resource.session import Session
 from ha.cli.render.people import echo
-from ha.client.exit_codes import Exit
 from ha.pe.core.constraints.section import read_constraints
 from ha.pe.model.cluster import Colocation, Resource
 from ha.pe.model.roles import Role
 
 
-def list_constraints(session: Session) -> int:
+def list_constraints(session: Session) -> None:
     """Run --constraints: print those of --resource and its partners. --stack and --recursive follow the whole chain."""
     resource, recursive = subject(session), session.options.recursive or session.options.stack
     read_constraints(session.cluster)
@@ -24,7 +23,6 @@ def list_constraints(session: Session) -> int:
         *_colocation_lines(resource, followers=False, recursive=recursive, above=(resource,)),
     ):
         echo(line)
-    return Exit.OK
 
 
 def subject(session: Session) -> Resource:

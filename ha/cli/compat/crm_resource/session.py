@@ -11,7 +11,7 @@ from ha.cli.render.result import Item
 from ha.client.editing.editor import Editor
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import CibSource, open_cib
+from ha.client.source.cib import open_cib
 from ha.pe.model.cluster import Cluster, Resource
 from ha.root import Root
 
@@ -32,10 +32,6 @@ class Session:
     @cached_property
     def editor(self) -> Editor:
         return Editor(open_cib(self.root, PROGRAM))
-
-    @property
-    def cib(self) -> CibSource:
-        return self.editor.cib
 
     @property
     def cluster(self) -> Cluster:
@@ -60,12 +56,3 @@ class Session:
         """Report what was done, unless --quiet is given or the line would be mixed with XML."""
         if not self.options.quiet and (err or self.options.output_as != "xml"):
             echo(line, err=err)
-
-    def require_node(self, name: str) -> str:
-        """Return the node's name as the CIB spells it. Raises ClientError."""
-        return self.editor.node(name)
-
-
-def print_note(text: str) -> None:
-    """Print a note to standard error, so that standard output holds only the result."""
-    echo(text, err=True)

@@ -8,18 +8,17 @@ from collections.abc import Iterator
 
 from ha.cli.compat.crm_resource.session import Session
 from ha.cli.render.people import echo
-from ha.client.exit_codes import Exit
-from ha.client.source.waits import told_waits
+from ha.client.source.waits import dc_waits
 from ha.pe.explain.account import circumstances, planned, promotions, verdict, whereabouts
 from ha.pe.explain.recorded_run import Judgement, judge, reaches
 from ha.pe.model.cluster import Resource
 
 
-def why(session: Session) -> int:
+def why(session: Session) -> None:
     """Run --why: explain the placement of --resource, or of all resources. --node limits it to that node."""
-    node = session.require_node(session.options.node) if session.options.node else None
+    node = session.editor.node(session.options.node) if session.options.node else None
     name = session.resource().id if session.options.resource else None
-    judged = judge(session.cib.read(), int(time.time()))
+    judged = judge(session.editor.cib.read(), int(time.time()))
     for resource in judged.cluster.resources if name is None else [judged.cluster.find(name)]:
         assert resource is not None, name
         echo(f"Resource {whereabouts(judged, resource)}")
@@ -27,9 +26,9 @@ def why(session: Session) -> int:
             echo(f"  * {line}" if not line.startswith(" ") else f"    {line}")
     if name is not None:
         echo(f"What would bring it elsewhere: ha explain {name}")
-    for line in told_waits(session.root):
-        echo(line)
-    return Exit.OK
+    if waits := dc_waits(session.root):
+        for line in ("", "The DC is waiting:", *(f"  - {wait}" for wait in waits)):
+            echo(line)
 
 
 def reasons(judged: Judgement, resource: Resource, node_name: str | None) -> Iterator[str]:

@@ -26,6 +26,7 @@ from ha.cli.compat.crm_simulate.report import Report, TextReport, XmlReport
 from ha.cli.compat.crm_simulate.scores import ScoreLines
 from ha.cli.compat.crm_simulate.source import read_input, store_in_place, validate
 from ha.cli.compat.crm_simulate.status import Shown
+from ha.cli.compat.tool_options import tool_main
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.xml_input import read_file
@@ -37,28 +38,22 @@ from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.simulate.item import Item
 from ha.pe.simulate.play import Player
 from ha.pe.simulate.summary import TransitionSummary
+from ha.pe.view import MAX_SECONDS
 
-MAX_MOMENT_S = 253_402_300_799
-"""The end of the year 9999, the latest valid date."""
 ENCODING_ERRORS = "backslashreplace"
 """The error handler for output: a name that cannot be encoded is escaped instead of aborting the command."""
 
 
-def run(argv: Sequence[str] | None) -> int:
-    """Run crm_simulate with `argv`, or with the process's arguments if it is None. Return the exit code."""
-    try:
-        options = parser().parse_args(argv)
-    except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
-    request = [PROGRAM, *(sys.argv[1:] if argv is None else argv)]
+@tool_main(parser)
+def run(options: argparse.Namespace) -> int:
+    """Run crm_simulate, and return the exit code."""
     try:
         if options.output_to == "-":
             if isinstance(sys.stdout, io.TextIOWrapper):
                 sys.stdout.reconfigure(errors=ENCODING_ERRORS)
-            code = write_report(options, request, sys.stdout)
-        else:
-            with open(options.output_to, "w", encoding="utf-8", errors=ENCODING_ERRORS) as out:
-                code = write_report(options, request, out)
+            return write_report(options, sys.stdout)
+        with open(options.output_to, "w", encoding="utf-8", errors=ENCODING_ERRORS) as out:
+            return write_report(options, out)
     except BrokenPipeError:
         # The reader has closed the pipe. Discard what is left in the buffer.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
@@ -66,22 +61,21 @@ def run(argv: Sequence[str] | None) -> int:
     except OSError as error:
         print(f"{PROGRAM}: {options.output_to}: {error.strerror}", file=sys.stderr)
         return Exit.CANNOT_CREATE
-    return code
 
 
-def write_report(options: argparse.Namespace, request: Sequence[str], out: TextIO) -> int:
+def write_report(options: argparse.Namespace, out: TextIO) -> int:
     """Run the simulation, write its report to `out`, and return the exit code. Raises OSError if writing fails."""
-    report = report_for(options, request, out)
+    report = report_for(options, out)
     code, errors = attempt(options, report)
     report.finish(code, errors)
     out.flush()
     return code
 
 
-def report_for(options: argparse.Namespace, request: Sequence[str], out: TextIO) -> Report:
+def report_for(options: argparse.Namespace, out: TextIO) -> Report:
     shown = Shown(attributes=options.show_attrs, failcounts=options.show_failcounts)
     if options.output_as == "xml":
-        return XmlReport(out, shown, request)
+        return XmlReport(out, shown, options.request)
     return TextReport(io.StringIO() if options.output_as == "none" else out, shown, quiet=options.quiet)
 
 
@@ -89,7 +83,7 @@ def attempt(options: argparse.Namespace, report: Report) -> tuple[int, list[str]
     """Run the simulation or profile, and return (exit code, error messages). A failure may have only a warning."""
     try:
         check(options)
-        return (profile if options.profile else simulate)(options, report), []
+        return profile(options, report) if options.profile else Simulation(options, report).run(), []
     except SourceError as error:
         return error.code, [str(error)]
     except CibError as error:
@@ -100,10 +94,6 @@ def attempt(options: argparse.Namespace, report: Report) -> tuple[int, list[str]
         raise
     except OSError as error:
         return Exit.CANNOT_CREATE, [f"{error.filename}: {error.strerror}"]
-
-
-def simulate(options: argparse.Namespace, report: Report) -> int:
-    return Simulation(options, report).run()
 
 
 class Simulation:
@@ -170,7 +160,7 @@ class Simulation:
             self.report.notice(f"Setting effective cluster time: {wanted}")
             return moment
         made = integer(self.document.root.get("execution-date"))
-        if made is None or not 0 <= made <= MAX_MOMENT_S:
+        if made is None or not 0 <= made <= MAX_SECONDS:
             return int(time.time())
         self.report.notice(f"Using the original execution date of: {moment_text(made)}")
         return made

@@ -28,7 +28,9 @@ def dot_text(cluster: Cluster, all_actions: bool = False, numbers: bool = False)
 
 
 def _quoted_name(action: Action, numbers: bool) -> str:
-    escaped = printable(action_name(action, numbers)).replace("\\", "\\\\").replace('"', '\\"')
+    """Return an action's label in the graph, with its id if `numbers` is set."""
+    label = f"{_name(action)} ({action.id})" if numbers else _name(action)
+    escaped = printable(label).replace("\\", "\\\\").replace('"', '\\"')
     return f'"{escaped}"'
 
 
@@ -49,12 +51,6 @@ def _inputs(action: Action, drawn: set[int], all_actions: bool) -> Iterator[tupl
             both = id(relation.action) in drawn and id(action) in drawn
             if all_actions or (both and relation.flags != IF_ON_SAME_NODE_OR_TARGET):
                 yield relation.action, "dashed"
-
-
-def action_name(action: Action, numbers: bool = False) -> str:
-    """Return an action's label in the graph, with its id if `numbers` is set."""
-    name = _name(action)
-    return f"{name} ({action.id})" if numbers else name
 
 
 def _name(action: Action) -> str:

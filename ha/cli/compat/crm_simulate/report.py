@@ -5,25 +5,20 @@ from __future__ import annotations
 
 import re
 import sys
-from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
-from types import MappingProxyType
-from typing import TextIO
+from collections.abc import Sequence
+from typing import Protocol, TextIO
 
 from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
+from ha.cli.compat.crm_simulate.options import PROGRAM
 from ha.cli.compat.crm_simulate.status import Shown, append, lines
 from ha.cli.render.status_text import resource_counts
 from ha.cli.render.xml_result import XmlResult
-from ha.client.exit_codes import words
 from ha.escaping import printable
 from ha.pe.model.cluster import Cluster
 from ha.pe.simulate.item import Item
-
-PROGRAM = "crm_simulate"
-_NOTHING: Mapping[str, str] = MappingProxyType({})
 
 
 class Section(Struct, frozen=True):
@@ -49,7 +44,7 @@ AFTER = Section("Revised Cluster Status", "revised_cluster_status")
 TIMINGS = Section("Timings", "timings", essential=True)
 
 
-class Report(ABC):
+class Report(Protocol):
     """The output of a simulation.
 
     `notice` adds a remark about the input to the text form only. `warn` reports a problem that does not stop the
@@ -57,22 +52,16 @@ class Report(ABC):
     errors.
     """
 
-    @abstractmethod
     def notice(self, text: str) -> None: ...
 
-    @abstractmethod
     def warn(self, text: str) -> None: ...
 
-    @abstractmethod
     def begin(self, section: Section) -> None: ...
 
-    @abstractmethod
     def item(self, item: Item) -> None: ...
 
-    @abstractmethod
     def status(self, section: Section, cluster: Cluster) -> None: ...
 
-    @abstractmethod
     def finish(self, code: int, errors: Sequence[str]) -> None: ...
 
 
@@ -157,7 +146,7 @@ class XmlReport(Report):
         self._warnings.append(text)
 
     def begin(self, section: Section) -> None:
-        self._section = _append(self.result.root, section.tag, _NOTHING)
+        self._section = etree.SubElement(self.result.root, section.tag)
 
     def item(self, item: Item) -> None:
         assert self._section is not None
@@ -165,9 +154,9 @@ class XmlReport(Report):
             for name, value in item.attributes.items():
                 self._section.set(name, value)
             return
-        element = _append(self._section, item.tag, item.attributes)
+        element = etree.SubElement(self._section, item.tag, dict(item.attributes))
         for name, amount in item.amounts.items():
-            _append(element, _tag_for(name), _NOTHING).text = str(amount)
+            etree.SubElement(element, _tag_for(name)).text = str(amount)
 
     def status(self, section: Section, cluster: Cluster) -> None:
         self.begin(section)
@@ -175,11 +164,7 @@ class XmlReport(Report):
         append(self._section, cluster, self.shown)
 
     def finish(self, code: int, errors: Sequence[str]) -> None:
-        self.out.write(self.result.finish(code, words(code), [*self._warnings, *errors]))
-
-
-def _append(parent: Element, tag: str, attributes: Mapping[str, str]) -> Element:
-    return etree.SubElement(parent, tag, dict(attributes))
+        self.out.write(self.result.finish(code, [*self._warnings, *errors]))
 
 
 def _tag_for(name: str) -> str:

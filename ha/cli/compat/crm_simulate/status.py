@@ -25,11 +25,6 @@ class Shown(Struct, frozen=True, kw_only=True):
 def lines(cluster: Cluster, shown: Shown, *, pending: bool) -> Iterator[str]:
     """Yield the status as text. With `pending`, operations in flight show as states such as "Starting"."""
     yield from status_lines(cluster, pending=pending)
-    if shown.attributes or shown.failcounts:
-        yield from _more_lines(cluster, shown)
-
-
-def _more_lines(cluster: Cluster, shown: Shown) -> Iterator[str]:
     if shown.attributes and (attributes := list(text_report.attribute_lines(cluster))):
         yield ""
         yield from _as_list(iter(attributes))

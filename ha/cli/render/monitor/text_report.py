@@ -5,7 +5,8 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
-from copy import copy
+
+from msgspec.structs import replace
 
 from ha.cib.language.element import Element
 from ha.cib.language.history import split_key
@@ -13,12 +14,7 @@ from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import integer
 from ha.cli.render.monitor.bans import bans_of, read_shown_constraints
 from ha.cli.render.monitor.connectivity import connectivity_warning, expected_values
-from ha.cli.render.monitor.history import (
-    failed_histories,
-    histories,
-    shown_failures,
-    task_of,
-)
+from ha.cli.render.monitor.history import failed_histories, histories, shown_failures, task_of
 from ha.cli.render.monitor.sections import Sections
 from ha.cli.render.operation_words import STATUS_WORDS
 from ha.cli.render.primitive_text import agent_of, is_internal, primitive_text
@@ -152,8 +148,7 @@ def _nodes(cluster: Cluster, sections: Sections) -> Iterator[str]:
         for line in node_lines(cluster, sections.style):
             yield f"  {line}"
         return
-    style = copy(sections.style)
-    style.places = False
+    style = replace(sections.style, places=False)
     for node in nodes:
         running = [resource for resource in node.running if style.shows(resource) and not is_internal(resource)]
         if sections.brief and not running:

@@ -22,22 +22,14 @@ from ha.cli.render.monitor.history import failed_histories, histories, shown_fai
 from ha.cli.render.monitor.sections import SUMMARY, Sections
 from ha.cli.render.monitor.text_report import has_mixed_versions, reported_policy, reports_quorum
 from ha.cli.render.monitor.xml_resources import append_resource, append_resources, append_unless_filtered_out
-from ha.cli.render.operation_words import rc_in_xml, status_in_xml
+from ha.cli.render.operation_words import rc_in_xml, status_words
 from ha.cli.render.status_style import EVERYTHING, Style
 from ha.cli.render.status_text import feature_set, resource_counts
 from ha.cli.render.ticket_xml import NOT_LISTED
 from ha.client.source.operation_history import ResourceHistory
 from ha.pe.core.placement.health import health_grade
 from ha.pe.model.cluster import Cluster, Node
-from ha.pe.view import (
-    is_in_maintenance,
-    is_in_standby,
-    is_joining,
-    is_shown,
-    is_there,
-    iso_moment,
-    moment,
-)
+from ha.pe.view import is_in_maintenance, is_in_standby, is_joining, is_shown, is_there, iso_moment, moment
 
 
 def report(parent: Element, cluster: Cluster, sections: Sections, fences: Fences, origin: str = "") -> None:
@@ -139,13 +131,8 @@ def append_nodes(parent: Element, cluster: Cluster, style: Style = EVERYTHING, *
             append_resource(element, resource, replace(style, description=True), form)
 
 
-def _health_word(cluster: Cluster, node: Node) -> str:
-    grade = health_grade(cluster, node)
-    return "red" if grade < 0 else "yellow" if grade == 0 else "green"
-
-
 def _node(parent: Element, cluster: Cluster, node: Node) -> Element:
-    has_features = node.online and not node.is_remote_kind
+    has_features, grade = node.online and not node.is_remote_kind, health_grade(cluster, node)
     attributes = {
         "name": node.name,
         "id": node.id,
@@ -155,7 +142,7 @@ def _node(parent: Element, cluster: Cluster, node: Node) -> Element:
         "maintenance": yes_no(is_in_maintenance(node)),
         "pending": yes_no(is_joining(node)),
         "unclean": yes_no(node.unclean),
-        "health": _health_word(cluster, node),
+        "health": "red" if grade < 0 else "yellow" if grade == 0 else "green",
         **({"feature_set": feature_set(node)} if has_features else {}),
         "shutdown": yes_no(node.shutdown),
         "expected_up": yes_no(node.expected_up),
@@ -191,7 +178,9 @@ def _history(parent: Element, cluster: Cluster, style: Style) -> None:
     for node, found in histories(cluster, style):
         element = etree.SubElement(listed, "node", {"name": node.name})
         for history in found:
-            _resource_history(element, history, form)
+            entry = etree.SubElement(element, "resource_history", _history_attributes(history, form))
+            for operation in history.operations:
+                _operation(entry, operation, form)
     append_unless_filtered_out(parent, listed, style)
 
 
@@ -202,12 +191,6 @@ def append_failcounts(parent: Element, cluster: Cluster, style: Style = EVERYTHI
         element = etree.SubElement(listed, "node", {"name": node.name})
         for history in found:
             etree.SubElement(element, "resource_history", _history_attributes(history, form))
-
-
-def _resource_history(parent: Element, history: ResourceHistory, form: ApiForm) -> None:
-    element = etree.SubElement(parent, "resource_history", _history_attributes(history, form))
-    for operation in history.operations:
-        _operation(element, operation, form)
 
 
 def _history_attributes(history: ResourceHistory, form: ApiForm) -> dict[str, str]:
@@ -259,7 +242,7 @@ def append_failures(parent: Element, cluster: Cluster, style: Style = EVERYTHING
             "exitreason": str(operation.get("exit-reason", "none")),
             "exitcode": str(rc),
             "call": str(operation.get("call-id") or "-1"),
-            "status": status_in_xml(status, form),
+            "status": status_words(status, form),
         }
         if when := iso_moment(operation.get("last-rc-change")):
             attributes["last-rc-change"] = when
