@@ -14,7 +14,7 @@ from xml.sax.saxutils import quoteattr
 from ha.cib.msg import Operation, Write
 from ha.crm.msg import Cleanup
 from ha.sim.agents import Misbehaviour
-from ha.sim.faults import FaultContext, FaultInjector, isolate_node, kill_worker, pull_the_plug
+from ha.sim.faults import FaultContext, FaultInjector, isolate_node, kill_worker, pull_the_plug, start_stopped_workers
 from ha.sim.node import Node
 from ha.sim.programs import Program
 from ha.stonith.msg import FenceNode
@@ -117,16 +117,9 @@ def fail_during_failover(context: FaultContext) -> None:
     cluster, chance = context.cluster, context.chance
     leaders = [node for node in cluster.powered() if "tengine" in node.processes]
     lost = chance.choice(leaders) if leaders and chance.random() < 0.8 else context.node()
-    lost.power_off("pulled plug")
-    context.later(2_000, 20_000, lost.power_on)
-
-    def kill_one() -> None:
-        process = context.worker()
-        if process is not None:
-            cluster.kill(process.host.name, process.name)
-
+    context.unplug(lost, 2_000)
     for _ in range(chance.randrange(1, 6)):
-        context.later(900, 2_000, kill_one)
+        context.later(900, 2_000, partial(kill_worker, context))
 
 
 def fail_during_migration(context: FaultContext) -> None:
@@ -159,13 +152,8 @@ def restart_on(context: FaultContext, node: Node) -> None:
         return
     context.cluster.world.log(node.name, "operator", "shut down")
     context.cluster.shut_down(node.name)
-
-    def start() -> None:
-        if node.powered and not node.paused and not node.processes:
-            context.cluster.start_workers(node.name)
-
     for _ in range(3):
-        context.later(300, 15_000, start)
+        context.later(300, 15_000, partial(start_stopped_workers, context, node))
 
 
 def restart_node(context: FaultContext) -> None:

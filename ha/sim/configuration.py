@@ -23,6 +23,7 @@ Source: crmsh's reference of `crm configure`. Only these forms are supported; a 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 
 from lxml import etree
 
@@ -140,15 +141,7 @@ def _operations(primitive: etree._Element, identity: str, all_values: list[list[
         etree.SubElement(operations, "op", {"id": f"{identity}-{name}-{options['interval']}", "name": name, **options})
 
 
-def _group(configuration: etree._Element, words: list[str]) -> None:
-    _collection(configuration, "group", words)
-
-
-def _clone(configuration: etree._Element, words: list[str]) -> None:
-    _collection(configuration, "clone", words)
-
-
-def _collection(configuration: etree._Element, kind: str, words: list[str]) -> None:
+def _collection(kind: str, configuration: etree._Element, words: list[str]) -> None:
     """Add a group or clone, and move its members into it. Earlier lines must have defined them."""
     clauses = _clauses(words)
     identity, *members = clauses[0][1]
@@ -172,27 +165,20 @@ def _score(word: str) -> str:
 
 def _location(configuration: etree._Element, words: list[str]) -> None:
     identity, resource, *more, score, node = words
-    etree.SubElement(
-        _section(configuration, "constraints"), "rsc_location",
-        {"id": identity, "rsc": resource, "score": _score(score), "node": node, **_options(more)},
-    )  # fmt: skip
+    attributes = {"id": identity, "rsc": resource, "score": _score(score), "node": node, **_options(more)}
+    etree.SubElement(_section(configuration, "constraints"), "rsc_location", attributes)
 
 
 def _colocation(configuration: etree._Element, words: list[str]) -> None:
     identity, score, resource, with_resource, *more = words
-    etree.SubElement(
-        _section(configuration, "constraints"), "rsc_colocation",
-        {"id": identity, "score": _score(score), "rsc": resource, "with-rsc": with_resource, **_options(more)},
-    )  # fmt: skip
+    attributes = {"id": identity, "score": _score(score), "rsc": resource, "with-rsc": with_resource, **_options(more)}
+    etree.SubElement(_section(configuration, "constraints"), "rsc_colocation", attributes)
 
 
 def _order(configuration: etree._Element, words: list[str]) -> None:
     identity, first, then, *more = words
-    etree.SubElement(
-        _section(configuration, "constraints"),
-        "rsc_order",
-        {"id": identity, "first": first, "then": then, **_options(more)},
-    )
+    attributes = {"id": identity, "first": first, "then": then, **_options(more)}
+    etree.SubElement(_section(configuration, "constraints"), "rsc_order", attributes)
 
 
 def _ticket(configuration: etree._Element, words: list[str]) -> None:
@@ -201,12 +187,8 @@ def _ticket(configuration: etree._Element, words: list[str]) -> None:
     etree.SubElement(_section(configuration, "constraints"), "rsc_ticket", attributes)
 
 
-def _defaults(configuration: etree._Element, words: list[str]) -> None:
-    _nvpairs(_section(configuration, "rsc_defaults"), "meta_attributes", "rsc-options", words)
-
-
-def _operation_defaults(configuration: etree._Element, words: list[str]) -> None:
-    _nvpairs(_section(configuration, "op_defaults"), "meta_attributes", "op-options", words)
+def _defaults(kind: str, configuration: etree._Element, words: list[str]) -> None:
+    _nvpairs(_section(configuration, f"{kind}_defaults"), "meta_attributes", f"{kind}-options", words)
 
 
 def _node(configuration: etree._Element, words: list[str]) -> None:
@@ -230,13 +212,13 @@ _BUILDERS: dict[str, Callable[[etree._Element, list[str]], None]] = {
     "property": _property,
     "node": _node,
     "primitive": _primitive,
-    "group": _group,
-    "clone": _clone,
+    "group": partial(_collection, "group"),
+    "clone": partial(_collection, "clone"),
     "location": _location,
     "colocation": _colocation,
     "order": _order,
     "rsc_ticket": _ticket,
-    "rsc_defaults": _defaults,
-    "op_defaults": _operation_defaults,
+    "rsc_defaults": partial(_defaults, "rsc"),
+    "op_defaults": partial(_defaults, "op"),
     "fencing_topology": _fencing_topology,
 }

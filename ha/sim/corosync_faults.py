@@ -4,8 +4,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
-from ha.sim.faults import FaultContext, FaultInjector, heal_link
+from ha.sim.faults import FaultContext, FaultInjector, heal_link, start_stopped_workers
 from ha.sim.rings.service import Corosync, corosync_of
 
 
@@ -46,14 +47,9 @@ def boot_corosync_alone(context: FaultContext) -> None:
     """Reset a machine, and start the workers long after its corosync, which votes meanwhile."""
     node = context.node()
     node.power_off("pulled plug")
-
-    def start_workers() -> None:
-        if node.powered and not node.paused and not node.processes:
-            context.cluster.start_workers(node.name)
-
     booted_ms = context.chance.randrange(100, 3_000)
     context.at(booted_ms, lambda: node.power_on(starts_workers=False))
-    context.later(booted_ms + 1_000, 25_000, start_workers)
+    context.later(booted_ms + 1_000, 25_000, partial(start_stopped_workers, context, node))
 
 
 def isolate_from_qnetd_too(context: FaultContext) -> None:
@@ -61,8 +57,7 @@ def isolate_from_qnetd_too(context: FaultContext) -> None:
     world, name = context.cluster.world, context.node().name
     others = [other for other in world.nodes if other != name]
     world.register.unreachable.add(name)
-    for other in others:
-        context.cluster.cut(name, other)
+    context.cluster.isolate(name)
 
     def heal() -> None:
         world.register.unreachable.discard(name)

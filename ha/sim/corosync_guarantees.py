@@ -8,20 +8,15 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from ha.ccm.msg import MembershipEvent, View, ViewId
+from ha.ccm.msg import View, ViewId
 from ha.corosync.model.settings import Settings
-from ha.machine import Effect, Send
+from ha.machine import Effect
 from ha.sim.agenda import MS, Agenda
+from ha.sim.guarantees import membership_event
 from ha.sim.process import Process
 from ha.sim.world import Violation, Watcher
 
 POLLS_PER_DEADTIME = 5
-
-
-def _membership_event(process: Process, effect: Effect) -> MembershipEvent | None:
-    if process.name == "ccm" and isinstance(effect, Send) and isinstance(effect.message, MembershipEvent):
-        return effect.message
-    return None
 
 
 class MembersHaveTheVotes(Watcher):
@@ -34,7 +29,7 @@ class MembersHaveTheVotes(Watcher):
         self._votes = settings.votes()
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
-        event = _membership_event(process, effect)
+        event = membership_event(process, effect)
         if event is None or event.view is None or not event.view.quorate:
             return
         votes, total = sum(self._votes[name] for name in event.view.names()), sum(self._votes.values())
@@ -67,7 +62,7 @@ class NoOutdatedQuorum(Watcher):
         self._poll()
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
-        event = _membership_event(process, effect)
+        event = membership_event(process, effect)
         if event is None:
             return
         if event.view is None or not event.view.quorate or event.event == "NOT_PRIMARY":

@@ -8,6 +8,7 @@ device report success falsely, because no cluster manager can prevent split brai
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from random import Random
 from typing import Literal
 
@@ -20,6 +21,7 @@ from ha.machine import Local, Message, Received
 from ha.sim.agenda import MS, SECOND
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
+from ha.sim.computer import Computer
 from ha.sim.configuration import node_ids, to_xml
 from ha.sim.network import PING_ADDRESS
 from ha.sim.node import Node
@@ -86,6 +88,22 @@ class FaultContext(Struct):
         self.undone_us = max(self.undone_us, at_us)
         self.cluster.world.agenda.at(at_us, act)
 
+    def unplug(self, computer: Computer, low_ms: int = 100) -> None:
+        """Cut a machine's power, and restore it after a random delay between `low_ms` and 20 s."""
+        computer.power_off("pulled plug")
+        self.later(low_ms, 20_000, computer.power_on)
+
+    def pause(self, node: Node, low_ms: int, high_ms: int) -> None:
+        """Pause a machine if it is running, and resume it after a random delay in this range."""
+        if node.powered and not node.paused:
+            node.pause()
+            self.later(low_ms, high_ms, node.resume)
+
+    def turn_on_for_a_while(self, node: str, attribute: str, low_ms: int, high_ms: int) -> None:
+        """Turn a node attribute on, and off again after a random delay in this range. Either change may be lost."""
+        self.configure(f"node {node} {attribute}=on")
+        self.later(low_ms, high_ms, partial(self.configure, f"node {node} {attribute}=off"))
+
 
 def kill_worker(context: FaultContext) -> None:
     process = context.worker()
@@ -120,16 +138,11 @@ def restart_worker(context: FaultContext) -> None:
 
 
 def pull_the_plug(context: FaultContext) -> None:
-    node = context.node()
-    node.power_off("pulled plug")
-    context.later(100, 20_000, node.power_on)
+    context.unplug(context.node())
 
 
 def pause_node(context: FaultContext) -> None:
-    node = context.node()
-    if node.powered and not node.paused:
-        node.pause()
-        context.later(10, 6_000, node.resume)
+    context.pause(context.node(), 10, 6_000)
 
 
 def shut_down_node(context: FaultContext) -> None:
@@ -138,12 +151,17 @@ def shut_down_node(context: FaultContext) -> None:
         return
     context.cluster.world.log(node.name, "operator", "shut down")
     context.cluster.shut_down(node.name)
+    context.later(10_000, 30_000, partial(_switch_off_and_on, node))
 
-    def boot() -> None:
-        node.power_off("the operator switches it off")
-        node.power_on()
 
-    context.later(10_000, 30_000, boot)
+def _switch_off_and_on(node: Node) -> None:
+    node.power_off("the operator switches it off")
+    node.power_on()
+
+
+def start_stopped_workers(context: FaultContext, node: Node) -> None:
+    if node.powered and not node.paused and not node.processes:
+        context.cluster.start_workers(node.name)
 
 
 def add_node(context: FaultContext) -> None:
@@ -188,26 +206,18 @@ def abort_shutdown(context: FaultContext) -> None:
             context.cluster.world.log(node.name, "operator", "loses patience: the workers are ended")
             context.cluster.end_workers(node.name)
 
-    def boot() -> None:
-        node.power_off("the operator switches it off")
-        node.power_on()
-
     context.later(10, 3_000, stop_workers)
-    context.later(10_000, 30_000, boot)
+    context.later(10_000, 30_000, partial(_switch_off_and_on, node))
 
 
 def standby_node(context: FaultContext) -> None:
     """Put a node into standby for a while. Either of the two changes may be lost."""
-    name = context.node().name
-    context.configure(f"node {name} standby=on")
-    context.later(1_000, 15_000, lambda: context.configure(f"node {name} standby=off"))
+    context.turn_on_for_a_while(context.node().name, "standby", 1_000, 15_000)
 
 
 def maintain_node(context: FaultContext) -> None:
     """Put a node into maintenance for a while."""
-    name = context.node().name
-    context.configure(f"node {name} maintenance=on")
-    context.later(1_000, 15_000, lambda: context.configure(f"node {name} maintenance=off"))
+    context.turn_on_for_a_while(context.node().name, "maintenance", 1_000, 15_000)
 
 
 def prefer_elsewhere(context: FaultContext) -> None:
@@ -272,11 +282,7 @@ def storm(context: FaultContext) -> None:
     quality.duplication = context.chance.choice((0.0, 0.1))
     quality.reordering = context.chance.choice((0.0, 0.1))
     quality.jitter_us = context.chance.choice((0, 1_000, 20_000))
-
-    def calm() -> None:
-        restore_link_quality(context.cluster)
-
-    context.later(200, 8_000, calm)
+    context.later(200, 8_000, partial(restore_link_quality, context.cluster))
 
 
 def restore_link_quality(cluster: Cluster) -> None:
@@ -373,10 +379,7 @@ def isolate_stuck_node(context: FaultContext) -> None:
 
 def freeze_host(context: FaultContext) -> None:
     """Freeze a whole machine, usually beyond its watchdog timeout. The watchdog keeps running."""
-    node = context.node()
-    if node.powered and not node.paused:
-        node.pause()
-        context.later(5_000, 40_000, node.resume)
+    context.pause(context.node(), 5_000, 40_000)
 
 
 def break_switch(context: FaultContext) -> None:
@@ -420,15 +423,12 @@ def split(context: FaultContext) -> None:
     """Partition the cluster into two halves for a while."""
     names = list(context.cluster.world.nodes)
     half = set(context.chance.sample(names, len(names) // 2))
-    for one in names:
-        for other in names:
-            if one in half and other not in half:
-                context.cluster.cut(one, other)
+    links = [(one, other) for one in names for other in names if one in half and other not in half]
+    for one, other in links:
+        context.cluster.cut(one, other)
     healed_ms = context.chance.randrange(500, 15_000)
-    for one in names:
-        for other in names:
-            if one in half and other not in half:
-                context.at(healed_ms, lambda one=one, other=other: heal_link(context, one, other))  # type: ignore[misc]
+    for one, other in links:
+        context.at(healed_ms, partial(heal_link, context, one, other))
 
 
 FaultInjector = Callable[[FaultContext], None]

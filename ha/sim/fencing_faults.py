@@ -24,8 +24,7 @@ def answer_late(context: FaultContext) -> None:
     """Cut a node's power, and make the result of its fencing late. The node may be back before it."""
     node = context.node()
     context.cluster.break_switch(SwitchFault("late", node.name, context.chance.randrange(500, 30_000), count=1))
-    node.power_off("pulled plug")
-    context.later(100, 20_000, node.power_on)
+    context.unplug(node)
 
 
 def lose_node_and_device(context: FaultContext) -> None:
@@ -126,10 +125,8 @@ def swap_minority(context: FaultContext) -> None:
     def swap(second: str) -> None:
         context.cluster.isolate(second)
         rejoin(first, but=second)
-        node = context.cluster.node(second)
-        if pauses and node.powered and not node.paused:
-            node.pause()
-            context.later(2_000, 12_000, node.resume)
+        if pauses:
+            context.pause(context.cluster.node(second), 2_000, 12_000)
         context.later(12_000, 25_000, lambda: rejoin(second))
 
     context.cluster.isolate(first)

@@ -3,9 +3,10 @@
 
 from __future__ import annotations
 
-from ha.ccm.msg import MembershipEvent, View, ViewId
-from ha.machine import Effect, Fence, Send
+from ha.ccm.msg import View, ViewId
+from ha.machine import Effect, Fence
 from ha.sim.agenda import SECOND
+from ha.sim.guarantees import membership_event
 from ha.sim.process import Process
 from ha.sim.world import Violation, Watcher, World
 from ha.stonith.model.execution import RunFenceAgent
@@ -27,8 +28,8 @@ class MajorityIsSpared(Watcher):
     def carrying_out(self, process: Process, effect: Effect) -> None:
         if isinstance(effect, Fence) and isinstance(effect.request, RunFenceAgent):
             self._check(process.host.name, decode(effect.request.ticket, Ticket))
-        elif process.name == "ccm" and isinstance(effect, Send) and isinstance(effect.message, MembershipEvent):
-            view = effect.message.view
+        elif (event := membership_event(process, effect)) is not None:
+            view = event.view
             self._held[process.host.name] = None if view is None else view.id
             if view is not None and view.quorate and (self._newest is None or self._newest.id < view.id):
                 self._newest, self._since_us = view, self._world.agenda.now_us

@@ -27,6 +27,13 @@ from ha.sim.process import Process
 from ha.sim.world import Violation, Watcher, World
 
 
+def membership_event(process: Process, effect: Effect) -> MembershipEvent | None:
+    """Return the event that a ccm sends with this effect, or None for any other effect."""
+    if process.name == "ccm" and isinstance(effect, Send) and isinstance(effect.message, MembershipEvent):
+        return effect.message
+    return None
+
+
 class SingleInstance(Watcher):
     """Checks single instance: no resource starts on a node while it may be active on another.
 
@@ -156,9 +163,9 @@ class OneQuorum(Watcher):
         self.armed = True
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
-        if process.name != "ccm" or not isinstance(effect, Send) or not isinstance(effect.message, MembershipEvent):
+        if (event := membership_event(process, effect)) is None:
             return
-        view = effect.message.view
+        view = event.view
         self.held[process.host.name] = view
         self._rmds[process.host.name] = self.world.nodes[process.host.name].processes.get("rmd")
         if not self.armed or view is None or not self._is_current(view):

@@ -33,19 +33,17 @@ class Endpoint(Protocol):
 class Connection:
     """One link between two workers. After `hang_up`, a restarted worker gets a new Connection."""
 
-    __slots__ = ("_agenda", "_arrives_us", "dialler", "listener", "standing")
+    __slots__ = ("_agenda", "_arrives_us", "dialler", "listener")
 
     def __init__(self, agenda: Agenda, dialler: Endpoint, listener: Endpoint) -> None:
         self._agenda = agenda
         self.dialler = dialler
         self.listener = listener
-        self.standing = False
         self._arrives_us = {dialler.name: 0, listener.name: 0}
         self._agenda.after(DIAL_US, self._stand)
 
     def _stand(self) -> None:
         if self.dialler.alive and self.listener.alive:
-            self.standing = True
             self.listener.linked(self, self.dialler.name)
             if self.dialler.alive:
                 self.dialler.linked(self, self.listener.name)
@@ -59,7 +57,6 @@ class Connection:
 
     def hang_up(self, end: Endpoint) -> None:
         """Close the link because the process `end` has died."""
-        self.standing = False
         survivor = self.other(end)
         survivor.unlinked(end.name)
         if survivor.alive:

@@ -147,10 +147,9 @@ def migrate(round_: Round) -> None:
 
 
 def standby_node(round_: Round) -> None:
-    name, context = round_.context.node().name, round_.context
+    name = round_.context.node().name
     round_.causes.add_nodes([name])
-    context.configure(f"node {name} standby=on")
-    context.later(300, 9_000, partial(context.configure, f"node {name} standby=off"))
+    round_.context.turn_on_for_a_while(name, "standby", 300, 9_000)
 
 
 def restart_node(round_: Round) -> None:

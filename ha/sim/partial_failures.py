@@ -68,10 +68,6 @@ class PartialFailures(Swarm):
         self.world.run_for(journal.MAX_RETRY_MS + 1_000)
         super()._heal()
 
-    def _let_faults_end(self) -> None:
-        while self.world.agenda.now_us < self.context.undone_us:
-            self.world.run_until_us(self.context.undone_us)
-
     def _hold_up_recoveries(self) -> None:
         plan = self.plan
         fencing_ms = FENCING_MS if plan.fencing or (plan.watchdog_ms and plan.watchdogs_fence) else None

@@ -22,10 +22,6 @@ class Program:
         self.client = Client(program=name, serial=process.env.next_serial(), uid=ROOT_UID, gid=0, pid=1)
         process.programs[self.client] = self
 
-    @property
-    def connected(self) -> bool:
-        return self.process.programs.get(self.client) is self
-
     def send(self, message: Message) -> None:
         data = codec.encode(message)
         self.process.env.digest(data)

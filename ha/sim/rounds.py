@@ -12,16 +12,16 @@ from __future__ import annotations
 
 from lxml import etree
 
-from ha.ccm.msg import MembershipEvent
 from ha.cib.language.options import ClusterOptions
 from ha.cib.msg import Write
-from ha.machine import Effect, Send
+from ha.machine import Effect
 from ha.sim import operators, targeted_faults
 from ha.sim.agenda import MS
 from ha.sim.agents import AgentCall
 from ha.sim.causes import Causes
 from ha.sim.computer import Computer
 from ha.sim.constraints import constraints_of
+from ha.sim.guarantees import membership_event
 from ha.sim.monitoring import Monitor, monitor_intervals
 from ha.sim.operators import Command, Round
 from ha.sim.pairs.swarm import Pairs
@@ -77,9 +77,8 @@ class Observer(Watcher):
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
         """Take a node that is missing from a view for lost, unless it was fenced in a round without node faults."""
-        if process.name != "ccm" or self.round is None or not isinstance(effect, Send):
-            return
-        if isinstance(effect.message, MembershipEvent) and (view := effect.message.view) is not None:
+        event = membership_event(process, effect)
+        if self.round is not None and event is not None and (view := event.view) is not None:
             nodes = self._world.nodes.values()
             lost = [node for node in nodes if node.name not in view.names() or not view.quorate]
             self.round.causes.add_nodes(node.name for node in lost if node.powered or self.round.is_rough)
@@ -130,8 +129,7 @@ class Rounds(Swarm):
             if chance.random() < 0.2:
                 self._write_mark(chance)
             self.world.run_for(chance.randrange(chance.choice(PAUSES_MS)))
-        while self.world.agenda.now_us < self.context.undone_us:
-            self.world.run_until_us(self.context.undone_us)
+        self._let_faults_end()
 
     def _harmless(self) -> tuple[Command, ...]:
         return operators.HARMLESS + operators.HARMLESS_REMOTELY * bool(self.plan.remotes)

@@ -216,10 +216,6 @@ def verb(pattern: str) -> Callable[[Act], Act]:
     return register
 
 
-def _names(text: str) -> list[str]:
-    return text.split()
-
-
 # Building ------------------------------------------------------------------------------------------------------------
 
 
@@ -228,7 +224,7 @@ def _cluster(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     count = int(match["count"])
     if not 1 <= count <= MAX_NODES or scenario._cluster is not None:
         raise ScenarioError(f"a scenario needs exactly one `cluster` command, with 1 to {MAX_NODES} nodes")
-    options = dict(word.split("=", 1) for word in _names(match["options"]))
+    options = dict(word.split("=", 1) for word in match["options"].split())
     names = [f"n{number}" for number in range(1, count + 1)]
     seed = int(options.pop("seed", DEFAULT_SEED))
     scenario._cluster = Cluster(scenario.make_world(names, options, seed))
@@ -236,7 +232,7 @@ def _cluster(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 
 @verb(r"start (?!.* (?:corosync|remoted)$)(?P<nodes>[\w ]+)")
 def _start(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    scenario.cluster.start(_names(match["nodes"]))
+    scenario.cluster.start(match["nodes"].split())
 
 
 @verb(r"configure(?: (?P<file>\S+))?(?: on (?P<node>\w+))?(?P<no_wait> without waiting)?")
@@ -302,7 +298,7 @@ def _run(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 
 @verb(r"power off (?P<nodes>[\w ]+)")
 def _power_off(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    for name in _names(match["nodes"]):
+    for name in match["nodes"].split():
         scenario.cluster.power_off(name)
 
 
@@ -331,7 +327,7 @@ def _change_nodes(scenario: Scenario, match: re.Match[str], more: list[str]) -> 
 
 @verb(r"go on without (?P<nodes>[\w ]+) on (?P<at>\w+)")
 def _go_on_without(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    answer = scenario.cluster.go_on_without(_names(match["nodes"]), match["at"])
+    answer = scenario.cluster.go_on_without(match["nodes"].split(), match["at"])
     scenario.note(f"go on without {match['nodes']}: {answer}")
 
 
@@ -360,8 +356,9 @@ def _heal(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 
 
 @verb(r"tie-breaker is unreachable for (?P<nodes>[\w ]+)")
+@verb(r"qnetd is (?:reachable|unreachable for (?P<nodes>[\w ]+))")
 def _cut_off_register(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    scenario.world.register.unreachable = {scenario.cluster.node(name).name for name in _names(match["nodes"])}
+    scenario.world.register.unreachable = {scenario.cluster.node(name).name for name in (match["nodes"] or "").split()}
 
 
 @verb(r"tie-breaker is replaced")
@@ -370,10 +367,12 @@ def _replace_register(scenario: Scenario, match: re.Match[str], more: list[str])
     scenario.world.register = Register()
 
 
-@verb(r"(?P<what>allow|forbid) split brain")
-def _allow_split_brain(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+@verb(r"(?P<what>allow|forbid) (?P<subject>split brain|restarts)")
+def _allow(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    is_about_restarts = match["subject"] == "restarts"
+    checkers = (NoRestarts,) if is_about_restarts else (SingleInstance, OneQuorum, EqualCibs, NoOutdatedQuorum)
     for watcher in scenario.world.watchers:
-        if isinstance(watcher, (SingleInstance, OneQuorum, EqualCibs, NoOutdatedQuorum)):
+        if isinstance(watcher, checkers):
             watcher.armed = match["what"] == "forbid"
 
 
@@ -419,17 +418,12 @@ def _signal_corosync(scenario: Scenario, match: re.Match[str], more: list[str]) 
 
 @verb(r"boot (?P<nodes>[\w ]+) without workers")
 def _boot_without_workers(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    scenario.cluster.start(_names(match["nodes"]), starts_workers=False)
-
-
-@verb(r"qnetd is (?:reachable|unreachable for (?P<nodes>[\w ]+))")
-def _cut_off_qnetd(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    scenario.world.register.unreachable = {scenario.cluster.node(name).name for name in _names(match["nodes"] or "")}
+    scenario.cluster.start(match["nodes"].split(), starts_workers=False)
 
 
 @verb(r"expect corosync (?P<verdict>with|without) quorum on (?P<nodes>[\w ]+)")
 def _expect_corosync_quorum(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    for name in _names(match["nodes"]):
+    for name in match["nodes"].split():
         if corosync_of(scenario.world).is_quorate(name) != (match["verdict"] == "with"):
             raise ScenarioError(f"corosync on {name} is not {match['verdict']} quorum")
 
@@ -439,7 +433,7 @@ def _expect_corosync_quorum(scenario: Scenario, match: re.Match[str], more: list
 
 @verb(r"remote hosts? (?P<names>[\w ]+)")
 def _remote_hosts(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    for name in _names(match["names"]):
+    for name in match["names"].split():
         add_remote_host(scenario.world, name)
 
 
@@ -462,13 +456,6 @@ def _expect_connection(scenario: Scenario, match: re.Match[str], more: list[str]
     actual = " ".join(host.connection_hosts() if isinstance(host, RemoteHost) else ()) or "nowhere"
     if actual != match["nodes"]:
         raise ScenarioError(f"{host.name} has a connection from {actual}, not from {match['nodes']}")
-
-
-@verb(r"(?P<what>allow|forbid) restarts")
-def _allow_restarts(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    for watcher in scenario.world.watchers:
-        if isinstance(watcher, NoRestarts):
-            watcher.armed = match["what"] == "forbid"
 
 
 # Agents and fence devices --------------------------------------------------------------------------------------------
@@ -561,7 +548,7 @@ def _where(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 @verb(r"expect (?P<resource>[\w.:-]+) on (?P<nodes>[\w -]+)")
 def _expect(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     actual = scenario.cluster.places().get(match["resource"], [])
-    if actual != _names(match["nodes"]):
+    if actual != match["nodes"].split():
         raise ScenarioError(f"{match['resource']} is on {' '.join(actual) or 'no node'}, not on {match['nodes']}")
 
 
@@ -588,7 +575,7 @@ def _expect_nowhere(scenario: Scenario, match: re.Match[str], more: list[str]) -
 
 @verb(r"expect dc (?P<dc>\w+)(?: on (?P<nodes>[\w ]+))?")
 def _expect_dc(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    names = _names(match["nodes"]) if match["nodes"] else [node.name for node in scenario.cluster.powered()]
+    names = match["nodes"].split() if match["nodes"] else [node.name for node in scenario.cluster.powered()]
     for name in names:
         dc = scenario.cluster.state(name).dc or "none"
         if dc != match["dc"]:

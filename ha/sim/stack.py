@@ -143,22 +143,6 @@ def _ccm(setup: Setup) -> Machine:
     )  # fmt: skip
 
 
-def _cib(setup: Setup) -> Machine:
-    return ha.cib.core.build(node=setup.node)
-
-
-def _lrmd(setup: Setup) -> Machine:
-    return ha.lrm.core.build(node=setup.node)
-
-
-def _stonithd(setup: Setup) -> Machine:
-    return ha.stonith.core.build(node=setup.node)
-
-
-def _attrd(setup: Setup) -> Machine:
-    return ha.attrd.core.build(node=setup.node, boot_id=setup.boot_id)
-
-
 def _crmd(setup: Setup) -> Machine:
     times = settings(setup)
     return ha.crm.core.build(
@@ -167,18 +151,6 @@ def _crmd(setup: Setup) -> Machine:
         has_tie_breaker=times.has_tie_breaker, tie_breaker_wait_ms=times.tie_breaker_wait_ms,
         least_deadtime_ms=times.times.least_deadtime_ms,
     )  # fmt: skip
-
-
-def _pengine(setup: Setup) -> Machine:
-    return ha.pe.core.build()
-
-
-def _tengine(setup: Setup) -> Machine:
-    return ha.te.core.build()
-
-
-def _connectd(setup: Setup) -> Machine:
-    return ha.remote.core.build(node=setup.node)
 
 
 class Listener:
@@ -224,14 +196,14 @@ def production(options: dict[str, str]) -> Stack:
     if options.get("layers") == "ground":
         return Stack((*layer, WorkerKind("attrd", lambda setup: Listener())), register.SERVICES)
     above = (
-        WorkerKind("cib", _cib),
-        WorkerKind("stonithd", _stonithd),
-        WorkerKind("lrmd", _lrmd),
-        WorkerKind("attrd", _attrd),
+        WorkerKind("cib", lambda setup: ha.cib.core.build(node=setup.node)),
+        WorkerKind("stonithd", lambda setup: ha.stonith.core.build(node=setup.node)),
+        WorkerKind("lrmd", lambda setup: ha.lrm.core.build(node=setup.node)),
+        WorkerKind("attrd", lambda setup: ha.attrd.core.build(node=setup.node, boot_id=setup.boot_id)),
         WorkerKind("crmd", _crmd),
-        WorkerKind("pengine", _pengine, on_demand=True),
-        WorkerKind("tengine", _tengine, on_demand=True),
-        WorkerKind("connectd", _connectd, on_demand=True),
+        WorkerKind("pengine", lambda setup: ha.pe.core.build(), on_demand=True),
+        WorkerKind("tengine", lambda setup: ha.te.core.build(), on_demand=True),
+        WorkerKind("connectd", lambda setup: ha.remote.core.build(node=setup.node), on_demand=True),
     )
     disks: dict[type, Service] = {ReadDiskFaults: _read_disk_faults}
     adapters = (CLASSIC_API, disks, *(adapter.SERVICES for adapter in (cib, lrm, stonith, pe, register, channels)))

@@ -38,7 +38,7 @@ from ha.sim.process_table import ProcessTable
 from ha.sim.watchdog import SimulatedWatchdog
 from ha.sim.workers import Installation
 
-CRMD, LRMD = Local("crmd"), Local("lrmd")
+CRMD = Local("crmd")
 
 
 RESTART_US = 12 * MS
@@ -171,8 +171,7 @@ class Supervisor:
             self.wanted.remove(name)
         process = self.table.running.get(name)
         if process is not None:
-            process.post(Stopping())
-            self.env.agenda.after(STOP_US, lambda: self._end(process))
+            self._term(process)
 
     def _end(self, process: Process) -> None:
         if process.alive and process.name not in self.wanted:

@@ -30,11 +30,7 @@ from ha.sim.cluster import Cluster, NotIdle, OperatorError
 from ha.sim.configuration import to_xml
 from ha.sim.constraints import constraints_of
 from ha.sim.disaster import lose_most, take_back
-from ha.sim.faults import (
-    FAULT_PAUSE_US,
-    FaultContext,
-    restore_link_quality,
-)
+from ha.sim.faults import FAULT_PAUSE_US, FaultContext, restore_link_quality
 from ha.sim.guarantees import AgreedViews, NoRestarts, OneQuorum
 from ha.sim.monitoring import Monitor, agent_monitors, await_monitors
 from ha.sim.plan import REPLICA, Plan, plan
@@ -209,6 +205,10 @@ class Swarm:
                 self._write_mark(chance)
             self.world.run_until_us(self.world.agenda.now_us + chance.randrange(*pause_us))
         trigger.left = 0
+
+    def _let_faults_end(self) -> None:
+        while self.world.agenda.now_us < self.context.undone_us:
+            self.world.run_until_us(self.context.undone_us)
 
     def _wait_out_partition(self) -> None:
         world = self.world

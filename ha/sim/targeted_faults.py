@@ -260,9 +260,7 @@ def slow_agents(context: FaultContext) -> None:
 
 def brief_standby(context: FaultContext) -> None:
     """Put a node into standby, and revert that while its resources are still moving."""
-    name = context.node().name
-    context.configure(f"node {name} standby=on")
-    context.later(100, 3_000, lambda: context.configure(f"node {name} standby=off"))
+    context.turn_on_for_a_while(context.node().name, "standby", 100, 3_000)
 
 
 def kill_dc_worker(context: FaultContext) -> None:

@@ -12,7 +12,7 @@ from typing import get_args
 
 from msgspec import Struct
 
-from ha.machine import Effect, Event, Execute, Fence, Keep, Level, Note, Persist, Wire
+from ha.machine import Effect, Event, Execute, Fence, Keep, Note, Persist, Wire
 from ha.sim.agenda import MS
 from ha.sim.agents import AgentCall, AgentOutcome, Agents, Misbehaviour
 from ha.sim.computer import Computer
@@ -187,7 +187,6 @@ class World:
         calls = (call for computer in self.computers.values() for call, _ in computer.agents.running.values())
         return all(call.operation == "monitor" for call in calls)
 
-    def lines(self, level: Level = "notice") -> list[TraceLine]:
+    def lines(self) -> list[TraceLine]:
         """Return the trace without its debug and info lines."""
-        assert level == "notice"
         return [line for line in self.trace if line.kind not in QUIET_LEVELS]

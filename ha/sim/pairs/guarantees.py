@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from ha.ccm.msg import MembershipEvent, View
-from ha.machine import Effect, Send
+from ha.machine import Effect
 from ha.sim.agenda import MS
 from ha.sim.agents import AgentCall, State
 from ha.sim.computer import Computer
+from ha.sim.guarantees import membership_event
 from ha.sim.node import Node
 from ha.sim.pairs.setup import NODES, Pair
 from ha.sim.plan import REPLICA
@@ -33,12 +33,6 @@ FAILED_ATTEMPT_MS = 10_000
 
 def peer_of(node: str) -> str:
     return NODES[NODES[0] == node]
-
-
-def _announced_view(process: Process, effect: Effect) -> View | None:
-    if process.name == "ccm" and isinstance(effect, Send) and isinstance(effect.message, MembershipEvent):
-        return effect.message.view
-    return None
 
 
 class TakeoverNeedsProof(Watcher):
@@ -70,8 +64,8 @@ class TakeoverNeedsProof(Watcher):
             self._unmet[peer_of(node.name)] = self._world.switch.confirmations[peer_of(node.name)]
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
-        view = _announced_view(process, effect)
-        if view is not None and len(view.members) == len(NODES):
+        event = membership_event(process, effect)
+        if event is not None and event.view is not None and len(event.view.members) == len(NODES):
             for name in NODES:
                 self.confirm(name)
 
@@ -156,7 +150,8 @@ class Survivor(Watcher):
         self._has_ended |= node is self.node
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
-        if process.host is self.node.host and (view := _announced_view(process, effect)) is not None:
+        event = membership_event(process, effect)
+        if process.host is self.node.host and event is not None and (view := event.view) is not None:
             self._is_quorate = view.quorate
             if len(view.members) > 1:
                 self._alone_us = None

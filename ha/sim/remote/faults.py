@@ -57,9 +57,7 @@ def hit_during_move(context: FaultContext) -> None:
 
 
 def lose_connection_host(context: FaultContext) -> None:
-    node = _connection_host(context)
-    node.power_off("pulled plug")
-    context.later(100, 20_000, node.power_on)
+    context.unplug(_connection_host(context))
 
 
 def lose_during_move(context: FaultContext) -> None:
@@ -75,17 +73,11 @@ def move_to_remote(context: FaultContext) -> None:
 
 
 def standby_remote(context: FaultContext) -> None:
-    _set_for_a_while(context, "standby")
+    context.turn_on_for_a_while(f"{_host(context).name}:remote", "standby", 100, 15_000)
 
 
 def maintain_remote(context: FaultContext) -> None:
-    _set_for_a_while(context, "maintenance")
-
-
-def _set_for_a_while(context: FaultContext, attribute: str) -> None:
-    name = _host(context).name
-    context.configure(f"node {name}:remote {attribute}=on")
-    context.later(100, 15_000, lambda: context.configure(f"node {name}:remote {attribute}=off"))
+    context.turn_on_for_a_while(f"{_host(context).name}:remote", "maintenance", 100, 15_000)
 
 
 def disable_connection(context: FaultContext) -> None:
@@ -103,9 +95,7 @@ def break_remote_resource(context: FaultContext) -> None:
 
 
 def power_off_remote(context: FaultContext) -> None:
-    host = _host(context)
-    host.power_off("pulled plug")
-    context.later(100, 20_000, host.power_on)
+    context.unplug(_host(context))
 
 
 def stop_remoted(context: FaultContext) -> None:
