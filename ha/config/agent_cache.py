@@ -15,6 +15,7 @@ import msgspec
 from ha import whole_file
 from ha.config.agent_files import AgentFiles
 from ha.config.agent_metadata import Agent, AgentError
+from ha.root import Root
 
 
 class Entry(msgspec.Struct, frozen=True):
@@ -23,35 +24,23 @@ class Entry(msgspec.Struct, frozen=True):
     error: str = ""
 
 
-class CachedAgentFiles:
-    """Wraps `AgentFiles`. It always writes the cache, and reads it only if `trusts_cache` is set."""
+class CachedAgentFiles(AgentFiles):
+    """Always writes the cache, and reads it only if `trusts_cache` is set."""
 
-    def __init__(self, files: AgentFiles, directory: Path, *, trusts_cache: bool) -> None:
-        self._files = files
-        self._directory = directory
+    def __init__(self, root: Root, timeout_s: int, *, trusts_cache: bool) -> None:
+        super().__init__(root, timeout_s)
+        self._directory = root.run_dir / "agent-metadata"
         self._trusts_cache = trusts_cache
-
-    def installed(self, agent_class: str) -> list[Agent]:
-        return self._files.installed(agent_class)
-
-    def has(self, agent: Agent) -> bool:
-        return self._files.has(agent)
-
-    def script(self, agent: Agent) -> str:
-        return self._files.script(agent)
-
-    def command_to_disable(self, agent: Agent) -> str:
-        return self._files.command_to_disable(agent)
 
     def metadata_xml(self, agent: Agent) -> str:
         if agent.agent_class not in ("ocf", "stonith"):
-            return self._files.metadata_xml(agent)  # generated without running anything
+            return super().metadata_xml(agent)  # generated without running anything
         path = self._directory / hashlib.sha256(str(agent).encode()).hexdigest()[:32]
         stamp = self._stamp(agent)
         entry = _load(path) if self._trusts_cache else None
         if entry is None or entry.stamp != stamp:
             try:
-                entry = Entry(stamp, xml=self._files.metadata_xml(agent))
+                entry = Entry(stamp, xml=super().metadata_xml(agent))
             except AgentError as error:
                 entry = Entry(stamp, error=str(error))
             self._store(path, entry)
@@ -60,7 +49,7 @@ class CachedAgentFiles:
         return entry.xml
 
     def _stamp(self, agent: Agent) -> str:
-        path = self._files.path(agent)
+        path = self.path(agent)
         try:
             return "" if path is None else f"{path} {path.stat().st_ctime_ns}"
         except OSError:

@@ -14,7 +14,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from ha.config.agent_cache import CachedAgentFiles
-from ha.config.agent_files import CLASSES, AgentFiles
+from ha.config.agent_files import CLASSES, METADATA_TIMEOUT_S
 from ha.config.agent_metadata import Action, Agent, AgentError, Metadata, Parameter, read_metadata
 from ha.config.spelling import did_you_mean, nearest
 from ha.lrm.model.units import SUFFIXES as UNIT_SUFFIXES
@@ -154,5 +154,4 @@ def installed_catalog(root: Root, *, quick: bool = False) -> Catalog:
     A `quick` catalog trusts the metadata cache, and waits only briefly for an agent that is not in it. Any other
     catalog asks the agents, and refreshes the cache.
     """
-    files = AgentFiles(root, QUICK_TIMEOUT_S) if quick else AgentFiles(root)
-    return Catalog(CachedAgentFiles(files, root.run_dir / "agent-metadata", trusts_cache=quick))
+    return Catalog(CachedAgentFiles(root, QUICK_TIMEOUT_S if quick else METADATA_TIMEOUT_S, trusts_cache=quick))

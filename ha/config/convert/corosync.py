@@ -318,9 +318,7 @@ class _Converter:
                 "two nodes: the survivor takes over after fencing its peer, and the first start of the cluster "
                 "needs both nodes",
             )
-        if quorum.get("wait_for_all") == "1" and not two:
-            self._report_lost(quorum, "wait_for_all")
-        if quorum.get("wait_for_all") == "0" and two:
+        if quorum.get("wait_for_all") == ("0" if two else "1"):
             self._report_lost(quorum, "wait_for_all")
         for key, setting in quorum.settings.items():
             if key not in _QUORUM and setting.value not in ("0", "no"):

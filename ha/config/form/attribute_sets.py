@@ -93,9 +93,6 @@ class _SecretSource(Field):
     def export(self, element: Element, usage: Usage, data: Data) -> None:
         """Export nothing, because the CIB does not record where a secret came from."""
 
-    def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
-        return dict.fromkeys(self.keys, TEXT)
-
 
 _PAIR = Kind(
     "nvpair", Id(), *attributes("id-ref name value"), _SecretSource(),

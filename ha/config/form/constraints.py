@@ -10,7 +10,6 @@ from ha.cib.model.document import attributes_of
 from ha.config.form.attribute_sets import RULE
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.fields import (
-    TEXT,
     Attribute,
     Children,
     Data,
@@ -116,9 +115,6 @@ class _Exact(Field):
     def export(self, element: Element, usage: Usage, data: Data) -> None:
         if not usage.cloned.isdisjoint([*map(element.get, RESOURCE_ATTRIBUTES), *_members(element)]):
             data["exact"] = "true"
-
-    def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
-        return {"exact": TEXT}
 
 
 def _names_an_action(resource_set: Element) -> bool:

@@ -99,9 +99,9 @@ class Field(ABC):
     def export(self, element: Element, usage: Usage, data: Data) -> None:
         """Add the keys of this field to `data`."""
 
-    @abstractmethod
     def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
-        """Return the JSON Schema of each key. Kinds that are used are added to `definitions`."""
+        """Return the JSON Schema of each key, by default that of text. Kinds in use are added to `definitions`."""
+        return dict.fromkeys(self.keys, TEXT)
 
 
 class Kind:

@@ -13,8 +13,8 @@ from collections.abc import Iterator, Sequence
 from ha.config.form.drafts import Draft
 from ha.config.form.fields import Element
 from ha.config.form.mistakes import Mistake, shortened
+from ha.config.form.preserved import RESOURCE_TAGS
 
-_MEMBER_TAGS = ("primitive", "template", "group", "bundle", "clone", "master")
 _AS_A_LIST = "write the members as a list ('- NAME: {...}')"
 
 
@@ -24,11 +24,11 @@ def settle_order(resources: Draft, old: Element) -> Iterator[Mistake]:
     for draft in resources.walk():
         existing = old.find("resources") if draft is resources else groups.get(draft.attributes.get("id"))
         if existing is not None and (draft.former_order or draft.is_order_by_keys):
-            yield from _settle(draft, [each.get("id", "") for each in existing.iterchildren(*_MEMBER_TAGS)])
+            yield from _settle(draft, [each.get("id", "") for each in existing.iterchildren(*RESOURCE_TAGS)])
 
 
 def _settle(parent: Draft, present: Sequence[str]) -> Iterator[Mistake]:
-    members = [each for each in parent.children if each.tag in _MEMBER_TAGS and each.is_ordered]
+    members = [each for each in parent.children if each.tag in RESOURCE_TAGS and each.is_ordered]
     if _keeps_order(members, present):
         return
     names = [_name(each) for each in members]

@@ -12,7 +12,7 @@ from ha.cib.language.node_names import node_key
 from ha.config.form.advice import agent_of
 from ha.config.form.attribute_sets import pair_draft
 from ha.config.form.drafts import Draft, Item
-from ha.config.form.fields import TEXT, Attribute, Data, Element, Field, JsonSchema, Kind, Usage
+from ha.config.form.fields import Attribute, Data, Element, Field, JsonSchema, Kind, Usage
 from ha.config.form.resources import SETTINGS, bare_key_warnings
 from ha.config.remote_nodes import REMOTE, is_connection
 
@@ -52,9 +52,6 @@ class _Address(Field):
         rest = {key: value for key, value in data.items() if key != "params" or parameters}
         data.clear()
         data.update(own | rest)
-
-    def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
-        return dict.fromkeys(self.keys, TEXT)
 
 
 def _is_plain(parameters: Data, name: str, keys: Mapping[str, str]) -> bool:

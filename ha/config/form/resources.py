@@ -239,9 +239,6 @@ class _Content(Field):
     def export(self, element: Element, usage: Usage, data: Data) -> None:
         """Do nothing, because `_export_clone` exports the cloned resource."""
 
-    def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
-        return {}
-
 
 _DESCRIPTION = Attribute("description")
 SETTINGS = (PARAMS, META, UTILIZATION, _Operations())

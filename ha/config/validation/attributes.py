@@ -17,7 +17,7 @@ from ha.cib.language import value_types as types
 from ha.cib.language.element import Element, within
 from ha.cib.language.invalid_values import InvalidValue, invalid_configuration_values
 from ha.cib.language.primitive_meta import MULTIPLE_ACTIVE, REQUIRES, ROLES
-from ha.config.agents import AgentError, Catalog
+from ha.config.agents import Catalog
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import VERY_SIMILAR, nearest
 from ha.config.validation.finding import Finding, Kind, Severity
@@ -117,13 +117,8 @@ def _agent_reads(name: str, holder: Element, tree: Tree, catalog: Catalog) -> bo
     if name.replace("_", "-") in _KNOWN_META[holder.tag]:
         return False
     users = list(holder.iter("primitive")) or tree.primitives
-    for agent in {agent for each in users if (agent := tree.agent_of(each)) is not None}:
-        try:
-            if name.replace("-", "_") in catalog.metadata(agent).meta_attributes:
-                return True
-        except AgentError:
-            continue  # `agent_findings` reports it
-    return False
+    agents = {agent for each in users if (agent := tree.agent_of(each)) is not None}
+    return any(name.replace("-", "_") in catalog.known_metadata(agent).meta_attributes for agent in agents)
 
 
 def place_of(holder: Element) -> str:
