@@ -95,9 +95,6 @@ class Wire(msgspec.Struct, frozen=True, order=True):
     """The other end in the medium's notation, such as `127.0.0.1:6941`. Empty for a broadcast."""
 
 
-Address: TypeAlias = Local | Remote | Everyone | Members | Client | Wire
-
-
 class Packet(Message, frozen=True, kw_only=True, tag="wire.Packet"):
     """The raw bytes that are sent or received on a Wire."""
 

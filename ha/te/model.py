@@ -16,6 +16,7 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.language import scores
+from ha.cib.language.element import attribute_values
 from ha.cib.language.options import DEFAULTS
 from ha.cib.language.parse import own_pull_parser
 from ha.cib.language.values import milliseconds
@@ -169,7 +170,7 @@ def _parse_synapse(element: etree._Element, actions: dict[int, Action]) -> Synap
 def _parse_action(element: etree._Element) -> Action:
     if element.tag not in KINDS:
         raise GraphError(f"line {element.sourceline}: invalid action element <{element.tag}>")
-    get = _texts(element)
+    get = attribute_values(element)
     task = get.get("operation", "")
     if not task:
         raise GraphError(f"line {element.sourceline}: the action has no operation")
@@ -179,11 +180,11 @@ def _parse_action(element: etree._Element) -> Action:
     maintenance: dict[str, bool] = {}
     for child in element:
         if child.tag == "primitive":
-            resource.update(_texts(child))
+            resource.update(attribute_values(child))
         elif child.tag == "maintenance":
             maintenance = {node.get("id", ""): node.get("node_in_maintenance") == "1" for node in child}
         elif child.tag == "attributes":
-            for name, value in {**_texts(child), **_params(child)}.items():
+            for name, value in {**attribute_values(child), **_params(child)}.items():
                 if name.startswith(META_PREFIX):
                     meta[name[len(META_PREFIX) :]] = value
                 else:
@@ -229,10 +230,6 @@ def _params(element: etree._Element) -> dict[str, str]:
     attributes.
     """
     return {str(child.get("name")): str(child.get("value", "")) for child in element.iterchildren("param")}
-
-
-def _texts(element: etree._Element) -> dict[str, str]:
-    return dict(cast("list[tuple[str, str]]", element.items()))
 
 
 def _integer(element: etree._Element, name: str, default: int | None = None) -> int:

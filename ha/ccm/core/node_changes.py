@@ -57,7 +57,6 @@ from ha.ipc.codec import encode
 from ha.machine import Everyone, Local, Remote
 
 HEARTBEAT = Local("heartbeat")
-CRMD = Local("crmd")
 
 MAX_WAITING_REQUESTS = 2 * MAX_NODES
 """The most change requests that may wait at a time. Further ones are refused."""

@@ -19,6 +19,7 @@ from pathlib import Path
 
 from ha.ccm.io.register import Ready, Register, at_once
 from ha.ccm.model.register import GRANT_LIMIT_BYTES, Contents, Failed, Outdated, ReadOutcome, WriteOutcome, Written
+from ha.whole_file import sync_folder
 
 MARK = "tie-breaker"
 KEPT = 16
@@ -62,7 +63,7 @@ class FolderRegister:
                 return Failed(f"{self.name}: cannot create a hard link: {error.strerror}")
         finally:
             written.unlink(missing_ok=True)
-        self._sync_folder()
+        sync_folder(self._folder)
         numbers = self._numbers()
         if numbers[-1:] != [number]:
             return Outdated()
@@ -89,13 +90,6 @@ class FolderRegister:
             file.write(data)
             file.flush()
             os.fsync(file.fileno())
-
-    def _sync_folder(self) -> None:
-        handle = os.open(self._folder, os.O_RDONLY | os.O_DIRECTORY)
-        try:
-            os.fsync(handle)
-        finally:
-            os.close(handle)
 
 
 class _TrialFolder(FolderRegister):

@@ -52,10 +52,6 @@ class Journal:
         self.durable = 0
         """The number of records that have been written successfully."""
 
-    @property
-    def is_idle(self) -> bool:
-        return self._in_flight is None and not self._waiting and not self._checkpoint_wanted
-
     def add(self, record: Record, durable: bool) -> int:
         """Queue a record, and return its number. The record is stored once the attribute `durable` reaches that number.
 

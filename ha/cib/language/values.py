@@ -50,14 +50,11 @@ def integer(text: str | None) -> int | None:
     return None if match is None else number(match.group(1))
 
 
-def integer_at_least(text: str | None, minimum: int, default: int | None = None) -> int:
-    """Parse an integer and clamp it between `minimum` and INT_MAX.
-
-    Without one, return `default`, or else the minimum.
-    """
+def integer_at_least(text: str | None, minimum: int) -> int:
+    """Parse an integer and clamp it between `minimum` and INT_MAX. Without one, return the minimum."""
     value = integer(text)
     if value is None:
-        return minimum if default is None else default
+        return minimum
     return min(max(value, minimum), INT_MAX)
 
 

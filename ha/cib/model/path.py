@@ -36,11 +36,6 @@ def _step(element: etree._Element, matches: int) -> str | None:
     return None if quote in identity else f"/{element.tag}[@id={quote}{identity}{quote}]"
 
 
-def path_of(element: etree._Element) -> str | None:
-    """Return the path of `element`, or None if it or an ancestor cannot be distinguished from its siblings."""
-    return Paths().of(element)
-
-
 class Paths:
     """Computes the paths of many elements of one document, counting the children of each parent only once.
 

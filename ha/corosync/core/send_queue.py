@@ -44,10 +44,6 @@ class SendQueue:
     def has_chunks(self) -> bool:
         return bool(self._cancelled) or self._next_lane() is not None
 
-    @property
-    def size(self) -> int:
-        return sum(self._sizes.values())
-
     def add(self, data: bytes, to: int, stream: str, node_ids: Iterable[int]) -> bool:
         """Queue a message for one node or for all `node_ids`. Return False, and queue nothing, if there is no room."""
         recipients = [to]

@@ -133,10 +133,6 @@ class Session:
         self._retry_ms = MIN_RETRY_MS
         self._is_backing_off = False
 
-    @property
-    def queued_bytes(self) -> int:
-        return self._queue.size
-
     def connect(self) -> None:
         self._outbox.emit(Execute(CONNECT, self._request))
 

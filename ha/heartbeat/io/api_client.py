@@ -6,7 +6,6 @@ from __future__ import annotations
 import os
 import socket
 import time
-from types import TracebackType
 
 from ha.heartbeat.model.api import FAILED, HEADER, MAGIC, MAX_API_MESSAGE_BYTES, MORE, OK, REQUEST, RESPONSE
 from ha.heartbeat.model.wire import Fields, WireError, decode_delivered, encode_unsigned
@@ -59,9 +58,7 @@ class ApiClient:
     def __enter__(self) -> ApiClient:
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_exception: object) -> None:
         self.close()
 
     def close(self) -> None:

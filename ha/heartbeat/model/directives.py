@@ -44,7 +44,6 @@ from ha.heartbeat.model.wire import FRAMINGS
 from ha.saved_text import ConfigError
 
 _OCTAL = re.compile(r"(^|\.)0+[1-9][0-9]")
-DEFAULT_GROUP = "225.0.0.1"  # of mcast, in Heartbeat 3.0.6
 DEFAULT_BAUD = 19200
 BAUD_RATES = (9600, 19200, 38400, 57600, 115200, 230400, 460800)
 MAX_WEIGHT = 1000  # of a node in the quorum

@@ -34,10 +34,6 @@ class Plan(Struct, frozen=True):
     missing: tuple[str, ...] = ()
     """The devices that the topology names but that are not configured."""
 
-    @property
-    def size(self) -> int:
-        return sum(len(level) for level in self.levels)
-
 
 def make_plan(registry: Registry, target: str, action: FenceAction, *, is_running: bool = False) -> Plan:
     """Return the levels to try for this action on `target`.

@@ -12,7 +12,7 @@ from ha.cib.language import parse as limits
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.document import Document
-from ha.cib.model.path import Paths, path_of, resolve
+from ha.cib.model.path import Paths, resolve
 from ha.cib.model.query import answer, is_direct, section, select
 
 BOMB = '<!DOCTYPE c [<!ENTITY a "x"><!ENTITY b "&a;&a;">]><cib>&b;</cib>'
@@ -129,7 +129,7 @@ def test_cached_paths_equal_individually_computed_paths() -> None:
     text = '<a><b id="1"/><b id="2"/><b id="2"/><c/><d/><d id="3"/><e id="\'&quot;"/><!--f--><c-c><g/></c-c></a>'
     elements = list(etree.fromstring(text).iter())
     paths = Paths()
-    found = [path_of(element) for element in elements]
+    found = [Paths().of(element) for element in elements]
     assert [paths.of(element) for element in elements] == found
     assert found == ["/a", "/a/b[@id='1']", None, None, "/a/c", None, "/a/d[@id='3']", None, None, "/a/c-c", "/a/c-c/g"]
 

@@ -39,7 +39,7 @@ from ha.pe.model.action import (
     newest_action,
     newest_action_with_key,
 )
-from ha.pe.model.cluster import Action, Node, Place, Relation, Resource
+from ha.pe.model.cluster import Action, Node, Relation, Resource
 from ha.pe.model.roles import Role
 
 UPDATED_FIRST = 1
@@ -395,7 +395,3 @@ def _block(resource: Resource, task: str, because: Resource) -> None:
             update_for_orderings(action)
     for child in resource.children:
         _block(child, task, because)
-
-
-def same_node(one: Place | None, other: Place | None) -> bool:
-    return one is not None and other is not None and one.node is other.node

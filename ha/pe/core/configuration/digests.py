@@ -171,7 +171,7 @@ def _cached(
 
 
 def compare_with_history(
-    resource: Resource, operation: Element, node: Node, marked_for_restart: bool = False, task: str | None = None
+    resource: Resource, operation: Element, node: Node, marked_for_restart: bool = False
 ) -> Digests:
     """Return the operation's current digests, with `match` set by comparing them with those in its history entry.
 

@@ -35,12 +35,12 @@ from ha.pe.model.table_order import merge_sorted
 # Scores ------------------------------------------------------------------------------------------------------------
 
 
-def _member_on(resource: Resource, base: str, node: Node | None) -> Resource | None:
+def member_on(resource: Resource, base: str, node: Node | None) -> Resource | None:
     """Return the part of `resource` cloned from the id `base`, or None. With `node`, it must be active there."""
     if base in (resource.id, resource.xml_id) and (node is None or node in resource.active):
         return resource
     for child in resource.children:
-        found = _member_on(child, base, node)
+        found = member_on(child, base, node)
         if found is not None:
             return found
     return None
@@ -52,9 +52,9 @@ def _score_counts(resource: Resource, node: Node) -> bool:
     top = resource.top
     applies = False
     if not resource.unique:
-        active = next((a for child in top.children if (a := _member_on(child, base, node)) is not None), None)
+        active = next((a for child in top.children if (a := member_on(child, base, node)) is not None), None)
         known = any(
-            (member := _member_on(child, base, None)) is not None and node.id in member.probed for child in top.children
+            (member := member_on(child, base, None)) is not None and node.id in member.probed for child in top.children
         )
         applies = active is resource or (active is None and known)
     if not applies:

@@ -3,19 +3,9 @@
 
 from __future__ import annotations
 
+from ha.pe.core.instances.promotion import member_on
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.model.cluster import Cluster, Node, Resource
-
-
-def member_named(instance: Resource, base: str) -> Resource | None:
-    """Return the instance, or the member of it, that was cloned from the resource id `base`, or None."""
-    if base in (instance.id, instance.xml_id):
-        return instance
-    for child in instance.children:
-        found = member_named(child, base)
-        if found is not None:
-            return found
-    return None
 
 
 def find_anonymous_instance(cluster: Cluster, node: Node, clone: Resource, base: str) -> Resource | None:
@@ -35,13 +25,13 @@ def find_anonymous_instance(cluster: Cluster, node: Node, clone: Resource, base:
         places = instance.places(current=True, pending=True)
         if places:
             if places[0].node is node:
-                chosen = member_named(instance, base)
+                chosen = member_on(instance, base, None)
                 if chosen is not None and chosen.active:
                     # The node has several active instances, left from when the clone was globally unique.
                     skip_inactive = True
                     chosen = None
         elif not skip_inactive and inactive is None and not instance.blocked:
-            inactive = member_named(instance, base)
+            inactive = member_on(instance, base, None)
             if inactive is not None and inactive.pending_node not in (None, node):
                 inactive = None
         if chosen is not None:
@@ -62,6 +52,6 @@ def find_anonymous_instance(cluster: Cluster, node: Node, clone: Resource, base:
     created = clone.create_instance()
     if created is None:
         return None
-    found = member_named(created, base)
+    found = member_on(created, base, None)
     assert found is not None
     return found
