@@ -33,6 +33,10 @@ class Error(Exception):
         self._remedy = "\n".join(dict.fromkeys(lines))
         return self
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """Let the error pass to another process. Its cause stays behind, so the remedy becomes its own."""
+        return Exception.__new__, (type(self), *self.args), {**vars(self), "_remedy": self.remedy}
+
 
 class Mistakes(Error, ValueError):
     """A file cannot be used. `problems` has a message for each mistake, and `remedy` has all their remedies."""

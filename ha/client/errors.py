@@ -28,10 +28,6 @@ class ClientError(Error):
         except kind as error:
             raise cls(getattr(error, "rc", 1) if code is None else code, f"{prefix}{error}") from error
 
-    def __reduce__(self) -> tuple[object, ...]:
-        """Let the error pass to another process. Its cause stays behind, so the remedy becomes its own."""
-        return Exception.__new__, (type(self), *self.args), {**vars(self), "_remedy": self.remedy}
-
 
 class SourceError(ClientError):
     """The CIB cannot be read or changed."""

@@ -6,6 +6,7 @@ import pickle
 import pytest
 
 from ha.client.errors import ClientError, SourceError, caused_by
+from ha.config.form.mistakes import FormError, Mistake, Place
 from ha.errors import Error
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
@@ -60,3 +61,10 @@ def test_an_error_passes_to_another_process_whole():
     error, fields = pickle.loads(pickle.dumps((wrapped(ConfigError("a", "b")), FieldError({"name": "c"}))))
     assert (type(error), error.code, str(error), error.remedy) == (SourceError, 78, "file: a; b", "b")
     assert (fields.fields, str(fields)) == ({"name": "c"}, "c (field name)")
+
+
+@pytest.mark.parametrize("error", [FormError(Mistake(Place("f"), "a", "b")), HaCfError([Error("a", "b"), "c"])])
+def test_a_list_of_mistakes_passes_to_another_process_whole(error):
+    copy = pickle.loads(pickle.dumps(error))
+    assert (type(copy), str(copy), copy.remedy) == (type(error), str(error), "b")
+    assert list(map(str, copy.mistakes)) == list(map(str, error.mistakes))
