@@ -74,10 +74,11 @@ def warning(code: str, subjects: Iterable[str], text: str, remedy: str = "") -> 
 
 
 def distinct(problems: Iterable[Problem]) -> list[Problem]:
-    """Return the first problem of each id."""
+    """Return the first problem of each id, but never a warning in place of an error."""
     by_id: dict[str, Problem] = {}
     for each in problems:
-        by_id.setdefault(each.id, each)
+        if by_id.setdefault(each.id, each).severity == "warning" and each.severity == "error":
+            by_id[each.id] = each
     return list(by_id.values())
 
 

@@ -6,7 +6,7 @@ import shlex
 
 from ha.client import check
 from ha.client.check import last_result
-from ha.client.problems import error, numbered
+from ha.client.problems import distinct, error, numbered, warning
 from ha.client.status.from_cib import status_of
 from ha.pe.view import view_of
 from ha.root import Root
@@ -25,6 +25,11 @@ def test_an_id_is_one_short_word_and_differs_with_the_subjects():
 def test_mistakes_with_the_same_subjects_are_numbered():
     found = numbered(error("file-invalid", ["n1"], text) for text in ("one", "two", "one"))
     assert [(each.id, each.text) for each in found] == [("file-invalid:n1", "one"), ("file-invalid:n1,2", "two")]
+
+
+def test_a_warning_never_hides_an_error_with_its_id():
+    mild, grave, later = (make("sbd", ["n1"], text) for make, text in ((warning, "a"), (error, "b"), (error, "c")))
+    assert distinct([mild, grave, later]) == distinct([grave, mild]) == [grave]
 
 
 def test_two_failures_of_one_operation_on_one_node_are_two_problems():
