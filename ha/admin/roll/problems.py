@@ -50,12 +50,11 @@ def _marks(problem: Problem, nodes: Collection[str]) -> set[str]:
 
 def of_status(status: Status) -> Iterator[Problem]:
     """Yield the problems apart from the roll itself. A change of the number of running instances is a new problem."""
-    counts = {each.id: f"{each.running}/{each.wanted}" for each in status.resources}
     for each in status.problems:
         if each.code != "roll-unfinished":
             yield each  # as the rolled node reports it too
-        if each.code == "instances-missing":
-            yield replace(each, subjects=(*each.subjects, counts[each.subjects[0]]))
+        if extent := status.extent_of(each):
+            yield replace(each, subjects=(*each.subjects, extent))
 
 
 def outages(cluster: Cluster) -> list[Problem]:

@@ -34,16 +34,21 @@ class Evidence(Struct, frozen=True):
         return [cause for event in events for cause in _causes(event, wanted)]
 
     def errors(self, known_offline: Collection[str]) -> dict[str, Problem]:
-        """Return the errors by their ids, except the mere absence of these nodes."""
-        errors = (each for each in self.status.problems if each.severity == "error")
-        found = [e for e in errors if e.code != "node-offline" or node_key(e.subjects[0]) not in known_offline]
-        return {each.id: each for each in found[:MAX_TRACKED]}
+        """Return the errors by their keys, except the mere absence of these nodes."""
+        errors = ((key, each) for key, each in self.problems.items() if each.severity == "error")
+        found = [(k, e) for k, e in errors if e.code != "node-offline" or node_key(e.subjects[0]) not in known_offline]
+        return dict(found[:MAX_TRACKED])
 
     def incidents_of(self, case: Case) -> list[Incident]:
         """Return the incidents that have a cause of the case. An earlier DC may have dated that cause."""
         times = [case.began_ms, *(cause.at_ms for cause in case.causes)]
         first, last = min(times) - CALM_MARGIN_MS, max(times) + CALM_MARGIN_MS
         return [each for each in self.incidents if each.ends_ms >= first and each.begins_ms <= last]
+
+    @property
+    def problems(self) -> dict[str, Problem]:
+        """The problems by their keys. A key is the id with the extent, so that the loss of another instance is news."""
+        return {f"{each.id} {self.status.extent_of(each)}".rstrip(): each for each in self.status.problems}
 
     @property
     def lost_nodes(self) -> set[str]:

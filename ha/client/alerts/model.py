@@ -60,9 +60,9 @@ class Case(Struct):
     began_ms: int
     causes: list[Cause] = []
     errors: set[str] = set()
-    """The ids of the errors for whose end it waits. Empty while the cluster is still recovering."""
+    """The keys of the errors for whose end it waits. Empty while the cluster is still recovering."""
     mentioned: set[str] = set()
-    """The ids of the errors that its messages have covered."""
+    """The keys of the errors that its messages have covered."""
 
 
 class History(Struct):
@@ -72,7 +72,7 @@ class History(Struct):
     settled_ms: int = 0
     """The failures up to this time have been dealt with."""
     first_seen_ms: dict[str, int] = {}
-    """When each current error appeared, by its id."""
+    """When each current error appeared, by its key in `Evidence.problems`."""
     offline: set[str] = set()
     """The nodes whose loss has been reported, and which have not returned."""
     unsent: list[Notice] = []

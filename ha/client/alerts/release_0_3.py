@@ -7,7 +7,7 @@ So the stored history has both keys for each current error. Release 0.3.0 ignore
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping
 
 from msgspec.structs import replace
 
@@ -17,7 +17,7 @@ from ha.client.problems import Problem
 _QUANTITY = re.compile(r"(?<!\S)[\d.]+ (ms|s|min|times)\b")
 
 
-def from_stored(stored: History, problems: Sequence[Problem]) -> History:
+def from_stored(stored: History, problems: Mapping[str, Problem]) -> History:
     """Return the history by ids. A sentence of an error that is gone stays, so that its case still waits for it."""
     if (added := stored.sentence_keys) is not None:
         return _rekeyed(stored, lambda key: () if key in added else [key])
@@ -25,14 +25,14 @@ def from_stored(stored: History, problems: Sequence[Problem]) -> History:
     return _rekeyed(stored, lambda key: [id for id, sentence in sentences.items() if sentence == key] or [key])
 
 
-def to_stored(history: History, problems: Sequence[Problem]) -> History:
+def to_stored(history: History, problems: Mapping[str, Problem]) -> History:
     sentences = {id: key for id, key in _sentence_keys(problems).items() if id in history.first_seen_ms}
     stored = _rekeyed(history, lambda key: (key, sentences.get(key, key)))
     return replace(stored, sentence_keys=set(sentences.values()))
 
 
-def _sentence_keys(problems: Sequence[Problem]) -> dict[str, str]:
-    return {each.id: _QUANTITY.sub("", each.text) for each in problems}
+def _sentence_keys(problems: Mapping[str, Problem]) -> dict[str, str]:
+    return {key: _QUANTITY.sub("", each.text) for key, each in problems.items()}
 
 
 def _rekeyed(history: History, keys_for: Callable[[str], Iterable[str]]) -> History:

@@ -58,8 +58,8 @@ class Review:
         status = read_status(self._root)
         incidents = self._incidents(min([now_ms, *(case.began_ms for case in stored.cases)]) - LOOK_BACK_MS)
         evidence = Evidence(self._root.node_name(), now_ms, status, incidents)
-        history = reviewed(from_stored(stored, status.problems), evidence, max(since_ms, now_ms - LOOK_BACK_MS))
-        history = to_stored(history, status.problems)
+        history = reviewed(from_stored(stored, evidence.problems), evidence, max(since_ms, now_ms - LOOK_BACK_MS))
+        history = to_stored(history, evidence.problems)
         while history.unsent and (len(history.unsent) > MAX_UNSENT or now_ms - history.unsent[0].at_ms > RETRY_FOR_MS):
             self._log("error", f"discarding a message that could not be delivered: {history.unsent.pop(0).subject}")
         if history != stored:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import Case, Cause, Notice, State
-from ha.client.problems import Problem, distinct, error
+from ha.client.problems import Problem, error
 from ha.client.timeline.incidents import Incident
 from ha.config.name_lists import listed
 from ha.escaping import printable
@@ -35,7 +35,8 @@ def notice(state: State, case: Case, headline: str, errors: Sequence[Problem], e
         headline += f" (still offline: {listed(sorted(evidence.lost_nodes))})"
     began = datetime.datetime.fromtimestamp(case.began_ms // 1000, datetime.UTC)
     problems = [*errors, *(each for each in status.problems if each.severity == "warning")]
-    shown = distinct([*map(_failure, case.causes[:MAX_PROBLEMS]), *problems[:MAX_PROBLEMS]])
+    # Of two with one id, that of the status is kept, because it has the reason and the remedy.
+    shown = {each.id: each for each in (*map(_failure, case.causes[:MAX_PROBLEMS]), *problems[:MAX_PROBLEMS])}.values()
     lines = [
         f"[{status.cluster}] {state.upper()}: {headline}", "",
         f"Cause: {case.title}", f"Effect: {effect}", f"Began: {began:%Y-%m-%d %H:%M:%S} UTC",

@@ -168,6 +168,11 @@ class Status(Struct, frozen=True):
             or any(problem.severity == "error" for problem in self.problems)
         )
 
+    def extent_of(self, problem: Problem) -> str:
+        """Return what gets worse or better while the id stays: the running instances, such as "2/3". Otherwise ""."""
+        resources = self.resources if problem.code == "instances-missing" else ()
+        return next((f"{each.running}/{each.wanted}" for each in resources if each.id in problem.subjects), "")
+
 
 class Peer(Struct, frozen=True):
     """A node or ping node, as one node's heartbeat sees it."""

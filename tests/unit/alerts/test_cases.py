@@ -48,19 +48,21 @@ class Story:
         self.log(logged.RecoveryStarted(self.now_ms, resource, "n1"))
         self.log(logged.RecoveryDone(self.now_ms, "idle", True, (), 0))
 
-    def after(self, seconds, *errors, down=(), lost=(), standby=(), quorum=True, dc="n1", **more):
+    def after(self, seconds, *errors, down=(), lost=(), standby=(), quorum=True, dc="n1", instances=3, **more):
         """Review a status with these errors, and return the subjects of the new messages, with ids for texts."""
         self.now_ms += seconds * 1000
         states = dict.fromkeys(standby, "standby") | dict.fromkeys(lost, "offline")
         nodes = tuple(NodeStatus(name, states.get(name, "online"), lost=name in lost) for name in ("n1", "n2", "n3"))
         resources = tuple(ResourceStatus(name, "started", (), running=int(name not in down)) for name in ("web", "db"))
+        resources += (ResourceStatus("app", "started", (), running=instances, wanted=3),)
+        errors += (error("instances-missing", ["app"], ""),) if instances < 3 else ()
         errors += tuple(error("node-offline", [name], "") for name in lost)
         errors += tuple(error("resource-not-running", [name], "") for name in down)
         problems = tuple(msgspec.structs.replace(each, text=self.words()) for each in errors)
         self.ids_by_text |= {each.text: each.id for each in problems}
         status = Status("lab", quorum, dc, nodes, resources, problems, **more)
         evidence = Evidence("n1", self.now_ms, status, incidents_in(self.lines))
-        history = to_stored(reviewed(from_stored(self.history, problems), evidence, 0), problems)
+        history = to_stored(reviewed(from_stored(self.history, evidence.problems), evidence, 0), evidence.problems)
         new, history.unsent = history.unsent, []
         self.sent += new
         self.history = msgspec.json.decode(msgspec.json.encode(history), type=History)
@@ -193,6 +195,19 @@ def test_errors_with_the_same_words_are_reported_separately(story):
     story.words, other = lambda: "overdue", error("monitor-overdue", ["db"], "")
     assert [len(story.after(60, OVERDUE)) for _ in range(3)] == [0, 1, 0]
     assert [len(story.after(60, OVERDUE, other)) for _ in range(3)] == [0, 1, 0]
+
+
+def test_the_loss_of_a_further_instance_is_reported(story):
+    assert [story.after(60, instances=2) for _ in range(3)] == [[], ["PROBLEM: instances-missing:app"], []]
+    assert [story.after(60, instances=1) for _ in range(3)] == [[], ["UPDATE: instances-missing:app"], []]
+    assert [each.id for each in story.sent[-1].problems] == ["instances-missing:app"]
+    assert story.after(60) == ["OVER: instances-missing:app"]
+
+
+def test_a_failure_does_not_hide_the_remedy_of_the_problem_with_its_id(story):
+    story.log(logged.FencingFailed("n2"))
+    story.after(2, error("fencing-failed", ["n2"], "", "ha fencing status"), planned=1)
+    assert [(each.id, each.remedy) for each in story.sent[0].problems] == [("fencing-failed:n2", "ha fencing status")]
 
 
 def test_a_message_has_its_failures_and_problems_without_secrets(story):
