@@ -5,6 +5,8 @@ import pickle
 
 import pytest
 
+from ha.cib.language.parse import parse as parse_xml
+from ha.cib.language.refusal import Refusal
 from ha.client.errors import ClientError, SourceError, caused_by
 from ha.config.form.mistakes import FormError, Mistake, Place
 from ha.errors import Error
@@ -68,3 +70,9 @@ def test_a_list_of_mistakes_passes_to_another_process_whole(error):
     copy = pickle.loads(pickle.dumps(error))
     assert (type(copy), str(copy), copy.remedy) == (type(error), str(error), "b")
     assert list(map(str, copy.mistakes)) == list(map(str, error.mistakes))
+
+
+def test_a_mistake_in_xml_keeps_its_remedy():
+    with pytest.raises(ClientError, match=r"contains '&': write it as &amp;$") as raised, ClientError.wrapping(Refusal):
+        parse_xml(b'<nvpair value="a&b"/>')
+    assert raised.value.remedy == "write it as &amp;"

@@ -165,4 +165,4 @@ def _with_comments_escaped(data: bytes) -> bytes:
 def _invalid_byte(data: bytes, at: int, encoding: str) -> Refusal:
     line = data[:at].decode(encoding, "replace").count("\n") + 1
     remedy = 'save the XML as UTF-8, or declare its real encoding, as in <?xml version="1.0" encoding="GBK"?>'
-    return Refusal(Rc.DATA, f"byte 0x{data[at]:02x} is invalid in {encoding.upper()}: {remedy}", line=line)
+    return Refusal(Rc.DATA, f"byte 0x{data[at]:02x} is invalid in {encoding.upper()}: ", line=line, remedy=remedy)

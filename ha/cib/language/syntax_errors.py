@@ -11,6 +11,7 @@ import re
 
 from ha.cib.language.characters import NOT_XML, name_of, unusual_character_note
 from ha.cib.language.refusal import Rc, Refusal
+from ha.errors import Error
 
 _BLANKS = " \t\r\n"
 _NAME = r"[^\W\d][\w.:-]*+"
@@ -32,7 +33,8 @@ def syntax_refusal(data: bytes, message: str, line: int) -> Refusal:
         return Refusal(Rc.DATA, "not well-formed XML: the input is empty", line=1)
     at, fault = _first_fault(text)
     if fault and _line_at(text, at) <= line:
-        message, line = fault, _line_at(text, at)
+        found = fault if isinstance(fault, Error) else Error(fault)
+        return Refusal(Rc.DATA, f"not well-formed XML: {found.text}", line=_line_at(text, at), remedy=found.remedy)
     return Refusal(Rc.DATA, f"not well-formed XML: {message}", line=line)
 
 
@@ -56,7 +58,7 @@ def _end_of(pattern: str, text: str, at: int) -> int:
     return found.end() if found else at
 
 
-def _first_fault(text: str) -> tuple[int, str]:
+def _first_fault(text: str) -> tuple[int, str | Error]:
     """Return the position and description of the first wrong character; no description if the tags are all right."""
     at = _end_of(_MARKUP, text, 0)
     if forbidden := re.compile(NOT_XML).search(text, 0, at + 1):
@@ -73,7 +75,7 @@ def _first_fault(text: str) -> tuple[int, str]:
     return _tag_fault(text, tag.end(), tag[1], follows_blank=bool(tag[2]))
 
 
-def _tag_fault(text: str, at: int, tag: str, *, follows_blank: bool) -> tuple[int, str]:
+def _tag_fault(text: str, at: int, tag: str, *, follows_blank: bool) -> tuple[int, str | Error]:
     """Describe what stands at `at`, after the last complete attribute of a tag."""
     after_name = _end_of(_NAME, text, at)
     name = text[at:after_name]
@@ -88,7 +90,7 @@ def _tag_fault(text: str, at: int, tag: str, *, follows_blank: bool) -> tuple[in
         return _unexpected(text, quote, f"the quote (\" or ') that opens the value of {name!r} in <{tag}>")
     end = _end_of(rf"(?>(?:[^<&{text[quote]}]++|{_REFERENCE})*)", text, quote + 1)
     if text.startswith("&", end):
-        return end, f"the value of {name!r} in <{tag}> contains '&': write it as &amp;"
+        return end, Error(f"the value of {name!r} in <{tag}> contains '&': ", "write it as &amp;")
     fault = f"the value of {name!r} in <{tag}> has no closing quote, or contains '<' (write &lt;)"
     return quote, fault + unusual_character_note(text[quote:end].partition("\n")[0].rstrip(_BLANKS))
 
