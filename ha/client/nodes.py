@@ -217,4 +217,4 @@ def _change(root: Root, request: Callable[[str], AddNode | RemoveNode], retried:
 
 def _expect(name: str, done: Done) -> None:
     if done.rc:
-        raise ClientError(done.rc, f"{node_key(name)}: {done.reason}")
+        raise ClientError(done.rc, f"{node_key(name)}: {done.reason}").quoting([done.remedy])

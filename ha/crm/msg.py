@@ -13,6 +13,7 @@ import msgspec
 import ha.machine
 from ha.ccm.msg import ViewId
 from ha.cib.msg import Version
+from ha.errors import with_remedy
 from ha.heartbeat.msg import NodeLine
 from ha.ipc.disks import DiskFault
 from ha.lrm.msg import (
@@ -183,6 +184,12 @@ class Done(Message, frozen=True, kw_only=True):
     request_id: str
     rc: int = 0
     reason: str = ""
+    remedy: str = ""
+    """The advice with which `reason` ends, if any."""
+
+    @classmethod
+    def refusal(cls, request_id: str, rc: int, text: str, remedy: str = "") -> Done:
+        return cls(request_id=request_id, rc=rc, reason=with_remedy(text, remedy), remedy=remedy)
 
 
 class WatchTimeline(Message, frozen=True, kw_only=True):

@@ -73,7 +73,7 @@ def send(root: Root, request: Cleanup | FailResource) -> None:
     if not isinstance(answer, Done):
         raise ClientError(Exit.PROTOCOL, f"crmd answered {type(answer).__name__}")
     if answer.rc:
-        raise ClientError(answer.rc, answer.reason)
+        raise ClientError(answer.rc, answer.reason).quoting([answer.remedy])
 
 
 def _request_id() -> str:

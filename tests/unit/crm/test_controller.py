@@ -212,6 +212,7 @@ def test_a_dc_without_its_cib_asks_clients_to_retry(request_: msg.Message, word:
     effects = machine.step(Received(Client("t", 1, 0), request_), 3)
     (reply,) = [e.message for e in effects if isinstance(e, Reply)]
     assert isinstance(reply, msg.Done) and reply.rc == 102 and word in reply.reason
+    assert reply.remedy == "try again" and reply.reason.endswith("; try again")
 
 
 def test_without_a_dc_clients_get_an_error() -> None:

@@ -425,7 +425,7 @@ class Dc:
         """Return the answer to an operator's request, or None if it is answered later."""
         request = call.request
         if not self.cib.is_loaded:
-            return Done(request_id=request.request_id, rc=RC_NO_DC, reason="the DC is newly elected; try again")
+            return Done.refusal(request.request_id, RC_NO_DC, "the DC is newly elected", "try again")
         if isinstance(request, AddNode | RemoveNode):
             return self.node_requests.change(call, request)
         if isinstance(request, Cleanup):

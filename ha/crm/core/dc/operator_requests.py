@@ -58,8 +58,8 @@ class ResourceRequests:
             self._fail_counts.clear(name, request.node, operation, request.interval_ms)
         self._triggers.request_run(f"cleanup of {request.resource_id or 'all resources'}")
         if migrating:
-            reason = f"skipped {', '.join(sorted(migrating))}: a migration is in progress; try again when it has ended"
-            return Done(request_id=request.request_id, rc=RC_REFUSED, reason=reason)
+            reason = f"skipped {', '.join(sorted(migrating))}: a migration is in progress"
+            return Done.refusal(request.request_id, RC_REFUSED, reason, "try again when it has ended")
         return Done(request_id=request.request_id, reason=f"cleared {cleared} operation histories")
 
     def _counted_names(self, request: Cleanup) -> list[str]:
@@ -143,7 +143,7 @@ class NodeRequests:
             if remote_node := self._remote_nodes.name_of(request.node):
                 return self._remove_remote_node(remote_node, request.request_id)
             if refusal := self._refusal(request.node):
-                return Done(request_id=request.request_id, rc=refusal[0], reason=refusal[1])
+                return Done.refusal(request.request_id, *refusal)
             if request.node not in self._membership.nodes:
                 self._remove_from_cib(request.node)
                 return Done(request_id=request.request_id)
@@ -157,24 +157,24 @@ class NodeRequests:
                 self._remove_from_cib(node)
                 self._node_list.finish(change_id)
 
-    def _refusal(self, node: str) -> tuple[int, str] | None:
-        """Return the exit code and the reason if the node must not be deleted."""
+    def _refusal(self, node: str) -> tuple[int, str, str] | None:
+        """Return the exit code, the reason and the remedy if the node must not be deleted."""
         record = self._status.copy.nodes.get(node)
         if node in self._membership.members:
-            return RC_REFUSED, f"{node} is a member; stop it first"
+            return RC_REFUSED, f"{node} is a member", "stop it first"
         if record is None and node not in self._configuration.current.node_ids and node not in self._membership.nodes:
-            return RC_NO_OBJECT, f"unknown node {node}"
+            return RC_NO_OBJECT, f"unknown node {node}", ""
         if record is not None and not record.is_down:
-            return RC_REFUSED, _may_still_run(node)
+            return RC_REFUSED, *_may_still_run(node)
         return None
 
     def _remove_remote_node(self, node: str, request_id: str) -> Done:
         record = self._status.copy.nodes.get(node)
         if hosts := possible_hosts(self._status.copy, node):
-            reason = f"remote node {node} is connected to {hosts[0]}; stop its connection resource first"
-            return Done(request_id=request_id, rc=RC_REFUSED, reason=reason)
+            reason = f"remote node {node} is connected to {hosts[0]}"
+            return Done.refusal(request_id, RC_REFUSED, reason, "stop its connection resource first")
         if record is not None and may_run_resources(record):
-            return Done(request_id=request_id, rc=RC_REFUSED, reason=_may_still_run(node))
+            return Done.refusal(request_id, RC_REFUSED, *_may_still_run(node))
         self._fail_counts.clear_node(node)
         self._remove_from_cib(node)
         return Done(request_id=request_id)
@@ -187,5 +187,5 @@ class NodeRequests:
         self._triggers.request_run(f"node {node} is removed")
 
 
-def _may_still_run(node: str) -> str:
-    return f"{node} may still run resources. Make sure that it is off, then run: ha fencing confirm {node}"
+def _may_still_run(node: str) -> tuple[str, str]:
+    return f"{node} may still run resources. ", f"Make sure that it is off, then run: ha fencing confirm {node}"
