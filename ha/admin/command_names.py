@@ -307,7 +307,7 @@ class _Diversions:
         if self._program is None:
             return ""
         database = self._root.path("/var/lib/dpkg")
-        done = execute(self._program, "--admindir", database, *arguments, environment={"LC_ALL": "C"})
+        done = execute(self._program, "--admindir", database, *arguments, env={"LC_ALL": "C"})
         if done.returncode:
             raise ClientError(Exit.ERROR, done.stderr.strip())
         return done.stdout

@@ -43,7 +43,7 @@ RETRY_S = 0.5
 
 def keep(root: Root) -> int:
     """Save this node's attributes if Pacemaker is in maintenance mode, and return their number. Raises ClientError."""
-    cib = parsed(_run(root, "cibadmin", "--query", "--local").encode(), "Pacemaker's CIB")
+    cib = parsed(os.fsencode(_run(root, "cibadmin", "--query", "--local")), "Pacemaker's CIB")
     configuration = cib.find("configuration")
     if configuration is None or not cluster_options(configuration, int(time.time())).maintenance_mode:
         return 0

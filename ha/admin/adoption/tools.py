@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import math
+import os
 import sys
 import tempfile
 from pathlib import Path
@@ -26,11 +27,11 @@ class Tools:
         self._folder = root.path(SBIN) if manager == "Pacemaker" else Path(sys.prefix, "bin")
 
     def query(self) -> bytes:
-        return self._run("cibadmin", "--query").encode()
+        return os.fsencode(self._run("cibadmin", "--query"))
 
     def modify(self, section: Element) -> None:
         """Merge a section of the CIB, or the attributes of <cib>, into the present one."""
-        self._run("cibadmin", "--modify", "--xml-pipe", data=etree.tostring(section, encoding="unicode"))
+        self._run("cibadmin", "--modify", "--xml-pipe", data=etree.tostring(section))
 
     def delete(self, xpath: str) -> None:
         self._run("cibadmin", "--delete-all", "--force", "--xpath", xpath)
@@ -54,5 +55,5 @@ class Tools:
         wanted = (each for each in actions if each.find("attributes[@CRM_meta_stonith_action='on']") is None)
         return [step for action in wanted if (step := step_of(action, 1)) is not None]
 
-    def _run(self, tool: str, *arguments: str, data: str = "", timeout_s: float = TIMEOUT_S) -> str:
+    def _run(self, tool: str, *arguments: str, data: bytes = b"", timeout_s: float = TIMEOUT_S) -> str:
         return run(str(self._folder / tool), *arguments, data=data, timeout_s=timeout_s)

@@ -110,7 +110,7 @@ def _probe(root: Root, path: Path, agent: lrm.Resource, resource: Resource, name
     values = substitute(root, agent.id, parameters(resource, None if node is None else Candidate(node, 0)))
     meta = {"timeout": str(PROBE_TIMEOUT_S * 1000), "interval": "0", "on_node": name, "crm_feature_set": FEATURE_SET}
     made = call(agent, "monitor", values, _meta_of(resource) | meta, Surroundings(agent_environment(root, name)))
-    done = execute(str(path), *made.arguments, timeout_s=PROBE_TIMEOUT_S, environment=made.environment)
+    done = execute(str(path), *made.arguments, timeout_s=PROBE_TIMEOUT_S, env=made.environment)
     return ocf_code(agent.agent_class, "monitor", done.returncode, done.stdout)
 
 

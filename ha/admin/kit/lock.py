@@ -16,6 +16,7 @@ import contextlib
 import fcntl
 import os
 import secrets
+import shlex
 import subprocess
 import threading
 import time
@@ -52,10 +53,10 @@ printf '\\n[%s, %s, %s, %s]\\n' $lock "$holder" $command $request
 """Prints a _State. It needs no release of Heartbeat on the node."""
 _LEASE = f"""
 mkdir -p -m 700 "$HA_ROOT{FOLDER}" && exec 9>>"$HA_ROOT{LOCK}" && flock --wait 5 9 || exit
-printf '%s\\n' "/proc/$$/fd/9 $1" >"$HA_ROOT{LOCK}" && printf '\\nlocked\\n' || exit
-while [ -n "$(timeout {LEASE_S} head --bytes=1)" ]; do :; done
+printf '%s\\n' "/proc/$$/fd/9 $1" >"$HA_ROOT{LOCK}" || exit
+printf '\\nlocked\\n' && while [ -n "$(timeout {LEASE_S} head --bytes=1)" ]; do :; done; exit
 """
-"""Holds the flock for another machine, for as long as its input keeps arriving."""
+"""Holds the flock for another machine, for as long as input keeps arriving after the script's last line."""
 
 
 class Holder(msgspec.Struct, frozen=True, order=True):
@@ -165,13 +166,15 @@ class ClusterLock:
 
     def _lease(self, node: str) -> None:
         """Hold the flock of a node from here. It ends with the connection, or LEASE_S after this machine's power."""
-        line = self._shell.command_line(node, ["sh", "-c", _LEASE, "sh", msgspec.json.encode(self.holder).decode()])
+        script = f"set -- {shlex.quote(msgspec.json.encode(self.holder).decode())}{_LEASE}"
+        line = self._shell.command_line(node, ["sh"])  # not `sh -c`: a remote shell may be one that removes no quotes
         process = subprocess.Popen(line, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert process.stdin is not None and process.stdout is not None
         renewals, released = process.stdin, threading.Event()
 
         def renew() -> None:
             with contextlib.suppress(BrokenPipeError), renewals:  # the command's next request reports a lost node
+                renewals.write(script.encode())
                 while not released.wait(LEASE_S / 6):
                     renewals.write(b".")
             try:
@@ -183,9 +186,11 @@ class ClusterLock:
         self._cleanup.callback(renewer.join)
         self._cleanup.callback(released.set)
         (timer := threading.Timer(REACH_TIMEOUT_S, process.kill)).start()
-        with process.stdout:
-            self._is_on_a_node = b"locked\n" in process.stdout
-        timer.cancel()
+        try:
+            with process.stdout:
+                self._is_on_a_node = b"locked\n" in process.stdout
+        finally:
+            timer.cancel()  # or Ctrl-C would wait for it
         if not self._is_on_a_node:
             self.check([node])
             raise _busy(f"{LOCK} cannot be locked on {node}")

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path
@@ -15,16 +16,18 @@ TIMEOUT_S = 120
 
 
 def execute(
-    *command: str | Path, data: str = "", timeout_s: float | None = None, environment: Mapping[str, str] | None = None
+    *command: str | Path, data: bytes = b"", timeout_s: float | None = None, env: Mapping[str, str] | None = None
 ) -> subprocess.CompletedProcess[str]:
-    """Run a program with `data` as its input, for a caller that judges the result. Raises OSError, TimeoutExpired."""
-    return subprocess.run(
-        [*command], input=data, capture_output=True, encoding="utf-8", errors="replace", timeout=timeout_s, cwd="/",
-        env=environment, check=False,
-    )  # fmt: skip
+    """Run a program with `data` as its input, for a caller that judges the result. Raises OSError, TimeoutExpired.
+
+    `os.fsencode` gives back the exact bytes of the output.
+    """
+    done = subprocess.run(command, input=data, capture_output=True, timeout=timeout_s, cwd="/", env=env, check=False)
+    output, messages = os.fsdecode(done.stdout), done.stderr.decode(errors="replace")
+    return subprocess.CompletedProcess([*command], done.returncode, output, messages)
 
 
-def run(*command: str, data: str = "", timeout_s: float | None = TIMEOUT_S) -> str:
+def run(*command: str, data: bytes = b"", timeout_s: float | None = TIMEOUT_S) -> str:
     """Run a program with `data` as its input, and return its output. Raises ClientError unless it succeeds."""
     name = " ".join((Path(command[0]).name, *command[1:2]))
     try:

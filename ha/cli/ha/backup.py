@@ -147,13 +147,9 @@ def destroy(everywhere: bool, yes: bool, dry_run: bool, timeout: float, root: Ro
     shell, folder = _shell(root), root.path(destroying.FOLDER)
     with cluster_lock(shell, "ha cluster destroy", dry_run=dry_run) as lock:
         with terminal.progress("checking the resources"):
-            known = Node(root).known_nodes()
-            if everywhere:
-                lock.require_free(known)
-            else:
-                lock.check(known)  # the others may be down
+            lock.check(Node(root).known_nodes())  # those that stay may be down
             work = destroying.Destroy(shell, folder, timeout, everywhere=everywhere)
-            lock.require_free({*work.nodes} - {*known})  # added while this node was stopped
+            lock.require_free(work.nodes)  # with any that were added while this node was stopped
         names = ", ".join(work.nodes)
         json_answer.add_fields(nodes=work.nodes, backups=work.backups)
         if not work.nodes:

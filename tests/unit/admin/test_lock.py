@@ -13,7 +13,7 @@ import pytest
 from click.testing import CliRunner
 
 from ha.admin.adoption.survey import survey
-from ha.admin.backup import archive, saving
+from ha.admin.backup import archive, saving, stored_state
 from ha.admin.backup.node import Node as BackupNode
 from ha.admin.kit import lock as lock_module
 from ha.admin.kit.lock import FOLDER, LOCK, cluster_lock
@@ -22,6 +22,7 @@ from ha.admin.kit.shell import Shell
 from ha.admin.roll.handover import Node, Request
 from ha.admin.roll.job import Job
 from ha.apphbd.model import PLAYGROUND_MARKER
+from ha.ccm.msg import NodeList
 from ha.cli.ha.root_group import main
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -160,8 +161,26 @@ def test_the_lock_of_another_machine_ends_with_its_command(shells):
 
 def test_the_lock_of_a_machine_that_falls_silent_expires(shells):
     script = lock_module._LEASE.replace(f"timeout {lock_module.LEASE_S}", "timeout 0.1")
-    with subprocess.Popen(shells["n1"].command_line("n1", ["sh", "-c", script]), stdin=subprocess.PIPE) as lease:
+    with subprocess.Popen(shells["n1"].command_line("n1", ["sh"]), bufsize=0, stdin=subprocess.PIPE) as lease:
+        lease.stdin.write(script.encode())
         assert lease.wait(60) == 0
+
+
+@pytest.mark.parametrize("call", ['"$@"', 'sh -c "$*"'], ids=["like ip netns exec", "like ssh"])
+def test_another_machine_takes_the_lock_through_any_remote_shell(shells, short_path, monkeypatch, call):
+    (short_path / "ssh").write_text(f"export HA_ROOT={short_path}/$1; shift; echo Welcome; exec {call}")
+    monkeypatch.setenv("HA_SSH", f"sh {short_path}/ssh")
+    with locked(shells["desk"]):
+        assert "running on desk" in refusal(shells["n3"])
+
+
+def test_a_destroy_of_all_nodes_names_a_mistake_before_an_unreachable_node(shells, short_path, monkeypatch):
+    machines = Machines(short_path).with_cluster()
+    stored_state.store_membership(machines.roots["n1"], NodeList(dict.fromkeys(NAMES, 1), 1), 1)
+    machines.write("n1", "/etc/ha.d/ha.cf", "deadtime soon\n")
+    monkeypatch.setenv("HA_SSH", "false")
+    result = CliRunner().invoke(main, ["cluster", "destroy", "--all", "--yes", "--root", machines.roots["n1"].prefix])
+    assert result.exit_code == Exit.CONFIGURATION and "cannot find the other nodes" in result.output
 
 
 def test_a_machine_that_is_a_node_under_another_name_does_not_exclude_itself(shells):
