@@ -13,6 +13,7 @@ from ha.admin.adoption import maintenance, outages, readiness
 from ha.admin.adoption.model import Concern, Manager, Membership, NodeReport, blocker, difference
 from ha.admin.adoption.sbd.adoption import adoption_findings
 from ha.admin.adoption.sbd.hand_back import hand_back_findings
+from ha.admin.adoption.sbd.situation import Situation
 from ha.admin.kit.cib_text import absent_nodes
 from ha.attrd.model import is_of_agents
 from ha.cib.language.node_names import node_key
@@ -33,7 +34,7 @@ def concerns(target: Manager, cib: Element, cluster: Cluster, reports: Mapping[s
     yield from _members(cluster, membership)
     of_sbd = adoption_findings if target == "Heartbeat" else hand_back_findings
     facts = {name: report.sbd for name, report in reports.items()}
-    yield from of_sbd(facts, etree.tostring(cib), _covered_by_devices(cib, cluster), cluster.now)
+    yield from of_sbd(Situation(facts, etree.tostring(cib), _covered_by_devices(cib, cluster), cluster.now))
     if target == "Heartbeat":
         yield from _conversion(cib)
         yield from _node_case(cib)

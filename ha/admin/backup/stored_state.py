@@ -48,10 +48,8 @@ def current_cib(root: Root) -> Element:
 
 def lasting_part(cib: str) -> Element:
     """Return a CIB without a restore's maintenance mode, and with no status but the HTTP API's tokens: no ticket."""
-    try:
+    with ClientError.wrapping(Refusal, Exit.DATA_ERROR, "the CIB of the backup is invalid: "):
         result = restore_maintenance.removed(Document.from_bytes(cib.encode()).root)
-    except Refusal as refusal:
-        raise ClientError(Exit.DATA_ERROR, f"the CIB of the backup is invalid: {refusal}") from refusal
     if len(result.findall("configuration/crm_config")) != 1:
         raise ClientError(Exit.DATA_ERROR, "the CIB of the backup is invalid: expected one <crm_config>")
     tokens = token_entries(result)

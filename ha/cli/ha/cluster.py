@@ -184,12 +184,10 @@ def _read(root: Root, path: Path | None, members: Sequence[Node]) -> configurati
     """Read the initial configuration, and check that its secrets are readable before any file is written."""
     if path is None:
         return configuration.Initial(b"")
-    try:
+    with ClientError.wrapping(ClientError, Exit.USAGE):
         initial = configuration.read_initial(root, path, [node.name for node in members])
         for secret in initial.secrets:
             configuration.value_of(secret)
-    except ClientError as error:
-        raise PlanError(str(error)) from error
     return initial
 
 

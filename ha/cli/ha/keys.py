@@ -67,25 +67,21 @@ def rotate(method: Method | None, dry_run: bool, root: Root) -> None:
     with cluster_lock(shell, "ha keys rotate", dry_run=dry_run) as lock:
         lock.check(active)  # first, because a roll may be why a node is away
         lock.require_free(nodes := Node(root).all_nodes())
-        _rotate(root, shell, nodes, method, dry_run)
-
-
-def _rotate(root: Root, shell: Shell, nodes: list[str], method: Method | None, dry_run: bool) -> None:
-    rotation: Rotation | CorosyncRotation
-    with terminal.progress("checking all nodes"):
-        if is_corosync(root):
-            warn_if_given("--method", because="on corosync")
-            rotation, key = CorosyncRotation(shell, nodes), "a new key for corosync"
-        else:
-            rotation = Rotation(shell, nodes, method)
-            key = f"key {rotation.key.number} ({rotation.key.method})"
-            json_answer.add_fields(number=rotation.key.number)
-    json_answer.add_fields(nodes=nodes)
-    if dry_run:
-        terminal.line(f"{key} would replace all others on {', '.join(nodes)}")
-        return
-    with unfinished(lambda: "The former key is still valid. "), terminal.progress("changing the key"):
-        rotation.run(terminal.line)
+        rotation: Rotation | CorosyncRotation
+        with terminal.progress("checking all nodes"):
+            if is_corosync(root):
+                warn_if_given("--method", because="on corosync")
+                rotation, key = CorosyncRotation(shell, nodes), "a new key for corosync"
+            else:
+                rotation = Rotation(shell, nodes, method)
+                key = f"key {rotation.key.number} ({rotation.key.method})"
+                json_answer.add_fields(number=rotation.key.number)
+        json_answer.add_fields(nodes=nodes)
+        if dry_run:
+            terminal.line(f"{key} would replace all others on {', '.join(nodes)}")
+            return
+        with unfinished(lambda: "The former key is still valid. "), terminal.progress("changing the key"):
+            rotation.run(terminal.line)
     terminal.line(f"{key} has replaced all others on {', '.join(nodes)}")
 
 

@@ -10,9 +10,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ha.admin.adoption.sbd.adoption import adoption_findings
+from ha.admin.adoption.sbd import adoption, hand_back
 from ha.admin.adoption.sbd.facts import SbdFacts, read_sbd_facts
-from ha.admin.adoption.sbd.hand_back import hand_back_findings
+from ha.admin.adoption.sbd.situation import Situation
 from ha.apphbd.daemon import read_settings
 from ha.apphbd.model.driver import Driver
 from ha.client.check.sbd import sbd_findings
@@ -37,6 +37,14 @@ WAIT = "stonith-watchdog-timeout=10"
 FENCE_SBD = '<primitive id="disk" class="stonith" type="fence_sbd"/>'
 FENCE_WATCHDOG = '<primitive id="dog" class="stonith" type="fence_watchdog"/>'
 REMOTE = '<primitive id="far" class="ocf" provider="pacemaker" type="remote"/>'
+
+
+def adoption_findings(facts, document, covered):
+    return adoption.adoption_findings(Situation(facts, document, covered, None))
+
+
+def hand_back_findings(facts, document, covered):
+    return hand_back.hand_back_findings(Situation(facts, document, covered, None))
 
 
 def cib(options="", resources=""):

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator
 
 from ha.admin.adoption.model import Concern
 from ha.admin.adoption.sbd import steps
@@ -20,14 +20,7 @@ _GIVEN_UP = (
 )
 
 
-def adoption_findings(
-    facts: Mapping[str, SbdFacts], cib: bytes, covered: Collection[str], now_s: int | None = None
-) -> list[Concern]:
-    """Return the findings for the cluster nodes' facts. Raises ConfigurationError if `cib` is not a CIB.
-
-    `covered` are the nodes that can be fenced without fence_watchdog. `now_s` is the Unix time for the CIB's rules.
-    """
-    situation = Situation(facts, cib, covered, now_s)
+def adoption_findings(situation: Situation) -> list[Concern]:
     checks = (common_findings, _watchdog_fencing, _disks, _remote_nodes, _swap)
     return [each for check in checks for each in check(situation)]
 

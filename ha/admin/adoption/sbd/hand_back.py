@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator
 
 from ha.admin.adoption.model import Concern
 from ha.admin.adoption.sbd import steps
@@ -13,11 +13,7 @@ from ha.admin.adoption.sbd.situation import Situation, common_findings, finding
 SELF_FENCING = "self-fencing"
 
 
-def hand_back_findings(
-    facts: Mapping[str, SbdFacts], cib: bytes, covered: Collection[str], now_s: int | None = None
-) -> list[Concern]:
-    """Return the findings for a move to Pacemaker. The arguments are those of `adoption_findings`."""
-    situation = Situation(facts, cib, covered, now_s)
+def hand_back_findings(situation: Situation) -> list[Concern]:
     return [*common_findings(situation), *_watchdog_fencing(situation), *_swap(situation)]
 
 

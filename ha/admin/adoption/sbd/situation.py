@@ -25,7 +25,10 @@ def finding(blocks: bool, topic: str, about: str, text: str, remedy: str = "", s
 
 
 class Situation:
-    """A cluster before its move. Raises ConfigurationError if `cib` is not a CIB."""
+    """A cluster before its move. Raises ConfigurationError if `cib` is not a CIB.
+
+    `covered` are the nodes that can be fenced without fence_watchdog. `now_s` is the Unix time for the CIB's rules.
+    """
 
     def __init__(self, facts: Mapping[str, SbdFacts], cib: bytes, covered: Collection[str], now_s: int | None) -> None:
         self.facts = dict(sorted(facts.items()))
