@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import abc
 import contextlib
+import errno
 import fcntl
 import os
 from collections.abc import Iterator
@@ -73,7 +74,13 @@ class Server(abc.ABC):
 @contextlib.contextmanager
 def _one_at_a_time(root: Root) -> Iterator[None]:
     """Wait for the request of an interrupted command, which may still run. The cluster-wide lock sees this flock."""
-    descriptor = os.open(lock_folder(root), os.O_RDONLY)
+    try:
+        folder = lock_folder(root)
+    except OSError as error:
+        if error.errno != errno.EROFS:
+            raise
+        folder = root.path("/")  # a lost node's disk that is mounted for a backup
+    descriptor = os.open(folder, os.O_RDONLY)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX)
         yield

@@ -2,6 +2,7 @@
 """The cluster-wide lock, with real flocks and shells, on nodes whose root directories are those of a playground."""
 
 import contextlib
+import errno
 import fcntl
 import os
 import shutil
@@ -16,6 +17,7 @@ from ha.admin.adoption.survey import survey
 from ha.admin.backup import archive, saving, stored_state
 from ha.admin.backup.node import Node as BackupNode
 from ha.admin.kit import lock as lock_module
+from ha.admin.kit import server
 from ha.admin.kit.lock import FOLDER, LOCK, cluster_lock
 from ha.admin.kit.peers import on_each
 from ha.admin.kit.shell import Shell
@@ -253,6 +255,15 @@ def test_no_other_user_can_keep_a_command_from_beginning(shells):
         assert root.path(FOLDER).stat().st_mode & 0o077 == 0
     with flocked(root.config_dir):
         assert not refusal(shells["n1"], wait_s=0)
+
+
+def test_a_read_only_root_can_be_backed_up_without_the_locks_folder(short_path, monkeypatch):
+    def refuse(_root):
+        raise OSError(errno.EROFS, "Read-only file system")
+
+    machines = Machines(short_path).with_cluster()
+    monkeypatch.setattr(server, "lock_folder", refuse)
+    assert set(saving.collect(machines.shell).copies) == set(NAMES)
 
 
 def test_the_successor_of_a_roll_has_the_lock_before_the_coordinator_ends(shells):
