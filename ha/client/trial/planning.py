@@ -170,7 +170,8 @@ def _no_start(judged: Judgement, lock: Lock, setup: Setup) -> ClientError:
         with_remedy(sentence(part.xml_id, cause), cause.remedy): cause.remedy
         for part in parts_of(judged.cluster, setup.primitives)
         for cause in root_causes(judged, part)
-        if lock.id not in cause.text and (not setup.node or not cause.nodes or setup.node in cause.nodes)
+        if not any(lock.id in subject for subject in cause.subjects)
+        and (not setup.node or not cause.nodes or setup.node in cause.nodes)
     }
     if not causes and (node := judged.cluster.node(setup.node)) is not None:
         account = node_account(judged, parts_of(judged.cluster, setup.primitives)[0], node)
