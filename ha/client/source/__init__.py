@@ -1,2 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Reads the data that commands need: the CIB of the cluster or of a file, the local workers, and report archives."""
+"""Reads the data that commands need.
+
+The CIB            cib, file, access, generation, checksums
+Its parts          names, nodes, pairs, option_pairs, operation_history, pending_operations
+Unfinished work    roll_record, restore_maintenance
+This node          workers, optional, attributes, cluster_layer, corosync_nodes, tie_breaker, log_lines
+The other nodes    idle, waits, member_reports, member_evidence
+Input              durations, xml_input, report_archive
+"""
