@@ -11,6 +11,7 @@ from msgspec import Struct
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import integer
 from ha.client.fence_state.prediction import Fencer
+from ha.client.problems import Problem, warning
 from ha.client.rehearsal.convergence import ASSUMED_PROMOTION_SCORE, MAX_TRANSITIONS, Converged, Simulator
 from ha.client.rehearsal.model import Placement
 from ha.client.rehearsal.outcomes import instances_by_id, reasons_of
@@ -33,7 +34,7 @@ class Baseline(Struct, frozen=True):
     """The cluster nodes that are online."""
     resources: tuple[Placement, ...]
     assumptions: tuple[str, ...]
-    warnings: tuple[str, ...]
+    warnings: tuple[Problem, ...]
     starts_nothing: bool
     """Resources are enabled, but none of them runs."""
     remote_nodes: tuple[str, ...] = ()
@@ -75,7 +76,8 @@ def settle(xml: bytes, settings: Settings, now_s: int) -> Baseline:
     stopped = [name for name in enabled if not placements[name].nodes]
     warnings = list(_stopped_warnings(cib, stopped, now_s))
     if not end.is_idle:
-        warnings.append(f"even without a failure, the cluster is still busy after {MAX_TRANSITIONS} transitions")
+        text = f"even without a failure, the cluster is still busy after {MAX_TRANSITIONS} transitions"
+        warnings.append(warning("never-idle", (), text))
     assumptions = (*_assumptions(end, was_running), *(fencer.assumptions() if configuration.stonith_enabled else ()))
     online = [node for node in end.cluster.nodes if is_there(node) and not node.unclean]
     launchers = {node.name: node.remote.launcher for node in online if node.remote is not None}
@@ -113,7 +115,7 @@ def _assumptions(end: Converged, was_running: bool) -> Iterator[str]:
         yield "every cluster node can connect to every remote node, and a lost remote node does not come back"
 
 
-def _stopped_warnings(cib: EditedCib, stopped: list[str], now_s: int) -> Iterator[str]:
+def _stopped_warnings(cib: EditedCib, stopped: list[str], now_s: int) -> Iterator[Problem]:
     """Yield one warning for each set of reasons for which enabled resources do not run."""
     if not stopped:
         return
@@ -124,4 +126,5 @@ def _stopped_warnings(cib: EditedCib, stopped: list[str], now_s: int) -> Iterato
         reasons = "; ".join(reason.text for reason in reasons_of(judged, instances[name]))
         by_reasons.setdefault(reasons, []).append(name)
     for reasons, names in by_reasons.items():
-        yield f"not running even without a failure: {', '.join(names)}" + (f" ({reasons})" if reasons else "")
+        text = f"not running even without a failure: {', '.join(names)}" + (f" ({reasons})" if reasons else "")
+        yield warning("never-started", sorted(names), text)

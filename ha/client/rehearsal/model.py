@@ -141,3 +141,5 @@ class Report(Struct, frozen=True, kw_only=True):
     warnings: tuple[str, ...]
     cases: tuple[Case, ...]
     expectations: tuple[ExpectationResult, ...]
+    problems: tuple[Problem, ...] = ()
+    """The warnings with their codes."""

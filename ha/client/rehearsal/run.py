@@ -12,6 +12,7 @@ from concurrent.futures.process import BrokenProcessPool
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.problems import numbered, warning
 from ha.client.rehearsal.baseline import Baseline
 from ha.client.rehearsal.cases import Fault, resource_faults
 from ha.client.rehearsal.expectations import check_names, judge_line, losses_of, open_choices
@@ -88,8 +89,9 @@ def _report(source: Source, baseline: Baseline, cases: list[Case]) -> Report:
     verdicts = tuple(judge_line(line, baseline.machines, baseline.resources, losses) for line in source.expectations)
     survives = not any(case.is_problem for nodes, case in losses.items() if len(nodes) == 1)
     passed = all(each.passed for each in verdicts) if verdicts else survives
+    problems = (*numbered(warning("input-warning", (), text) for text in source.warnings), *baseline.warnings)
     return Report(
         passed=passed and not baseline.starts_nothing, nodes=baseline.machines, resources=baseline.resources,
-        assumptions=(*source.assumptions, *baseline.assumptions), warnings=(*source.warnings, *baseline.warnings),
-        cases=tuple(cases), expectations=verdicts,
+        assumptions=(*source.assumptions, *baseline.assumptions), warnings=tuple(each.text for each in problems),
+        cases=tuple(cases), expectations=verdicts, problems=problems,
     )  # fmt: skip

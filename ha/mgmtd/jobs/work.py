@@ -98,7 +98,8 @@ class Work:
         form = self._form(job.data, cib) if job.data else None
         with unwound_by_signals():  # so that the workers' semaphores are removed
             report = rehearse(self._root, form, lose=job.lose, on_progress=lambda *at: self._send(model.Progress(*at)))
-        report = replace(report, warnings=self._all_masked(report.warnings))
+        problems = tuple(replace(each, text=self._masked(each.text)) for each in report.problems)
+        report = replace(report, warnings=self._all_masked(report.warnings), problems=problems)
         return model.Rehearsed(msgspec.Raw(msgspec.json.encode(report)))
 
     def _change(self, job: ChangeJob) -> Answer:

@@ -359,6 +359,13 @@ def test_exit_codes(command, content, options, code, text):
     assert (result.exit_code, text in result.output) == (code, True), result.output
 
 
+def test_each_warning_is_also_a_problem_with_a_code(command):
+    nowhere = [{"location": {"resource": "web", "node": node, "score": "-INFINITY"}} for node in NODES]
+    report = json.loads(command(sections(constraints=nowhere), "--output-as", "json").stdout)
+    assert [each["text"] for each in report["problems"]] == report["warnings"]
+    assert [each["id"] for each in report["problems"]] == ["input-warning", "never-started:web"]
+
+
 def test_a_bare_xml_configuration_is_rehearsed_like_its_yaml(command, source_of):
     cib = source_of(sections()).cib
     xml = cib[cib.index(b"<configuration") : cib.index(b"<status")]
