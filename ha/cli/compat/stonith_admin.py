@@ -442,3 +442,7 @@ def _validation(root: etree._Element, agent: str, valid: bool, done: CompletedPr
         if text:
             clean = "".join(c if c.isprintable() or c in "\n\t" else "?" for c in text)
             etree.SubElement(command, "output", {"source": source}).text = clean
+
+
+if __name__ == "__main__":
+    sys.exit(main())
