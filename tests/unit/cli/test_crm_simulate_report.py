@@ -199,6 +199,7 @@ def test_the_result_goes_into_a_file(cluster: Path, tmp_path: Path, capsys: pyte
     assert capsys.readouterr().out == ""
     assert main(["-x", str(cluster), "-R", "--output-to", str(tmp_path / "no" / "where")]) == 73
     assert "no/where: No such file or directory" in capsys.readouterr().err
+    assert main(["--output-as=xml", "--output-to", str(tmp_path / "no" / "where"), "--bogus"]) == 64
 
 
 @pytest.mark.parametrize(

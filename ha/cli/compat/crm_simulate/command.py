@@ -26,7 +26,6 @@ from ha.cli.compat.crm_simulate.report import Report, TextReport, XmlReport
 from ha.cli.compat.crm_simulate.scores import ScoreLines
 from ha.cli.compat.crm_simulate.source import read_input, store_in_place, validate
 from ha.cli.compat.crm_simulate.status import Shown
-from ha.cli.compat.tool_options import tool_main
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.xml_input import read_file
@@ -44,9 +43,13 @@ ENCODING_ERRORS = "backslashreplace"
 """The error handler for output: a name that cannot be encoded is escaped instead of aborting the command."""
 
 
-@tool_main(parser)
-def run(options: argparse.Namespace) -> int:
-    """Run crm_simulate, and return the exit code."""
+def run(argv: Sequence[str] | None) -> int:
+    """Run crm_simulate with `argv`, or with the process's arguments if it is None. Return the exit code."""
+    try:
+        options = parser().parse_args(argv)
+    except SystemExit as ended:  # unlike `tool_main`: bad usage is 64 even if its XML report cannot be written
+        return Exit.USAGE if ended.code else Exit.OK
+    options.request = [PROGRAM, *(sys.argv[1:] if argv is None else argv)]
     try:
         if options.output_to == "-":
             if isinstance(sys.stdout, io.TextIOWrapper):
