@@ -23,11 +23,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[1]
-DOCUMENTS = [
+SITE_PAGES = [
     *(REPOSITORY / name for name in ("README.md", "CONTRIBUTING.md", "SECURITY.md")),
     *sorted((REPOSITORY / "docs").rglob("*.md")),
-    *sorted((REPOSITORY / "tests").rglob("*.md")),
 ]
+DOCUMENTS = [*SITE_PAGES, *sorted((REPOSITORY / "tests").rglob("*.md"))]
 COMMENT = re.compile(r"\s*<!-- (not run|file|before|wait for|exit status|any node|release check): (.+) -->")
 FENCE = re.compile(r"(\s*)```(\S*)\s*$")
 PROMPT = re.compile(r"\s*[$#] (.*)")

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from tests.documents import DOCUMENTS, REPOSITORY
+from tests.documents import REPOSITORY, SITE_PAGES
 from tests.machines.cluster import booted, image_for
 from tests.real.support import browser
 
@@ -20,7 +20,7 @@ def test_the_installed_site_has_navigation_and_search_offline(tmp_path):
     with browser.chromium() as chromium, browser.watched_page(chromium, site.as_uri(), offline=True) as page:
         page.goto(f"{site.as_uri()}/index.html")
         listed = {link.get_attribute("href") for link in page.locator(".sidebar-tree a").all()}
-        pages = {str(each.relative_to(REPOSITORY).with_suffix(".html")) for each in DOCUMENTS}
+        pages = {str(each.relative_to(REPOSITORY).with_suffix(".html")) for each in SITE_PAGES}
         assert pages - listed == {"README.html"}
 
         page.get_by_placeholder("Search").fill("clocks")
