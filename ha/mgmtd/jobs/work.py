@@ -99,7 +99,7 @@ class Work:
         with unwound_by_signals():  # so that the workers' semaphores are removed
             report = rehearse(self._root, form, lose=job.lose, on_progress=lambda *at: self._send(model.Progress(*at)))
         problems = tuple(replace(each, text=self._masked(each.text)) for each in report.problems)
-        report = replace(report, warnings=self._all_masked(report.warnings), problems=problems)
+        report = replace(report, warnings=tuple(each.text for each in problems), problems=problems)
         return model.Rehearsed(msgspec.Raw(msgspec.json.encode(report)))
 
     def _change(self, job: ChangeJob) -> Answer:

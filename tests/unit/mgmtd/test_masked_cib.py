@@ -17,7 +17,7 @@ from ha.client.plan.differences import differences
 from ha.client.secrets.masked_cib import masked
 from ha.config.form.export import export_data
 from ha.config.form.writing import to_yaml
-from ha.mgmtd.jobs.model import Message, Operation, PlanJob, Refused, Yaml
+from ha.mgmtd.jobs.model import Message, Operation, PlanJob, Refused, RehearsalJob, Rehearsed, Yaml
 from ha.root import Root
 
 CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
@@ -60,20 +60,21 @@ def merged(short_path):
 
 @pytest.fixture
 def planned(short_path):
-    """The message with which a job's process answers a plan for the file CIB."""
+    """The message with which a job's process ends a plan or a rehearsal for the file CIB."""
 
-    def plan(subject):
+    def plan(subject, cib=CIB):
         subject = Yaml(subject.encode()) if isinstance(subject, str) else subject
-        (short_path / "cib.xml").write_text(CIB)
+        job = subject if isinstance(subject, RehearsalJob) else PlanJob(subject, None)
+        (short_path / "cib.xml").write_text(cib)
         ours, theirs = socket.socketpair()
         with ours, ours.makefile("rb") as messages:
-            ours.sendall(msgspec.json.encode(PlanJob(subject, None)) + b"\n")
+            ours.sendall(msgspec.json.encode(job) + b"\n")
             with theirs:
                 subprocess.run(
                     [sys.executable, "-m", "ha.mgmtd.jobs", short_path, str(theirs.fileno())], check=True, timeout=60,
                     pass_fds=[theirs.fileno()], env={"CIB_file": str(short_path / "cib.xml")}, start_new_session=True,
                 )  # fmt: skip
-            return msgspec.json.decode(messages.readline(), type=Message)
+            return msgspec.json.decode(messages.readlines()[-1], type=Message)
 
     return plan
 
@@ -156,6 +157,18 @@ def test_a_right_guess_gets_the_same_answer_as_a_wrong_one(planned, ask):
     assert ask("one") != ask("another")
     right, wrong = (repr(planned(ask(guess))) for guess in ("hush-password", "hush-passwork"))
     assert right == wrong.replace("passwork", "password")
+
+
+@pytest.mark.heavy
+def test_the_warnings_and_problems_of_a_rehearsal_do_not_repeat_a_secret(planned):
+    resources = "resources: {web: {agent: ocf:heartbeat:Dummy, params: {password: hush-new}}}"
+    constraints = "constraints: [{location: {resource: web, node: hush-new, score: 1}}]"
+    job = RehearsalJob(f"nodes: {{n1: {{}}}}\n{resources}\n{constraints}\n".encode(), 1)
+    answer = planned(job, CIB[: CIB.index("<status>")] + "<status/></cib>")
+    assert isinstance(answer, Rehearsed), answer
+    report = json.loads(bytes(answer.report))
+    assert any("******" in each for each in report["warnings"])
+    assert "hush" not in json.dumps([report["warnings"], report["problems"]])
 
 
 def test_recipients_that_look_alike_are_kept_together_but_not_chosen_from(merged):
