@@ -266,9 +266,8 @@ def _write_prepared(root: Root, plan: Plan, preparation: Preparation, deadline: 
         _await_stop(root, plan, preparation.resources, deadline)
         return _write_edit(root, completed)
     except BaseException as error:
-        if (
-            is_disabled or not isinstance(error, ClientError) or error.code != Exit.OLD
-        ):  # any other write may have happened
+        # Unless it was refused as outdated, the first write may have happened.
+        if is_disabled or not isinstance(error, ClientError) or error.code != Exit.OLD:
             _undo(root, undone, preparation.resources)
         raise
 

@@ -47,7 +47,7 @@ class Evidence(Struct, frozen=True):
 
     @property
     def problems(self) -> dict[str, Problem]:
-        """The problems by their keys. A key is the id with the extent, so that the loss of another instance is news."""
+        """The problems by their keys. A key is the id with the extent, so that a further lost instance is reported."""
         return {f"{each.id} {self.status.extent_of(each)}".rstrip(): each for each in self.status.problems}
 
     @property
