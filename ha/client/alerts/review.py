@@ -1,31 +1,25 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """One review for one recipient: reads the cluster, updates the history, and sends the messages that are due.
 
-The history is a private attribute in attrd, of a node name that no machine can have. So every member has a copy, no
-fencing clears it, it can be written without quorum, and after a partition the side with quorum wins.
+The history is a shared record (`ha.client.source.shared_records`) that no fencing clears.
 
 A message is stored before it is sent and removed afterwards. If the DC fails in between, the next one sends it again.
 """
 
 from __future__ import annotations
 
-import base64
 import contextlib
 import hashlib
 import time
-import zlib
 from collections.abc import Callable
 
-import msgspec
-
-from ha.attrd.msg import UpdateAttribute
 from ha.client.alerts.cases import reviewed
 from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import History, Notice
 from ha.client.alerts.release_0_3 import from_stored, to_stored
 from ha.client.process.audit import AuditLog
 from ha.client.process.clock import Clock
-from ha.client.source import attributes
+from ha.client.source import attributes, shared_records
 from ha.client.source.log_lines import own_logs, read_log
 from ha.client.status.reading import read_status
 from ha.client.timeline.incidents import Incident, incidents_in
@@ -84,18 +78,14 @@ class Review:
         if not found:
             return History(sentence_keys=set())
         try:
-            return msgspec.json.decode(zlib.decompress(base64.urlsafe_b64decode(found[0].value)), type=History)
-        except (ValueError, zlib.error, msgspec.DecodeError) as error:
+            return shared_records.decode(found[0].value, History)
+        except shared_records.DamagedRecord as error:
             self._log("warning", f"the record of earlier messages is damaged, so some may be repeated: {error}")
             return History(sentence_keys=set())
 
     def _store(self, history: History) -> None:
-        value = base64.urlsafe_b64encode(zlib.compress(msgspec.json.encode(history))).decode()
         with Connection.open(self._root, "attrd", program=PROGRAM) as attrd:
-            request = UpdateAttribute(
-                request_id=attrd.new_request_id(), node=HISTORY_NODE, name=self._attribute, value=value, private=True
-            )
-            attributes.update(attrd, request, ATTRD_TIMEOUT_MS)
+            shared_records.store(attrd, HISTORY_NODE, self._attribute, history, ATTRD_TIMEOUT_MS)
 
     def _log(self, level: Level, text: str) -> None:
         with contextlib.closing(AuditLog(self._root, PROGRAM)) as log:

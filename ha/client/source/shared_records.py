@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Records that every member has a copy of, and that stay out of the CIB: private attributes in attrd.
+
+They can be written without quorum, and after a partition the side with quorum wins. A record of a real node is deleted
+when that node leaves. One under a name that no machine can have, such as "#alerts", lasts as long as any member runs.
+
+Nodes of other releases read the records too, so a record only gains fields, and these have defaults.
+"""
+
+from __future__ import annotations
+
+import base64
+import zlib
+from typing import TypeVar
+
+import msgspec
+
+from ha.attrd.msg import UpdateAttribute
+from ha.client.source import attributes
+from ha.ipc.client import Connection
+
+R = TypeVar("R")
+
+
+class DamagedRecord(ValueError):
+    """An attribute's value is not a record of the expected type."""
+
+
+def encode(record: object) -> str:
+    """Return the attribute's value for a record."""
+    return base64.urlsafe_b64encode(zlib.compress(msgspec.json.encode(record))).decode()
+
+
+def decode(value: str, record_type: type[R]) -> R:
+    """Return the record in an attribute's value. Raises DamagedRecord."""
+    try:
+        return msgspec.json.decode(zlib.decompress(base64.urlsafe_b64decode(value)), type=record_type)
+    except (ValueError, zlib.error, msgspec.DecodeError) as error:
+        raise DamagedRecord(str(error)) from error
+
+
+def store(attrd: Connection, node: str, name: str, record: object, timeout_ms: int) -> None:
+    """Store a record, and return when this node has it. Raises NotConnected, and SourceError if it is refused."""
+    request = UpdateAttribute(
+        request_id=attrd.new_request_id(), node=node, name=name, value=encode(record), private=True
+    )
+    attributes.update(attrd, request, timeout_ms)
