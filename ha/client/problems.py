@@ -17,7 +17,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 Severity: TypeAlias = Literal["error", "warning"]
-Check: TypeAlias = Literal["scheduler", "fencing", "monitors", "workers", "disks"]
+Check: TypeAlias = Literal["scheduler", "fencing", "monitors", "workers", "disks", "readiness"]
 MAX_ID_SUBJECTS = 100
 """The most characters that the subjects take in an id. A longer list is replaced by its digest."""
 

@@ -12,6 +12,7 @@ scheduling   what the scheduler has left to do, and what it cannot do
 fenceability whether every node can be fenced
 monitors     whether the monitors really run
 members      whether the workers of every member are up
+readiness    whether the next failover would work
 disks        disks that cannot be written, and what that costs the cluster
 actions      the actions that take long
 from_cib     the part that follows from the CIB alone, made of `cluster`, `nodes` and `resources`

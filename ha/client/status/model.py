@@ -15,6 +15,8 @@ ResourceState = Literal["started", "starting", "stopping", "stopped", "failed", 
 PeerFencing = Literal["pending", "failed", "disabled", "unknown"]
 Verdict = Literal["error", "warning", "busy", "unchecked", "well"]
 """The first that applies: `--check` fails; there is a warning; actions run; something was not checked; all is well."""
+Readiness = Literal["ready", "not-ready", "unknown"]
+"""Whether every service would survive the loss of any one node. `unknown` if a part of that could not be checked."""
 Finding: TypeAlias = Problem | str
 """The result of a check: a problem, or a sentence that says what could not be checked."""
 
@@ -153,6 +155,7 @@ class Status(Struct, frozen=True):
     actions: tuple[Action, ...] = ()
     """The actions that have been running for more than a few seconds, oldest first."""
     unfenced_peer: UnfencedPeer | None = None
+    readiness: Readiness = "unknown"
 
     @property
     def is_busy(self) -> bool:

@@ -39,3 +39,5 @@ class Observations(Struct, frozen=True, kw_only=True):
     """This node's problems that can explain those in the CIB, and are listed before them."""
     other_findings: tuple[Finding, ...] = ()
     """The remaining findings about this node's links, disk and files."""
+    readiness: tuple[Finding, ...] = ()
+    """The findings about readiness that follow from the shared records, such as a drill's result."""

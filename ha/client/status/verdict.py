@@ -10,6 +10,7 @@ Rule. The verdict is "well" only if these conditions were checked and hold, and 
     fencing     every node that may run resources can be fenced                     fenceability
     monitors    every wanted resource runs, and lrmd has run its monitors lately    resources, monitors
     workers     the workers of every node are up                                    members
+    readiness   every service would survive the loss of any one node                readiness
 
 A condition that could not be checked is listed as such. All functions here are pure.
 """
@@ -30,6 +31,7 @@ from ha.client.status.members import member_findings
 from ha.client.status.model import Finding, Restarting, Status, Verdict
 from ha.client.status.monitors import monitor_findings
 from ha.client.status.observations import Observations
+from ha.client.status.readiness import readiness_findings, readiness_of
 from ha.client.status.scheduling import run_scheduler, scheduler_problems
 from ha.client.status.stalls import stall_problems
 from ha.crm.msg import RestartLoop
@@ -56,6 +58,7 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
     found: list[Finding] = [*observed.causes, *stall_problems(observed), *_dc_findings(status, observed)]
     found += () if observed.is_cib_partial else _of_check("workers", member_findings(cluster, observed))
     found += status.problems
+    readiness = list(_of_check("readiness", readiness_findings(cluster, observed)))
     if observed.is_cib_partial:
         found.append(PARTIAL)
     else:
@@ -68,7 +71,9 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
         found += _of_check("scheduler", scheduler_problems(run, status, is_settled=is_settled))
         found += _of_check("monitors", monitor_findings(run, observed, is_settled=is_settled))
     found += local.restart_problems(_restart_loops(status, observed))
-    return concluded(status, (*found, *observed.other_findings))
+    status = concluded(status, (*found, *observed.other_findings, *readiness))
+    is_checked = observed.node is not None and not observed.is_cib_partial
+    return replace(status, readiness=readiness_of(status, readiness) if is_checked else "unknown")
 
 
 def concluded(status: Status, findings: Sequence[Finding]) -> Status:
