@@ -130,6 +130,20 @@ class UnfencedPeer(Struct, frozen=True):
     """Why the last attempt has failed, or why none is made."""
 
 
+class Accepted(Struct, frozen=True):
+    """The operator's acceptance of a warning."""
+
+    id: str
+    """The warning's id."""
+    user: str
+    accepted_at_s: int
+    """In seconds since the epoch."""
+    expires_at_s: int | None = None
+    """None if it lasts until the warning is reopened."""
+    problem: Problem | None = None
+    """The warning. None while it is absent, or has become an error."""
+
+
 class Status(Struct, frozen=True):
     """A cluster as one node sees it."""
 
@@ -140,7 +154,7 @@ class Status(Struct, frozen=True):
     nodes: tuple[NodeStatus, ...]
     resources: tuple[ResourceStatus, ...]
     problems: tuple[Problem, ...]
-    """Errors first."""
+    """Errors first. Accepted warnings are not among them."""
     mode: Literal["crm", "haresources"] = "crm"
     restarting: tuple[Restarting, ...] = ()
     waiting: tuple[str, ...] = ()
@@ -156,6 +170,8 @@ class Status(Struct, frozen=True):
     """The actions that have been running for more than a few seconds, oldest first."""
     unfenced_peer: UnfencedPeer | None = None
     readiness: Readiness = "unknown"
+    accepted: tuple[Accepted, ...] = ()
+    """The acceptances that have not expired."""
 
     @property
     def is_busy(self) -> bool:
