@@ -27,6 +27,7 @@ Observing it:
     explanation *    why a resource runs where it does
     status *         what runs where, and what is wrong
     timeline *       what happened in an incident
+    forecast         what would happen if a node failed now; the engine of the rehearsal
     agents *, log *  the installed agents; the cluster's log
     check *          mistakes in the node's files and in the CIB
     fence_state      whether nodes can be fenced, and which were

@@ -7,6 +7,7 @@ from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
+from ha.client.forecast.record import NodeLoss
 from ha.client.problems import Problem as Problem
 
 NodeState = Literal["online", "standby", "maintenance", "pending", "offline", "unclean"]
@@ -172,6 +173,8 @@ class Status(Struct, frozen=True):
     readiness: Readiness = "unknown"
     accepted: tuple[Accepted, ...] = ()
     """The acceptances that have not expired."""
+    losses: tuple[NodeLoss, ...] = ()
+    """What would happen if each online node failed now. Empty for a cluster of one, and if it was not rehearsed."""
 
     @property
     def is_busy(self) -> bool:
