@@ -6,15 +6,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from functools import cached_property
 
-from lxml import etree
-
 from ha.cib.language.checks import ATTRIBUTES, Check, CheckError, read_check
 from ha.client.problems import Problem, error, warning
 from ha.client.source.member_reports import MemberReport
-from ha.pe.core.constraints.location import apply_locations
-from ha.pe.core.constraints.section import read_constraints
-from ha.pe.model.cluster import Cluster, Node, Resource
-from ha.pe.view import primitives, view_of
+from ha.pe.model.cluster import Cluster, Resource
+from ha.pe.possible_nodes import possible_nodes
+from ha.pe.view import primitives
 from ha.root import Root
 from ha.runner.check_commands import CommandError, find_command
 
@@ -27,7 +24,8 @@ class ResourceChecks:
         self.valid: dict[str, Check] = {}
         """By the id of the primitive."""
         self._invalid: dict[str, CheckError] = {}
-        for resource in filter(_may_have_check, primitives(cluster.resources)):
+        definitions = {each.xml_id: each for each in primitives(cluster.resources) if _may_have_check(each)}
+        for resource in definitions.values():
             own: dict[str, str] = {}
             cluster.read_attributes(resource.xml, "meta_attributes", own)
             try:
@@ -51,7 +49,7 @@ class ResourceChecks:
             except CommandError as failure:
                 is_hidden = isinstance(failure.__cause__, PermissionError)  # only from this user
                 node = self._cluster.node(root.node_name())
-                if not is_hidden and node is not None and self._may_run(name, node):
+                if not is_hidden and node is not None and node.name in self.possible_nodes[name]:
                     remedy = "install it on every node that may run the resource, with owner root and mode 755"
                     text = f"the check of {name} fails on this node: {failure}"
                     yield error("check", [name, node.name], text, remedy)
@@ -60,7 +58,7 @@ class ResourceChecks:
         """Yield a warning for each resource with a check that may run on a remote or guest node."""
         remote = [node for node in self._cluster.nodes if node.remote and not node.remote.outermost.is_bundle]
         for name in self.valid:
-            if nodes := ", ".join(node.name for node in remote if self._may_run(name, node)):
+            if nodes := ", ".join(node.name for node in remote if node.name in self.possible_nodes[name]):
                 what = f"the check of {name} does not run on remote and guest nodes, and {name} may run on {nodes}"
                 remedy = "ban it from them, or use an agent that tests the service"
                 yield warning("check", [name, "remote"], what, remedy)
@@ -72,17 +70,9 @@ class ResourceChecks:
             text = f"{what}; that concerns {', '.join(self.valid)}"
             yield warning("check", [node, "release"], text, f"upgrade {node}")
 
-    def _may_run(self, name: str, node: Node) -> bool:
-        """Return True if the primitive runs on the node, or if no location constraint keeps it away."""
-        return any(_is_allowed(each, node) for each in self._located if each.xml_id == name)
-
     @cached_property
-    def _located(self) -> list[Resource]:
-        """Return the primitives of a copy of the cluster to which the location constraints are applied."""
-        cluster = view_of(etree.tostring(self._cluster.document.root), self._cluster.now)
-        read_constraints(cluster)
-        apply_locations(cluster)
-        return list(filter(_may_have_check, primitives(cluster.resources)))
+    def possible_nodes(self) -> dict[str, frozenset[str]]:
+        return possible_nodes(self._cluster)
 
 
 def _may_have_check(resource: Resource) -> bool:
@@ -90,12 +80,3 @@ def _may_have_check(resource: Resource) -> bool:
     if resource.meta.keys().isdisjoint(ATTRIBUTES.values()):
         return False
     return not (resource.fence_device or resource.is_remote_connection or resource.outermost.is_bundle)
-
-
-def _is_allowed(resource: Resource, node: Node) -> bool:
-    if any(each.id == node.id for each in resource.active):
-        return True
-    if node.id not in resource.allowed or (node.remote is not None and "remote-node" in resource.meta):
-        return False
-    entries = (each.allowed.get(node.id) for each in (resource, resource.parent or resource, resource.outermost))
-    return all(entry is None or entry.score >= 0 for entry in entries)
