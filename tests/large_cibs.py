@@ -3,8 +3,8 @@
 
 from __future__ import annotations
 
-from ha.client.rehearsal.baseline import Baseline, settle
-from ha.client.rehearsal.source import read_settings
+from ha.client.forecast.baseline import Baseline, settle
+from ha.client.forecast.settings import read_settings
 from ha.pe.io.collector import paused_collector
 from tests.unit.pe.small_cib import NOW, cib, primitive
 

@@ -19,9 +19,10 @@ from msgspec.structs import replace
 
 from ha.attrd.msg import UpdateAttribute, Updated
 from ha.cib.language.survivor import has_quorum
-from ha.client.rehearsal.baseline import settle
+from ha.client.forecast.baseline import settle
+from ha.client.forecast.settings import VoteQuorum, settings_of
 from ha.client.rehearsal.cases import Fault, Stage
-from ha.client.rehearsal.source import VoteQuorum, read_source, settings_of
+from ha.client.rehearsal.source import read_source
 from ha.root import Root
 from ha.sim import stack
 from ha.sim.adapters import stonith

@@ -18,11 +18,11 @@ from dataclasses import dataclass, field
 from itertools import chain
 from pathlib import Path
 
-from ha.client.plan.cluster_player import ClusterPlayer
 from ha.pe.core.engine import decide_on
 from ha.pe.core.reading import read
 from ha.pe.io.collector import paused_collector
 from ha.pe.model.cluster import Cluster
+from ha.pe.simulate.cluster_player import ClusterPlayer
 from ha.pe.simulate.edited_cib import EditedCib
 from tests.conformance.generator.random_cib import make_random
 from tests.conformance.oracle import seed_range

@@ -22,7 +22,6 @@ from ha.cib.model.document import Document
 from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Answer, Query, Write, Written
 from ha.cib.schema import load as load_schema
-from ha.client.plan.cluster_player import ClusterPlayer
 from ha.client.plan.prediction import step_of
 from ha.crm.msg import Cleanup, Done, FollowTrial, GetState, NodeReport, State, TrialResults
 from ha.ipc import codec
@@ -32,6 +31,7 @@ from ha.ipc.limits import MAX_FRAME_BYTES
 from ha.lrm.msg import OperationResult, Resource
 from ha.pe.core.engine import decide_on
 from ha.pe.core.reading import read
+from ha.pe.simulate.cluster_player import ClusterPlayer
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.root import Root
 from tests.unit.fake_clock import FakeClock

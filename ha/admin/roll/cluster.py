@@ -17,10 +17,10 @@ from ha.client import nodes
 from ha.client.editing.transient import ASK_TIMEOUT_MS, set_transient
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.forecast.baseline import settle
 from ha.client.problems import Problem
 from ha.client.proposals import commit, read_cluster
 from ha.client.rehearsal.absence import obstacles_to_absence
-from ha.client.rehearsal.baseline import settle
 from ha.client.rehearsal.source import read_source
 from ha.client.source.attributes import query
 from ha.client.source.idle import await_idle

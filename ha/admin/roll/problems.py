@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from ha.admin.roll.release_0_3_0 import is_known, sentence_marks
 from ha.cib.language.node_names import node_key
+from ha.client.forecast.outcomes import census, instances_by_id
 from ha.client.problems import Problem, error
-from ha.client.rehearsal.outcomes import census, instances_by_id
 from ha.client.source.roll_record import NodeProgress
 from ha.client.status.model import Status
 from ha.pe.model.cluster import Cluster

@@ -3,4 +3,19 @@
 
 record        what the status shows of it
 background    keeps the stored forecast current, on the DC
+
+The engine, which `ha rehearse` and the roll use too:
+
+model         the records of a rehearsed failure
+settings      what the CIB does not say about the cluster
+baseline      the idle cluster from which every case starts
+stage         plays the loss of nodes
+losses        what happens between a loss and the scheduler's first run
+quorum        asks the cluster layer's quorum rules
+takeover      asks the controller's takeover verdict
+convergence   runs the scheduler until the cluster is idle
+timed_player  plays one transition, and adds up its times
+outcomes      compares the cluster before and after
+
+The rules for fencing are stonithd's, which `ha.client.fence_state.prediction` asks.
 """

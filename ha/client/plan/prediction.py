@@ -9,13 +9,13 @@ from typing import NamedTuple
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
-from ha.client.plan.cluster_player import ClusterPlayer
 from ha.client.plan.deviations import snapshot
 from ha.client.plan.model import Snapshot, Step
 from ha.pe.core.engine import decide_on
 from ha.pe.core.reading import read
 from ha.pe.io.collector import paused_collector
 from ha.pe.model.cluster import Cluster
+from ha.pe.simulate.cluster_player import ClusterPlayer
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.simulate.summary import TransitionSummary
 

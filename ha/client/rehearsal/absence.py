@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
-from ha.client.rehearsal.baseline import Baseline, fencer_of
-from ha.client.rehearsal.convergence import Simulator
+from ha.client.forecast.baseline import Baseline, fencer_of
+from ha.client.forecast.convergence import Simulator
+from ha.client.forecast.outcomes import compare, instances_by_id, reasons_of
+from ha.client.forecast.quorum import Survivors
 from ha.client.rehearsal.model import Outcome
-from ha.client.rehearsal.outcomes import compare, instances_by_id, reasons_of
-from ha.client.rehearsal.quorum import Survivors
 from ha.config.name_lists import listed
 from ha.pe.explain.recorded_run import judge
 from ha.pe.simulate.edited_cib import EditedCib

@@ -6,14 +6,13 @@ from __future__ import annotations
 import time
 
 from ha.client.check.two_nodes import is_pair
-from ha.client.fence_state.prediction import Fencer
+from ha.client.forecast.baseline import configuration_of, fencer_of
+from ha.client.forecast.losses import would_keep
 from ha.client.proposals import read_cluster
-from ha.client.rehearsal.baseline import configuration_of, fencer_of
 from ha.client.rehearsal.model import Survival
 from ha.client.rehearsal.source import Source, read_source
-from ha.crm.model.configuration import Configuration, read_configuration
-from ha.crm.model.two_nodes import keeps_resources, race_delay_ms
-from ha.pe.model.commitments import StopCommitment
+from ha.crm.model.configuration import read_configuration
+from ha.crm.model.two_nodes import race_delay_ms
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.root import Root
 
@@ -35,8 +34,3 @@ def survivals(source: Source, now_s: int) -> list[Survival]:
         Survival(node, peer, would_keep(node, configuration, None, fencer), delay_ms)
         for node, peer in (nodes, nodes[::-1])
     ]
-
-
-def would_keep(node: str, configuration: Configuration, commitment: StopCommitment | None, fencer: Fencer) -> bool:
-    """Return True if this node of a pair, with this stop commitment, would keep its resources as a survivor."""
-    return keeps_resources(configuration, commitment, fencing_ends_machine=fencer.ends_machine(node))

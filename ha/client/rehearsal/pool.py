@@ -20,7 +20,7 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from multiprocessing.shared_memory import SharedMemory
 
-from ha.client.rehearsal.baseline import Baseline, settle
+from ha.client.forecast.baseline import Baseline, settle
 from ha.client.rehearsal.cases import Fault, Stage
 from ha.client.rehearsal.model import Case
 from ha.client.rehearsal.source import Source

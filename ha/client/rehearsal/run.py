@@ -12,8 +12,8 @@ from concurrent.futures.process import BrokenProcessPool
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.forecast.baseline import Baseline
 from ha.client.problems import numbered, warning
-from ha.client.rehearsal.baseline import Baseline
 from ha.client.rehearsal.cases import Fault, resource_faults
 from ha.client.rehearsal.expectations import check_names, judge_line, losses_of, open_choices
 from ha.client.rehearsal.model import Case, Report

@@ -10,9 +10,9 @@ import time
 
 import pytest
 
-from ha.client.rehearsal.baseline import settle
+from ha.client.forecast.baseline import settle
+from ha.client.forecast.outcomes import census
 from ha.client.rehearsal.cases import Fault, Stage
-from ha.client.rehearsal.outcomes import census
 from ha.client.rehearsal.source import read_source
 from ha.client.source.cib import read_cib
 from ha.pe.view import view_of

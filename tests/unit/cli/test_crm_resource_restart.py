@@ -15,10 +15,10 @@ from lxml import etree
 from ha.cli.compat import crm_resource
 from ha.cli.compat.crm_resource import restart
 from ha.cli.compat.crm_resource.session import Session
-from ha.client.plan.cluster_player import ClusterPlayer
 from ha.client.plan.prediction import predict
 from ha.pe.core.engine import decide_on
 from ha.pe.core.reading import read
+from ha.pe.simulate.cluster_player import ClusterPlayer
 from ha.pe.simulate.edited_cib import EditedCib
 from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
 

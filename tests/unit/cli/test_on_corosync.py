@@ -20,11 +20,12 @@ from ha.client import configuration
 from ha.client.check import current_findings, last_result
 from ha.client.check.node_files import file_findings
 from ha.client.exit_codes import Exit
+from ha.client.forecast.baseline import settle
+from ha.client.forecast.settings import read_settings
 from ha.client.metrics import node_families
 from ha.client.metrics.exposition import render
-from ha.client.rehearsal.baseline import settle
 from ha.client.rehearsal.cases import Fault, Stage
-from ha.client.rehearsal.source import read_settings, read_source
+from ha.client.rehearsal.source import read_source
 from ha.client.status.corosync import Corosync, link_problems
 from ha.client.status.from_cib import status_of
 from ha.heartbeat.msg import NodeLine, Nodes

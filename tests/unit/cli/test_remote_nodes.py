@@ -18,10 +18,10 @@ from ha.client import remote_nodes
 from ha.client.check.remote_nodes import connection_findings
 from ha.client.configuration import parse_form
 from ha.client.errors import ClientError
+from ha.client.forecast.baseline import settle
 from ha.client.health.placement import placement_of
 from ha.client.health.verdict import resource_objection
 from ha.client.metrics.status_families import families_of
-from ha.client.rehearsal.baseline import settle
 from ha.client.rehearsal.cases import Fault, Stage
 from ha.client.rehearsal.source import read_source
 from ha.client.source.log_lines import LogLine

@@ -5,8 +5,8 @@ import pytest
 from msgspec.structs import replace
 
 from ha.cib.language.options import ClusterOptions
+from ha.client.forecast.baseline import settle
 from ha.client.rehearsal.absence import obstacles_to_absence
-from ha.client.rehearsal.baseline import settle
 from ha.client.rehearsal.source import read_source
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.root import Root

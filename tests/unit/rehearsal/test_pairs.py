@@ -4,11 +4,12 @@
 import pytest
 from msgspec.structs import replace
 
-from ha.client.rehearsal.baseline import settle
+from ha.client.forecast.baseline import settle
+from ha.client.forecast.settings import VoteQuorum
 from ha.client.rehearsal.cases import Fault, Stage
 from ha.client.rehearsal.model import Survival
 from ha.client.rehearsal.pair import survivals
-from ha.client.rehearsal.source import VoteQuorum, read_source
+from ha.client.rehearsal.source import read_source
 from ha.config.timing_conditions import Timing
 from ha.root import Root
 from ha.stonith.model.execution import FenceMetadata

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from ha.cli.ha.root_group import main
 from ha.client import configuration
 from ha.client.errors import ClientError
-from ha.client.rehearsal.baseline import settle
+from ha.client.forecast.baseline import settle
 from ha.client.rehearsal.cases import Fault, Stage, resource_faults
 from ha.client.rehearsal.expectations import judge_line, losses_of
 from ha.client.rehearsal.model import Recovery

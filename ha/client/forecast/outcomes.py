@@ -8,9 +8,10 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from ha.client.forecast.model import Outcome, Placement, Recovery
+from ha.client.forecast.record import DOWN, Result
+from ha.client.forecast.timed_player import Elapsed, Performed, latest
 from ha.client.problems import Problem, error, numbered
-from ha.client.rehearsal.model import DOWN, Outcome, Placement, Recovery, Result
-from ha.client.rehearsal.timed_player import Elapsed, Performed, latest
 from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.explain.causes import root_causes, sentence
 from ha.pe.explain.recorded_run import Judgement

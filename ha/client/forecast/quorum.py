@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from ha.ccm.core.quorum import Facts, choose
 from ha.cib.language.node_names import node_key
-from ha.client.rehearsal.source import Settings, VoteQuorum
+from ha.client.forecast.settings import Settings, VoteQuorum
 from ha.corosync.core.membership.quorum import share_of_votes, why_no_quorum
 from ha.corosync.core.membership.wire import Standing
 

@@ -5,20 +5,22 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import integer
 from ha.client.fence_state.prediction import Fencer
+from ha.client.forecast.convergence import ASSUMED_PROMOTION_SCORE, MAX_TRANSITIONS, Converged, Simulator
+from ha.client.forecast.model import Placement
+from ha.client.forecast.outcomes import instances_by_id, reasons_of
+from ha.client.forecast.settings import Settings
 from ha.client.problems import Problem, warning
-from ha.client.rehearsal.convergence import ASSUMED_PROMOTION_SCORE, MAX_TRANSITIONS, Converged, Simulator
-from ha.client.rehearsal.model import Placement
-from ha.client.rehearsal.outcomes import instances_by_id, reasons_of
-from ha.client.rehearsal.source import Settings
 from ha.crm.model.configuration import read_configuration
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.explain.recorded_run import judge
+from ha.pe.model import commitments
 from ha.pe.simulate.edited_cib import PROGRAM, EditedCib
 from ha.pe.view import disabled, is_there
 
@@ -59,6 +61,23 @@ def fencer_of(cib: EditedCib, settings: Settings, now_s: int) -> Fencer:
     """Return the prediction of fencing for this CIB as it is now."""
     timeout_ms = settings.timing.watchdog_timeout_ms
     return Fencer(cib.root, now_s, settings.fencing, watchdog_timeout_ms=timeout_ms, metadata=settings.fence_agents)
+
+
+def rehearsable(cib: Element) -> EditedCib:
+    """Return a copy of a CIB whose status is ready for `settle`."""
+    edited = EditedCib(etree.tostring(cib))
+    etree.strip_elements(edited.root, etree.Comment)
+    etree.strip_attributes(edited.status, *commitments.ATTRIBUTES)  # in an idle cluster they match the configuration
+    etree.strip_attributes(edited.status, "expires")  # booth keeps renewing the tickets
+    _complete_history(edited.status)
+    return edited
+
+
+def _complete_history(status: Element) -> None:
+    """Add `on_node` to the entries of old CIBs. Without it, the scheduler cannot tell that simulated ones are newer."""
+    for state in status.iterchildren("node_state"):
+        for entry in state.iter("lrm_rsc_op"):
+            entry.set("on_node", entry.get("on_node") or state.get("uname", ""))
 
 
 def settle(xml: bytes, settings: Settings, now_s: int) -> Baseline:

@@ -9,8 +9,8 @@ from typing import NamedTuple
 from lxml.etree import _Element as Element
 
 from ha.cib.language.values import integer
-from ha.client.plan.cluster_player import ClusterPlayer
 from ha.pe.core.status.failcounts import base_name
+from ha.pe.simulate.cluster_player import ClusterPlayer
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.simulate.play import Step
 

@@ -11,9 +11,9 @@ from lxml import etree
 
 from ha.cib.language.ids import derive_id
 from ha.client.fence_state.prediction import Fence, Fencer
+from ha.client.forecast.outcomes import Census, census
+from ha.client.forecast.timed_player import Durations, Elapsed, Performed, TimedPlayer, latest
 from ha.client.problems import Problem
-from ha.client.rehearsal.outcomes import Census, census
-from ha.client.rehearsal.timed_player import Durations, Elapsed, Performed, TimedPlayer, latest
 from ha.pe.core.engine import decide_on
 from ha.pe.core.instances.promotion import promotion_attribute
 from ha.pe.core.reading import read

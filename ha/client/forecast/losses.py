@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Writes the loss of nodes into a CIB, as the cluster layer and the controller would before the scheduler sees it.
 
-This module only puts the steps in order. `quorum`, `takeover` and `pair` ask the daemons' rules for each decision.
+This module only puts the steps in order. `quorum` and `takeover` ask the daemons' rules for each decision.
 """
 
 from __future__ import annotations
@@ -13,16 +13,16 @@ from msgspec import Struct
 
 from ha.cib.language.survivor import Survivor, set_quorum
 from ha.client.fence_state.prediction import Fence, Fencer
+from ha.client.forecast.quorum import Survivors
+from ha.client.forecast.settings import Settings
+from ha.client.forecast.takeover import Takeover, apply_verdict
 from ha.client.problems import Problem
-from ha.client.rehearsal.pair import would_keep
-from ha.client.rehearsal.quorum import Survivors
-from ha.client.rehearsal.source import Settings
-from ha.client.rehearsal.takeover import Takeover, apply_verdict
 from ha.crm.core.takeover.verdict import WaitUntil
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.priorities import weight_of
 from ha.crm.model.takeover import detection_skew_ms
-from ha.crm.model.two_nodes import fences_for_quorum, peer_delays_ms
+from ha.crm.model.two_nodes import fences_for_quorum, keeps_resources, peer_delays_ms
+from ha.pe.model.commitments import StopCommitment
 from ha.pe.simulate.edited_cib import EditedCib
 
 _AGREEMENT_MS = 1_000
@@ -120,3 +120,8 @@ class Membership:
         cib.set_node(peer, up=False)
         cib.forget_node(peer)
         return True
+
+
+def would_keep(node: str, configuration: Configuration, commitment: StopCommitment | None, fencer: Fencer) -> bool:
+    """Return True if this node of a pair, with this stop commitment, would keep its resources as a survivor."""
+    return keeps_resources(configuration, commitment, fencing_ends_machine=fencer.ends_machine(node))
