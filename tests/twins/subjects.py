@@ -34,7 +34,7 @@ _WITHOUT_SCENARIO = {
         "check-command", "check-failures", "check-http", "check-tcp", "check-timeout", "on-fail-when-enabled", "trial",
         "cpu-quota", "enforce-ticket-expiry", "fence-absent-peer", "fencing-disarmed-until", "fencing-drill-interval",
         "fencing-mass-hold", "fencing-mass-limit", "kill-if-stop-fails", "memory-max", "takeover-grace", "tasks-max",
-        "detect-power-off",
+        "detect-power-off", "preflight-command", "preflight-same", "preflight-timeout", "resource-drill-interval",
     ),
     "newer than the Pacemaker 2.1.5 that records the outcomes": ("fence-remote-without-quorum", "node-pending-timeout"),
     "no daemon acts on it": ("cluster-infrastructure", "dc-version", "description", "external-ip"),

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from msgspec import Struct
 
 from ha.cib.language.node_names import node_key
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.xml_text import quoteattr
 from ha.cib.model.document import Document
@@ -134,19 +135,26 @@ OVERRIDDEN_STICKINESS = (
     "/meta_attributes[@id='rsc-options'][count(*)=1][nvpair[@id='rsc-options-resource-stickiness'][@value='1']]"
 )
 """An XPath that selects the set DEFAULT_STICKINESS if the operator's configuration has its own default."""
+_DRILL = ClusterOptions.resource_drill_interval_ms.name
+DEFAULT_DRILL = f'<nvpair id="cib-bootstrap-options-{_DRILL}" name="{_DRILL}" value="1h"/>'
+OVERRIDDEN_DRILL = (
+    f"/cib/*/crm_config[count(*/nvpair[@name='{_DRILL}']) > 1]"
+    f"/*/nvpair[@id='cib-bootstrap-options-{_DRILL}'][@value='1h']"
+)
+"""An XPath that selects DEFAULT_DRILL if the operator's configuration sets that option under another id."""
 
 
 def first_cib(name: str, configuration: str, schema: Schema, nodes: Sequence[Node] = ()) -> bytes:
-    """Return a new cluster's CIB: its name and a default stickiness, merged with the operator's `configuration`.
+    """Return a new cluster's CIB: its name, a default stickiness and an hourly drill, merged with `configuration`.
 
-    `configuration` is a <cib>, a <configuration> or empty. Its status and any node that is not in `nodes` are dropped,
+    That is a <cib>, a <configuration> or empty. Its status and any node that is not in `nodes` are dropped,
     or else the cluster would have to fence those nodes before it could start resources. Raises PlanError, with the
     element and line, if the result is invalid.
     """
     document = Document.empty()
     named = (
         '<crm_config><cluster_property_set id="cib-bootstrap-options"><nvpair id="cib-bootstrap-options-cluster-name" '
-        f'name="cluster-name" value={quoteattr(name)}/></cluster_property_set></crm_config>'
+        f'name="cluster-name" value={quoteattr(name)}/>{DEFAULT_DRILL}</cluster_property_set></crm_config>'
     )
     try:
         for xml in (f"<configuration>{named}{DEFAULT_STICKINESS}</configuration>", configuration):
@@ -156,7 +164,8 @@ def first_cib(name: str, configuration: str, schema: Schema, nodes: Sequence[Nod
         listed = document.root.iterfind("configuration/nodes/node")
         spellings = [name for node in listed if node_key(name := node.get("uname", "")) in names]
         ours = " or ".join(f"@uname='{name}'" for name in spellings) or "false()"
-        for former in ("/cib/status/*", f"/cib/configuration/nodes/node[not({ours})]", OVERRIDDEN_STICKINESS):
+        strangers = f"/cib/configuration/nodes/node[not({ours})]"
+        for former in ("/cib/status/*", strangers, OVERRIDDEN_STICKINESS, OVERRIDDEN_DRILL):
             if document.root.xpath(former):
                 apply_write(document, Write(request_id="init", operation="delete-all", xpath=former), schema)
     except Refusal as refusal:

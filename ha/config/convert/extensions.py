@@ -8,7 +8,7 @@ from typing import Any
 
 from lxml import etree
 
-from ha.cib.language import checks
+from ha.cib.language import checks, preflight
 from ha.cib.language.option import Option
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.language.values import boolean
@@ -26,6 +26,7 @@ OUR_OPTIONS: Mapping[Option[Any], str] = {
     ClusterOptions.fence_absent_peer: "",
     ClusterOptions.fencing_mass_hold_ms: "",
     ClusterOptions.fencing_drill_interval_ms: "",
+    ClusterOptions.resource_drill_interval_ms: "",
     ClusterOptions.fencing_disarmed_until_s: "Pacemaker cannot suspend fencing: finish the maintenance before you move",
 }
 """Our extension options, each with advice for running Pacemaker without it. "" marks one whose loss is harmless."""
@@ -83,6 +84,8 @@ def remark_on_checks(root: etree._Element, remarks: Remarks) -> None:
         if pair.get("name") in map(checks.ATTRIBUTES.get, checks.KINDS) and pair.get("value"):
             what = f"{pair.get('name')}: Pacemaker ignores the check, so a start does not wait for it"
             remarks.lost(pair, f"{what} and a hung service counts as healthy", "use an agent that tests the service")
+        elif pair.get("name") in map(preflight.ATTRIBUTES.get, ("command", "same")) and pair.get("value"):
+            remarks.changed(pair, f"{pair.get('name')}: Pacemaker ignores it, because it does not drill the standby")
 
 
 def remark_on_power_off_detection(root: etree._Element, remarks: Remarks) -> None:

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ha.cib.language.option_sets import BOOTSTRAP_SET
@@ -103,12 +103,31 @@ _PAIR = Kind(
 def pair_draft(name: str, item: Item) -> Draft:
     """Return the pair for `name: item`."""
     if not isinstance(item.value, dict):
-        return Draft("nvpair", item.place, {"name": name, "value": item.text()}, id_words=(name,), is_ordered=False)
+        return text_pair(name, item.text(), item)
     entries = item.entries([key for key in _PAIR.keys if key != "name"])
     draft = _PAIR.read_entries(entries, item, check_needs=False)
     draft.attributes["name"] = name
     draft.id_words = None if "id-ref" in entries else (name,)
     return draft
+
+
+def text_pair(name: str, value: str, item: Item) -> Draft:
+    """Return a pair at the place of `item`."""
+    return Draft("nvpair", item.place, {"name": name, "value": value}, id_words=(name,), is_ordered=False)
+
+
+def add_meta_pairs(
+    entries: Mapping[str, Item], key: str, names: Iterable[str], pairs: list[Draft], resource: Draft
+) -> None:
+    """Add the pairs of the short form `key` to a resource's meta attributes, which must have none of its `names`."""
+    sets = [child for child in resource.children if child.tag == "meta_attributes"]
+    present = {pair.attributes.get("name") for each in sets for pair in each.children}
+    if twice := [name for name in names if name in present]:
+        entries[key].complain(f"a resource has either '{key}' or the meta attribute {twice[0]}")
+    if sets and not ("meta" in entries and isinstance(entries["meta"].value, list)):
+        sets[0].children += pairs
+    else:
+        resource.children.append(Draft("meta_attributes", entries[key].place, children=pairs, id_words=("meta",)))
 
 
 def pair_drafts(entries: Mapping[str, Item]) -> list[Draft]:

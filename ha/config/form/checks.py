@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ha.cib.language.checks import ATTRIBUTES, KINDS, CheckError, check_from
-from ha.config.form.attribute_sets import pair_draft
+from ha.config.form.attribute_sets import add_meta_pairs, pair_draft
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.fields import TEXT, Data, Element, Field, JsonSchema, Usage, record_of
 
@@ -21,15 +21,8 @@ class CheckField(Field):
         item = entries.get("check")
         if item is None or not (given := _valid_entries(item)):
             return
-        sets = [child for child in draft.children if child.tag == "meta_attributes"]
-        names = {pair.attributes.get("name") for each in sets for pair in each.children}
-        if twice := [name for name in ATTRIBUTES.values() if name in names]:
-            item.complain(f"a resource has either 'check' or the meta attribute {twice[0]}")
         pairs = [pair_draft(ATTRIBUTES[key], given[key]) for key in ATTRIBUTES if key in given]
-        if sets and isinstance(entries["meta"].value, dict):
-            sets[0].children += pairs
-        else:
-            draft.children.append(Draft("meta_attributes", item.place, children=pairs, id_words=("meta",)))
+        add_meta_pairs(entries, "check", ATTRIBUTES.values(), pairs, draft)
 
     def export(self, element: Element, usage: Usage, data: Data) -> None:
         """Move the check out of `meta`. It stays there if it is invalid, or if rules or references are involved."""

@@ -13,7 +13,7 @@ RESOURCE_TAGS = ("primitive", "template", "group", "clone", "master", "bundle")
 
 _OPTIONS = STAMPS | {
     *ClusterOptions.cluster_name.names, *ClusterOptions.have_watchdog.names, *ClusterOptions.maintenance_mode.names,
-    *ClusterOptions.fencing_disarmed_until_s.names,
+    *ClusterOptions.fencing_disarmed_until_s.names, *ClusterOptions.resource_drill_interval_ms.names,
 }  # fmt: skip
 _NODE_ATTRIBUTES = ("standby", "maintenance")
 _META_ATTRIBUTES = ("target-role", "maintenance")

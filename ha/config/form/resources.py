@@ -39,6 +39,7 @@ from ha.config.form.fields import (
     record_of,
 )
 from ha.config.form.mistakes import Mistake, Place, quoted
+from ha.config.form.preflight import PreflightField
 
 FENCE_CLASS = "stonith"
 _AGENT_PARTS = ("class", "provider", "type")
@@ -242,11 +243,12 @@ class _Content(Field):
 
 _DESCRIPTION = Attribute("description")
 SETTINGS = (PARAMS, META, UTILIZATION, _Operations())
+_SHORT_FORMS = (CheckField(), PreflightField())
 _PRIMITIVE = Kind(
-    "primitive", implied_id(), _DESCRIPTION, _Agent(), Attribute("template"), *SETTINGS, CheckField(),
+    "primitive", implied_id(), _DESCRIPTION, _Agent(), Attribute("template"), *SETTINGS, *_SHORT_FORMS,
     needs=["agent|template"],
 )  # fmt: skip
-_TEMPLATE = Kind("template", implied_id(), _DESCRIPTION, _Agent(), *SETTINGS, CheckField(), needs=["agent"])
+_TEMPLATE = Kind("template", implied_id(), _DESCRIPTION, _Agent(), *SETTINGS, *_SHORT_FORMS, needs=["agent"])
 _GROUP = Kind("group", implied_id(), _DESCRIPTION, PARAMS, META, _Members("group"))
 
 _CONTAINER = attributes("image replicas replicas-per-host promoted-max masters run-command network options")

@@ -25,6 +25,7 @@ from ha.config.validation.names import known_members, node_findings, resource_fi
 from ha.config.validation.node_attributes import configuration_with, misspelt_node_attributes
 from ha.config.validation.parameter_values import parameter_value_findings
 from ha.config.validation.parameters import agent_findings
+from ha.config.validation.preflight import preflight_findings
 from ha.config.validation.remote_nodes import remote_node_findings
 from ha.config.validation.tree import Tree
 
@@ -85,6 +86,7 @@ def _findings(
     yield from meta_findings(tree, catalog)
     yield from value_findings(tree)
     yield from check_findings(tree)
+    yield from preflight_findings(tree)
     yield from resource_findings(tree)
     yield from alert_findings(configuration)
     yield from colocated_tags(configuration)

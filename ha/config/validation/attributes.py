@@ -12,7 +12,7 @@ from fnmatch import fnmatchcase
 
 from msgspec.structs import replace
 
-from ha.cib.language import checks
+from ha.cib.language import checks, preflight
 from ha.cib.language import value_types as types
 from ha.cib.language.element import Element, within
 from ha.cib.language.invalid_values import InvalidValue, invalid_configuration_values
@@ -35,6 +35,7 @@ META_WORDS = {
 RESOURCE_META = frozenset({
     *types.RESOURCE_META, *META_WORDS, *LIMITS, "container", "container-attribute-target", "description", "external-ip",
     "provides", "remote-addr", "remote-node", "restart-type", *checks.ATTRIBUTES.values(), TRIAL,
+    *preflight.ATTRIBUTES.values(),
 })  # fmt: skip
 OPERATION_META = frozenset({
     *types.OPERATION, *LIMITS, "description", "on-fail", ON_FAIL_WHEN_ENABLED, "requires", "role", "OCF_CHECK_LEVEL",

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.cib.language import checks
+from ha.cib.language import checks, preflight
+from ha.cib.language.options import ClusterOptions
 from ha.config.validation.finding import Finding
 
 LATER_KINDS = frozenset({"constraint", "parameter-value"})
@@ -17,7 +18,8 @@ LATER_KINDS = frozenset({"constraint", "parameter-value"})
 LATER_NAMES = frozenset({
     *checks.ATTRIBUTES.values(), "description", "detect-power-off", "on-fail-when-enabled", "trial",
     "crmd-finalization-timeout", "crmd-integration-timeout", "fence-absent-peer", "fencing-max-attempts",
-    "fencing-reaction", "fencing-watchdog-timeout",
+    "fencing-reaction", "fencing-watchdog-timeout", *preflight.ATTRIBUTES.values(),
+    ClusterOptions.resource_drill_interval_ms.name,
 })  # fmt: skip
 """The options and meta attributes that release 0.2.0 did not know, or as `description`, not everywhere."""
 
