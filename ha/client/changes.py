@@ -37,6 +37,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan import deletion, edits, handover
 from ha.client.plan.differences import differences
+from ha.client.plan.due_work import with_due_steps
 from ha.client.plan.model import Plan, PlanError, Preparation
 from ha.client.plan.outcome import Outcome, Progress, outcome_of, progress_of
 from ha.client.plan.planning import Planner
@@ -122,9 +123,11 @@ def _planned(root: Root | None, before: Element, after: Element, now_s: int, *, 
     is_idle = root is not None and is_running and is_idle_at(root, version_of(before).epoch)
     with paused_collector():  # a prediction collects between its transitions
         plan = planner.plan(after, stops_deleted=stops_deleted, hands_over=is_running)
+        if not is_idle and (plan.steps if is_running else plan.interruptions):  # in a file, only stops matter
+            plan = with_due_steps(plan, planner.due)
         if root is None or not is_running or plan.forecast is None or not plan.forecast.is_firm:
             return plan
-        is_firm = sees_whole_cib(root, before) and (is_idle or planner.is_settled())
+        is_firm = sees_whole_cib(root, before) and (is_idle or not planner.due)
     return msgspec.structs.replace(plan, forecast=msgspec.structs.replace(plan.forecast, is_firm=is_firm))
 
 

@@ -28,6 +28,7 @@ from ha.client.editing.transient import set_transient
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.deviations import placements as placements_of
+from ha.client.plan.due_work import with_due_steps
 from ha.client.plan.model import Plan
 from ha.client.plan.outcome import Progress
 from ha.client.source.cib import CibSource, open_cib
@@ -159,6 +160,8 @@ class Proposer:
                 cib.replace(old, copy.deepcopy(after))
 
         plan = changes.plan_edit(self.root, edit, cib=assumed.root if transient else self.before)
+        if transient and any(step.is_due for step in plan.steps):  # it was made as if the values were set already
+            plan = with_due_steps(plan, changes.plan_edit(self.root, lambda _: None, cib=self.before).steps)
         if plan.forecast is not None:  # transient values are written one by one, and the cluster acts in between
             is_firm = plan.forecast.is_firm and not transient
             plan = replace(plan, forecast=replace(plan.forecast, is_firm=is_firm, is_binding=False))

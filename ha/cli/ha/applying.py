@@ -57,7 +57,7 @@ def write(
             if not plan.awaits_stop:
                 warn_of_idle_timeout(mode)
             terminal.line()
-            was_asked = not approved and _confirm(root, plan)
+            was_asked = not approved and _confirm(plan)
         with progress_and_signals(plan):
             applied = configuration.apply(root, plan, timeout_s=mode.timeout_s)
         record_written()
@@ -95,13 +95,12 @@ def wait(root: Root, plan: Plan, mode: Mode) -> None:
         raise ClientError(Exit.ERROR, f"the configuration is changed, but:{causes}").quoting(remedies)
 
 
-def _confirm(root: Root, plan: Plan) -> bool:
+def _confirm(plan: Plan) -> bool:
     """Ask for confirmation if the plan deletes or unsets anything, or itself causes a stop, demotion or fencing.
 
     Returns True if the user was asked. Raises ClientError if the user declines, or if there is no terminal to ask on.
     """
-    pending = set(changes.plan_edit(root, lambda _: None).interruptions) if plan.interruptions else set()
-    caused = [step for step in plan.interruptions if step not in pending]
+    caused = [step for step in plan.interruptions if not step.is_due]
     harm = {
         "deletes": [f"{each.kind} {each.name}" for each in plan.deletions],
         "unsets": [f"{name} of {each.name}" for each in plan.differences for name in each.unsets],

@@ -43,18 +43,23 @@ def describe(plan: Plan, *, everything: bool = False) -> Iterator[str]:
         yield ""
         yield from (f"  {line}" for line in plan.summary)
     yield ""
-    at_once = [step for step in plan.steps if step.transition == 1]
+    is_only_forecast = plan.is_empty and all(step.is_due for step in plan.steps)
+    due = [] if is_only_forecast else [step for step in plan.steps if step.is_due]
+    own = [step for step in plan.steps if is_only_forecast or not step.is_due]
+    at_once = [step for step in own if step.transition == 1]
     yield from _listed(
         at_once, "The cluster would do this, in order (independent actions run in parallel):", everything
     )
     if not at_once:
-        yield "The cluster would do nothing."
+        yield "The change causes no action." if due else "The cluster would do nothing."
     if plan.preparation is not None:
         names = plan.preparation.resources
         more = f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else ""
         yield f"The change is written only after the stop of {', '.join(names[:MAX_LISTED])}{more}."
-    later = [step for step in plan.steps if step.transition > 1 and (everything or not step.is_minor)]
+    later = [step for step in own if step.transition > 1 and (everything or not step.is_minor)]
     yield from _listed(later, "Later actions (after an event, or cluster-recheck-interval):", everything)
+    if any(everything or not step.is_minor for step in due):
+        yield from _listed(due, "The cluster is busy, and does this with or without the change:", everything)
     if names := _awaiting_scores(plan):
         yield f"Not shown: any promotion of {', '.join(names)} and what depends on it. The agent sets its scores later."
     if not plan.rests:

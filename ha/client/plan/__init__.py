@@ -10,6 +10,7 @@ deletion        stops deleted resources before they are removed
 handover        stops a service under its old definition before a new one is written
 three_way       carries a later write over what others have written since the first
 prediction      predicts the actions, in order, until the cluster is idle
+due_work        marks the actions that the cluster would take without the change
 outcome         progress and result, read from the status
 deviations      how that result differs from the prediction
 """

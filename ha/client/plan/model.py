@@ -41,6 +41,8 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
     is_probe: bool = False
     write: int = 1
     """2 if the action follows the second write of a plan that has a preparation."""
+    is_due: bool = False
+    """The cluster would take this action without the change too, for example as a part of a recovery or a roll."""
 
     @property
     def is_minor(self) -> bool:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import copy
+import functools
 import hashlib
 from collections.abc import Callable, Collection, Iterable
 
@@ -53,9 +54,11 @@ class Planner:
                 return direct
             return self._with_handover(after, running, direct)
 
-    def is_settled(self) -> bool:
-        """Return True if the cluster has nothing left to do before the change."""
-        return not predict(self._text, self._now_s).steps
+    @functools.cached_property
+    def due(self) -> tuple[Step, ...]:
+        """The actions that the cluster has left to do before the change."""
+        with PlanError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
+            return predict(self._text, self._now_s).steps
 
     def _in_one_write(self, after: Element, running: dict[str, list[str]]) -> Plan:
         edit, stop_first = self._edit(after, running)

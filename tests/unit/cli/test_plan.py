@@ -196,3 +196,27 @@ def test_the_json_of_apply_has_the_plan_and_says_whether_it_was_written(tmp_path
     answers = [msgspec.json.decode(CliRunner().invoke(main, command + more).stdout) for more in (["--dry-run"], [], [])]
     found = [(each["changed"], bool(each["plan"]["differences"])) for each in answers]
     assert found == [(False, True), (True, True), (False, False)]
+
+
+def _moving(**meta: dict[str, str]) -> bytes:
+    """Return a cluster that is about to move A off n1, as during a roll."""
+    return standby(two_nodes(resources="".join(primitive(name, meta=meta.get(name)) for name in "AB")))
+
+
+def _caused(made: Plan) -> list[str]:
+    return steps(msgspec.structs.replace(made, steps=tuple(step for step in made.steps if not step.is_due)))
+
+
+def test_the_work_of_a_busy_cluster_is_not_listed_as_caused_by_the_change() -> None:
+    harmless = plan_between(_moving(), _moving(B={"priority": "1"}), NOW)
+    assert steps(harmless) == ["stop A n1", "start A n2"] and _caused(harmless) == []
+    own, _, due = "\n".join(describe(harmless)).partition("with or without the change")
+    assert "The change causes no action." in own and "1. stop         A" in due
+
+    stopping = plan_between(_moving(), _moving(B={"target-role": "Stopped"}), NOW)
+    own, _, due = "\n".join(describe(stopping)).partition("with or without the change")
+    assert _caused(stopping) == ["stop B n2"] and "1. stop         B" in own and "stop         B" not in due
+
+
+def test_a_due_stop_is_the_changes_own_if_the_resource_then_stays_down() -> None:
+    assert _caused(plan_between(_moving(), _moving(A={"target-role": "Stopped"}), NOW)) == ["stop A n1"]
