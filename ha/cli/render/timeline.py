@@ -3,9 +3,6 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-
-from ha import log_events as logged
 from ha.cli.render import terminal
 from ha.cli.render.terminal import Style, Styled
 from ha.client.timeline.events import Kind
@@ -13,7 +10,7 @@ from ha.client.timeline.incidents import Incident
 from ha.client.timeline.outage import Accuracy, Outage
 from ha.client.timeline.outcome import Outcome, State
 from ha.client.timeline.reading import Timeline
-from ha.client.timeline.release_0_1 import WorkerReplaced
+from ha.client.timeline.titles import title_of
 from ha.logd.model import stamp
 
 DETAIL_CHARACTERS = 160
@@ -59,7 +56,7 @@ def print_timeline(timeline: Timeline, total: int) -> None:
 def _print_incident(incident: Incident) -> None:
     outage, outcome = incident.outage, incident.outcome
     begins_ms = incident.begins_ms if outage is None else outage.begins_ms
-    headline = Styled(f"{stamp(begins_ms)}  {_shortened(_cause(incident))}", "bold")
+    headline = Styled(f"{stamp(begins_ms)}  {_shortened(title_of(incident))}", "bold")
     kept = [f"{node} kept its resources while its peer was not known to be off" for node in outcome.kept_by]
     ending = "; ".join(filter(None, (_ending(outcome, outage), *kept)))
     terminal.line(headline, *(("; ", Styled(ending, _STYLES[outcome.state])) if ending else ()))
@@ -79,21 +76,6 @@ def _print_incident(incident: Incident) -> None:
             "but times of different nodes cannot be compared. Check NTP.",
             indent=2,
         )
-
-
-def _cause(incident: Incident) -> str:
-    causes = [f"{', '.join(lost)} lost"] if (lost := incident.lost) else []
-    places: dict[str, dict[str, int]] = defaultdict(lambda: defaultdict(int))
-    for failure in (each for each in incident.failures if each.resource not in lost):  # not its connection
-        places[f"{failure.operation} of {failure.resource}"][failure.node] += 1
-    if not causes and not places:
-        for event in (entry.first for entry in incident.entries):
-            if isinstance(event.logged, logged.WorkerFailed | WorkerReplaced) and event.logged.pid:
-                places[event.logged.worker][event.node] += 1
-    for what, counts in places.items():
-        nodes = (node if count == 1 else f"{node} ({count} times)" for node, count in counts.items())
-        causes.append(f"{what} failed on {', '.join(nodes)}")
-    return "; ".join(causes) or next(entry.detail for entry in incident.entries if entry.is_trouble)
 
 
 def _ending(outcome: Outcome, outage: Outage | None) -> str:

@@ -2,6 +2,6 @@
 """`ha timeline`: one account of each incident, from the logs of all nodes. The entry point is `reading.read_timeline`.
 
 `events` picks the logged events that matter (`release_0_1` supplies them for logs of that release),
-`causality` orders the events of several nodes, `incidents` groups them, `outcome` judges each incident, and
-`outage` measures it.
+`causality` orders the events of several nodes, `incidents` groups them, `outcome` judges each incident,
+`outage` measures it, and `titles` names its cause.
 """

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from ha.client.timeline.incidents import Incident
 from ha.client.timeline.reading import Timeline
+from ha.client.timeline.titles import title_of
 
 
 def as_document(timeline: Timeline) -> dict[str, object]:
@@ -28,6 +29,7 @@ def as_document(timeline: Timeline) -> dict[str, object]:
 def _incident_fields(incident: Incident) -> dict[str, object]:
     phases = incident.phases
     return {
+        "title": title_of(incident),
         "begins_ms": incident.begins_ms,
         "ends_ms": incident.ends_ms,
         "lost": incident.lost,

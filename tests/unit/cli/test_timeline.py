@@ -11,12 +11,14 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
+from ha import log_events as logged
 from ha.cli.ha.root_group import main
 from ha.client.source.log_lines import MAX_LINE_BYTES, LogLine, parse, read_log
 from ha.client.timeline.causality import in_order
 from ha.client.timeline.events import MAX_DOUBT_MS, recognise
 from ha.client.timeline.incidents import Incident, incidents_in
 from ha.client.timeline.outcome import phases_of
+from ha.client.timeline.titles import title_of
 from ha.logd.model import json_line, stamp, text_line
 from ha.logd.msg import Record
 
@@ -291,3 +293,18 @@ def test_invalid_input_is_reported(short_path: Path, words: list[str], status: i
     result = run(short_path, *words)
     assert result.exit_code == status
     assert says in result.output
+
+
+@pytest.mark.parametrize(
+    ("event", "title"),
+    [
+        (logged.WorkerFailed("crmd", 7), "crmd failed on n1"),
+        (logged.WorkerFailed("crmd", 0), "crmd could not be started on n1"),
+        (logged.NodeResetting(), "n1 reset itself"),
+        (logged.Evicted(), "n1 excluded from the membership"),
+        (logged.NodeFenced("n2"), "n2 fenced"),
+        (logged.FencingFailed("n2"), "fencing of n2 failed"),
+    ],
+)
+def test_a_title_is_never_a_log_line(event: logged.LogEvent, title: str) -> None:
+    assert title_of(the_only([LogLine(1000, "n1", "rmd", 1, "error", "a long sentence", event)])) == title
