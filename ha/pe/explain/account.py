@@ -124,11 +124,10 @@ def node_account(judged: Judgement, resource: Resource, node: Node) -> NodeAccou
     one = subject(judged, resource, node)
     entry = one.allowed.get(node.id)
     terms = counting(judged.reasons.terms(one, node)) if entry is not None else []
-    whose = "" if one is resource else f" of {one.id}"
     if _lacks_fence_device(judged):
         return NodeAccount("there is no fence device, so nothing is started or moved", (), ())
     if reaches(resource, node):
-        reason = "without a score" if entry is None else f"score{whose} {readable(entry.score)}"
+        reason = "without a score" if entry is None else f"{_whose(resource, one)} there is {readable(entry.score)}"
     else:
         reason = "; ".join(dict.fromkeys(_obstacles(judged, resource, one, node)))
     scores = tuple(
@@ -170,7 +169,7 @@ def _score_obstacles(resource: Resource, one: Resource, node: Node) -> Iterator[
     if entry is None:
         yield _why_absent(resource, node)
         return
-    whose = "its score" if one is resource else f"the score of {one.id}"
+    whose = _whose(resource, one)
     if entry.score < 0:
         yield f"{whose} there is {readable(entry.score)}"
         return
@@ -190,6 +189,11 @@ def _score_obstacles(resource: Resource, one: Resource, node: Node) -> Iterator[
             f"{whose} is {readable(entry.score)} there as on {home.name}: a tie goes to the node with fewer "
             "resources, then to the current one, then to the first by name"
         )
+
+
+def _whose(resource: Resource, one: Resource) -> str:
+    """Name the score of `one`, which is `resource` or a part of it. An anonymous instance's number means nothing."""
+    return "its score" if one is resource else f"the score of {one.printable_id}"
 
 
 def _why_absent(resource: Resource, node: Node) -> str:
@@ -267,5 +271,5 @@ def promotions(judged: Judgement, resource: Resource) -> Iterator[str]:
             if place is None or not terms:
                 continue
             role = "promoted" if instance.state(False) is Role.PROMOTED else "unpromoted"
-            causes = ", ".join(f"{readable(term.amount)} {cause_in_words(judged, term.cause)}" for term in terms)
-            yield f"{instance.id} will be {role} on {place.node.name}: {causes}"
+            causes = "; ".join(f"{cause_in_words(judged, term.cause)} ({readable(term.amount)})" for term in terms)
+            yield f"{instance.printable_id} will be {role} on {place.node.name}: {causes}"

@@ -248,3 +248,9 @@ def test_a_file_that_is_not_a_cib_is_refused(
     path.write_bytes(content)
     monkeypatch.setenv("CIB_file", str(path))
     assert CliRunner().invoke(ha, ["explain", "a"]).exit_code == code
+
+
+def test_the_score_of_a_clone_is_a_sentence_without_an_instances_number() -> None:
+    clone = f'<clone id="dbs">{primitive("db", meta={"resource-stickiness": "200"})}</clone>'
+    found = explain_cib(cib(resources=clone, history=[running("db", "n1"), running("db", "n2")]), "db", None, NOW)
+    assert [each.reason for each in found.nodes] == ["the score of db there is 200"] * 2
