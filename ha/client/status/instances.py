@@ -35,7 +35,20 @@ class WantedInstances:
             return most
         return min(most, max(1, len(self._permitted(clone.id)) * clone.clone_node_max))
 
+    def displaced(self, clone: Clone, wanted: int) -> int:
+        """Return how many instances more than `wanted` should run if every node were usable."""
+        if wanted >= clone.clone_max or len(self._usable) == len(_machines(self._cluster)):
+            return 0
+        read_clone, allowed = self._allowed(clone.id)
+        nodes = [each for each in allowed if _colocations_permit(read_clone, each, is_usable=each in self._usable)]
+        return max(0, min(clone.clone_max, len(nodes) * clone.clone_node_max) - wanted)
+
     def _permitted(self, clone_id: str) -> list[Node]:
+        clone, allowed = self._allowed(clone_id)
+        return [node for node in allowed if node in self._usable and _colocations_permit(clone, node)]
+
+    def _allowed(self, clone_id: str) -> tuple[Resource, list[Node]]:
+        """Return the clone with its constraints, and the nodes that its locations allow, usable or not."""
         if self._measured is None:
             given = self._cluster
             self._cluster = read(given.document.root, given.now, histories=given.histories)
@@ -43,19 +56,23 @@ class WantedInstances:
             self._usable, self._measured = _usable_nodes(self._cluster), _measured_locations(self._cluster)
         clone = self._cluster.find(clone_id)
         assert clone is not None
-        scores = dict.fromkeys(self._usable, 0) if self._cluster.symmetric else {}
+        scores = dict.fromkeys(self._cluster.nodes, 0) if self._cluster.symmetric else {}
         inner = clone.children[0]
         for resource in dict.fromkeys((clone, inner, *primitives([inner]))):
             for location in resource.locations:
                 for place in location.candidates if location.role is not Role.PROMOTED else ():
                     is_measured = location.id in self._measured and place.score < 0
                     scores[place.node] = add(scores.get(place.node, 0), 0 if is_measured else place.score)
-        return [node for node in self._usable if scores.get(node, -1) >= 0 and _colocations_permit(clone, node)]
+        return clone, [node for node in _machines(self._cluster) if scores.get(node, -1) >= 0]
+
+
+def _machines(cluster: Cluster) -> list[Node]:
+    return [node for node in cluster.nodes if not node.is_bundle_node]
 
 
 def _usable_nodes(cluster: Cluster) -> list[Node]:
-    online = (node for node in cluster.nodes if is_there(node))
-    return [node for node in online if not (node.standby or node.shutdown or node.unclean or node.is_bundle_node)]
+    online = (node for node in _machines(cluster) if is_there(node))
+    return [node for node in online if not (node.standby or node.shutdown or node.unclean)]
 
 
 def _measured_locations(cluster: Cluster) -> set[str]:
@@ -70,9 +87,13 @@ def _measured_locations(cluster: Cluster) -> set[str]:
     return found
 
 
-def _colocations_permit(clone: Resource, node: Node) -> bool:
+def _colocations_permit(clone: Resource, node: Node, *, is_usable: bool = True) -> bool:
+    """An unusable node is assumed to get back its instances of the clones that this one follows."""
     for colocation in clone.this_with:
         if abs(colocation.score) < INFINITY or colocation.dependent_role is Role.PROMOTED:
+            continue
+        follows_clone = colocation.score > 0 and colocation.primary.outermost.is_clone
+        if not is_usable and follows_clone and colocation.primary_role is not Role.PROMOTED:
             continue
         attribute = colocation.node_attribute
         places = {

@@ -42,6 +42,13 @@ class NodeStatus(Struct, frozen=True):
     """The release that a cluster node runs, such as "0.3.0". None if the node has not answered."""
 
 
+class InstanceState(Struct, frozen=True):
+    """The state of a cloned primitive on one node."""
+
+    node: str
+    state: ResourceState
+
+
 class ResourceStatus(Struct, frozen=True):
     """One primitive, by its configured name, with all its instances."""
 
@@ -63,6 +70,10 @@ class ResourceStatus(Struct, frozen=True):
     description: str = ""
     implicit: bool = False
     """The cluster has defined it: a guest's connection, or a container, address or connection of a bundle."""
+    displaced: int = 0
+    """How many more instances of a clone would be wanted if no node were offline or in standby."""
+    differing: tuple[InstanceState, ...] = ()
+    """The nodes on which its state is not `state`, which is `started` as soon as one instance runs."""
 
     @property
     def is_missing(self) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator, Sequence
 from ha.cib.language.rules import evaluate
 from ha.client.problems import Problem, error, numbered, warning
 from ha.client.status.instances import WantedInstances
-from ha.client.status.model import ResourceState, ResourceStatus
+from ha.client.status.model import InstanceState, ResourceState, ResourceStatus
 from ha.client.status.remote_nodes import explained_connections, is_implicit
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.kinds.clone import Clone
@@ -32,13 +32,15 @@ def resource_statuses(cluster: Cluster) -> tuple[ResourceStatus, ...]:
         first = instances[0]
         running = sum(map(_is_running, instances))
         enabled = [each for each in instances if not (each.removed or each in disabled or cluster.stop_all)]
-        wanted = len(enabled)
+        wanted = complete = len(enabled)
         if enabled and isinstance(first.outermost, Clone):
             wanted = min(wanted, counter.count(first.outermost, running))
+            complete = min(complete, wanted + counter.displaced(first.outermost, wanted))
+        state = _state(instances)
         statuses.append(
             ResourceStatus(
                 id=name,
-                state=_state(instances),
+                state=state,
                 nodes=_names(instances, order),
                 promoted=_names([each for each in instances if each.orig_role is Role.PROMOTED], order),
                 agent=agent_name(first),
@@ -48,6 +50,8 @@ def resource_statuses(cluster: Cluster) -> tuple[ResourceStatus, ...]:
                 managed=not _is_unmanaged(first),
                 description=first.xml.get("description") or "",
                 implicit=is_implicit(first),
+                displaced=complete - wanted,
+                differing=_differing(instances, state, order) if len(instances) > 1 else (),
             )
         )
     return tuple(statuses)
@@ -56,6 +60,17 @@ def resource_statuses(cluster: Cluster) -> tuple[ResourceStatus, ...]:
 def _names(instances: Sequence[Resource], order: dict[Node, int]) -> tuple[str, ...]:
     nodes = {node for instance in instances for node in instance.active}
     return tuple(node.name for node in sorted(nodes, key=order.__getitem__))
+
+
+def _differing(
+    instances: Sequence[Resource], overall: ResourceState, order: dict[Node, int]
+) -> tuple[InstanceState, ...]:
+    by_node: dict[Node, list[Resource]] = {}
+    for instance in instances:
+        for node in instance.active:
+            by_node.setdefault(node, []).append(instance)
+    states = (InstanceState(node.name, _state(by_node[node])) for node in sorted(by_node, key=order.__getitem__))
+    return tuple(each for each in states if each.state != overall)
 
 
 def _stopped_by_operator(resource: Resource) -> Iterator[Resource]:
