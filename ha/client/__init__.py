@@ -13,6 +13,7 @@ Changing the cluster:
     fencing *        configures fence devices, fences nodes, and forces quorum
     rehearsal *      predicts what a failure would do
     remote_nodes *, resources *, constraints *, nodes *, options *      the verbs for one kind of object each
+    acceptances *    accepts warnings, and reopens them
     configuration *, exporting *, history *                             the whole configuration, and earlier ones
     trial            starts and stops a disabled resource once, as a test
     proposals *      what the verbs share: propose, then commit

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import copy
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -31,12 +31,11 @@ from ha.client.plan.differences import differences
 from ha.client.plan.model import Difference, Plan
 from ha.client.source.cib import chosen_file
 from ha.client.source.xml_input import read_file
-from ha.config.form.preserved import STAMPS
+from ha.config.form.preserved import is_record
 from ha.root import Root
 
 _KEPT_OPTIONS = (
-    *STAMPS, *ClusterOptions.cluster_name.names, *ClusterOptions.have_watchdog.names,
-    *ClusterOptions.maintenance_mode.names,
+    *ClusterOptions.cluster_name.names, *ClusterOptions.have_watchdog.names, *ClusterOptions.maintenance_mode.names,
 )  # fmt: skip
 _KEPT_NODE_ATTRIBUTES = ("standby", "maintenance")
 _HEAD_BYTES = 8192
@@ -90,7 +89,8 @@ def diff(root: Root, old: str, new: str | None = None) -> tuple[Difference, ...]
 def plan_restore(root: Root, number: str) -> Plan:
     """Plan the return to a stored configuration.
 
-    The list of nodes, standby, maintenance and the options that the cluster itself writes stay as they are now.
+    The list of nodes, standby, maintenance, accepted warnings and the options that the cluster itself writes stay as
+    they are now.
     """
     current = changes.current_cib(root)
     earlier = copy.deepcopy(_section(_find(root, current, number), "configuration"))
@@ -98,11 +98,15 @@ def plan_restore(root: Root, number: str) -> Plan:
     def restore(cib: Element) -> None:
         present = _section(cib, "configuration")
         options = _section(earlier, "crm_config")
-        _carry_over(_section(present, "crm_config"), options, "cluster_property_set", _KEPT_OPTIONS)
+        _carry_over(_section(present, "crm_config"), options, "cluster_property_set", _is_kept_option)
         _restore_nodes(_section(present, "nodes"), _section(earlier, "nodes"))
         cib.replace(present, earlier)
 
     return changes.plan_edit(root, restore, cib=current)
+
+
+def _is_kept_option(name: str | None) -> bool:
+    return name in _KEPT_OPTIONS or is_record(name)
 
 
 def _restore_nodes(present: Element, earlier: Element) -> None:
@@ -114,21 +118,21 @@ def _restore_nodes(present: Element, earlier: Element) -> None:
         if restored is None or restored.get("uname") != node.get("uname"):
             restored = copy.deepcopy(node)
         else:
-            _carry_over(node, restored, "instance_attributes", _KEPT_NODE_ATTRIBUTES)
+            _carry_over(node, restored, "instance_attributes", lambda name: name in _KEPT_NODE_ATTRIBUTES)
         nodes.append(restored)
     names = {node_key(node.get("uname", "")) for node in present}
     remote = earlier.findall("node[@type='remote']")  # these come back with their connection resources
     earlier[:] = [*nodes, *(node for node in remote if node_key(node.get("uname", "")) not in names)]
 
 
-def _carry_over(present: Element, earlier: Element, set_tag: str, names: tuple[str, ...]) -> None:
-    """Replace the pairs with these names in the sets of `earlier` by those of `present`."""
+def _carry_over(present: Element, earlier: Element, set_tag: str, is_kept: Callable[[str | None], bool]) -> None:
+    """Replace the pairs whose names are kept in the sets of `earlier` by those of `present`."""
     sets = {each.get("id"): each for each in earlier.iterchildren(set_tag)}
     for each in sets.values():
-        each[:] = [pair for pair in each if pair.get("name") not in names]
+        each[:] = [pair for pair in each if not is_kept(pair.get("name"))]
     for each in present.iterchildren(set_tag):
         for position, pair in enumerate(each):
-            if pair.get("name") in names:
+            if is_kept(pair.get("name")):
                 if each.get("id") not in sets:
                     sets[each.get("id")] = etree.SubElement(earlier, set_tag, attributes_of(each))
                     sets[each.get("id")].extend(map(copy.deepcopy, each.iterchildren("rule")))

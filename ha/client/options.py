@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 
 from msgspec import Struct
 
+from ha.cib.language.acceptances import is_acceptance
 from ha.cib.language.option_sets import cluster_options
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.client import changes
@@ -43,7 +44,7 @@ def describe(name: str) -> ClusterOption:
 def list_options(root: Root) -> list[OptionValue]:
     """Return every known option, then those with other names that the CIB has."""
     configured = _configured(root)
-    names = [*CLUSTER_OPTIONS, *sorted(configured.others())]
+    names = [*CLUSTER_OPTIONS, *sorted(name for name in configured.others() if not is_acceptance(name))]
     return [_value(name, configured) for name in names]
 
 

@@ -8,6 +8,7 @@ docs/reference/problems.md lists the codes. A code never changes.
 from __future__ import annotations
 
 import hashlib
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Literal, TypeAlias, TypeVar
@@ -20,6 +21,9 @@ Severity: TypeAlias = Literal["error", "warning"]
 Check: TypeAlias = Literal["scheduler", "fencing", "monitors", "workers", "disks", "readiness"]
 MAX_ID_SUBJECTS = 100
 """The most characters that the subjects take in an id. A longer list is replaced by its digest."""
+_MISTAKES = ("file-invalid", "file-warning", "link-invalid", "worker", "environment")
+"""The codes whose subjects name only a place, in which there can be any number of mistakes."""
+_LINE_NUMBER = re.compile(r"(?<=:)\d+(?=:)|(?<=line )\d+")
 
 P = TypeVar("P", bound="Problem")
 
@@ -35,7 +39,7 @@ class Problem(Struct, frozen=True, omit_defaults=True):
     subjects: tuple[str, ...]
     """The nodes, resources, devices or settings that it is about."""
     id: str
-    """Made of the code and the subjects. It is the same on every node, for as long as the problem lasts."""
+    """Made of the code and the fixed subjects. It is the same on every node, for as long as the problem lasts."""
     checked_at_s: int | None = None
     """For the kept result of a slow check: when it was made, in seconds since the epoch."""
     check: Check | None = None
@@ -56,21 +60,26 @@ class Problem(Struct, frozen=True, omit_defaults=True):
         return self.checked_at_s or 0
 
 
-def problem(severity: Severity, code: str, subjects: Iterable[str], text: str, remedy: str = "") -> Problem:
-    """Return a problem with its id, which is one word for the shell, such as "resource-failed:web,n1"."""
-    assert code and not isinstance(subjects, str)
+def problem(
+    severity: Severity, code: str, subjects: Iterable[str], text: str, remedy: str = "", *, among: Iterable[str] = ()
+) -> Problem:
+    """Return a problem with its id, which is one word for the shell, such as "resource-failed:web,n1".
+
+    `among` are further subjects that may change while the problem lasts, such as a list of nodes. The id lacks them.
+    """
+    assert code and not isinstance(subjects, str) and not isinstance(among, str)
     names = tuple(dict.fromkeys(filter(None, subjects)))
-    return Problem(severity, text, remedy, code, names, _id(code, names))
+    return Problem(severity, text, remedy, code, (*names, *sorted(set(among))), _id(code, names))
 
 
-def error(code: str, subjects: Iterable[str], text: str, remedy: str = "") -> Problem:
+def error(code: str, subjects: Iterable[str], text: str, remedy: str = "", *, among: Iterable[str] = ()) -> Problem:
     """Return a problem that stops or endangers a service."""
-    return problem("error", code, subjects, text, remedy)
+    return problem("error", code, subjects, text, remedy, among=among)
 
 
-def warning(code: str, subjects: Iterable[str], text: str, remedy: str = "") -> Problem:
+def warning(code: str, subjects: Iterable[str], text: str, remedy: str = "", *, among: Iterable[str] = ()) -> Problem:
     """Return a problem with which the services still run as the operator asked."""
-    return problem("warning", code, subjects, text, remedy)
+    return problem("warning", code, subjects, text, remedy, among=among)
 
 
 def distinct(problems: Iterable[Problem]) -> list[Problem]:
@@ -82,20 +91,43 @@ def distinct(problems: Iterable[Problem]) -> list[Problem]:
     return list(by_id.values())
 
 
+def told_apart(problems: Iterable[Problem]) -> Iterator[Problem]:
+    """Yield lasting problems whose subjects may not tell them apart, such as the mistakes in one file.
+
+    Each of those gets a digest of its sentence as its last subject, so that its id does not pass to another mistake
+    when it is corrected. Line numbers do not count, because they shift. An exact repetition is dropped.
+    """
+    unique = list(dict.fromkeys(problems))
+    counts = Counter(each.id for each in unique)
+    return numbered(_with_digest(each) if counts[each.id] > 1 or each.code in _MISTAKES else each for each in unique)
+
+
 def numbered(problems: Iterable[P]) -> Iterator[P]:
-    """Yield problems whose subjects may not tell them apart, such as the mistakes that a parser finds in one file.
+    """Yield the problems of one report, such as a rehearsal's reasons, each with an id of its own.
 
     The second with an id gets the further subject "2", and so on. An exact repetition is dropped.
     """
     seen: Counter[str] = Counter()
     for each in dict.fromkeys(problems):
         seen[each.id] += 1
-        names = each.subjects if seen[each.id] == 1 else (*each.subjects, str(seen[each.id]))
-        yield replace(each, subjects=names, id=_id(each.code, names))
+        yield each if seen[each.id] == 1 else _with_subject(each, str(seen[each.id]))
+
+
+def _with_digest(found: Problem) -> Problem:
+    sentence = _LINE_NUMBER.sub("", found.text).encode(errors="backslashreplace")
+    digest = hashlib.sha256(sentence).hexdigest()[:6]
+    return found if digest in found.subjects else _with_subject(found, digest)
+
+
+def _with_subject(found: P, name: str) -> P:
+    subjects = (*found.subjects, name)
+    return replace(found, subjects=subjects, id=_id(found.code, subjects))
 
 
 def _id(code: str, names: Iterable[str]) -> str:
+    """Return a word that needs no quoting in a shell or in a URL's path, where servers decode "/" and "%" too early."""
     listed = ",".join(quote(name, safe="/:@", errors="backslashreplace") for name in names)
+    listed = listed.replace("/", "+").replace("%", "=")
     if len(listed) > MAX_ID_SUBJECTS:
         listed = hashlib.sha256(listed.encode()).hexdigest()[:16]
     return f"{code}:{listed}" if listed else code

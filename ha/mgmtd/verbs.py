@@ -44,6 +44,12 @@ class FenceOptions(NoOptions):
     action: Literal["reboot", "off"] | None = None
 
 
+class AcceptOptions(NoOptions):
+    """`for` is a duration such as 2d. Without it, the acceptance lasts until the warning is reopened."""
+
+    lifetime: str | None = field(default=None, name="for")
+
+
 class FormValues(NoOptions):
     """The changed values by the keys of a form's fields. An empty value removes the setting."""
 
@@ -161,6 +167,15 @@ VERBS = (
         "nodes", "confirm", "Confirm off", "Declare a lost node powered off, so that its resources are recovered.",
         planner="ha.mgmtd.jobs.proposing:confirm", role=Role.ADMIN, danger=True, fences=True,
         acknowledgement="I have checked that this machine is powered off",
+    ),
+    Verb(
+        "problems", "accept", "Accept", "Accept the warning: it sends no alert, and does not count for the verdict.",
+        planner="ha.client.acceptances:accept", options=AcceptOptions,
+        questions=(Question("for", "For", {"": "Until reopened", "1h": "1 hour", "24h": "24 hours", "7d": "7 days"}),),
+    ),
+    Verb(
+        "problems", "reopen", "Reopen", "End the acceptance, so that the warning counts again.",
+        planner="ha.client.acceptances:reopen",
     ),
 )  # fmt: skip
 

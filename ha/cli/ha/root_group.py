@@ -65,6 +65,7 @@ class LazyGroup(click.Group):
         "option": ("ha.cli.ha.option", "option", "Show and set cluster options."),
         "plan": ("ha.cli.ha.plan", "plan", "Show what a change would do, without making it."),
         "playground": ("ha.cli.ha.playground", "playground", "Run a whole cluster on this machine."),
+        "problem": ("ha.cli.ha.problem", "problem", "List problems with their ids, and accept warnings."),
         "rehearse": ("ha.cli.ha.rehearse", "rehearse", "Show what the loss of each node or resource would do."),
         "report": ("ha.cli.ha.report", "report", "Collect the evidence of an incident, without secrets."),
         "resource": ("ha.cli.ha.resource", "resource", "Create, list, start, stop, move and delete resources."),

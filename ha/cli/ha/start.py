@@ -14,7 +14,7 @@ from ha.cli.render import terminal
 from ha.client.exit_codes import Exit
 from ha.root import Root, RootError
 
-_FLAGS = {"--check": "check", "--full": "full", "--output-as=json": "as_json"}
+_FLAGS = {"--check": "check", "--strict": "strict", "--full": "full", "--output-as=json": "as_json"}
 
 
 def status_options(arguments: Sequence[str]) -> dict[str, bool] | None:

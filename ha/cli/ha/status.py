@@ -15,8 +15,8 @@ from ha.pe.io.collector import paused_collector
 from ha.root import Root
 
 
-def show(root: Root, *, as_json: bool = False, check: bool = False, full: bool = False) -> int:
-    """Print the status, and return the exit code."""
+def show(root: Root, *, as_json: bool = False, check: bool = False, strict: bool = False, full: bool = False) -> int:
+    """Print the status, and return the exit code. `strict` implies `check`."""
     try:
         with paused_collector():
             status = read_status(root)
@@ -27,4 +27,5 @@ def show(root: Root, *, as_json: bool = False, check: bool = False, full: bool =
         terminal.print_json(status)
     else:
         print("\n".join(status_lines(status, standard_output(), full=full)))
-    return Exit.ERROR if check and not status.passes_check else Exit.OK
+    has_failed = ((check or strict) and not status.passes_check) or (strict and bool(status.problems))
+    return Exit.ERROR if has_failed else Exit.OK

@@ -24,23 +24,25 @@ WATCH_INTERVAL_S = 1.0
 CLEAR_SCREEN = "\x1b[H\x1b[2J"
 
 
-@click.command(epilog=examples("ha status", "ha status --watch", "ha status --check --output-as json"))
+@click.command(epilog=examples("ha status", "ha status --watch", "ha status --check --strict --output-as json"))
 @click.option("--watch", is_flag=True, help="Show the status again whenever it changes, until Ctrl-C.")
 @click.option(
     "--check", is_flag=True,
     help="Exit with 1 if a node is lost, a wanted resource is not running, or a problem is an error.",
 )  # fmt: skip
-@click.option("--full", is_flag=True, help="List every resource and every problem of a large cluster.")
+@click.option("--strict", is_flag=True, help="As --check, and also exit with 1 for a warning that is not accepted.")
+@click.option("--full", is_flag=True, help="List every resource and problem, and what the loss of each node would do.")
 @reading_verb
-def status(root: Root, as_json: bool, watch: bool, check: bool, full: bool) -> None:
+def status(root: Root, as_json: bool, watch: bool, check: bool, strict: bool, full: bool) -> None:
     """Show what runs where, what is wrong, and the remedy.
 
     With --watch, JSON is printed as one line for each change.
     """
     if not watch:
-        raise SystemExit(show(root, as_json=as_json, check=check, full=full))
-    if check:
-        raise click.UsageError("--check cannot be combined with --watch, which does not exit")
+        raise SystemExit(show(root, as_json=as_json, check=check, strict=strict, full=full))
+    if check or strict:
+        option = "--check" if check else "--strict"
+        raise click.UsageError(f"{option} cannot be combined with --watch, which does not exit")
     json_answer.begin_stream()
     shown = None
     try:

@@ -3,12 +3,12 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Sequence
 
+from ha.cli.render.losses import loss_lines
+from ha.cli.render.problems import MAX_PROBLEMS, accepted_lines, problem_lines
 from ha.cli.render.screen import Screen
 from ha.cli.render.terminal import Part, Style, Styled
-from ha.client.problems import Problem
 from ha.client.status.model import BundleStatus, NodeStatus, ReplicaStatus, ResourceStatus, Status, Verdict
 from ha.crm.model.stalls import operation_wait
 
@@ -16,7 +16,6 @@ MAX_RESOURCES = 40
 """With more resources than this, healthy ones are only counted, and at most this many others are listed."""
 MAX_REMOTE_NODES = 16
 """With more remote and guest nodes than this, those that are online are only counted."""
-MAX_PROBLEMS = 15
 MAX_NAMED_NODES = 8
 """In a larger cluster, a resource that runs on every node is shown as "all N nodes"."""
 
@@ -40,9 +39,16 @@ def status_lines(status: Status, screen: Screen, *, full: bool = False) -> Itera
     if status.bundles:
         yield ""
         yield from _bundles(status.bundles, screen, full)
+    if full and status.losses:
+        yield ""
+        yield from loss_lines(status.losses, screen)
+    if status.accepted:
+        yield ""
+        yield from accepted_lines(status, screen, full=full)
     yield ""
-    yield from _problems(status.problems, screen, full)
-    if not status.problems:
+    if status.problems:
+        yield from problem_lines(status, screen, full=full)
+    else:
         yield from screen.text(_HEADLINES[status.verdict])
     yield from _activity(status, screen, full)
     if status.unchecked:
@@ -178,24 +184,3 @@ def _places(resource: ResourceStatus, node_count: int) -> str:
     if len(resource.nodes) == node_count > MAX_NAMED_NODES:
         return ", ".join((f"all {node_count} nodes", *(f"{name} (promoted)" for name in resource.promoted)))
     return ", ".join(f"{name} (promoted)" if name in resource.promoted else name for name in resource.nodes) or "-"
-
-
-def _problems(problems: Sequence[Problem], screen: Screen, full: bool) -> Iterator[str]:
-    if not problems:
-        return
-    yield from screen.text(Styled("Problems:", "bold"))
-    shown = problems if full else problems[:MAX_PROBLEMS]
-    for problem in shown:
-        label = Styled(f"{problem.severity}:", "bad" if problem.severity == "error" else "warning")
-        age = "" if problem.checked_at_s is None else f"(checked {_age(int(time.time()) - problem.checked_at_s)} ago)"
-        yield from screen.text(label, problem.text, Styled(age, "dim"), indent=2)
-        yield from screen.text("->", problem.remedy, indent=4, hang=3)
-    if len(shown) < len(problems):
-        yield from screen.text(f"and {len(problems) - len(shown)} more. To list them all: ha status --full", indent=2)
-
-
-def _age(seconds: int) -> str:
-    for unit, length in (("days", 86_400), ("h", 3_600), ("min", 60)):
-        if seconds >= 2 * length:
-            return f"{seconds // length} {unit}"
-    return f"{max(seconds, 0)} s"

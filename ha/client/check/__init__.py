@@ -21,7 +21,7 @@ from ha.client.check.sbd import sbd_findings, sbd_timeout_findings
 from ha.client.check.tie_breaker import tie_breaker_errors
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.problems import Problem, error, numbered, warning
+from ha.client.problems import Problem, error, told_apart, warning
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.cluster_layer import is_corosync
 from ha.client.source.optional import cib_errors
@@ -72,8 +72,8 @@ def examine(root: Root) -> Iterator[Problem]:
     for each in watchdog_concerns(root):
         findings.append(warning("watchdog", [root.node_name(), each.topic], each.what, each.remedy))
     findings += node_files.other_managers(root)
-    yield from numbered(findings)
-    slow = list(numbered(_slow_findings(root, ha_cf, findings)))
+    yield from told_apart(findings)
+    slow = list(told_apart(_slow_findings(root, ha_cf, findings)))
     if _may_read_node_files(root):
         last_result.store(root, stamp, slow)
     yield from slow
@@ -81,7 +81,7 @@ def examine(root: Root) -> Iterator[Problem]:
 
 def cib_findings(root: Root, data: bytes, cluster: Cluster) -> list[Problem]:
     """Return the findings about the CIB `data`, whose view is `cluster`."""
-    return list(numbered([*cib.errors(root, cluster), *cib.cycles(cluster), *cib.warnings(root, data, cluster)]))
+    return list(told_apart([*cib.errors(root, cluster), *cib.cycles(cluster), *cib.warnings(root, data, cluster)]))
 
 
 def before_start(root: Root, data: bytes, cluster: Cluster) -> list[Problem]:
@@ -89,7 +89,7 @@ def before_start(root: Root, data: bytes, cluster: Cluster) -> list[Problem]:
     ha_cf, findings = _ha_cf(root)
     findings += [*node_files.file_findings(root, ha_cf), *remote_nodes.connection_findings(root, cluster)]
     findings += [*timing.timing_findings(root, ha_cf, cluster), *environment_findings(root)]
-    return list(numbered([*findings, *_slow_findings(root, ha_cf, findings)]))
+    return list(told_apart([*findings, *_slow_findings(root, ha_cf, findings)]))
 
 
 def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = None) -> list[Problem]:
@@ -114,7 +114,7 @@ def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = N
             findings += _node_findings(root, ha_cf, data, cluster)
             findings += () if cluster is None else remote_nodes.connection_findings(root, cluster)
         stored = last_result.load(root)
-    return [*(each for each in numbered(findings) if each.severity == "error"), *stored]
+    return [*(each for each in told_apart(findings) if each.severity == "error"), *stored]
 
 
 def _may_read_node_files(root: Root) -> bool:

@@ -61,7 +61,7 @@ def _unmonitored(services: dict[str, Resource]) -> Iterator[Problem]:
     names = [name for name, resource in services.items() if not _is_monitored(resource)]
     if names:
         text = f"no recurring monitor operation: {', '.join(names)}. Failures are not detected"
-        yield warning("no-monitor", sorted(names), text, "give each a monitor: `monitor: 10s` in `ha config edit`")
+        yield warning("no-monitor", (), text, "give each a monitor: `monitor: 10s` in `ha config edit`", among=names)
 
 
 def _is_monitored(resource: Resource) -> bool:
@@ -91,11 +91,13 @@ def _devices_without_hosts(cluster: Cluster) -> Iterator[Problem]:
         if names and names.isdisjoint(("pcmk_host_list", "pcmk_host_map", "pcmk_host_check")):
             by_agent.setdefault(device.xml.get("type"), set()).add(base_name(device.id))
     topology = cluster.document.section("fencing-topology")
-    for devices in map(sorted, by_agent.values()):
+    for agent, ids in by_agent.items():
+        devices = sorted(ids)
         if len(devices) > 1 and (topology is None or not children(topology, "fencing-level")):
             risk = "Unless their agent knows, any of them is tried for any node, and the wrong machine may be reset"
             text = f"fence devices that do not list the nodes they can fence: {', '.join(devices)}. {risk}"
-            yield warning("no-host-list", devices, text, f"ha resource set {devices[0]} pcmk_host_list=NODE")
+            remedy = f"ha resource set {devices[0]} pcmk_host_list=NODE"
+            yield warning("no-host-list", [agent or ""], text, remedy, among=devices)
 
 
 def _without_stickiness(services: dict[str, Resource]) -> Iterator[Problem]:
@@ -103,7 +105,7 @@ def _without_stickiness(services: dict[str, Resource]) -> Iterator[Problem]:
     if names:
         risk = "When a node comes back, resources may move to it, which interrupts them"
         remedy = "crm_attribute --type rsc_defaults --name resource-stickiness --update 1"
-        yield warning("no-stickiness", sorted(names), f"resource-stickiness is 0: {', '.join(names)}. {risk}", remedy)
+        yield warning("no-stickiness", (), f"resource-stickiness is 0: {', '.join(names)}. {risk}", remedy, among=names)
 
 
 def _banned_for_good(services: dict[str, Resource]) -> Iterator[Problem]:
@@ -114,7 +116,7 @@ def _banned_for_good(services: dict[str, Resource]) -> Iterator[Problem]:
         risk = "A node where one failed that often stays banned until a cleanup, and eventually no node is left"
         text = f"migration-threshold without failure-timeout: {', '.join(names)}. {risk}"
         remedy = f"crm_resource --resource {names[0]} --meta --set-parameter failure-timeout --parameter-value 10min"
-        yield warning("no-failure-timeout", sorted(names), text, remedy)
+        yield warning("no-failure-timeout", (), text, remedy, among=names)
 
 
 def _infinite_preferences(cluster: Cluster) -> Iterator[Problem]:

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from ha import whole_file
-from ha.client.problems import Problem, Severity, numbered, problem, warning
+from ha.client.problems import Problem, Severity, problem, told_apart, warning
 from ha.client.source.cluster_layer import is_corosync
 from ha.root import Root
 
@@ -63,7 +63,7 @@ def load(root: Root) -> list[Problem]:
     if found and result.stamp != files_stamp(root):
         text = "the last configuration check found errors, and the node's files have changed since"
         found = [warning("outdated", [root.node_name()], text, "ha config check")]
-    return [msgspec.structs.replace(each, checked_at_s=result.checked_at) for each in numbered(found)]
+    return [msgspec.structs.replace(each, checked_at_s=result.checked_at) for each in told_apart(found)]
 
 
 def _problem_of(node: str, stored: StoredProblem) -> Problem:

@@ -38,4 +38,4 @@ def power_off_findings(root: Root, ha_cf: HaCf | None, data: bytes, *, is_pair: 
     for obstacle, nodes in nodes_by_obstacle(status).items() if status else ():
         if obstacle not in ("", harmless):
             what = f"{DETECT_POWER_OFF} has no effect for {', '.join(nodes)}: {obstacle}"
-            yield warning("power-off", sorted(nodes), what, "correct that if you can, then run: ha fencing drill")
+            yield warning("power-off", (), what, "correct that if you can, then run: ha fencing drill", among=nodes)

@@ -4,11 +4,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.acceptances import accepted_id, is_acceptance
 from ha.cib.model.diff import same
 from ha.cib.model.document import attributes_of
 from ha.cib.model.edit import PASSING_ATTRIBUTES
@@ -70,12 +71,20 @@ def _of_pairs(old: Element, new: Element) -> Iterator[Difference]:
     kind = _PAIR_SECTIONS[str(old.tag)]
     was, now = (_numbered(pair for each in section for pair in _settings(each, "")) for section in (old, new))
     for name in {**now, **was}:
-        if name not in was:
+        if is_acceptance(name):
+            yield from _of_acceptance(was.get(name), now.get(name))
+        elif name not in was:
             yield Difference("add", kind, name, (_shown(name, now[name]),))
         elif name not in now:
             yield Difference("delete", kind, name, (f"was {_shown(name, was[name])}",))
         elif was[name] != now[name]:
             yield Difference("change", kind, name, (f"{_shown(name, was[name])} -> {_shown(name, now[name])}",))
+
+
+def _of_acceptance(was: str | None, now: str | None) -> Iterator[Difference]:
+    if was != now:
+        change: Literal["add", "change", "delete"] = "add" if was is None else "delete" if now is None else "change"
+        yield Difference(change, "accepted warning", accepted_id(now or was or ""))
 
 
 def _of_objects(old: Element, new: Element, root: Root | None) -> Iterator[Difference]:

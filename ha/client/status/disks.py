@@ -56,7 +56,7 @@ def _problems(faults: Faults, view: View | None) -> Iterator[Problem]:
         yield error("too-few-disks", (), text, f"{remedy}, or start the absent nodes" if absent else remedy)
     elif needed := [name for name in sorted(view.names()) if _is_needed(name, view, failing)]:
         text = _cost(" or ".join(needed), view, failing)
-        yield warning("no-spare-disk", sorted(failing), text, f"before you stop a node, {remedy}")
+        yield warning("no-spare-disk", (), text, f"before you stop a node, {remedy}", among=failing)
 
 
 def warning_before_stop(node: str, faults: Faults, view: View | None) -> str:

@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from msgspec.structs import replace
+
 from ha.client.problems import Problem, Severity, error, problem, warning
 from ha.client.status.model import NodeState, NodeStatus, ResourceState, ResourceStatus, Status
 from ha.client.status.verdict import concluded
@@ -38,7 +40,8 @@ def status_of_pair(holding: Holding, cluster_name: str) -> Status:
         )
         for name, state in states.items()
     )  # fmt: skip
-    problems = (*_peer_problems(holding, is_unfenced), *_group_problems(holding, resources))
+    of_peer = (replace(each, check="readiness") for each in _peer_problems(holding, is_unfenced))
+    problems = (*of_peer, *_group_problems(holding, resources))
     return concluded(Status(cluster_name, True, None, nodes, resources, (), mode="haresources"), problems)
 
 
@@ -81,7 +84,7 @@ def _group_problems(holding: Holding, resources: tuple[ResourceStatus, ...]) -> 
         elif group.state == "failed":
             text, remedy = f"{group.key} could not be started on this node", "for the exit code, see: ha log show"
             severity: Severity = "error" if resource.is_missing else "warning"
-            yield problem(severity, "operation-failed", [group.key, "start", holding.node], text, remedy)
+            yield problem(severity, "operation-failed", [group.key, "start"], text, remedy, among=[holding.node])
         elif resource.is_missing:
             remedy = "wait for a takeover in progress; otherwise see: ha log show"
             yield error("resource-not-running", [group.key], f"{group.key} is not running", remedy)

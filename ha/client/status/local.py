@@ -54,7 +54,7 @@ def silence_problems(root: Root, nodes: Sequence[NodeLine]) -> Iterator[Problem]
     text = f"{name} was silent for {worst.silent_ms} ms, {worst.age_ms // 1000} s ago, close to the deadtime of "
     text += f"{worst.deadtime_ms} ms{others}: a longer pause gets a healthy node declared dead"
     remedy = f"in {root.ha_cf} on every node, set {profile}a longer deadtime, such as `deadtime {suggested_s}`"
-    yield warning("long-silence", sorted(silences), text, remedy)
+    yield warning("long-silence", (), text, remedy, among=silences)
 
 
 def rejection_problems(root: Root, answer: Strangers) -> Iterator[Problem]:

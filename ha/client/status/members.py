@@ -44,7 +44,7 @@ def member_findings(cluster: Cluster, observed: Observations) -> Iterator[Findin
     if silent:
         text = f"there is no answer from {listed(silent)}, so the workers and monitors there may not run"
         remedy = "try again in a few seconds; if it persists, run there: ha status"
-        yield warning("node-not-answering", sorted(silent), text, remedy)
+        yield warning("node-not-answering", (), text, remedy, among=silent)
     if earlier:
         yield f"the workers and monitors on {listed(earlier)} cannot be checked before the upgrade to release 0.3.0"
     if unasked:

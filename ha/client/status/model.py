@@ -153,7 +153,7 @@ class Accepted(Struct, frozen=True):
     expires_at_s: int | None = None
     """None if it lasts until the warning is reopened."""
     problem: Problem | None = None
-    """The warning. None while it is absent, or has become an error."""
+    """The warning. None while it is absent, or counts again because it has become an error or has spread."""
 
 
 class Status(Struct, frozen=True):
@@ -186,6 +186,11 @@ class Status(Struct, frozen=True):
     """The acceptances that have not expired."""
     losses: tuple[NodeLoss, ...] = ()
     """What would happen if each online node failed now. Empty for a cluster of one, and if it was not rehearsed."""
+
+    @property
+    def accepted_warnings(self) -> tuple[Problem, ...]:
+        """The warnings that are present, and do not count."""
+        return tuple(each.problem for each in self.accepted if each.problem is not None)
 
     @property
     def is_busy(self) -> bool:

@@ -12,14 +12,28 @@ from ha.client.status.model import Finding, Readiness, Status
 from ha.client.status.observations import Observations
 from ha.pe.model.cluster import Cluster
 
+NO_ANSWER = ("dc-not-answering", "node-not-answering")
+"""The warnings that stand for a check that could not be made. Accepting one does not make that check."""
+_NO_RECOVERY = ("fencing-disarmed", "no-fence-device")
+
 
 def readiness_findings(cluster: Cluster, observed: Observations) -> Iterator[Finding]:
     """Yield a warning for each threat to the next failover, and a sentence for each part that was not checked."""
     yield from observed.readiness
 
 
-def readiness_of(status: Status, findings: Iterable[Finding]) -> Readiness:
-    """Return the readiness of a concluded status, which has these findings about it."""
-    if any(each.check in ("readiness", "fencing") for each in status.problems):
+def readiness_of(status: Status, findings: Iterable[Finding], *, sees_all: bool = True) -> Readiness:
+    """Return the readiness of a concluded status, which has these findings about readiness, fencing and workers.
+
+    `sees_all` is False for a CIB file and under ACLs, where a resource may only seem to be missing.
+    """
+    if any(each.check in ("readiness", "fencing") or each.code in _NO_RECOVERY for each in status.problems):
         return "not-ready"
-    return "ready" if status.passes_check and not any(isinstance(each, str) for each in findings) else "unknown"
+    if not sees_all:
+        return "unknown"
+    # What a fenced node's absence costs is for the rehearsal to find: the others may well survive one more loss.
+    has_error = any(each.severity == "error" and each.code != "node-offline" for each in status.problems)
+    if has_error or any(each.is_missing for each in status.resources):
+        return "not-ready"
+    is_unanswered = any(each.code in NO_ANSWER for each in (*status.problems, *status.accepted_warnings))
+    return "unknown" if status.is_busy or is_unanswered or any(isinstance(each, str) for each in findings) else "ready"

@@ -34,6 +34,7 @@ from ha.client.status.haresources import status_of_pair
 from ha.client.status.members import online_members
 from ha.client.status.model import Finding, Links, Peer, Pulse, Status
 from ha.client.status.observations import Observations
+from ha.client.status.readiness import readiness_of
 from ha.client.status.verdict import concluded, judge
 from ha.crm.msg import State
 from ha.haresources.msg import GetHolding, Holding
@@ -188,7 +189,8 @@ def _pair_status(root: Root) -> Status:
     nodes = tuple(replace(each, release=__version__) if each.name == holding.node else each for each in status.nodes)
     unchecked = f"without a CRM, no resource is monitored, and the workers on {holding.peer} cannot be asked"
     causes = (*local.worker_problems(root, down), *disk_problems(_disk_faults(root, {}, asks_cib=False), None))
-    return concluded(replace(status, nodes=nodes), (*causes, *status.problems, *last, unchecked))
+    status = concluded(replace(status, nodes=nodes), (*causes, *status.problems, *last, unchecked))
+    return replace(status, readiness=readiness_of(status, [unchecked]))
 
 
 def _view(cib: bytes) -> Cluster:

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 
 from ha.cib.language.rules import evaluate
-from ha.client.problems import Problem, error, numbered, warning
+from ha.client.problems import Problem, error, warning
 from ha.client.status.instances import WantedInstances
 from ha.client.status.model import InstanceState, ResourceState, ResourceStatus
 from ha.client.status.remote_nodes import explained_connections, is_implicit
@@ -121,7 +121,7 @@ def _state(instances: Sequence[Resource]) -> ResourceState:
 def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
     """Yield the problems of all resources. The instances of a clone may yield the same one."""
     explained = explained_connections(cluster)
-    yield from numbered(_failures(cluster, explained))
+    yield from _failures(cluster, explained)
     yield from _missing([each for each in statuses if each.id not in explained])
     failing_nodes = [node for node in cluster.nodes if has_fail_counts(node)]
     for instance in primitives(cluster.resources):
@@ -151,17 +151,18 @@ def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
 
 
 def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
-    """Yield a problem for each failed operation. The same failure on several nodes is reported once."""
-    alike: dict[tuple[str, str, str], set[Node]] = {}
+    """Yield one problem for each operation of a resource that has failed, on whichever nodes."""
+    failed: dict[tuple[str, str], dict[str, set[Node]]] = {}
     for failure in (each for each in cluster.failed if each.resource_id not in skipped):
         resource = cluster.find(failure.resource_id)
         name = failure.resource_id if resource is None else resource.xml_id
-        key = (name, str(failure.element.get("operation")), reason_of(failure))
-        alike.setdefault(key, set()).add(failure.node)
-    for (name, task, reason), nodes in alike.items():
-        text = f"{task} of {name} failed on {_listed(cluster, nodes)}: {reason}"
+        by_reason = failed.setdefault((name, str(failure.element.get("operation"))), {})
+        by_reason.setdefault(reason_of(failure), set()).add(failure.node)
+    for (name, task), by_reason in failed.items():
+        places = "; and ".join(f"on {_listed(cluster, nodes)}: {reason}" for reason, nodes in by_reason.items())
         remedy = f"fix the cause, then: ha resource cleanup {name}"
-        yield warning("operation-failed", [name, task, *sorted(node.name for node in nodes)], text, remedy)
+        names = (node.name for nodes in by_reason.values() for node in nodes)
+        yield warning("operation-failed", [name, task], f"{task} of {name} failed {places}", remedy, among=names)
 
 
 def _listed(cluster: Cluster, nodes: Collection[Node]) -> str:
@@ -180,13 +181,13 @@ def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Ite
         yield unmanaged_problem(instance)
     if len(instance.active) > 1 and instance.migration_target is None:  # an instance of a clone is on one node, too
         text = f"{name} is active on several nodes: {_listed(instance.cluster, instance.active)}"
-        subjects = [name, *sorted(node.name for node in instance.active)]
-        yield error("multiple-active", subjects, text, f"to see what the cluster does: ha explain {name}")
+        remedy = f"to see what the cluster does: ha explain {name}"
+        yield error("multiple-active", [name], text, remedy, among=(node.name for node in instance.active))
     threshold = instance.ban_after_failures
     if banned := [node.name for node in failing_nodes if 0 < threshold <= fail_count(node, instance)[0]]:
         text = f"{name} failed too often on {', '.join(banned)} and may not run there"
         remedy = f"fix the cause, then: ha resource cleanup {name}"
-        yield warning("failed-too-often", [name, *sorted(banned)], text, remedy)
+        yield warning("failed-too-often", [name], text, remedy, among=banned)
 
 
 def unmanaged_problem(resource: Resource) -> Problem:

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from ha.client.check import cib as check
-from ha.client.problems import Problem, error, numbered, warning
+from ha.client.problems import Problem, error, told_apart, warning
 from ha.client.status.model import Status
 from ha.pe.core.engine import decide_on
 from ha.pe.model.action import OPTIONAL, PSEUDO, RUNNABLE
@@ -64,7 +64,7 @@ def run_scheduler(cluster: Cluster) -> SchedulerRun:
     unmonitored = (part.xml_id for part, own in monitors.items() if not (own or part.fence_device))
     return SchedulerRun(
         work=tuple(map(_in_words, work)),
-        blocked=tuple(numbered(filter(None, map(_blocked, parts)))),
+        blocked=tuple(told_apart(filter(None, map(_blocked, parts)))),
         errors=(*cycles, *(found for part in parts for found in _frozen(part))),
         monitors=tuple(monitor for own in monitors.values() for monitor in own),
         unmonitored=tuple(dict.fromkeys(unmonitored)),

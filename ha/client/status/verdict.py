@@ -12,7 +12,8 @@ Rule. The verdict is "well" only if these conditions were checked and hold, and 
     workers     the workers of every node are up                                    members
     readiness   every service would survive the loss of any one node                readiness
 
-A condition that could not be checked is listed as such. All functions here are pure.
+A condition that could not be checked is listed as such. An accepted warning does not count.
+All functions here are pure.
 """
 
 from __future__ import annotations
@@ -21,9 +22,11 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
+from ha.cib.language.acceptances import Acceptance, acceptances_in
 from ha.cib.model.version import version_of
 from ha.client.problems import Check, Problem, distinct, warning
 from ha.client.status import local
+from ha.client.status.accepted import set_aside
 from ha.client.status.actions import slow_actions, slow_stop_problems
 from ha.client.status.fenceability import fencing_findings
 from ha.client.status.from_cib import status_of
@@ -31,7 +34,7 @@ from ha.client.status.members import member_findings
 from ha.client.status.model import Finding, Restarting, Status, Verdict
 from ha.client.status.monitors import monitor_findings
 from ha.client.status.observations import Observations
-from ha.client.status.readiness import readiness_findings, readiness_of
+from ha.client.status.readiness import NO_ANSWER, readiness_findings, readiness_of
 from ha.client.status.scheduling import run_scheduler, scheduler_problems
 from ha.client.status.stalls import stall_problems
 from ha.crm.msg import RestartLoop
@@ -56,13 +59,14 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
     )  # fmt: skip
     status = _with_observations(status, observed)
     found: list[Finding] = [*observed.causes, *stall_problems(observed), *_dc_findings(status, observed)]
-    found += () if observed.is_cib_partial else _of_check("workers", member_findings(cluster, observed))
-    found += status.problems
+    workers = [] if observed.is_cib_partial else list(_of_check("workers", member_findings(cluster, observed)))
+    fencing = [] if observed.is_cib_partial else list(_of_check("fencing", fencing_findings(cluster, observed)))
+    found += (*workers, *status.problems, *fencing)
+    acceptances = acceptances_in(cluster.options.others(), cluster.now).values()
     readiness = list(_of_check("readiness", readiness_findings(cluster, observed)))
     if observed.is_cib_partial:
         found.append(PARTIAL)
     else:
-        found += _of_check("fencing", fencing_findings(cluster, observed))
         status = replace(status, actions=slow_actions(observed))
         found += slow_stop_problems(cluster, status.actions)
         is_settled = _is_settled(cluster, observed)
@@ -71,20 +75,22 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
         found += _of_check("scheduler", scheduler_problems(run, status, is_settled=is_settled))
         found += _of_check("monitors", monitor_findings(run, observed, is_settled=is_settled))
     found += local.restart_problems(_restart_loops(status, observed))
-    status = concluded(status, (*found, *observed.other_findings, *readiness))
-    is_checked = observed.node is not None and not observed.is_cib_partial
-    return replace(status, readiness=readiness_of(status, readiness) if is_checked else "unknown")
+    status = concluded(status, (*found, *observed.other_findings, *readiness), acceptances)
+    sees_all = observed.node is not None and not observed.is_cib_partial
+    return replace(status, readiness=readiness_of(status, (*workers, *fencing, *readiness), sees_all=sees_all))
 
 
-def concluded(status: Status, findings: Sequence[Finding]) -> Status:
+def concluded(status: Status, findings: Sequence[Finding], acceptances: Iterable[Acceptance] = ()) -> Status:
     """Return the status with these findings in place of its problems, and with the verdict that follows.
 
     A problem whose id is there already is dropped, and errors come before warnings.
     """
-    problems = distinct(each for each in findings if isinstance(each, Problem))
+    problems, accepted = set_aside(distinct(each for each in findings if isinstance(each, Problem)), acceptances)
     problems.sort(key=lambda each: each.severity != "error")
-    unchecked = dict.fromkeys(each for each in findings if isinstance(each, str))
-    status = replace(status, problems=tuple(problems), unchecked=tuple(unchecked))
+    status = replace(status, problems=tuple(problems), accepted=tuple(accepted))
+    unchecked = [each for each in findings if isinstance(each, str)]
+    unchecked += (each.text for each in status.accepted_warnings if each.code in NO_ANSWER)
+    status = replace(status, unchecked=tuple(dict.fromkeys(unchecked)))
     return replace(status, verdict=_verdict(status))
 
 

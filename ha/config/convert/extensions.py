@@ -9,6 +9,7 @@ from typing import Any
 from lxml import etree
 
 from ha.cib.language import checks, preflight
+from ha.cib.language.acceptances import accepted_id, is_acceptance
 from ha.cib.language.option import Option
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.language.values import boolean
@@ -37,7 +38,10 @@ _OUR_AGENTS = {
 
 
 def remark_on_option(pair: etree._Element, remarks: Remarks) -> bool:
-    """Report the nvpair and return True if it sets a cluster option that only we have."""
+    """Report the nvpair and return True if it sets a cluster option that only we have, or accepts a warning."""
+    if is_acceptance(pair.get("name")):
+        remarks.changed(pair, f"Pacemaker ignores that the warning {accepted_id(pair.get('value', ''))} is accepted")
+        return True
     option = BY_NAME.get(pair.get("name", ""))
     if option is None or option not in OUR_OPTIONS:
         return False

@@ -23,7 +23,7 @@ from ha.config.form.fields import (
     child,
     mapping_of,
 )
-from ha.config.form.preserved import STAMPS
+from ha.config.form.preserved import is_record
 from ha.runner.secrets import MAGIC
 
 _DATE_UNITS = "years months weeks days hours minutes seconds monthdays weekdays yearsdays weekyears moon"
@@ -152,7 +152,7 @@ class _Values(Field):
     def export(self, element: Element, usage: Usage, data: Data) -> None:
         pairs = [_PAIR.export(pair, usage) for pair in element.iterchildren("nvpair")]
         if element.tag == "cluster_property_set":
-            pairs = [pair for pair in pairs if pair.get("name") not in STAMPS or "id" in pair]
+            pairs = [pair for pair in pairs if not is_record(pair.get("name")) or "id" in pair]
         named = {pair.get("name"): pair for pair in pairs}
         if None in named or len(named) < len(pairs):
             data["values"] = pairs

@@ -12,7 +12,7 @@ from ha.cib.model.document import attributes_of
 from ha.config.form.constraints import id_words_of
 from ha.config.form.drafts import Draft
 from ha.config.form.fields import POINTERS, Element, is_zero
-from ha.config.form.preserved import STAMPS, is_temporary_constraint
+from ha.config.form.preserved import is_record, is_temporary_constraint
 
 SET_TAGS = ("instance_attributes", "meta_attributes", "utilization", "cluster_property_set")
 CONSTRAINT_TAGS = ("rsc_location", "rsc_colocation", "rsc_order", "rsc_ticket")
@@ -89,7 +89,7 @@ def meaning(tag: str, name: str, value: str | None) -> str | None:
 def is_unexported(element: Element) -> bool:
     """Return True for an element that configures nothing, such as an empty attribute set."""
     if element.tag == "nvpair":
-        return element.get("name") in STAMPS and next(element.iterancestors("crm_config"), None) is not None
+        return is_record(element.get("name")) and next(element.iterancestors("crm_config"), None) is not None
     if element.tag not in (*SET_TAGS, "operations") or set(element.attrib) - {"id"}:
         return False
     return all(map(is_unexported, element.iterchildren("*")))

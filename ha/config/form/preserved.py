@@ -5,13 +5,14 @@ from __future__ import annotations
 
 from lxml import etree
 
+from ha.cib.language.acceptances import is_acceptance
 from ha.cib.language.options import REFRESH_STAMP, ClusterOptions
 
-STAMPS = frozenset((ClusterOptions.dc_version.name, ClusterOptions.cluster_infrastructure.name, REFRESH_STAMP))
+_STAMPS = frozenset((ClusterOptions.dc_version.name, ClusterOptions.cluster_infrastructure.name, REFRESH_STAMP))
 """Cluster options that record facts and configure nothing. An export leaves them out, as they would go stale."""
 RESOURCE_TAGS = ("primitive", "template", "group", "clone", "master", "bundle")
 
-_OPTIONS = STAMPS | {
+_OPTIONS = {
     *ClusterOptions.cluster_name.names, *ClusterOptions.have_watchdog.names, *ClusterOptions.maintenance_mode.names,
     *ClusterOptions.fencing_disarmed_until_s.names, *ClusterOptions.resource_drill_interval_ms.names,
 }  # fmt: skip
@@ -22,9 +23,14 @@ _CONSTRAINT_PREFIXES = ("cli-prefer-", "cli-ban-", "drbd-fence-by-")
 """Moves, bans, and the constraints with which DRBD keeps outdated data from being promoted."""
 
 
+def is_record(name: str | None) -> bool:
+    """Return True for a pair among the cluster options that configures nothing: a stamp, or an accepted warning."""
+    return name in _STAMPS or is_acceptance(name)
+
+
 def is_preserved_pair(owner_tag: str, set_tag: str, name: str) -> bool:
     if owner_tag == "crm_config":
-        return name in _OPTIONS
+        return name in _OPTIONS or is_record(name)
     if owner_tag == "node" and set_tag == "instance_attributes":
         return name in _NODE_ATTRIBUTES or name.startswith(_PROMOTION_SCORE_PREFIX)
     return owner_tag in RESOURCE_TAGS and set_tag == "meta_attributes" and name in _META_ATTRIBUTES

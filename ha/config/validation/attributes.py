@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from ha.cib.language import checks, preflight
 from ha.cib.language import value_types as types
+from ha.cib.language.acceptances import is_acceptance
 from ha.cib.language.element import Element, within
 from ha.cib.language.invalid_values import InvalidValue, invalid_configuration_values
 from ha.cib.language.primitive_meta import MULTIPLE_ACTIVE, REQUIRES, ROLES
@@ -52,7 +53,7 @@ def option_findings(tree: Tree) -> Iterator[Finding]:
     """Yield the unknown cluster options."""
     for section in tree.configuration.findall("crm_config"):
         for pair in tree.pairs(section, "cluster_property_set"):
-            if pair.name in KNOWN_NAMES or tree.is_used_elsewhere(pair):
+            if pair.name in KNOWN_NAMES or is_acceptance(pair.name) or tree.is_used_elsewhere(pair):
                 continue
             if not any(fnmatchcase(pair.name, pattern) for pattern in OPTIONS_OF_AGENTS):
                 yield _unknown("option", section, pair, f"unknown cluster option {pair.name!r}", KNOWN_NAMES)

@@ -104,7 +104,8 @@ class Work:
 
     def _change(self, job: ChangeJob) -> Answer:
         subject = self._subject(job.subject, self._current(job.tags))
-        intent = self._propose(subject) if job.tags is None else self._plan(subject, job.tags, for_writing=True)[0]
+        with changes.written_by(job.author):  # an acceptance records its author
+            intent = self._propose(subject) if job.tags is None else self._plan(subject, job.tags, for_writing=True)[0]
 
         def again() -> Plan:
             nonlocal intent

@@ -6,7 +6,7 @@ import shlex
 
 from ha.client import check
 from ha.client.check import last_result
-from ha.client.problems import distinct, error, numbered, warning
+from ha.client.problems import distinct, error, numbered, told_apart, warning
 from ha.client.status.from_cib import status_of
 from ha.pe.view import view_of
 from ha.root import Root
@@ -16,15 +16,41 @@ from tests.unit.pe.small_cib import cib, operation, primitive
 
 
 def test_an_id_is_one_short_word_and_differs_with_the_subjects():
-    lists = ([], ["a", "b"], ["a,b"], ["a b"], ["it's"], ["\udcff"], ["x" * 200], ["x" * 201])
+    lists = (
+        [],
+        ["a", "b"],
+        ["a,b"],
+        ["a b"],
+        ["a=20b"],
+        ["a/b"],
+        ["a+b"],
+        ["it's"],
+        ["\udcff"],
+        ["x" * 200],
+        ["x" * 201],
+    )
     ids = [error("some-code", subjects, "text").id for subjects in lists]
     assert ids[:2] == ["some-code", "some-code:a,b"] and len(set(ids)) == len(ids)
-    assert all(shlex.quote(id) == id and len(id) < 120 for id in ids)
+    assert all(shlex.quote(id) == id and len(id) < 120 and not {"/", "%"} & set(id) for id in ids)
 
 
-def test_mistakes_with_the_same_subjects_are_numbered():
-    found = numbered(error("file-invalid", ["n1"], text) for text in ("one", "two", "one"))
-    assert [(each.id, each.text) for each in found] == [("file-invalid:n1", "one"), ("file-invalid:n1,2", "two")]
+def test_the_problems_of_one_report_are_numbered():
+    found = numbered(error("no-node-left", ["a"], text) for text in ("one", "two", "one"))
+    assert [(each.id, each.text) for each in found] == [("no-node-left:a", "one"), ("no-node-left:a,2", "two")]
+
+
+def mistake_ids(*texts):
+    return [each.id for each in told_apart(told_apart(warning("file-warning", ["n1"], text) for text in texts))]
+
+
+def test_a_mistake_keeps_its_id_when_an_earlier_one_in_its_file_is_corrected():
+    first, second, same = mistake_ids("ha.cf:3: udpport 1", "ha.cf:4: udpport 2", "ha.cf:5: udpport 2")
+    assert len({first, second, same}) == 3 and mistake_ids("ha.cf:3: udpport 2") == [second]
+
+
+def test_a_list_of_nodes_is_among_the_subjects_but_not_in_the_id():
+    one, two = (warning("failed-too-often", ["web"], "text", among=nodes) for nodes in (["n2"], ["n2", "n1"]))
+    assert (one.id, two.id, two.subjects) == ("failed-too-often:web", "failed-too-often:web", ("web", "n1", "n2"))
 
 
 def test_a_warning_never_hides_an_error_with_its_id():
@@ -32,12 +58,13 @@ def test_a_warning_never_hides_an_error_with_its_id():
     assert distinct([mild, grave, later]) == distinct([grave, mild]) == [grave]
 
 
-def test_two_failures_of_one_operation_on_one_node_are_two_problems():
+def test_two_failures_of_one_operation_are_one_problem_with_both_reasons():
     failures = (operation("web", "monitor", "n1", interval_ms=n * 1000, call=n, rc=rc) for n, rc in ((2, 1), (3, 7)))
     history = [{"n1": {"web": operation("web", "start", "n1", call=1) + "".join(failures)}}]
     problems = status_of(view_of(cib(resources=primitive("web"), history=history), 10)).problems
-    ids = [each.id for each in problems if each.code == "operation-failed"]
-    assert ids == ["operation-failed:web,monitor,n1", "operation-failed:web,monitor,n1,2"]
+    (found,) = (each for each in problems if each.code == "operation-failed")
+    assert (found.id, found.subjects) == ("operation-failed:web,monitor", ("web", "monitor", "n1"))
+    assert found.text == "monitor of web failed on n1: error; and on n1: not running"
 
 
 def test_all_nodes_give_a_problem_the_same_id_while_it_lasts():
@@ -63,8 +90,9 @@ def test_the_stored_check_is_read_from_release_0_3_and_keeps_its_fields(tmp_path
     findings = [{"weight": "error", "what": what, "remedy": "r", "code": code} for code, what in texts]
     file.write_text(json.dumps({"checked_at": 7, "stamp": last_result.files_stamp(root), "findings": findings}))
     found = last_result.load(root)
-    ids = [f"tie-breaker:{node},unsafe", f"link-invalid:{node}", f"worker:{node}", f"link-invalid:{node},2"]
-    assert [each.id for each in found] == ids and isinstance(found[1], check.Finding)
+    ids = [each.id for each in found]
+    assert [each.code for each in found] == ["tie-breaker", "link-invalid", "worker", "link-invalid"]
+    assert ids[0] == f"tie-breaker:{node},unsafe" and len(set(ids)) == 4 and isinstance(found[1], check.Finding)
     assert (found[1].weight, found[1].what, found[1].remedy, found[1].checked_at) == ("error", "a", "r", 7)
 
     last_result.store(root, last_result.files_stamp(root), found)
