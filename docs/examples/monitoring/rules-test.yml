@@ -1,5 +1,6 @@
 # Tests of rules.yml: promtool test rules rules-test.yml
 # In each test the cluster `bad` has the problem. The cluster `good` comes close, and must not raise the alert.
+# Nor must any other cluster, such as `accepted`, whose operator has accepted the warning.
 rule_files: [rules.yml]
 evaluation_interval: 1m
 tests:
@@ -91,6 +92,10 @@ tests:
     input_series:
       - {series: 'ha_cluster_corosync_ring_errors{job="ha",cluster="bad",instance="n1"}', values: 1+0x5}
       - {series: 'ha_cluster_corosync_ring_errors{job="ha",cluster="good",instance="n1"}', values: 0+0x5}
+      - {series: 'ha_cluster_warnings{job="ha",cluster="bad",instance="n1",code="link-down",subject="a",accepted="true"}', values: 1+0x5}
+      - {series: 'ha_cluster_warnings{job="ha",cluster="bad",instance="n1",code="link-down",subject="b",accepted="false"}', values: 1+0x5}
+      - {series: 'ha_cluster_corosync_ring_errors{job="ha",cluster="accepted",instance="n4"}', values: 1+0x5}
+      - {series: 'ha_cluster_warnings{job="ha",cluster="accepted",instance="n4",code="link-down",accepted="true"}', values: 1+0x5}
     alert_rule_test:
       - alertname: HaLinkDown
         eval_time: 5m
@@ -98,7 +103,7 @@ tests:
           - exp_labels: {severity: warning, job: ha, cluster: bad, instance: n1}
             exp_annotations:
               summary: "A cluster link of n1 does not reach a live node"
-              remedy: "Repair the link before the others fail. To find it, run on that node: cl_status listhblinks NODE, then: cl_status hblinkstatus NODE LINK"
+              remedy: "Repair the link before the others fail. To find it: ha status"
 
   - interval: 1m
     input_series:
@@ -208,6 +213,10 @@ tests:
       - {series: 'ha_cluster_pacemaker_fail_count{job="ha",cluster="good",instance="n1",node="n1",resource="web"}', values: 0+0x5}
       - {series: 'ha_membership_quorate{job="ha",cluster="bad",instance="n1"}', values: 1+0x5}
       - {series: 'ha_membership_quorate{job="ha",cluster="good",instance="n1"}', values: 1+0x5}
+      - {series: 'ha_cluster_warnings{job="ha",cluster="bad",instance="n1",code="operation-failed",subject="db",accepted="true"}', values: 1+0x5}
+      - {series: 'ha_cluster_pacemaker_fail_count{job="ha",cluster="accepted",instance="n4",node="n1",resource="web"}', values: 1+0x5}
+      - {series: 'ha_membership_quorate{job="ha",cluster="accepted",instance="n4"}', values: 1+0x5}
+      - {series: 'ha_cluster_warnings{job="ha",cluster="accepted",instance="n4",code="operation-failed",subject="web",accepted="true"}', values: 1+0x5}
     alert_rule_test:
       - alertname: HaResourceFailed
         eval_time: 5m
@@ -251,6 +260,9 @@ tests:
       - {series: 'ha_cluster_pacemaker_stonith_enabled{job="ha",cluster="good",instance="n1"}', values: 1+0x61}
       - {series: 'ha_membership_quorate{job="ha",cluster="bad",instance="n1"}', values: 1+0x61}
       - {series: 'ha_membership_quorate{job="ha",cluster="good",instance="n1"}', values: 1+0x61}
+      - {series: 'ha_cluster_pacemaker_stonith_enabled{job="ha",cluster="accepted",instance="n4"}', values: 0+0x61}
+      - {series: 'ha_membership_quorate{job="ha",cluster="accepted",instance="n4"}', values: 1+0x61}
+      - {series: 'ha_cluster_warnings{job="ha",cluster="accepted",instance="n4",code="no-fencing",accepted="true"}', values: 1+0x61}
     alert_rule_test:
       - alertname: HaFencingDisabled
         eval_time: 61m
@@ -266,6 +278,9 @@ tests:
       - {series: 'ha_cluster_pacemaker_maintenance_mode_enabled{job="ha",cluster="good",instance="n1"}', values: 0+0x241}
       - {series: 'ha_membership_quorate{job="ha",cluster="bad",instance="n1"}', values: 1+0x241}
       - {series: 'ha_membership_quorate{job="ha",cluster="good",instance="n1"}', values: 1+0x241}
+      - {series: 'ha_cluster_pacemaker_maintenance_mode_enabled{job="ha",cluster="accepted",instance="n4"}', values: 1+0x241}
+      - {series: 'ha_membership_quorate{job="ha",cluster="accepted",instance="n4"}', values: 1+0x241}
+      - {series: 'ha_cluster_warnings{job="ha",cluster="accepted",instance="n4",code="cluster-maintenance",accepted="true"}', values: 1+0x241}
     alert_rule_test:
       - alertname: HaMaintenanceMode
         eval_time: 241m
@@ -304,3 +319,46 @@ tests:
             exp_annotations:
               summary: "The cluster has had errors for 5 minutes"
               remedy: "For each error and its remedy: ha status"
+
+  - interval: 1m
+    input_series:
+      - {series: 'ha_cluster_ready{job="ha",cluster="bad",instance="n1"}', values: 0+0x11}
+      - {series: 'ha_membership_quorate{job="ha",cluster="bad",instance="n1"}', values: 1+0x11}
+      - {series: 'ha_cluster_warnings{job="ha",cluster="bad",instance="n1",code="no-failover",check="readiness",accepted="false"}', values: 1+0x11}
+      - {series: 'ha_cluster_warnings{job="ha",cluster="bad",instance="n1",code="link-down",check="readiness",accepted="false"}', values: 1+0x11}
+      - {series: 'ha_cluster_ready{job="ha",cluster="good",instance="n1"}', values: 1+0x11}
+      - {series: 'ha_membership_quorate{job="ha",cluster="good",instance="n1"}', values: 1+0x11}
+      # These raise HaFailoverSuspended and HaClusterErrors instead.
+      - {series: 'ha_cluster_ready{job="ha",cluster="standby",instance="n5"}', values: 0+0x11}
+      - {series: 'ha_membership_quorate{job="ha",cluster="standby",instance="n5"}', values: 1+0x11}
+      - {series: 'ha_cluster_warnings{job="ha",cluster="standby",instance="n5",code="failover-suspended",check="readiness",accepted="false"}', values: 1+0x11}
+      - {series: 'ha_cluster_ready{job="ha",cluster="errors",instance="n6"}', values: 0+0x11}
+      - {series: 'ha_membership_quorate{job="ha",cluster="errors",instance="n6"}', values: 1+0x11}
+      - {series: 'ha_cluster_problems{job="ha",cluster="errors",instance="n6",severity="error"}', values: 1+0x11}
+    alert_rule_test:
+      - alertname: HaNotReady
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ha, cluster: bad}
+            exp_annotations:
+              summary: "The services run, but the next failover may not work"
+              remedy: "For each cause and its remedy: ha problem list"
+
+  - interval: 5m
+    input_series:
+      - {series: 'ha_cluster_warnings{job="ha",cluster="bad",instance="n1",code="failover-suspended",subject="web",check="readiness",accepted="false"}', values: 1+0x290}
+      - {series: 'ha_membership_quorate{job="ha",cluster="bad",instance="n1"}', values: 1+0x290}
+      - {series: 'ha_cluster_warnings{job="ha",cluster="accepted",instance="n4",code="failover-suspended",accepted="true"}', values: 1+0x290}
+      - {series: 'ha_membership_quorate{job="ha",cluster="accepted",instance="n4"}', values: 1+0x290}
+      # This raises HaMaintenanceMode instead.
+      - {series: 'ha_cluster_warnings{job="ha",cluster="good",instance="n2",code="failover-suspended",check="readiness",accepted="false"}', values: 1+0x290}
+      - {series: 'ha_membership_quorate{job="ha",cluster="good",instance="n2"}', values: 1+0x290}
+      - {series: 'ha_cluster_pacemaker_maintenance_mode_enabled{job="ha",cluster="good",instance="n2"}', values: 1+0x290}
+    alert_rule_test:
+      - alertname: HaFailoverSuspended
+        eval_time: 1441m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ha, cluster: bad}
+            exp_annotations:
+              summary: "A standby, ban, maintenance or disarmed fencing has kept a service without a failover for a day"
+              remedy: "End it, or accept the warning. For both: ha problem list"

@@ -1,4 +1,5 @@
 # Prometheus alert rules. They expect the job `ha` and the label `cluster`, as in prometheus.yml.
+# A warning that is accepted with `ha problem accept` raises no alert.
 # After a change, run: promtool test rules rules-test.yml
 groups:
   # One alert for each node that has the problem.
@@ -52,12 +53,17 @@ groups:
           remedy: "Look for the cause on that node: ha log show"
 
       - alert: HaLinkDown
-        expr: ha_cluster_corosync_ring_errors > 0
+        expr: |
+          ha_cluster_corosync_ring_errors > 0
+          unless on (job, instance) (
+            ha_cluster_warnings{code="link-down", accepted="true"}
+            unless on (job, instance) ha_cluster_warnings{code="link-down", accepted="false"}
+          )
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "A cluster link of {{ $labels.instance }} does not reach a live node"
-          remedy: "Repair the link before the others fail. To find it, run on that node: cl_status listhblinks NODE, then: cl_status hblinkstatus NODE LINK"
+          remedy: "Repair the link before the others fail. To find it: ha status"
 
   # One alert for each cluster. Nodes without quorum are ignored, because their view of the others is wrong.
   - name: ha-cluster
@@ -138,6 +144,11 @@ groups:
           max without (instance) (
             ha_cluster_pacemaker_fail_count > 0
             and on (job, instance) ha_membership_quorate == 1
+            unless on (job, instance, resource) label_replace(
+              ha_cluster_warnings{code=~"operation-failed|failed-too-often", accepted="true"}
+              unless on (job, instance, subject) ha_cluster_warnings{code=~"operation-failed|failed-too-often", accepted="false"},
+              "resource", "$1", "subject", "(.*)"
+            )
           )
         labels: {severity: warning}
         annotations:
@@ -169,6 +180,7 @@ groups:
           max without (instance) (
             ha_cluster_pacemaker_stonith_enabled == 0
             and on (job, instance) ha_membership_quorate == 1
+            unless on (job, instance) ha_cluster_warnings{code="no-fencing", accepted="true"}
           )
         for: 1h
         labels: {severity: warning}
@@ -181,12 +193,45 @@ groups:
           max without (instance) (
             ha_cluster_pacemaker_maintenance_mode_enabled == 1
             and on (job, instance) ha_membership_quorate == 1
+            unless on (job, instance) ha_cluster_warnings{code="cluster-maintenance", accepted="true"}
           )
         for: 4h
         labels: {severity: warning}
         annotations:
           summary: "The cluster has been in maintenance mode for 4 hours, and recovers nothing"
           remedy: "When the work is done: ha option unset maintenance-mode"
+
+      # Errors, dead links and an operator's temporary measures have rules of their own.
+      - alert: HaNotReady
+        expr: |
+          max without (instance) (
+            ha_cluster_ready == 0
+            and on (job, instance) ha_membership_quorate == 1
+            unless on (job, instance) ha_cluster_problems{severity="error"} > 0
+            unless on (job, instance) (
+              ha_cluster_warnings{code=~"link-down|failover-suspended|fencing-disarmed", accepted="false"}
+              unless on (job, instance)
+              ha_cluster_warnings{code!~"link-down|failover-suspended", check=~"readiness|fencing", accepted="false"}
+            )
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The services run, but the next failover may not work"
+          remedy: "For each cause and its remedy: ha problem list"
+
+      - alert: HaFailoverSuspended
+        expr: |
+          max without (instance, code, subject, check, accepted) (
+            ha_cluster_warnings{code=~"failover-suspended|fencing-disarmed", accepted="false"}
+            and on (job, instance) ha_membership_quorate == 1
+            unless on (job, instance) ha_cluster_pacemaker_maintenance_mode_enabled == 1
+          )
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "A standby, ban, maintenance or disarmed fencing has kept a service without a failover for a day"
+          remedy: "End it, or accept the warning. For both: ha problem list"
 
       - alert: HaCibDiskFailing
         expr: max without (instance) (ha_cib_disk_failing == 1)

@@ -7,7 +7,7 @@ reading            collects the families from all sources
 exposition         writes them as OpenMetrics or Prometheus text
 family             the record of one metric
 cluster_families   from the CIB, named as in ha_cluster_exporter
-status_families    from `ha status`: the verdict, lost nodes, missing instances and problems
+status_families    from `ha status`: the verdict, readiness, lost nodes, missing instances and problems
 node_families      from the workers of this node
 group_families     from the worker of a node without a CRM
 failover_families  from the log: the phases of the last recovery

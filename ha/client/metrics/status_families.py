@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The verdict, lost nodes, missing instances and problems, as `ha status` judges them."""
+"""The verdict, readiness, lost nodes, missing instances and problems, as `ha status` judges them."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import get_args
 
@@ -32,7 +33,7 @@ def families_of(status: Status) -> Iterator[Family]:
 
 
 def verdict_families(status: Status) -> Iterator[Family]:
-    """Yield the verdict, and the number of problems and of conditions that could not be checked."""
+    """Yield the verdict, readiness, and the number of problems and of conditions that could not be checked."""
     verdict = Family("ha_cluster_verdict", "The verdict of `ha status`; one line for each, 1 for the one that holds.")
     for each in get_args(Verdict):
         verdict.add(each == status.verdict, verdict=each)
@@ -41,6 +42,25 @@ def verdict_families(status: Status) -> Iterator[Family]:
         problems.add(sum(problem.severity == severity for problem in status.problems), severity=severity)
     yield from (verdict, problems)
     yield single_value("ha_cluster_unchecked", "How many things `ha status` could not check.", len(status.unchecked))
+    if status.readiness != "unknown":
+        help = "Whether every service would survive the loss of any one node. Absent while that could not be checked."
+        yield single_value("ha_cluster_ready", help, status.readiness == "ready")
+    if (warnings := _warnings(status)).samples:
+        yield warnings
+
+
+def _warnings(status: Status) -> Family:
+    """Return the family with which an alert rule can leave out what is accepted, or has a rule of its own."""
+    family = Family("ha_cluster_warnings", "How many warnings `ha status` finds, by code and first subject.")
+    counts = Counter(
+        (each.code, each.subjects[0] if each.subjects else "", each.check or "", accepted)
+        for accepted, problems in (("false", status.problems), ("true", status.accepted_warnings))
+        for each in problems
+        if each.severity == "warning"
+    )
+    for (code, subject, check, accepted), count in counts.items():
+        family.add(count, code=code, subject=subject, check=check, accepted=accepted)
+    return family
 
 
 def _remote_families(status: Status) -> Iterator[Family]:

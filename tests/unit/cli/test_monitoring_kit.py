@@ -26,6 +26,8 @@ from tests.monitoring_kit import KIT, dashboard, needs, panel_queries, read_yaml
 from tests.unit.cli.openmetrics_checker import check, value_of
 from tests.unit.cli.test_groups import holding, started
 from tests.unit.cli.test_metrics import CLUSTER, LOGS, client, of_node
+from tests.unit.cli.test_readiness import THREAT, accepting
+from tests.unit.cli.test_verdict import status as judged
 from tests.unit.pe.small_cib import NOW, cib, primitive, running
 
 RELEASE_0_1_0 = {
@@ -105,6 +107,7 @@ def families(short_path):
         *node_families.families_of(answers, {}),
         *cluster_families.families_of(cluster),
         *status_families.families_of(status_of(cluster)),
+        *status_families.verdict_families(judged(readiness=(THREAT,))),
         *failover_families.families_of(failover_families.last_recovery([LOGS / "n2.log"])),
     )
     assert all(family.samples for family in found)
@@ -160,6 +163,20 @@ def test_a_stopped_resource_is_wanted_unless_the_operator_stopped_it():
         name: [value_of(found, f"ha_resource_instances_{kind}", resource=name) for kind in ("running", "wanted")]
         for name in ("runs", "missing", "off")
     } == {"runs": [1, 1], "missing": [0, 1], "off": [0, 0]}
+
+
+def test_readiness_is_1_or_0_or_absent_and_an_accepted_warning_is_counted_apart():
+    def samples(*arguments, **observed):
+        found = status_families.verdict_families(judged(*arguments, **observed))
+        return [
+            line for line in render(found).splitlines() if re.match("ha_cluster_(ready|warnings|.*warning.. 1)", line)
+        ]
+
+    warned = 'ha_cluster_warnings{{accepted="{}",check="readiness",code="link-down",subject="n2"}} 1'.format
+    assert samples() == ["ha_cluster_ready 1"]
+    assert samples(readiness=("the drill has not run",)) == []
+    assert samples(readiness=(THREAT,))[-2:] == ["ha_cluster_ready 0", warned("false")]
+    assert samples(accepting(THREAT.id, "n2"), readiness=(THREAT,)) == ["ha_cluster_ready 1", warned("true")]
 
 
 def test_the_last_fencing_of_each_result_counts():
