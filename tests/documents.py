@@ -34,9 +34,9 @@ PROMPT = re.compile(r"\s*[$#] (.*)")
 VARYING = re.compile(
     r"(?<![\w.])[+-]?\d[\d:.T-]*Z?(?= ?m?s\b)|\d{4}-\d\d-\d\d|\d\d:\d\d[\d:.]*|(?<=revision )[\d.]+|(?<=DC )n\d"
     r"|(?<=, release )[\d.]+|(?<=packet )\d+|(?<=generation )\d+|(?<=\w\[)\d+(?=\]:)|(?<=:\d\d )[+-]\d{4}"
-    r"|(?<=127\.0\.0\.1:)\d+"
+    r"|(?<=127\.0\.0\.1:)\d+|(?<=accepted by )\S+"
 )
-"""What differs between runs: durations, dates, times, revisions, the DC, the release, counters, pids and ports."""
+"""What differs between runs: durations, dates, times, revisions, the DC, releases, counters, pids, ports and users."""
 
 
 @dataclass(frozen=True, slots=True)

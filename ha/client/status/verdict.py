@@ -76,6 +76,8 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
         found += _of_check("monitors", monitor_findings(run, observed, is_settled=is_settled))
     found += local.restart_problems(_restart_loops(status, observed))
     status = concluded(status, (*found, *observed.other_findings, *readiness), acceptances)
+    if observed.is_cib_partial:  # another acceptance may name a hidden resource, whose warning only seems absent
+        status = replace(status, accepted=tuple(each for each in status.accepted if each.problem is not None))
     sees_all = observed.node is not None and not observed.is_cib_partial
     return replace(status, readiness=readiness_of(status, (*workers, *fencing, *readiness), sees_all=sees_all))
 

@@ -42,6 +42,7 @@ ROUTES = {
         for verb in ("start", "stop", "restart", "move", "ban", "clear", "cleanup")
     },
     **{f"POST /v1/nodes/{{name}}/{verb}": ("operator", 400) for verb in ("standby", "online", "maintenance")},
+    **{f"POST /v1/problems/{{name}}/{verb}": ("operator", 400) for verb in ("accept", "reopen")},
     **{f"POST /v1/nodes/{{name}}/{verb}": ("admin", 400) for verb in ("fence", "confirm")},
     **{f"POST /v1/{kind}/{{name}}/delete": ("admin", 400) for kind in ("resources", "constraints")},
     **{f"POST /v1/{kind}/{{name}}/edit": ("admin", 400) for kind in ("resources", "constraints")},
@@ -99,7 +100,9 @@ def test_the_menus_offer_the_verbs_that_the_role_may_use(mgmtd, tokens, role):
         verbs = client.get("/v1/session").json()["verbs"]
     allowed = (route for route, (least, _) in ROUTES.items() if CALLERS.index(least) <= CALLERS.index(role))
     offered = {f"POST /v1/{each['collection']}/{{name}}/{each['verb']}" for each in verbs}
-    assert offered == {route for route in allowed if re.match(r"POST /v1/(resources|constraints|nodes)/", route)}
+    assert offered == {
+        route for route in allowed if re.match(r"POST /v1/(resources|constraints|nodes|problems)/", route)
+    }
 
 
 def test_the_document_names_each_route_with_its_role(mgmtd):

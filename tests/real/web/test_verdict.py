@@ -52,3 +52,27 @@ def test_a_node_that_no_device_covers_is_an_error(cluster, verdicts):
     assert "n3 cannot be fenced: no fence device covers it" in text(cluster)
     cluster.run("n1", *hosts, "n1 n2 n3")
     wait_for(lambda: verdicts() == {"well"}, "every node is covered")
+
+
+def test_a_warning_accepted_through_the_api_counts_on_no_node_even_after_a_restart(cluster, mgmtd, verdicts):
+    def strict(node):
+        done = cluster.run(node, "ha", "status", "--check", "--strict", "--output-as", "json", check=False)
+        return done.returncode, [
+            (each["id"], each["user"]) for each in json.loads(done.stdout or "{}").get("accepted", ())
+        ]
+
+    cluster.run("n1", "ha", "node", "standby", "n3")
+    assert strict("n1") == (1, [])
+    with mgmtd.client(create_token(cluster.layout.root("n1"), "ann", "operator")) as client:
+        wait_for(lambda: client.get("/v1/status").is_success, "mgmtd knows the token")
+        answer = client.post("/v1/problems/node-standby:n3/accept", json={"for": "1h"}).json()
+        assert (answer["outcome"], answer["steps"]) == ("done", [])
+        wait_for(lambda: verdicts() == {"well"}, "the warning does not count")
+        wait_for(lambda: "\nha_cluster_ready 1\n" in client.get("/metrics").text, "the cluster is ready")
+    for order in ("off n3", "off n1", "off n2", "on n3", "on n2", "on n1"):
+        cluster.order(order)
+    cluster.settle()
+    wait_for(lambda: strict("n2") == (0, [("node-standby:n3", "token ann")]), "the acceptance has lasted")
+    cluster.run("n2", "ha", "problem", "reopen", "node-standby:n3")
+    assert strict("n2") == (1, [])
+    cluster.run("n2", "ha", "node", "online", "n3")

@@ -71,3 +71,8 @@ def test_an_accepted_warning_that_becomes_an_error_counts_again():
 def test_accepting_that_a_node_does_not_answer_does_not_check_it():
     found = status(accepting("node-not-answering", "n3"), SILENT)
     assert (found.verdict, found.readiness, found.problems) == ("unchecked", "unknown", ())
+
+
+def test_a_user_under_acls_sees_no_acceptance_of_a_warning_that_may_be_hidden():
+    text = accepting("resource-unmanaged:secret", "secret")
+    assert len(status(text).accepted) == 1 and status(text, is_cib_partial=True).accepted == ()
