@@ -207,6 +207,49 @@ class RingStatus(Message, frozen=True, kw_only=True):
     """Why this node is in no view with quorum although corosync has quorum, as a clause for the operator."""
 
 
+class TieBreakerTested(Message, frozen=True, kw_only=True):
+    """The report of ccm's own shell on the tie-breaker's register (`ha.ccm.model.proof`)."""
+
+    verdict: str
+    problem: str
+    """Why the register cannot decide now, or "" if it can."""
+    remedy: str
+
+
+class DeviceVote(msgspec.Struct, frozen=True):
+    """The state of corosync's quorum device on one node, as `corosync-quorumtool` shows it."""
+
+    is_registered: bool = False
+    is_alive: bool = False
+    is_cast: bool = False
+
+
+class GetVoting(Message, frozen=True, kw_only=True):
+    """The crmd's request for a Voting. On corosync, ccm first asks votequorum."""
+
+
+class Voting(Message, frozen=True, kw_only=True):
+    """How one node counts votes, and whether its arbiter could decide a tie now."""
+
+    votes: dict[str, int]
+    """The votes of every node of the cluster. Empty while there is no connection to corosync."""
+    node_list: int = 0
+    """The version of the node list that `votes` come from."""
+    members: tuple[str, ...] = ()
+    """The members of its view, oldest first."""
+    tie_breaker: str = ""
+    """The tie-breaker's kind and target, without secrets, or "" if there is none."""
+    ping: str = ""
+    """The ping node that is the tie-breaker."""
+    test: TieBreakerTested | None = None
+    """The latest result for a tie-breaker of any other kind."""
+    device: DeviceVote | None = None
+    """Set if corosync has a quorum device."""
+    two_node: bool = False
+    surplus_votes: int = 0
+    """How many more votes corosync expects than its nodes and its quorum device have."""
+
+
 class GoOnWithout(Message, frozen=True, kw_only=True):
     """An operator's request to force quorum, confirming that `nodes` are off. Changes that only they have are
     discarded.

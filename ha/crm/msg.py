@@ -11,13 +11,14 @@ from typing import Annotated, Literal, TypeAlias
 import msgspec
 
 import ha.machine
-from ha.ccm.msg import ViewId
+from ha.ccm.msg import ViewId, Voting
 from ha.cib.msg import Version
 from ha.errors import with_remedy
-from ha.heartbeat.msg import NodeLine
+from ha.heartbeat.msg import MediumLine, NodeLine
 from ha.ipc.disks import DiskFault
 from ha.lrm.msg import (
     CancelOperation,
+    FailingCheck,
     ForgetResource,
     OperationLine,
     OperationResult,
@@ -51,7 +52,9 @@ class GetState(Message, frozen=True, kw_only=True):
     with_disks: bool = False
     """The NodeReport is to include `disks`."""
     with_links: bool = False
-    """The NodeReport is to include `peers`."""
+    """The NodeReport is to include `peers` and `media`."""
+    with_votes: bool = False
+    """The NodeReport is to include `voting`."""
 
 
 class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
@@ -72,6 +75,11 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     """The nodes and links as heartbeat sees them, if the request has `with_links` and heartbeat has answered."""
     disks: tuple[DiskFault, ...] = ()
     """The node's disks that cannot be written, if the request has `with_disks`."""
+    media: tuple[MediumLine, ...] = ()
+    """Releases before 0.4.0 send neither this nor the next two."""
+    voting: Voting | None = None
+    """The votes and the arbiter as ccm sees them, if the request has `with_votes` and ccm has answered."""
+    failing_checks: tuple[FailingCheck, ...] = ()
 
 
 class RestartLoop(msgspec.Struct, frozen=True, kw_only=True):

@@ -205,6 +205,21 @@ class NodeLine(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.Nod
     long_silence: LongSilence | None = None
     node_id: int = 0
     """The node's id in corosync, or 0 on the built-in cluster layer."""
+    is_new: bool = False
+    """It has just become alive, so some of its links may still be coming up."""
+
+
+LEAST_LINK_GRACE_MS = 5_000
+"""A node `is_new` for a deadtime, and for at least this long."""
+
+
+class MediumLine(msgspec.Struct, frozen=True):
+    """A configured medium, under the name that its link has in a NodeLine."""
+
+    link: str
+    kind: str
+    addresses: tuple[str, ...] = ()
+    """Where packets are sent, as ADDRESS:PORT. Only unicast has addresses."""
 
 
 class Nodes(Message, frozen=True, kw_only=True):
@@ -213,6 +228,8 @@ class Nodes(Message, frozen=True, kw_only=True):
     signing_key: int | None = None
     """For a client, the number of the key in use. None on corosync, and from releases before 0.3.0."""
     accepted_keys: tuple[int, ...] = ()
+    media: tuple[MediumLine, ...] = ()
+    """Empty on corosync, where each NodeLine has all configured links, and from releases before 0.4.0."""
 
 
 class GetAccusations(Message, frozen=True, kw_only=True):

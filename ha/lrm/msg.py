@@ -258,6 +258,17 @@ class OperationLine(msgspec.Struct, frozen=True, kw_only=True):
     node: str = ""
 
 
+class FailingCheck(msgspec.Struct, frozen=True, kw_only=True):
+    """A resource's check that has failed `failures` times in a row. It counts as a failed monitor at `limit`."""
+
+    resource_id: str
+    check: str
+    failures: int
+    limit: int
+    reason: str
+    """Why the last attempt has failed, with secrets masked."""
+
+
 class GetAccount(Message, frozen=True, kw_only=True):
     """The crmd asks lrmd or connectd for its Account."""
 
@@ -265,13 +276,15 @@ class GetAccount(Message, frozen=True, kw_only=True):
 
 
 class Account(Message, frozen=True, kw_only=True):
-    """What lrmd or connectd is really doing, whatever the CIB shows. It contains no parameters and no output."""
+    """What lrmd or connectd is really doing, whatever the CIB shows. It contains no parameters."""
 
     serial: int
     recurring: list[RecurringLine]
     operations: list[OperationLine]
     remote_nodes: list[str] = []
     """The remote and guest nodes that connectd's account covers, which are those with an established session."""
+    failing_checks: list[FailingCheck] = []
+    """The checks whose failures do not count yet."""
 
 
 class RunAlert(Message, frozen=True, kw_only=True):

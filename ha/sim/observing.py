@@ -2,8 +2,8 @@
 """A fake of `ha.client.status.reading`: collects from the production cores what `ha status` asks them on a node.
 
 The cores answer in one instant, so that the run of a seed stays as it is. A peer answers if it is in the node's view
-and no cut is between them. Left out: apphbd, the fencing history, links, the check of an idle disk
-and `ha config check`.
+and no cut is between them. Left out: apphbd, the fencing history, the tie-breaker's test, the check of an idle
+disk and `ha config check`.
 """
 
 from __future__ import annotations
@@ -12,19 +12,22 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus
+from ha.ccm.msg import GetMembership, GetRing, GetVoting, MembershipEvent, RingStatus, Voting
 from ha.cib.msg import GetStorage, Storage
 from ha.client.source.member_reports import reports_from
 from ha.client.status.corosync import Corosync
 from ha.client.status.disks import disk_problems, faults_of
 from ha.client.status.observations import Observations
+from ha.corosync.core.membership.operators import voting
 from ha.crm.core.member.node_reports import DISKS, Answer, report_of
 from ha.crm.msg import GetState, State
+from ha.heartbeat.msg import GetNodes, Nodes
 from ha.lrm.msg import Account, GetAccount
 from ha.machine import Client, Local, Message
 from ha.rmd.msg import GetWorkers, Workers
 from ha.sim.node import Node
 from ha.sim.programs import ROOT_UID
+from ha.sim.rings.service import corosync_of
 from ha.sim.worker_files import recorded_faults
 from ha.sim.world import World
 from ha.stonith.msg import FencingStatus, GetFencingStatus
@@ -40,10 +43,9 @@ def observe(world: World, node: Node, members: list[str]) -> Observations:
     membership = _ask(node, "ccm", GetMembership(), MembershipEvent)
     view = None if membership is None else membership.view
     peers = [name for name in (view.names() if view else ()) if world.are_connected(node.name, name)]
-    states = {name: state for name in {node.name, *peers} if (state := _state_with_report(world.nodes[name]))}
+    states = {name: state for name in {node.name, *peers} if (state := _state_with_report(world, world.nodes[name]))}
     if node.name not in states:
         states = {}  # this node's crmd forwards the requests
-    is_on_corosync = world.options.get("ground", "heartbeat") != "heartbeat"
     reports = reports_from(node.name, members, states, is_own_crmd_down="crmd" not in node.processes)
     storage = _ask(node, "cib", GetStorage(request_id=""), Storage)
     faults = faults_of(
@@ -55,12 +57,25 @@ def observe(world: World, node: Node, members: list[str]) -> Observations:
         fencing=_ask(node, "stonithd", GetFencingStatus(request_id=""), FencingStatus),
         reports=reports,
         causes=tuple(disk_problems(faults, view)),
-        corosync=Corosync(_ask(node, "ccm", GetRing(), RingStatus), view) if is_on_corosync else None,
+        corosync=Corosync(_ask(node, "ccm", GetRing(), RingStatus), view) if _is_on_corosync(world) else None,
         has_tie_breaker=bool(world.options.get("tie_breaker")),
     )
 
 
-def _state_with_report(node: Node) -> State | None:
+def _is_on_corosync(world: World) -> bool:
+    return world.options.get("ground", "heartbeat") != "heartbeat"
+
+
+def _voting(world: World, node: Node) -> Voting | None:
+    """Return ccm's answer. On corosync it would first wait for votequorum, which is asked directly instead."""
+    if not _is_on_corosync(world):
+        return _ask(node, "ccm", GetVoting(), Voting, CRMD)
+    corosync = corosync_of(world)
+    votes = corosync.votes_on(node.name) if "ccm" in node.processes else None
+    return None if votes is None else voting(corosync.settings, votes)
+
+
+def _state_with_report(world: World, node: Node) -> State | None:
     state = _ask(node, "crmd", GetState(request_id=""), State)
     if state is None:
         return None
@@ -68,7 +83,9 @@ def _state_with_report(node: Node) -> State | None:
     for worker in ("lrmd", "connectd") if "connectd" in node.processes else ("lrmd",):
         answers[worker] = _ask(node, worker, GetAccount(serial=0), Account, CRMD)
     answers[DISKS] = tuple(recorded_faults(node.host).values())
-    return replace(state, report=report_of(answers, {name: each for name, each in answers.items() if each is not None}))
+    asked = tuple(answers)
+    answers |= {"heartbeat": _ask(node, "heartbeat", GetNodes(), Nodes, CRMD), "ccm": _voting(world, node)}
+    return replace(state, report=report_of(asked, {name: each for name, each in answers.items() if each is not None}))
 
 
 def _ask(node: Node, worker: str, question: Message, kind: type[M], sender: Client | Local = PROGRAM) -> M | None:

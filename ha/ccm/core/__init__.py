@@ -138,8 +138,8 @@ def _round_ms(nodes: int, deadtime_ms: int) -> int:
 
 def _build_tie_breaker(context: Context, config: TieBreakerConfig, wait_ms: int) -> TieBreaker:
     if config.kind == "ping":
-        return TieBreaker(context, "ping", timeout_ms=wait_ms, ping=config.target)
-    return TieBreaker(context, "register", timeout_ms=wait_ms)
+        return TieBreaker(context, "ping", timeout_ms=wait_ms, name=config.public_name, ping=config.target)
+    return TieBreaker(context, "register", timeout_ms=wait_ms, name=config.public_name)
 
 
 __all__ = ["REPEAT_MS", "build"]

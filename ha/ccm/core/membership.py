@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from msgspec.structs import replace
+
 from ha.ccm.core import heartbeat_restarts, multicast, view_proof
 from ha.ccm.core.agreement import Agreement
 from ha.ccm.core.context import LOSSES, Context
@@ -34,6 +36,7 @@ from ha.ccm.msg import (
     Flush,
     GetMembership,
     GetViewProof,
+    GetVoting,
     GoOnWithout,
     MembershipEvent,
     Multicast,
@@ -42,7 +45,9 @@ from ha.ccm.msg import (
     Propose,
     Reach,
     Synchronized,
+    TieBreakerTested,
     ViewUsed,
+    Voting,
     Vouch,
 )
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeFenced, NodeStatus, PingStatus
@@ -64,12 +69,14 @@ from ha.machine import (
     Wall,
 )
 
-HEARTBEAT, CRMD = Local("heartbeat"), Local("crmd")
+HEARTBEAT, CRMD, OWN_SHELL = Local("heartbeat"), Local("crmd"), Local("ccm")
 
 
 BATCHABLE = frozenset({Reach, NodeStatus, ModuleStatus, Accept})
 """Messages after which the review may be delayed a little, to cover several of them."""
-TRAFFIC = frozenset({Multicast, Casts, CastsTaken, LinkStatus, GetViewProof, AskToVouch, Vouch})
+TRAFFIC = frozenset(
+    {Multicast, Casts, CastsTaken, LinkStatus, GetViewProof, AskToVouch, Vouch, GetVoting, TieBreakerTested}
+)
 """Messages that cannot change the membership, and so trigger no review."""
 
 
@@ -320,6 +327,20 @@ class Ccm:
         elif isinstance(sender, Local):
             self.context.send(sender, answer)
 
+    def on_tie_breaker_tested(self, sender: object, message: TieBreakerTested) -> None:
+        if sender == OWN_SHELL and self.tie_breaker is not None:
+            self.tie_breaker.test = message
+
+    def on_get_voting(self, sender: object, message: GetVoting) -> None:
+        if sender != CRMD:
+            self.context.log("warning", f"ignoring a request for the votes from {sender}: not permitted")
+            return
+        nodes, view, arbiter = self.context.node_list, self.context.state.view, self.tie_breaker
+        answer = Voting(votes=nodes.votes, node_list=nodes.version, members=view.names() if view else ())
+        if arbiter is not None:
+            answer = replace(answer, tie_breaker=arbiter.name, ping=arbiter.ping, test=arbiter.test)
+        self.context.send(CRMD, answer)
+
     # Messages of other nodes ------------------------------------------------------------------------------------------
 
     def on_reach(self, sender: object, message: Reach) -> None:
@@ -487,6 +508,8 @@ MESSAGES: dict[type[Message], Callable[..., None]] = {
     Synchronized: Ccm.on_synchronized,
     ViewUsed: Ccm.on_view_used,
     GetMembership: Ccm.on_get_membership,
+    GetVoting: Ccm.on_get_voting,
+    TieBreakerTested: Ccm.on_tie_breaker_tested,
     FencesAbsentPeer: Ccm.on_fences_absent_peer,
     FencingDisabled: Ccm.on_fencing_disabled,
     GoOnWithout: Ccm.on_go_on_without,

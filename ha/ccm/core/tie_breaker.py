@@ -42,7 +42,7 @@ from msgspec import Struct
 from ha.ccm.core.context import Context
 from ha.ccm.model import register
 from ha.ccm.model.register import Contents, Failed, Grant, Outdated, ReadRegister, WriteRegister, Written
-from ha.ccm.msg import ERA, Change, Propose, Report, View, ViewId, lives, next_era
+from ha.ccm.msg import ERA, Change, Propose, Report, TieBreakerTested, View, ViewId, lives, next_era
 from ha.machine import Execute, Level
 
 DEADLINE = "tie-breaker-deadline"
@@ -92,12 +92,15 @@ class TieBreaker:
     `ping`.
     """
 
-    def __init__(self, context: Context, kind: Kind, *, timeout_ms: int, ping: str = "") -> None:
+    def __init__(self, context: Context, kind: Kind, *, timeout_ms: int, name: str, ping: str = "") -> None:
         self.context = context
         self.kind = kind
         self.timeout_ms = timeout_ms
+        self.name = name
         self.ping = ping
         self.ping_up = False
+        self.test: TieBreakerTested | None = None
+        """Only for the status. The shell itself refuses to use a register that is not proven."""
         self.question: QuorumRequest | None = None
         self.fences_peer_in: ViewId | None = None
         """The view of the crmd's last FencesAbsentPeer."""

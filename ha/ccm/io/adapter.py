@@ -15,8 +15,9 @@ from pathlib import Path
 from ha.ccm.io.prover import Prover
 from ha.ccm.io.register import Register, attempt
 from ha.ccm.model.register import Failed, ReadRegister, WriteRegister
+from ha.ccm.msg import TieBreakerTested
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
-from ha.machine import Finished, Level
+from ha.machine import Finished, Level, Local, Received
 from ha.shell import Loop
 
 
@@ -29,7 +30,7 @@ class RegisterAdapter:
 
     def __init__(self, register: Register, config: TieBreakerConfig, proof_path: Path) -> None:
         self._register = register
-        self._prover = Prover(register, config, proof_path, self._log)
+        self._prover = Prover(register, config, proof_path, self._log, self._announce)
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
@@ -52,6 +53,9 @@ class RegisterAdapter:
 
     def _log(self, level: Level, text: str) -> None:
         self._loop.call_threadsafe(partial(self._loop.note, level, text))
+
+    def _announce(self, test: TieBreakerTested) -> None:
+        self._loop.post_threadsafe(Received(Local("ccm"), test))
 
     def _start_thread(self, work: Callable[[], None]) -> None:
         """Run `work` in a daemon thread. An exception in it is raised on the loop, and ends the worker."""

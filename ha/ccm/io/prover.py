@@ -16,6 +16,7 @@ from ha.ccm import proof_file
 from ha.ccm.io.race import Race, claim_trouble
 from ha.ccm.io.register import Register
 from ha.ccm.model.proof import Proof, problem, untested, updated
+from ha.ccm.msg import TieBreakerTested
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
 from ha.machine import Level
 
@@ -30,16 +31,19 @@ WITHDRAWAL_POLL_S = 1.0
 class Prover:
     """Tests the tie-breaker periodically and stores the result.
 
-    `run` is the body of a thread, which also calls `log`.
+    `run` is the body of a thread, which also calls `log`, and `announce` with each new result.
     """
 
     def __init__(
-        self, register: Register, config: TieBreakerConfig, path: Path, log: Callable[[Level, str], None]
-    ) -> None:
+        self, register: Register, config: TieBreakerConfig, path: Path, log: Callable[[Level, str], None],
+        announce: Callable[[TieBreakerTested], None],
+    ) -> None:  # fmt: skip
         self._register = register
         self._config = config
         self._path = path
         self._log = log
+        self._announce = announce
+        self._announced: Proof | None = None
         self._race = Race(register)
         self._proof = untested(register.name)
         self._stored: Proof | None = None
@@ -109,6 +113,10 @@ class Prover:
         self._is_loaded.set()
 
     def _store(self) -> None:
+        if self._proof != self._announced:
+            self._announced = proof = self._proof
+            remedy = proof_file.remedy(proof, self._config, self._path) if proof.trouble else ""
+            self._announce(TieBreakerTested(verdict=proof.verdict, problem=problem(proof), remedy=remedy))
         if self._proof == self._stored:
             return
         try:

@@ -15,6 +15,7 @@ from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.rmd.io.mode import cluster_layer
 from ha.root import Root
+from ha.saved_text import ConfigError
 
 CHANGING_KEYS = (
     "the keys belong to corosync, and authkeys is not used. ",
@@ -54,6 +55,25 @@ def node_settings(root: Root) -> HaCf:
     """Return the nodes, votes and timings in the node's files, on either layer. Raises ClientError (78)."""
     with ClientError.wrapping(HaCfError, Exit.CONFIGURATION):
         return node_config.load(root)
+
+
+def peer_addresses(root: Root, running: Nodes) -> list[str]:
+    """Return where this node sends its packets, with the ports. Only heartbeat knows which ucast lines are its own."""
+    unicast = [address for medium in running.media for address in medium.addresses]
+    try:
+        if is_corosync(root):
+            from ha.corosync.io import conf  # a node on heartbeat does not load ha.corosync
+            from ha.corosync.model.links import addresses_of_others
+
+            return addresses_of_others(conf.keys(root), root.node_name())
+        media = node_config.load(root).media
+    except (HaCfError, ConfigError):
+        return unicast  # the configuration check reports the mistake
+    shared = (each for each in media if each.port and not each.peer)
+    return [
+        *unicast,
+        *(f"{each.address or 'the broadcast address'} port {each.port} on {each.link}" for each in shared),
+    ]
 
 
 def node_ids(root: Root, program: str = "ha") -> dict[str, int]:

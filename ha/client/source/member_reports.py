@@ -40,8 +40,9 @@ class MemberReport(Struct, frozen=True):
 
 
 def member_reports(
-    root: Root, nodes: Collection[str], timeout_ms: int = ANSWER_TIMEOUT_MS, *, with_links: bool = False
-) -> dict[str, MemberReport]:
+    root: Root, nodes: Collection[str], timeout_ms: int = ANSWER_TIMEOUT_MS, *, with_links: bool = False,
+    with_votes: bool = False,
+) -> dict[str, MemberReport]:  # fmt: skip
     """Return an entry for each of these cluster nodes, within about `timeout_ms`. A failure becomes an entry's gap."""
     states: dict[str, State] = {}
     own, deadline_s = root.node_name(), time.monotonic() + timeout_ms / 1000
@@ -50,7 +51,7 @@ def member_reports(
             asked = {crmd.new_request_id(): node for node in dict.fromkeys([own, *nodes])}
             for request_id, node in asked.items():
                 question = GetState(request_id=request_id, node=node, with_report=True, with_disks=True)
-                crmd.send(replace(question, with_links=with_links))
+                crmd.send(replace(question, with_links=with_links, with_votes=with_votes))
             while asked:
                 answer = crmd.receive(int((deadline_s - time.monotonic()) * 1000))
                 if isinstance(answer, State) and answer.request_id in asked:

@@ -13,6 +13,7 @@ fenceability whether every node can be fenced
 monitors     whether the monitors really run
 members      whether the workers of every member are up
 readiness    whether the next failover would work
+live_readiness  its part that the members report: `links`, `votes`, `newcomers` and failing checks
 accepted     the warnings that the operator has accepted
 disks        disks that cannot be written, and what that costs the cluster
 actions      the actions that take long

@@ -31,7 +31,8 @@ def cluster_problems(
         yield from survivor_problems(cluster, peer)
     elif not cluster.quorate:
         yield waiting_for_proof(cluster, missing_proof or {}) or _no_quorum(cluster, corosync, has_tie_breaker)
-    yield from _fencing_problems(cluster, "a tie_breaker" if corosync is None else "a quorum device")
+    if cluster.nodes or cluster.resources:  # an empty CIB gives way to the cluster's when the node joins
+        yield from _fencing_problems(cluster, "a tie_breaker" if corosync is None else "a quorum device")
     if cluster.in_maintenance and restore_maintenance.backup_id_in(cluster.document.root):
         state = "the cluster was restored from a backup, and stays in maintenance mode until that is confirmed"
         remedy = f"make sure that the original cluster is off, then: {restore_maintenance.CONFIRM}"

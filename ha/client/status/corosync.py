@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Why a node on corosync has no membership or no quorum, and which links are down. Pure functions.
+"""Why a node on corosync has no membership or no quorum. Pure functions.
 
 corosync counts the votes of its own daemons. The cluster has quorum only if corosync has, and enough of those nodes
 also run the cluster manager. So the cause is found by comparing corosync's ring with the view.
@@ -7,14 +7,13 @@ also run the cluster manager. So the cause is found by comparing corosync's ring
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from msgspec import Struct
 
 from ha.ccm.msg import RingStatus, View
-from ha.client.problems import Problem, error, warning
+from ha.client.problems import Problem, error
 from ha.client.status.nodes import START
-from ha.heartbeat.msg import NodeLine
 
 
 class Corosync(Struct, frozen=True):
@@ -71,18 +70,3 @@ def _votes(ring: RingStatus) -> str:
     if ring.total_votes < ring.quorum:
         return f"{counted} and needs {ring.quorum}"
     return f"{counted}, but waits until it has seen all nodes (wait_for_all)"
-
-
-def link_problems(nodes: Sequence[NodeLine]) -> Iterator[Problem]:
-    """Yield one warning for each link that does not reach a node which is alive.
-
-    The link is the only subject, because each side of the fault misses other nodes.
-    """
-    unreached: dict[str, list[str]] = {}
-    for line in nodes:
-        if line.state in ("up", "active") and any(line.links.values()):
-            for link in (link for link, is_up in line.links.items() if not is_up):
-                unreached.setdefault(link, []).append(line.node)
-    for link, names in sorted(unreached.items()):
-        text = f"corosync's link {link} does not reach {', '.join(names)}"
-        yield warning("link-down", [str(link)], text, "repair that network; `corosync-cfgtool -n` shows the addresses")

@@ -12,6 +12,7 @@ from ha.client.source.member_reports import MemberReport
 from ha.client.status.corosync import Corosync
 from ha.client.status.model import Finding
 from ha.crm.msg import State
+from ha.heartbeat.msg import Nodes
 from ha.stonith.msg import FenceEvent, FencingStatus
 
 
@@ -32,6 +33,8 @@ class Observations(Struct, frozen=True, kw_only=True):
     """The last confirmed fencing of each offline node."""
     corosync: Corosync | None = None
     """None on the built-in cluster layer."""
+    peers: Nodes | None = None
+    """The answer of this node's heartbeat. None if there was none."""
     has_tie_breaker: bool = False
     is_cib_partial: bool = False
     """ACLs may hide a part of the CIB from the observing user."""

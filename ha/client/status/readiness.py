@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from ha.client.status.live_readiness import live_findings
 from ha.client.status.model import Finding, Readiness, Status
 from ha.client.status.observations import Observations
 from ha.pe.model.cluster import Cluster
@@ -19,6 +20,7 @@ _NO_RECOVERY = ("fencing-disarmed", "no-fence-device")
 
 def readiness_findings(cluster: Cluster, observed: Observations) -> Iterator[Finding]:
     """Yield a warning for each threat to the next failover, and a sentence for each part that was not checked."""
+    yield from live_findings(cluster, observed)
     yield from observed.readiness
 
 

@@ -20,7 +20,7 @@ from ha.client.fence_state import history
 from ha.client.problems import Problem
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import chosen_file, read_cib
-from ha.client.source.cluster_layer import is_corosync, node_settings
+from ha.client.source.cluster_layer import is_corosync, node_settings, peer_addresses
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.client.source.optional import ANSWER_TIMEOUT_MS, cib_errors, fencing_status, try_ask
 from ha.client.source.tie_breaker import tie_breaker_findings
@@ -28,11 +28,13 @@ from ha.client.source.waits import dc_state
 from ha.client.status import local
 from ha.client.status.absent_peer import newer_configurations
 from ha.client.status.actions import is_slow
-from ha.client.status.corosync import Corosync, link_problems, membership_problems
+from ha.client.status.corosync import Corosync, membership_problems
 from ha.client.status.disks import Faults, disk_problems, faults_of, warning_before_stop
 from ha.client.status.haresources import status_of_pair
+from ha.client.status.links import Reception, link_problems
 from ha.client.status.members import online_members
 from ha.client.status.model import Finding, Links, Peer, Pulse, Status
+from ha.client.status.newcomers import configured_nodes, isolation_problems
 from ha.client.status.observations import Observations
 from ha.client.status.readiness import readiness_of
 from ha.client.status.verdict import concluded, judge
@@ -91,7 +93,7 @@ def read_pulse(root: Root) -> Pulse:
         stalls = [(each.cause, each.node) for each in state.stalls]
         manager = (state.dc, state.idle, state.waits, restarts, slow, stalls, state.peer_failure)
     peers = tuple(Peer(line.node, line.kind, line.state, line.links) for line in lines)
-    silences = [line.long_silence is None for line in lines]
+    silences = [(line.long_silence is None, line.is_new) for line in lines]
     disks = _disk_faults(root, {}, asks_cib="cib" not in down and not haresources_mode(root))
     inputs = down, manager, silences, disks, _corosync(root, down, PULSE_TIMEOUT_MS)
     return Pulse(Links(root.node_name(), peers), inputs)
@@ -104,7 +106,10 @@ def live_status(root: Root, cib: bytes) -> Status:
 
 def status_of_view(root: Root, cib: bytes, cluster: Cluster) -> Status:
     """Return the status of the running cluster, given its CIB and a fresh view of that. The view is used up."""
-    status = judge(cluster, _observe(root, cib, cluster))
+    observed = _observe(root, cib, cluster)
+    status = judge(cluster, observed)
+    if not status.nodes and observed.peers is not None and not observed.is_cib_partial:
+        status = replace(status, nodes=configured_nodes(root.node_name(), observed.peers.nodes))
     return replace(status, cluster=status.cluster or _cluster_name(root))
 
 
@@ -118,7 +123,8 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
         of_crmd = None if "crmd" in down else pool.submit(_ask_members, root, members, has_dc=has_dc)
         of_stonithd = None if "stonithd" in down else pool.submit(fencing_status, root)
         corosync = _corosync(root, down)
-        findings = (*_node_findings(root, cluster, down, corosync), *_check_problems(root, cib, cluster))
+        peers = _peers(root, down)
+        findings = (*_node_findings(root, cluster, down, corosync, peers), *_check_problems(root, cib, cluster))
     reports, dc = of_crmd.result() if of_crmd else ({}, None)
     fencing = of_stonithd.result() if of_stonithd else None
     faults = _disk_faults(root, reports, asks_cib="cib" not in down)
@@ -131,9 +137,10 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
         down=down,
         fences={} if fencing is None else _last_fences(root, cluster),
         corosync=corosync,
+        peers=peers,
         has_tie_breaker=any(line.name == "tie_breaker" for line in ha_cf_directives(root)),
         is_cib_partial=is_partial,
-        causes=(*local.worker_problems(root, down), *disks),
+        causes=(*local.worker_problems(root, down), *disks, *(() if is_partial else _isolation(root, cluster, peers))),
         other_findings=findings,
     )
 
@@ -158,20 +165,22 @@ def _view_of_ccm(root: Root) -> View | None:
 
 def _ask_members(root: Root, members: list[str], *, has_dc: bool) -> tuple[dict[str, MemberReport], State | None]:
     """Return the members' reports, and then the DC's state, which shows whether anything has changed meanwhile."""
-    reports = member_reports(root, members, MEMBERS_TIMEOUT_MS)
+    reports = member_reports(root, members, MEMBERS_TIMEOUT_MS, with_links=True, with_votes=True)
     state = dc_state(root) if has_dc else None
     return reports, state if state is not None and state.fsm else None
 
 
-def _node_findings(root: Root, cluster: Cluster, down: dict[str, str], corosync: Corosync | None) -> Iterator[Finding]:
-    """Yield the problems of this node's tie-breaker, saved configurations and links."""
+def _node_findings(
+    root: Root, cluster: Cluster, down: dict[str, str], corosync: Corosync | None, peers: Nodes | None
+) -> Iterator[Finding]:
+    """Yield the problems of this node's tie-breaker, saved configurations and peers."""
     if are_files_closed(root):
         yield "this node's state files, such as the tie-breaker's, can be read only by root while enable-acl is set"
     if corosync is None:
         yield from tie_breaker_findings(root)
     yield from newer_configurations(root.node_name(), root.cib_dir)
     if "heartbeat" not in down:
-        yield from _peer_problems(root)
+        yield from _peer_problems(root, peers)
         is_whole = cluster.quorate and all(is_there(each) or each.is_remote_kind for each in cluster.nodes)
         # In a whole cluster, the rejected packets are another cluster's.
         if corosync is None and not is_whole and (answer := try_ask(root, "heartbeat", GetStrangers(), Strangers)):
@@ -184,7 +193,10 @@ def _pair_status(root: Root) -> Status:
         holding = worker.ask(GetHolding(), ANSWER_TIMEOUT_MS)
     assert isinstance(holding, Holding), holding
     down = _down_workers(root, is_dc=False)
-    last = (*(() if "heartbeat" in down else _peer_problems(root)), *_check_problems(root, None, None))
+    peers = _peers(root, down)
+    receptions = {} if peers is None else {holding.node: Reception(tuple(peers.nodes), peers.media)}
+    links = link_problems(receptions, is_corosync=False)
+    last = (*(() if "heartbeat" in down else _peer_problems(root, peers)), *links, *_check_problems(root, None, None))
     status = status_of_pair(holding, _cluster_name(root))
     nodes = tuple(replace(each, release=__version__) if each.name == holding.node else each for each in status.nodes)
     unchecked = f"without a CRM, no resource is monitored, and the workers on {holding.peer} cannot be asked"
@@ -228,12 +240,18 @@ def _corosync(root: Root, down: dict[str, str], timeout_ms: int = ANSWER_TIMEOUT
     return Corosync() if membership is None else Corosync(ring, membership.view)
 
 
-def _peer_problems(root: Root) -> Iterator[Problem]:
-    nodes = try_ask(root, "heartbeat", GetNodes(), Nodes)
+def _peers(root: Root, down: dict[str, str]) -> Nodes | None:
+    return None if "heartbeat" in down else try_ask(root, "heartbeat", GetNodes(), Nodes)
+
+
+def _isolation(root: Root, cluster: Cluster, peers: Nodes | None) -> Iterator[Problem]:
+    if peers is not None and not cluster.nodes:
+        yield from isolation_problems(root.node_name(), peers.nodes, peer_addresses(root, peers))
+
+
+def _peer_problems(root: Root, nodes: Nodes | None) -> Iterator[Problem]:
     if nodes is None:
         return local.worker_problems(root, {"heartbeat": "not answering"})
-    if nodes.cluster_layer == "corosync":
-        return link_problems(nodes.nodes)
     return local.silence_problems(root, nodes.nodes)
 
 

@@ -43,7 +43,7 @@ MAX_BYTES_PER_TURN = 4 * MAX_PIECE_BYTES
 DELIVER_FIRST_RING = 1
 AGREED_ORDER = 2
 TRACK_CURRENT_AND_CHANGES = 3
-DEVICE_CASTS_VOTE = 256
+DEVICE_REGISTERED, DEVICE_ALIVE, DEVICE_CASTS_VOTE = 64, 128, 256
 
 
 class Connection:
@@ -122,7 +122,10 @@ class Connection:
             self._votequorum = self._open(VOTEQUORUM, "initialize", None)
         info = VoteInfo()
         self._votequorum.request("getinfo", c_uint32(self.process.node_id), byref(info))
-        return Votes(info.highest_expected, info.total_votes, info.quorum, bool(info.flags & DEVICE_CASTS_VOTE))
+        return Votes(
+            info.highest_expected, info.total_votes, info.quorum, has_device_vote=bool(info.flags & DEVICE_CASTS_VOTE),
+            is_device_registered=bool(info.flags & DEVICE_REGISTERED), is_device_alive=bool(info.flags & DEVICE_ALIVE),
+        )  # fmt: skip
 
     def read_links(self, settings: Settings) -> tuple[Link, ...]:
         """Return the configured links to the other nodes. A node that a reload has just removed has none."""

@@ -99,6 +99,10 @@ class Votes(Struct, frozen=True):
     quorum: int
     has_device_vote: bool = False
     """A quorum device votes for this ring."""
+    is_device_registered: bool = False
+    """This node's corosync-qdevice has started, and has not been stopped."""
+    is_device_alive: bool = False
+    """It reports to corosync in time, with or without a vote."""
 
 
 class Link(Struct, frozen=True):

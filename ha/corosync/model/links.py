@@ -18,6 +18,8 @@ from ha.corosync.model.validation import Problem
 from ha.corosync.model.values import invalid
 
 MAX_LINKS = 8
+DEFAULT_PORT = 5405
+"""That of link 0. Each further link has the next."""
 MAX_KNET_NODE_ID = 65_535
 _NODE_ADDRESS = re.compile(r"(nodelist\.node\.[0-9]+\.)ring([0-9]+)_addr")
 _LINK_KEY = re.compile(r"totem\.interface\.(?=[^.])([0-9]*)[^.]*\.(.+)")
@@ -30,6 +32,16 @@ def problems(keys: Mapping[str, str], local: str, host: Host) -> list[Problem]:
         return [("nodelist.", "the first node has neither name nor ring0_addr, so corosync ignores the node list")]
     links = _Links(keys, local, host)
     return [*links.address_problems(), *links.id_problems()] or [*links.list_problems(), *links.interface_problems()]
+
+
+def addresses_of_others(keys: Mapping[str, str], node: str) -> list[str]:
+    """Return the other nodes' addresses on all links, each with its port."""
+    found = []
+    for match in filter(None, map(_NODE_ADDRESS.fullmatch, keys)):
+        address, link = keys[match[0]], int(match[2])
+        if keys.get(f"{match[1]}name", address).lower() != node:
+            found.append(f"{address} port {number_of(keys, _key(link, 'mcastport')) or DEFAULT_PORT + link}")
+    return found
 
 
 class _Links:

@@ -9,7 +9,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from ha.attrd.msg import Updated
-from ha.ccm.msg import ArbiterChoice, LayerSettings, MembershipEvent, NodesChanged, View, ViewProof
+from ha.ccm.msg import ArbiterChoice, LayerSettings, MembershipEvent, NodesChanged, View, ViewProof, Voting
 from ha.cib.msg import Answer, Changed, ChangeRefused, Leading, Waiting, Written
 from ha.crm import msg
 from ha.crm.core.dc.dc import TIMERS as DC_TIMERS
@@ -423,6 +423,7 @@ class Controller:
                 lambda report: router.answer(call, replace(self.state(request.request_id), report=report)),
                 with_links=request.with_links,
                 with_disks=request.with_disks,
+                with_votes=request.with_votes,
             )
         elif isinstance(request, msg.GetState):
             router.answer(call, self.state(request.request_id))
@@ -463,6 +464,7 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ("heartbeat", NodeStatus): lambda member, m: None,  # heartbeat sends these two to every worker
     ("heartbeat", LinkStatus): lambda member, m: None,
     ("ccm", LayerSettings): lambda member, m: member.context.on_layer_settings(m),
+    ("ccm", Voting): lambda member, m: member.node_reports.on_listing("ccm", m),
     ("ccm", ViewProof): Member.on_view_proof,
     ("cib", ChangeRefused): lambda member, m: member.monitor_excuse.on_change_refused(),
     ("lrmd", OperationResult): lambda member, m: member.on_result(m),

@@ -6,6 +6,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from msgspec.structs import replace
+
 from ha.heartbeat.core.announcements import Announcements
 from ha.heartbeat.core.api import Api
 from ha.heartbeat.core.context import Context
@@ -36,6 +38,7 @@ from ha.heartbeat.model.authkeys import WatchKeys
 from ha.heartbeat.model.ha_cf import PING, WatchHaCf
 from ha.heartbeat.model.ticks import next_tick
 from ha.heartbeat.msg import (
+    LEAST_LINK_GRACE_MS,
     Announce,
     ApiFrame,
     Backlog,
@@ -266,7 +269,7 @@ class Heartbeat:
             elif isinstance(message, Backlog):
                 self.workers.on_backlog(sender.module, message.congested)
             elif isinstance(message, GetNodes):
-                self.context.send(sender, Nodes(nodes=self._node_lines()))
+                self.context.send(sender, self._nodes())
             elif isinstance(message, NothingRuns) and sender.module in MANAGERS:
                 self.workers.on_nothing_runs()
             elif isinstance(message, NodeFenced) and sender.module == CCM:
@@ -290,7 +293,7 @@ class Heartbeat:
     def _on_client_request(self, client: Client, message: object) -> None:
         if isinstance(message, GetNodes):
             signing, accepted = self.context.keys.signing, tuple(key.number for key in self.context.keys.keys)
-            self.context.reply(client, Nodes(nodes=self._node_lines(), signing_key=signing, accepted_keys=accepted))
+            self.context.reply(client, replace(self._nodes(), signing_key=signing, accepted_keys=accepted))
         elif isinstance(message, GetStrangers):
             deleted = self.context.node in self.peers.deleted
             strangers = Strangers(unopened=self.reception.recent_auth_failures(), deleted=deleted)
@@ -306,7 +309,11 @@ class Heartbeat:
                 "asked", "warning", f"ignoring unexpected message {type(message).__name__} from {client.program}"
             )
 
+    def _nodes(self) -> Nodes:
+        return Nodes(nodes=self._node_lines(), media=self.context.transmitter.media())
+
     def _node_lines(self) -> list[NodeLine]:
+        new_since = self.context.now - max(self.context.times.deadtime_ms, LEAST_LINK_GRACE_MS)
         own = NodeLine(node=self.context.node, kind="normal", state=self.context.state, links={})
         others = [
             NodeLine(
@@ -315,6 +322,7 @@ class Heartbeat:
                 state=node.state,
                 links={link.name: link.up for link in node.links.values()},
                 long_silence=node.silence.longest_recent(self.context.now, self.context.times),
+                is_new=node.alive and node.alive_since > new_since,
             )
             for node in self.peers.nodes.values()
         ]

@@ -170,6 +170,7 @@ class Liveness:
             evidence += ", after it was declared dead"
         node.greeting = False
         if not node.alive:  # from here on deadtime counts, not initdead
+            node.alive_since = context.now
             node.silence.deadline = context.now + context.times.deadtime_ms
             context.wake_by(f"dead:{node.name}", node.silence.deadline)
         self._become(node, state, evidence)

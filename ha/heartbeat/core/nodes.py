@@ -49,6 +49,7 @@ class Node(Struct):
     state: NodeState = "init"
     announced: NodeState = "init"
     """The state that it reports for itself."""
+    alive_since: Instant = 0
     ours: bool = True
     """It runs this product and supports associations. False for Heartbeat 3.0.6."""
     packs: bool = False

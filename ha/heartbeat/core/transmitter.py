@@ -14,10 +14,11 @@ from collections.abc import Iterable, Sequence
 
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.model import AuthKeys, HaCf
-from ha.heartbeat.model.ha_cf import MAX_NODES
+from ha.heartbeat.model.ha_cf import MAX_NODES, PING
 from ha.heartbeat.model.medium import UNICAST, is_socket_name
 from ha.heartbeat.model.wire import Compression, Fields, Nonces, Value, WireError, compress, pack
 from ha.heartbeat.model.wire.sealed import SALT_BYTES
+from ha.heartbeat.msg import MediumLine
 from ha.ipc.cluster_size import size_factor
 from ha.machine import Instant, Outbox, Packet, Wire
 
@@ -67,6 +68,14 @@ class Transmitter:
             if medium.peer not in peers:
                 peers.append(medium.peer)
         self.unicast_media = [medium for medium in self.peers if medium.startswith(UNICAST)]
+
+    def media(self) -> tuple[MediumLine, ...]:
+        """Return the media with their current addresses, for the status."""
+        return tuple(
+            MediumLine(self.links[medium], medium.partition(" ")[0], tuple(filter(None, peers)))
+            for medium, peers in self.peers.items()
+            if not medium.startswith(PING)
+        )
 
     def configure(self, ha_cf: HaCf) -> None:
         """Apply the settings of ha.cf that can change at run time."""

@@ -53,6 +53,13 @@ class TieBreakerConfig(Struct, frozen=True):
     cert_key: str = ""
     """The file of its private key; empty if `cert` contains the key."""
 
+    @property
+    def public_name(self) -> str:
+        """Return the kind and the target, without secrets. Nodes that ask the same server have the same name."""
+        urls = sorted(map(public_url, self.target.split(","))) if self.kind == "etcd" else [public_url(self.target)]
+        target = self.target if self.kind in ("ping", "lease") else ",".join(urls)
+        return f"{self.kind} {target.rstrip('/')}" + (f" key={self.key}" if self.key else "")
+
 
 def public_url(url: str) -> str:
     """Return `url` without the parts that may be secret: user, password, query and fragment."""

@@ -22,6 +22,7 @@ from ha.lrm.core.watches import RUNNING
 from ha.lrm.model import codes
 from ha.lrm.model.execution import CHECK_JOB_PREFIX, AgentResult, CheckResult, RunCheck
 from ha.lrm.model.queue import ResourceQueue, Task, timeout_ms
+from ha.lrm.msg import FailingCheck
 from ha.machine import Execute, Instant, Outbox
 
 RETRY_PAUSE_MS = 500
@@ -134,7 +135,11 @@ class Checks:
         queue, check = held.queue, held.check
         count = min(queue.check_failures + 1, check.failures) if result.failure else 0
         if count != queue.check_failures:
-            queue.check_failures = count
+            failing = FailingCheck(
+                resource_id=queue.resource.id, check=str(check), failures=count, limit=check.failures,
+                reason=result.failure,
+            )  # fmt: skip
+            queue.check_failures, queue.failing_check = count, failing if 0 < count < check.failures else None
             self._resources.save(queue)
             text = f"failed ({count} of {check.failures}): {result.failure}" if count else "passes again"
             self._outbox.log("warning" if count else "info", f"{queue.resource.id}: {check} {text}")

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ha.lrm.model.queue import Recurring, ResourceQueue, Task, timeout_ms
-from ha.lrm.msg import Account, OperationLine, RecurringLine
+from ha.lrm.msg import Account, FailingCheck, OperationLine, RecurringLine
 from ha.machine import Instant
 
 
@@ -14,10 +14,13 @@ def account_of(serial: int, queues: Iterable[ResourceQueue], now: Instant) -> Ac
     """Return the recurring operations of these queues, and their one-shot operations that have no result yet."""
     recurring: list[RecurringLine] = []
     operations: list[OperationLine] = []
+    failing: list[FailingCheck] = []
     for queue in queues:
+        if queue.failing_check is not None and queue.check_failures and queue.recurring:
+            failing.append(queue.failing_check)
         recurring += (_recurring_line(queue, known, now) for known in queue.recurring.values())
         operations += (_operation_line(queue, task, now) for task in queue.tasks() if not task.request.interval_ms)
-    return Account(serial=serial, recurring=recurring, operations=operations)
+    return Account(serial=serial, recurring=recurring, operations=operations, failing_checks=failing)
 
 
 def _recurring_line(queue: ResourceQueue, known: Recurring, now: Instant) -> RecurringLine:

@@ -16,7 +16,7 @@ from msgspec import Struct, field
 from ha.lrm.model import codes
 from ha.lrm.model.peers import CONNECTD, STONITHD
 from ha.lrm.model.records import RecurringRecord, ResourceRecord
-from ha.lrm.msg import ARRIVES_FROM, OperationResult, Resource, RunOperation
+from ha.lrm.msg import ARRIVES_FROM, FailingCheck, OperationResult, Resource, RunOperation
 from ha.machine import Instant, Local
 
 DEFAULT_TIMEOUT_MS = 20_000
@@ -148,6 +148,8 @@ class ResourceQueue(Struct, eq=False):
     """
     check_failures: int = 0
     """How often the resource's check has failed in a row, since a monitor was last requested."""
+    failing_check: FailingCheck | None = None
+    """The last of those failures, while they do not count yet. It is void if `check_failures` is 0."""
 
     # Tasks -----------------------------------------------------------------------------------------------------------
 
@@ -340,6 +342,7 @@ class ResourceQueue(Struct, eq=False):
             runs_with=self.runs_with,
             runs_by=self.runs_by,
             check_failures=self.check_failures,
+            failing_check=self.failing_check,
         )
 
     @classmethod
@@ -347,7 +350,7 @@ class ResourceQueue(Struct, eq=False):
         queue = cls(record.resource, last=record.last, last_failure=record.last_failure, last_call_id=record.call_id)
         queue.recent.extend(record.recent)
         queue.runs_with, queue.runs_by = record.runs_with, record.runs_by
-        queue.check_failures = record.check_failures
+        queue.check_failures, queue.failing_check = record.check_failures, record.failing_check
         if record.runs_with is None:
             for result in record.recent:  # an older lrmd, upgraded in place, saved the parameters only there
                 queue._remember_parameters(result)

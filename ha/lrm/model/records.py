@@ -12,7 +12,7 @@ from typing import TypeVar
 import msgspec
 
 from ha.ccm.msg import ViewId
-from ha.lrm.msg import OperationResult, Resource, RunOperation
+from ha.lrm.msg import FailingCheck, OperationResult, Resource, RunOperation
 
 CALLS = "calls"
 """The name of the record that holds the highest call id at the last removal of a resource."""
@@ -57,6 +57,7 @@ class ResourceRecord(msgspec.Struct, frozen=True, kw_only=True):
     runs_with: dict[str, str] | None = None
     runs_by: Resource | None = None
     check_failures: int = 0
+    failing_check: FailingCheck | None = None
 
 
 def encode(value: Ticket | ResourceRecord | RunOperation | ViewId | int) -> bytes:

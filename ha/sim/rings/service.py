@@ -58,6 +58,11 @@ class Corosync(Watcher):
     def runs_on(self, name: str) -> bool:
         return name in self._totem.daemons and self._totem.daemons[name].is_running
 
+    def votes_on(self, name: str) -> api.Votes | None:
+        """Return the votes that `corosync-quorumtool` reports on this node, if its corosync is in a ring."""
+        ring = self._totem.daemons[name].ring if self.runs_on(name) else None
+        return None if ring is None else self._votequorum.count(ring)
+
     def is_quorate(self, name: str) -> bool:
         """Return what `corosync-quorumtool` reports on this node."""
         ring = self._daemon(name).ring

@@ -41,7 +41,8 @@ class Votequorum:
         device_votes = 0 if device is None else device.votes
         expected = sum(self._votes.values()) + device_votes
         total = sum(self._votes[node_id] for node_id in ring.node_ids) + device_votes * ring.has_device_vote
-        return api.Votes(expected, total, 1 if self._settings.two_node else expected // 2 + 1, ring.has_device_vote)
+        quorum, has_device = 1 if self._settings.two_node else expected // 2 + 1, device is not None
+        return api.Votes(expected, total, quorum, ring.has_device_vote, has_device, has_device)
 
     def review(self, intact: list[Ring]) -> None:
         """Give each intact ring its verdict when that is due, or a new one. A broken ring keeps its last verdict."""

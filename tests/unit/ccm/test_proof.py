@@ -128,7 +128,7 @@ def test_a_share_without_hard_links_is_unproven(tmp_path, monkeypatch):
 def running_prover(url, path):
     """Yield the prover and its log, once it has logged the first result."""
     config, log = TieBreakerConfig("http", url, 20_000), []
-    running = prover.Prover(register_of(config), config, path, lambda level, text: log.append(text))
+    running = prover.Prover(register_of(config), config, path, lambda level, text: log.append(text), lambda test: None)
     thread = threading.Thread(target=running.run)
     thread.start()
     try:

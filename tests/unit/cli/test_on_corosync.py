@@ -26,7 +26,7 @@ from ha.client.metrics import node_families
 from ha.client.metrics.exposition import render
 from ha.client.rehearsal.cases import Fault, Stage
 from ha.client.rehearsal.source import read_source
-from ha.client.status.corosync import Corosync, link_problems
+from ha.client.status.corosync import Corosync
 from ha.client.status.from_cib import status_of
 from ha.heartbeat.msg import NodeLine, Nodes
 from ha.pe.view import view_of
@@ -129,10 +129,6 @@ LINES = [
     NodeLine(node="n2", kind="normal", state="active", links={"0": True, "1": False}, node_id=20),
     NodeLine(node="n3", kind="normal", state="dead", links={"0": False, "1": False}, node_id=30),
 ]
-
-
-def test_a_link_is_reported_down_only_for_a_live_node():
-    assert [each.text for each in link_problems(LINES)] == ["corosync's link 1 does not reach n2"]
 
 
 def samples(reported, event):

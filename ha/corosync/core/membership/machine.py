@@ -13,6 +13,7 @@ from ha.ccm.msg import (
     GetMembership,
     GetRing,
     GetViewProof,
+    GetVoting,
     GoingOn,
     GoOnWithout,
     MembershipEvent,
@@ -20,6 +21,7 @@ from ha.ccm.msg import (
     RingStatus,
     Synchronized,
     ViewUsed,
+    Voting,
 )
 from ha.corosync.core.membership import operators, wire
 from ha.corosync.core.membership.absent_peer import AbsentPeer
@@ -90,6 +92,8 @@ class Membership:
         self._votes: dict[str, int] = {}
         """The latest known node list."""
         self._is_reading_votes = False
+        self._owes_voting = False
+        """The crmd waits for the next reading. corosync announces no change of a vote that leaves quorum as it is."""
         self._shutdown_requests = 0
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
@@ -141,9 +145,7 @@ class Membership:
             case Finished(operation, outcome) if operation == CANCEL:
                 self._wait_for_all.on_finished(outcome)
             case Finished(operation, outcome) if operation == VOTES:
-                self._is_reading_votes = False
-                if self._connection is not None and isinstance(outcome, api.Votes):
-                    self._connection.votes = outcome
+                self._on_votes_read(outcome)
             case _:
                 pass  # a timer only causes a review
 
@@ -176,6 +178,15 @@ class Membership:
             self.context.emit(Execute(VOTES, api.ReadVotes()))
 
     # corosync --------------------------------------------------------------------------------------------------------
+
+    def _on_votes_read(self, outcome: object) -> None:
+        self._is_reading_votes, connection = False, self._connection
+        answer = Voting(votes={})
+        if connection is not None and isinstance(outcome, api.Votes):
+            connection.votes, answer = outcome, operators.voting(connection.ring.settings, outcome)
+        if self._owes_voting:
+            self._owes_voting = False
+            self.context.send(CRMD, answer)
 
     def _on_session_event(self, news: SessionEvent) -> None:
         match news:
@@ -294,6 +305,10 @@ class Membership:
                 context.send(sender, operators.change_nodes(message, self._votes))
             case GetMembership():
                 context.send(sender, self._membership())
+            case GetVoting() if sender == CRMD and self._connection is not None:
+                self._owes_voting = self._connection.wants_votes = True
+            case GetVoting():
+                context.send(sender, Voting(votes={}))
             case GetViewProof():
                 self._prover.on_request(sender, message.since)
             case NothingRuns() if sender == HEARTBEAT:

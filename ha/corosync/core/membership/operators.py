@@ -7,7 +7,17 @@ from collections.abc import Iterable, Mapping, Set
 
 from msgspec.structs import replace
 
-from ha.ccm.msg import ChangeNodes, GoingOn, GoOnWithout, LayerSettings, NodesChanged, RingStatus, next_era
+from ha.ccm.msg import (
+    ChangeNodes,
+    DeviceVote,
+    GoingOn,
+    GoOnWithout,
+    LayerSettings,
+    NodesChanged,
+    RingStatus,
+    Voting,
+    next_era,
+)
 from ha.corosync.core.membership import quorum
 from ha.corosync.core.membership.agreement import Agreement
 from ha.corosync.core.membership.context import Context
@@ -53,6 +63,17 @@ def ring_status(ring: Ring, votes: Votes | None, withheld: str) -> RingStatus:
         quorum=votes.quorum,
         has_device_vote=votes.has_device_vote,
         withheld=withheld if ring.verdict else "",
+    )
+
+
+def voting(settings: Settings, votes: Votes) -> Voting:
+    device = DeviceVote(votes.is_device_registered, votes.is_device_alive, votes.has_device_vote)
+    configured = sum(settings.votes().values()) + (0 if settings.device is None else settings.device.votes)
+    return Voting(
+        votes=settings.votes(),
+        device=None if settings.device is None else device,
+        two_node=settings.two_node,
+        surplus_votes=max(votes.expected - configured, 0),
     )
 
 

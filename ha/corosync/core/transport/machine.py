@@ -210,4 +210,6 @@ class Transport:
     def _node_lines(self) -> list[msg.NodeLine]:
         state: msg.NodeState = "init" if self._session.process is None else "active"
         own = msg.NodeLine(node=self._node, kind="normal", state=state, links={}, node_id=self._node_id)
-        return sorted([own, *(peer.line() for peer in self._nodes)], key=lambda line: line.node)
+        deadtime_ms = 0 if self._session.settings is None else self._session.settings.deadtime_ms
+        new_since = self._outbox.now - max(deadtime_ms + LINKS_INTERVAL_MS, msg.LEAST_LINK_GRACE_MS)
+        return sorted([own, *(peer.line(new_since) for peer in self._nodes)], key=lambda line: line.node)

@@ -21,7 +21,7 @@ from ha.heartbeat.core.failure_reports import FailureReport, FailureReports
 from ha.heartbeat.core.modules import CCM, Modules
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeLine, NodeState, NodeStatus
 from ha.log_events import NodeDead
-from ha.machine import Local, Message, Outbox
+from ha.machine import Instant, Local, Message, Outbox
 
 
 class Peer(Struct):
@@ -37,6 +37,7 @@ class Peer(Struct):
     epoch: int = 0
     """Changes whenever this node resets the channel."""
     links: dict[str, bool] = {}
+    alive_since: Instant = 0
 
     @property
     def is_alive(self) -> bool:
@@ -45,8 +46,11 @@ class Peer(Struct):
     def status(self, evidence: str) -> NodeStatus:
         return NodeStatus(node=self.name, state=self.state, boot_id=self.boot_id, evidence=evidence)
 
-    def line(self) -> NodeLine:
-        return NodeLine(node=self.name, kind="normal", state=self.state, links=dict(self.links), node_id=self.node_id)
+    def line(self, new_since: Instant) -> NodeLine:
+        return NodeLine(
+            node=self.name, kind="normal", state=self.state, links=dict(self.links), node_id=self.node_id,
+            is_new=self.is_alive and self.alive_since > new_since,
+        )  # fmt: skip
 
 
 class Nodes:
@@ -70,6 +74,8 @@ class Nodes:
 
     def set_state(self, peer: Peer, state: NodeState, evidence: str, silent_ms: int | None = None) -> None:
         """Change a peer's state. `silent_ms` estimates how long a dead peer has been silent."""
+        if not peer.is_alive:
+            peer.alive_since = self._outbox.now
         old, peer.state = peer.state, state
         if old == state:
             return

@@ -13,6 +13,7 @@ from typing import TypeAlias
 from msgspec import Struct
 
 import ha
+from ha.ccm.msg import GetVoting, Voting
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.executor import Executor
 from ha.crm.msg import NodeReport
@@ -28,7 +29,7 @@ ANSWER_TIMEOUT_MS = 1_500
 DISKS = "disks"
 """The operation that reads the disks' faults. Its outcome is awaited like the answer of a worker."""
 
-Answer: TypeAlias = Workers | Nodes | Account | tuple[DiskFault, ...]
+Answer: TypeAlias = Workers | Nodes | Voting | Account | tuple[DiskFault, ...]
 Answers: TypeAlias = Mapping[str, Answer]
 """By worker."""
 
@@ -53,8 +54,9 @@ class NodeReports:
         return ("rmd", "lrmd", "connectd") if has_remote_nodes else ("rmd", "lrmd")
 
     def collect(
-        self, deliver: Callable[[NodeReport], None], *, with_links: bool = False, with_disks: bool = False
-    ) -> None:
+        self, deliver: Callable[[NodeReport], None], *, with_links: bool = False, with_disks: bool = False,
+        with_votes: bool = False,
+    ) -> None:  # fmt: skip
         """Ask the workers, and call `deliver` when all have answered or the time is up."""
         context, asked = self._context, self.sources()
         serial, awaited = context.next_serial(), {worker for worker in asked if context.is_linked(worker)}
@@ -64,6 +66,9 @@ class NodeReports:
         if with_links and context.is_linked("heartbeat"):
             awaited.add("heartbeat")
             context.send_to_worker("heartbeat", GetNodes())
+        if with_votes and context.is_linked("ccm"):
+            awaited.add("ccm")
+            context.send_to_worker("ccm", GetVoting())
         if with_disks:
             awaited.add(DISKS)
             if not self._is_reading_disks:
@@ -71,7 +76,7 @@ class NodeReports:
                 context.emit(Execute(DISKS, ReadDiskFaults()))
         context.arm_in(f"node-reports/{serial}", ANSWER_TIMEOUT_MS if awaited else 0)
 
-    def on_listing(self, worker: str, message: Workers | Nodes) -> None:
+    def on_listing(self, worker: str, message: Workers | Nodes | Voting) -> None:
         for serial in list(self._collections):  # these answers do not name their requests
             self._on_answer(serial, worker, message)
 
@@ -110,6 +115,7 @@ class NodeReports:
 def report_of(asked: Collection[str], answers: Answers) -> NodeReport:
     """Return the report that the answers of these workers make."""
     accounts = [answer for _, answer in sorted(answers.items()) if isinstance(answer, Account)]
+    nodes = next((answer for answer in answers.values() if isinstance(answer, Nodes)), None)
     return NodeReport(
         release=ha.__version__,
         workers=tuple(line for answer in answers.values() if isinstance(answer, Workers) for line in answer.workers),
@@ -117,6 +123,9 @@ def report_of(asked: Collection[str], answers: Answers) -> NodeReport:
         recurring=tuple(line for account in accounts for line in account.recurring),
         operations=tuple(line for account in accounts for line in account.operations),
         remote_nodes=tuple(node for account in accounts for node in account.remote_nodes),
-        peers=next((tuple(answer.nodes) for answer in answers.values() if isinstance(answer, Nodes)), None),
+        peers=None if nodes is None else tuple(nodes.nodes),
         disks=next((answer for answer in answers.values() if isinstance(answer, tuple)), ()),
+        media=() if nodes is None else nodes.media,
+        voting=next((answer for answer in answers.values() if isinstance(answer, Voting) and answer.votes), None),
+        failing_checks=tuple(line for account in accounts for line in account.failing_checks),
     )

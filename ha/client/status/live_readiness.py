@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The findings about readiness that come with the members' reports: links, votes, absent nodes and failing checks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from ha.cib.language.node_names import node_key
+from ha.client.problems import Problem, warning
+from ha.client.status.links import Reception, link_problems
+from ha.client.status.model import Finding
+from ha.client.status.newcomers import never_joined
+from ha.client.status.observations import Observations
+from ha.client.status.votes import vote_problems
+from ha.config.name_lists import listed
+from ha.crm.msg import NodeReport
+from ha.masking import mask
+from ha.pe.core.status.failcounts import base_name
+from ha.pe.model.cluster import Cluster
+
+
+def live_findings(cluster: Cluster, observed: Observations) -> Iterator[Finding]:
+    """Yield the warnings, and the members that have left out their part. One without any report is in `members`."""
+    reports = {node_key(name): each.report for name, each in observed.reports.items() if each.report is not None}
+    receptions = {name: Reception(each.peers, each.media) for name, each in reports.items() if each.peers is not None}
+    if observed.node is not None and observed.peers is not None:
+        receptions.setdefault(node_key(observed.node), Reception(tuple(observed.peers.nodes), observed.peers.media))
+    votings = {name: each.voting for name, each in reports.items() if each.voting is not None}
+    is_corosync = observed.corosync is not None
+    yield from link_problems(receptions, is_corosync=is_corosync)
+    yield from vote_problems(votings, is_corosync=is_corosync)
+    if cluster.dc is not None and not observed.is_cib_partial:
+        voters = {name for each in votings.values() for name in each.votes}
+        yield from never_joined(receptions, {node_key(node.name) for node in cluster.nodes}, voters)
+    yield from _failing_checks(reports)
+    if votings:
+        lacking = [name for name in sorted(reports) if name not in votings or name not in receptions]
+        earlier = [name for name in lacking if reports[name].release.startswith("0.3.")]
+        if earlier:
+            yield f"the votes and the checks on {listed(earlier)} cannot be checked before the upgrade to release 0.4.0"
+        if silent := [name for name in lacking if name not in earlier]:
+            yield f"the links and votes of {listed(silent)} were not checked, because heartbeat or ccm has not answered"
+
+
+def _failing_checks(reports: Mapping[str, NodeReport]) -> Iterator[Problem]:
+    """Yield a warning from a check's first failure on. It ends when the check passes, or when the failure counts."""
+    for node, report in sorted(reports.items()):
+        for each in report.failing_checks:
+            name = base_name(each.resource_id)
+            count = f"has failed {each.failures} of the {each.limit} times in a row that make {name} fail"
+            text = mask(f"the {each.check} on {node} {count}: {each.reason}")
+            yield warning("check-failing", [name, node], text, f"look at {name} on {node}, and there: ha log show")
