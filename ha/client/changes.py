@@ -36,6 +36,7 @@ from ha.client.editing import fence_guard
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan import deletion, edits, handover
+from ha.client.plan.changed_checks import changed_checks
 from ha.client.plan.differences import differences
 from ha.client.plan.due_work import with_due_steps
 from ha.client.plan.model import Plan, PlanError, Preparation
@@ -125,6 +126,8 @@ def _planned(root: Root | None, before: Element, after: Element, now_s: int, *, 
         plan = planner.plan(after, stops_deleted=stops_deleted, hands_over=is_running)
         if not is_idle and (plan.steps if is_running else plan.interruptions):  # in a file, only stops matter
             plan = with_due_steps(plan, planner.due)
+        if is_running:
+            plan = msgspec.structs.replace(plan, checks=changed_checks(before, after, plan.steps, now_s))
         if root is None or not is_running or plan.forecast is None or not plan.forecast.is_firm:
             return plan
         is_firm = sees_whole_cib(root, before) and (is_idle or not planner.due)

@@ -18,6 +18,8 @@ from ha.heartbeat.msg import MediumLine, NodeLine
 from ha.ipc.disks import DiskFault
 from ha.lrm.msg import (
     CancelOperation,
+    CheckOutcome,
+    CheckTrial,
     FailingCheck,
     ForgetResource,
     OperationLine,
@@ -31,6 +33,8 @@ from ha.rmd.msg import WorkerLine
 
 MAX_VOTES = 1_000
 """The most votes that a node can have, as for node_weight in ha.cf."""
+MAX_CHECK_TRIAL_MS = 30_000
+"""The longest time that a node spends on the checks of one TryChecks."""
 MAX_BATCH = 64
 """The most messages that a crmd puts into one Batch. It bounds the receiver's step."""
 
@@ -252,6 +256,26 @@ class TrialResults(Message, frozen=True, kw_only=True):
     failure: str = ""
 
 
+class TryChecks(Message, frozen=True, kw_only=True):
+    """A program asks to try checks once on `node`, before it writes them. Answered by ChecksTried.
+
+    Releases before 0.4.0 do not know this request, and must not be sent it.
+    """
+
+    request_id: str
+    node: str
+    trials: tuple[CheckTrial, ...]
+    within_ms: Annotated[int, msgspec.Meta(ge=1, le=MAX_CHECK_TRIAL_MS)]
+
+
+class ChecksTried(Message, frozen=True, kw_only=True):
+    """The outcome of each trial, in the order of the request, or why the node could not try them."""
+
+    request_id: str
+    outcomes: tuple[CheckOutcome, ...] = ()
+    failure: str = ""
+
+
 # Between crmds -------------------------------------------------------------------------------------------------------
 #
 # `view` and `term` identify the election that a DC has won: the view, and the number of the election within it.
@@ -466,9 +490,9 @@ class Relay(Message, frozen=True, kw_only=True):
     """A crmd forwards a program's request to the crmd that can answer it. Answered by Relayed with the same serial."""
 
     serial: int
-    request: GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline | FollowTrial
+    request: GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline | FollowTrial | TryChecks
 
 
 class Relayed(Message, frozen=True, kw_only=True):
     serial: int
-    answer: State | Done | Timeline | TrialResults
+    answer: State | Done | Timeline | TrialResults | ChecksTried

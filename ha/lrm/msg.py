@@ -305,6 +305,35 @@ class RunAlert(Message, frozen=True, kw_only=True):
     """
 
 
+class CheckTrial(msgspec.Struct, frozen=True):
+    """A check that is about to be configured."""
+
+    resource_id: str
+    values: dict[str, str]
+    """By the keys of `check` in YAML."""
+    is_examination: bool = False
+    """The resource does not run on this node, so only find out whether the check could run."""
+
+
+class CheckOutcome(msgspec.Struct, frozen=True):
+    verdict: Literal["passed", "failed", "cannot run", "unknown"]
+    reason: str = ""
+
+
+class RunCheckTrials(Message, frozen=True, kw_only=True):
+    """The crmd asks lrmd to try checks once. Answered by CheckTrialsEnded, after `within_ms` at the latest."""
+
+    serial: int
+    trials: tuple[CheckTrial, ...]
+    within_ms: int
+
+
+class CheckTrialsEnded(Message, frozen=True, kw_only=True):
+    serial: int
+    outcomes: tuple[CheckOutcome, ...]
+    """One for each trial, in the same order."""
+
+
 class GetMetadata(Message, frozen=True, kw_only=True):
     """Asks lrmd for an agent's metadata. Sent by the crmd or a client, and answered by Metadata."""
 

@@ -15,6 +15,7 @@ from urllib.parse import SplitResult, urlsplit
 from msgspec import Struct
 
 from ha.cib.language.values import exact_milliseconds
+from ha.masking import mask
 
 KINDS = ("http", "tcp", "command")
 ATTRIBUTES = {key: f"check-{key}" for key in (*KINDS, "timeout", "failures")}
@@ -51,11 +52,11 @@ class Check(Struct, frozen=True):
     failures: int = DEFAULT_FAILURES
 
     def __str__(self) -> str:
-        """Return the check's name in messages. It lacks the account and query of a URL, which may hold credentials."""
+        """Return the check's name in messages. It lacks the account and query of a URL, and a token in its path."""
         if self.kind != "http":
             return f"check {self.target}"
         url = urlsplit(self.target)
-        return f"check {url.scheme}://{url.netloc.rpartition('@')[2]}{url.path}"
+        return mask(f"check {url.scheme}://{url.netloc.rpartition('@')[2]}{url.path}")
 
 
 def read_check(meta: Mapping[str, str]) -> Check | None:
@@ -76,10 +77,16 @@ def check_from(values: Mapping[str, str]) -> Check:
         raise CheckError(kinds[1], f"a check has either {kinds[0]} or {kinds[1]}")
     for key, value in values.items():
         if not _is_valid(key, value):
-            shown = "" if "@" in value or "?" in value else f" {value[:100]!r}"  # it may have credentials
+            shown = "" if _may_have_secret(value) else f" {value[:100]!r}"
             raise CheckError(key, f"invalid {ATTRIBUTES[key]}{shown}: expected {_EXPECTED[key]}")
     timeout_ms = exact_milliseconds(values.get("timeout", "")) or DEFAULT_TIMEOUT_MS
     return Check(kinds[0], values[kinds[0]], timeout_ms, int(values.get("failures", DEFAULT_FAILURES)))
+
+
+def _may_have_secret(value: str) -> bool:
+    """Return True if an invalid value may be a mistyped URL with credentials."""
+    as_url = f"http://host/{''.join(value.split())}"
+    return "@" in value or "?" in value or mask(value) != value or mask(as_url) != as_url
 
 
 def _is_valid(key: str, value: str) -> bool:

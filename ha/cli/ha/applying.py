@@ -4,12 +4,11 @@
 from __future__ import annotations
 
 import contextlib
-import sys
 from collections.abc import Callable, Iterator
 
 import click
 
-from ha.cli.ha.changing import warn_of_idle_timeout
+from ha.cli.ha.changing import FAILED_CHECK, ask_to_go_ahead, can_ask, warn_of_checks, warn_of_idle_timeout
 from ha.cli.ha.conventions import Mode
 from ha.cli.render import terminal
 from ha.cli.render.change_fields import record_outcome, record_plan, record_written
@@ -52,12 +51,13 @@ def write(
             if shown is not None:
                 terminal.line("The configuration has changed in the meantime, so the plan is made again.")
             show_plan(shown := plan)
+            has_failed_check = warn_of_checks(root, plan)
             if mode.dry_run:
                 return None
             if not plan.awaits_stop:
                 warn_of_idle_timeout(mode)
             terminal.line()
-            was_asked = not approved and _confirm(plan)
+            was_asked = not approved and _confirm(plan, has_failed_check)
         with progress_and_signals(plan):
             applied = configuration.apply(root, plan, timeout_s=mode.timeout_s)
         record_written()
@@ -95,10 +95,11 @@ def wait(root: Root, plan: Plan, mode: Mode) -> None:
         raise ClientError(Exit.ERROR, f"the configuration is changed, but:{causes}").quoting(remedies)
 
 
-def _confirm(plan: Plan) -> bool:
+def _confirm(plan: Plan, has_failed_check: bool) -> bool:
     """Ask for confirmation if the plan deletes or unsets anything, or itself causes a stop, demotion or fencing.
 
     Returns True if the user was asked. Raises ClientError if the user declines, or if there is no terminal to ask on.
+    A failed check alone needs confirmation only on a terminal.
     """
     caused = [step for step in plan.interruptions if not step.is_due]
     harm = {
@@ -109,15 +110,8 @@ def _confirm(plan: Plan) -> bool:
         "fences": [step.node for step in caused if step.operation == "fence"],
     }
     text = "; it ".join(f"{verb} {listed(names)}" for verb, names in harm.items() if names)
+    if has_failed_check and can_ask():
+        text = "; it ".join(filter(None, (text, FAILED_CHECK)))
     if text:
         ask_to_go_ahead(text)
     return bool(text)
-
-
-def ask_to_go_ahead(text: str) -> None:
-    """Raise ClientError unless the user agrees on a terminal. `text` continues "This", as in "stops web"."""
-    if not sys.stdin.isatty():
-        raise ClientError(Exit.UNSAFE, f"nothing was changed, because this {text}. ", "To go ahead, add --yes")
-    terminal.line(terminal.Styled(f"This {text}.", "warning"), err=True)
-    if not click.confirm("Go ahead?", err=True):
-        raise ClientError(Exit.ERROR, "nothing was changed")

@@ -15,8 +15,7 @@ from ha.admin.kit.lock import cluster_lock
 from ha.admin.kit.progress import unfinished
 from ha.admin.kit.server import require_root
 from ha.admin.kit.shell import Shell, playground_folder
-from ha.cli.ha.applying import ask_to_go_ahead
-from ha.cli.ha.changing import carry_out, show_plan
+from ha.cli.ha.changing import ask_to_go_ahead, carry_out, show_plan
 from ha.cli.ha.command_line import UsageError
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, Mode, examples, root_option, warn_if_given
 from ha.cli.render import json_answer, terminal

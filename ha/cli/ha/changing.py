@@ -4,16 +4,21 @@
 from __future__ import annotations
 
 import contextlib
+import os
+import sys
 import time
 from collections.abc import Callable, Iterator
 
+import click
+
 from ha.cli.ha.conventions import Mode, warn_if_given
+from ha.cli.render import json_answer, terminal
 from ha.cli.render import plan as plan_text
-from ha.cli.render import terminal
 from ha.cli.render.change_fields import record_plan, record_result, record_written
 from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Styled
 from ha.client import changes
+from ha.client.check_trial import CheckReport, try_checks
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.model import Plan
@@ -24,17 +29,24 @@ from ha.ipc.client import NotConnected
 from ha.root import Root
 
 WAITING = "waiting for the cluster"
+FAILED_CHECK = "sets a check that does not pass"
 
 
-def carry_out(root: Root, proposal: Proposal, mode: Mode, done: str, *, unchanged: str = "") -> None:
+def carry_out(
+    root: Root, proposal: Proposal, mode: Mode, done: str, *, unchanged: str = "", approved: bool = False
+) -> None:
     """Commit a proposal and report the outcome; in a dry run, only print its plan.
 
-    The message `done` is printed after the write, or `unchanged` if there was nothing to write.
+    The message `done` is printed after the write, or `unchanged` if there was nothing to write. Unless the change is
+    `approved`, a user on a terminal is asked about a check that fails.
     """
     terminal.warn(*proposal.warnings)
+    has_failed_check = warn_of_checks(root, proposal.plan)
     if mode.dry_run:
         show_plan(proposal)
         return
+    if has_failed_check and not approved and can_ask():
+        ask_to_go_ahead(FAILED_CHECK)
     if not proposal.plan.awaits_stop:
         warn_of_idle_timeout(mode)
     record_plan(proposal.plan, proposal.transient)
@@ -51,6 +63,42 @@ def carry_out(root: Root, proposal: Proposal, mode: Mode, done: str, *, unchange
     if result.plan is not None:
         record_plan(result.plan, proposal.transient)
     show_result(result, has_waited=mode.wait)
+
+
+def tried_checks(root: Root, plan: Plan) -> CheckReport:
+    """Try the checks that the plan adds or changes, and show that on a terminal."""
+    if not plan.checks:
+        return CheckReport()
+    with terminal.progress("trying checks"):
+        return try_checks(root, plan)
+
+
+def warn_of_checks(root: Root, plan: Plan) -> bool:
+    """Try the plan's checks, and warn of those that did not pass. Return True if one fails or cannot run."""
+    report = tried_checks(root, plan)
+    terminal.warn(*report.warnings)
+    if report.failures:
+        json_answer.add_fields(failed_checks=report.failures)
+    return bool(report.failures)
+
+
+def can_ask() -> bool:
+    """Return True if a person can see a question and answer it. A calling program must not be held up."""
+    if json_answer.is_wanted() or not (sys.stdin.isatty() and sys.stderr.isatty()):
+        return False
+    try:
+        return os.tcgetpgrp(sys.stdin.fileno()) == os.getpgrp()  # a read would stop a job in the background
+    except OSError:  # not the controlling terminal, so job control does not apply
+        return True
+
+
+def ask_to_go_ahead(text: str) -> None:
+    """Raise ClientError unless the user agrees on a terminal. `text` continues "This", as in "stops web"."""
+    if not sys.stdin.isatty():
+        raise ClientError(Exit.UNSAFE, f"nothing was changed, because this {text}. ", "To go ahead, add --yes")
+    terminal.line(Styled(f"This {text}.", "warning"), err=True)
+    if not click.confirm("Go ahead?", err=True):
+        raise ClientError(Exit.ERROR, "nothing was changed")
 
 
 def warn_of_idle_timeout(mode: Mode) -> None:

@@ -10,6 +10,7 @@ import click
 
 from ha.cib.language.node_names import node_key
 from ha.cli.ha import applying
+from ha.cli.ha.changing import tried_checks, warn_of_checks
 from ha.cli.ha.command_line import UsageError
 from ha.cli.ha.conventions import Mode, examples, reading_verb, root_option, warn_if_given
 from ha.cli.render import json_answer, terminal
@@ -79,9 +80,12 @@ def plan(
             )
     if save is not None:
         made.save(save)
+    checks = tried_checks(root, made)
+    warnings += checks.warnings
     terminal.warn(*warnings)
     if as_json:
         shown = {name: getattr(made, name) for name in ("revision", "differences", "steps", "rests")}
+        shown |= {"failed_checks": checks.failures} if checks.failures else {}
         terminal.print_json({"changed": not made.is_empty, **shown, "warnings": warnings})
         return
     show_plan(made, everything=everything)
@@ -172,6 +176,7 @@ def _store_secrets(root: Root, form: Form, dry_run: bool) -> None:
 def _apply_exactly(root: Root, made: Plan, mode: Mode) -> None:
     """Apply a saved plan that was made from a command, rather than from a YAML file."""
     record_plan(made)
+    warn_of_checks(root, made)
     if mode.dry_run:
         show_plan(made)
     elif made.is_empty:

@@ -26,6 +26,7 @@ _name = click.argument("name")
 _names = click.argument("names", metavar="NAME...", nargs=-1, required=True)
 _words = click.argument("words", metavar="[KEY=VALUE]...", nargs=-1)
 _node = click.argument("node", required=False)
+_despite_check = click.option("--yes", "-y", is_flag=True, help="Do not ask if a new check does not pass.")
 _meta = click.option("--meta", metavar="KEY=VALUE", multiple=True, help="Set a meta attribute. May be repeated.")
 _op = click.option(
     "--op", "operations", metavar=_OP_FORM, multiple=True,
@@ -55,10 +56,12 @@ def resource() -> None:
 @_op
 @click.option("--stopped", is_flag=True, help="Do not start it. Until it is started, its failures fence no node.")
 @_meta
+@_despite_check
 @changing_verb
 def create(
     name: str, agent: str, words: tuple[str, ...], group: str | None, clone: bool, promotable: bool,
-    monitor: str | None, operations: tuple[str, ...], stopped: bool, meta: tuple[str, ...], mode: Mode, root: Root,
+    monitor: str | None, operations: tuple[str, ...], stopped: bool, meta: tuple[str, ...], yes: bool, mode: Mode,
+    root: Root,
 ) -> None:  # fmt: skip
     """Create a resource and start it.
 
@@ -70,7 +73,8 @@ def create(
         meta=key_values(meta), operations=key_values(operations, _OP_FORM), stopped=stopped,
     )  # fmt: skip
     done = f"created {name}" + (f" in group {group}" if group else "")
-    carry_out(root, proposal, mode, done + (f", stopped. To test it, run: ha resource try {name}" if stopped else ""))
+    done += f", stopped. To test it, run: ha resource try {name}" if stopped else ""
+    carry_out(root, proposal, mode, done, approved=yes)
 
 
 @resource.command(name="list", epilog=examples("ha resource list", "ha resource list --node n1 --output-as json"))
@@ -143,14 +147,16 @@ def _failures(found: list[resources.FailedOperation]) -> None:
 @click.option("--unset", metavar="KEY", multiple=True, help="Remove a parameter.")
 @click.option("--unset-meta", metavar="KEY", multiple=True, help="Remove a meta attribute.")
 @click.option("--unset-op", metavar="ACTION[.KEY]", multiple=True, help="Remove an operation, or one of its keys.")
+@_despite_check
 @changing_verb
 def set_values(
     name: str, words: tuple[str, ...], meta: tuple[str, ...], unset: tuple[str, ...], unset_meta: tuple[str, ...],
-    monitor: str | None, operations: tuple[str, ...], unset_op: tuple[str, ...], mode: Mode, root: Root,
+    monitor: str | None, operations: tuple[str, ...], unset_op: tuple[str, ...], yes: bool, mode: Mode, root: Root,
 ) -> None:  # fmt: skip
     """Change parameters, meta attributes or operations.
 
-    A changed parameter usually restarts the resource; --dry-run shows whether it does.
+    A changed parameter usually restarts the resource; --dry-run shows whether it does. A new or changed check is tried
+    first, also in a dry run.
     """
     parameters = changed_values(words, unset, "--unset")
     attributes = changed_values(meta, unset_meta, "--unset-meta")
@@ -159,7 +165,8 @@ def set_values(
     if not changed:
         raise click.UsageError("give KEY=VALUE, --meta, --monitor, --op, --unset, --unset-meta or --unset-op")
     proposal = resources.set_values(root, name, parameters, attributes, operations=settings, monitor=monitor)
-    carry_out(root, proposal, mode, f"changed {', '.join(changed)} of {name}", unchanged="nothing to change")
+    done = f"changed {', '.join(changed)} of {name}"
+    carry_out(root, proposal, mode, done, unchanged="nothing to change", approved=yes)
 
 
 resource.add_command(try_resource)

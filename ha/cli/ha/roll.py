@@ -3,8 +3,6 @@
 
 from __future__ import annotations
 
-import os
-import sys
 from collections.abc import Callable
 
 import click
@@ -18,7 +16,7 @@ from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.job import Job
 from ha.admin.roll.run import Roll, RollPlan
 from ha.admin.roll.steps import Event, Steps
-from ha.cli.ha.applying import ask_to_go_ahead
+from ha.cli.ha.changing import ask_to_go_ahead, can_ask
 from ha.cli.ha.command_line import UsageError
 from ha.cli.ha.conventions import Duration, examples, root_option
 from ha.cli.render import json_answer, terminal
@@ -79,22 +77,12 @@ def roll(
             return
         with terminal.progress("checking all nodes"):
             plan = whole.plan(job)
-        asks = bool(plan.order) and not (dry_run or yes) and _can_ask()
+        asks = bool(plan.order) and not (dry_run or yes) and can_ask()
         _show_plan(plan, hosts.own, with_steps=dry_run or asks)
         if asks:
             ask_to_go_ahead(f"{'reboots' if reboot else 'rolls'} {', '.join(plan.order)}")
         if not dry_run:
             _run(whole, plan, lambda report: Steps(job, cluster, hosts, report), accept_problems)
-
-
-def _can_ask() -> bool:
-    """Return True if a person can see a question and answer it. A program that calls the roll must not be held up."""
-    if json_answer.is_wanted() or not (sys.stdin.isatty() and sys.stderr.isatty()):
-        return False
-    try:
-        return os.tcgetpgrp(sys.stdin.fileno()) == os.getpgrp()  # a read would stop a job in the background
-    except OSError:  # not the controlling terminal, so job control does not apply
-        return True
 
 
 def _abandon(whole: Roll, dry_run: bool) -> None:

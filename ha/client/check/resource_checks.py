@@ -15,6 +15,8 @@ from ha.pe.view import primitives
 from ha.root import Root
 from ha.runner.check_commands import CommandError, find_command
 
+COMMAND_REMEDY = "install a working copy on every node that may run the resource, with owner root and mode 755"
+
 
 class ResourceChecks:
     """The checks in one view of a cluster."""
@@ -50,9 +52,8 @@ class ResourceChecks:
                 is_hidden = isinstance(failure.__cause__, PermissionError)  # only from this user
                 node = self._cluster.node(root.node_name())
                 if not is_hidden and node is not None and node.name in self.possible_nodes[name]:
-                    remedy = "install it on every node that may run the resource, with owner root and mode 755"
                     text = f"the check of {name} fails on this node: {failure}"
-                    yield error("check", [name, node.name], text, remedy)
+                    yield error("check", [name, node.name], text, COMMAND_REMEDY)
 
     def remote_warnings(self) -> Iterator[Problem]:
         """Yield a warning for each resource with a check that may run on a remote or guest node."""

@@ -10,6 +10,7 @@ from typing import Literal
 
 import msgspec
 
+from ha.cib.language.checks import Check
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.saved_text import ConfigError, decoded
@@ -124,6 +125,17 @@ class Forecast(msgspec.Struct, frozen=True, kw_only=True):
     """False for a verb, which promises its goal and no particular node: another event may move its resources."""
 
 
+class ChangedCheck(msgspec.Struct, frozen=True):
+    """A check that a plan adds or changes, and the cluster nodes on which to try it; see `ha.client.check_trial`."""
+
+    resource: str
+    check: Check
+    running_on: tuple[str, ...]
+    """The nodes on which the resource runs, and on which the plan leaves it running."""
+    possible_on: tuple[str, ...]
+    """The other nodes that may run the resource. Empty unless the check is a command."""
+
+
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
     """A change of the configuration, and the actions that it causes."""
 
@@ -153,6 +165,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     """None if the plan changes nothing, or was saved by an earlier release."""
     insists: bool = False
     """The patch is written to any configuration that it fits; see `changes.write_replanned`."""
+    checks: tuple[ChangedCheck, ...] = ()
+    """Empty unless the plan is for a running cluster."""
 
     @property
     def awaits_stop(self) -> bool:

@@ -13,6 +13,7 @@
     forwarding       passes the operations of fence devices to stonithd, and those of connections to connectd
     completion       reports and saves results
     checks           holds back the success of a start or monitor until the resource's check has decided
+    check_trials     tries checks that are about to be configured
     excuses          drops the timeouts of monitors while the peer of a two-node cluster is not fenced
     recurring        schedules recurring operations
     watches          runs a monitor at once when the resource's process exits

@@ -10,6 +10,7 @@ from ha.cib.model.stop_chain import StopOrder
 from ha.lrm.core.activities import activities
 from ha.lrm.core.adoption import Adoption
 from ha.lrm.core.alerts import ALERT_TIMER, Alerts
+from ha.lrm.core.check_trials import CheckTrials
 from ha.lrm.core.cleanup import Cleanup
 from ha.lrm.core.completion import Completion
 from ha.lrm.core.emergency_stop import STOP_ORDER_TIMER, EmergencyStop
@@ -53,6 +54,7 @@ from ha.lrm.msg import (
     ListAgents,
     Metadata,
     RunAlert,
+    RunCheckTrials,
     RunOperation,
     WithdrawBeginnings,
 )
@@ -105,6 +107,7 @@ class ResourceManager:
         )
         self._emergency_stop = EmergencyStop(outbox, resources, slots, jobs, self._requests)
         self._alerts = Alerts(outbox)
+        self._check_trials = CheckTrials(outbox, jobs)
         self._adoption: Adoption | None = None
         """Set from the start of lrmd until the previous lrmd's jobs have been adopted."""
         self._held: deque[Received] = deque()
@@ -139,6 +142,8 @@ class ResourceManager:
                 self._forwarding.on_connected(peer)
             case Lost(peer) if peer == CONNECTD:
                 self._forwarding.on_connectd_lost()
+            case Lost(peer) if peer == CRMD:
+                self._check_trials.on_crmd_lost()
             case Connected() | Lost() | Stopping():
                 pass  # a peer that reconnects repeats its requests, and runners outlive lrmd
         while self._completion.cancel_unwanted_check():
@@ -160,6 +165,8 @@ class ResourceManager:
             self._completion.on_overdue(name)
         elif kind == "check":
             self._completion.on_check_timer(name)
+        elif kind == "check-trial":
+            self._check_trials.on_deadline(name)
         elif kind == "answer":
             self._completion.answer_without_worker(name)
         elif kind == "delay":
@@ -234,6 +241,8 @@ class ResourceManager:
                 self._outbox.send(CRMD, self.account(message.serial, self._outbox.now))
             case RunAlert() if sender == CRMD:
                 self._alerts.run(message)
+            case RunCheckTrials() if sender == CRMD:
+                self._check_trials.begin(message)
             case _:
                 self._outbox.log("warning", f"ignoring unexpected message {type(message).__name__} from {sender}")
 
@@ -259,6 +268,8 @@ class ResourceManager:
             case "check", CheckResult():
                 self._completion.on_check_result(name, outcome)
                 self._emergency_stop.proceed()
+            case "check-trial", CheckResult():
+                self._check_trials.on_result(name, outcome)
             case "alert", AgentResult():
                 self._alerts.on_job_ended(name, outcome)
             case "find", ProcessFound() | ProcessUnknown():

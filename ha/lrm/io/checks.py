@@ -7,6 +7,7 @@ import os
 import signal
 import sys
 from collections.abc import Callable, Mapping
+from pathlib import Path
 
 import ha.runner
 from ha.cib.language.checks import Check
@@ -14,7 +15,7 @@ from ha.lrm.model.classes import MAX_EXIT_REASON_LENGTH, clean
 from ha.lrm.model.execution import CheckResult, RunCheck
 from ha.masking import mask
 from ha.root import Root
-from ha.runner.check_commands import CommandError, find_command
+from ha.runner.check_commands import CommandError, find_command, script_obstacle
 from ha.runner.model import End, Job
 from ha.runner.output import secrets_of
 from ha.runner.runners import Runners
@@ -39,7 +40,10 @@ class CheckAdapter:
 
         try:
             job = self._job(request)
-            self._runners.start(job, on_end)
+            if request.is_examination:
+                then(CheckResult())
+            else:
+                self._runners.start(job, on_end)
         except CommandError as error:
             then(CheckResult(failure=str(error), is_permanent=True))
         except (OSError, SpoolError) as error:
@@ -53,8 +57,9 @@ class CheckAdapter:
                 stdin=check.target.encode(), timeout_ms=check.timeout_ms + STARTUP_MS, title=title, reuse_runner=True,
             )  # fmt: skip
         environment = {name: value for name, value in self._environment.items() if not name.lower().endswith("_proxy")}
+        command = find_command(self._root, check.target, environment.get("PATH", ""))
         return Job(
-            id=request.job, argv=(str(find_command(self._root, check.target)),), timeout_ms=check.timeout_ms,
+            id=request.job, argv=(str(command),), timeout_ms=check.timeout_ms,
             environment={**environment, "OCF_RESOURCE_INSTANCE": request.resource_id}, title=title, reuse_runner=True,
         )  # fmt: skip
 
@@ -75,6 +80,8 @@ def _failure(check: Check, job: Job, end: End) -> str:
         case "signalled", _:
             return f"killed by signal {end.code}"
         case "not started", _:
+            if obstacle := script_obstacle(Path(job.argv[0]), has_failed=True):
+                return f"{job.argv[0]} {obstacle}"
             return f"cannot execute {job.argv[0]}: {os.strerror(end.code)}"
         case _:
             return "its runner died"

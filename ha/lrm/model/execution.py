@@ -90,6 +90,8 @@ class RunCheck(msgspec.Struct, frozen=True, kw_only=True):
     """Begins with CHECK_JOB_PREFIX."""
     resource_id: str
     check: Check
+    is_examination: bool = False
+    """Run nothing, and only find out whether the check could run."""
 
 
 class CheckResult(msgspec.Struct, frozen=True, kw_only=True):

@@ -39,6 +39,8 @@ class Change(Struct, frozen=True, kw_only=True):
     placements: tuple[Moved, ...] = ()
     failures: tuple[str, ...] = ()
     stopped: tuple[str, ...] = ()
+    failed_checks: tuple[str, ...] = ()
+    """Those of `warnings` that report a new or changed check that fails or cannot run."""
 
 
 class Operation(Struct, frozen=True, tag=True):

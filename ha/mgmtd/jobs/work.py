@@ -20,6 +20,7 @@ from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
 from ha.client import changes
+from ha.client.check_trial import try_checks
 from ha.client.configuration import parse_form
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -187,11 +188,14 @@ class Work:
         return form
 
     def _shown(self, intent: Intent) -> Change:
+        """Return the plan for the caller, and try its checks. A route needs the same role to plan as to write."""
         plan = intent.proposal.plan
+        checks = try_checks(self._root, plan)
         return Change(
             changed=not intent.proposal.is_empty, revision=plan.revision, steps=plan.steps, rests=plan.rests,
             differences=tuple(map(self._masked_difference, plan.differences)),
-            warnings=self._all_masked(intent.proposal.warnings), notes=self._about_failures(intent.notes),
+            warnings=self._all_masked((*intent.proposal.warnings, *checks.warnings)),
+            failed_checks=self._all_masked(checks.failures), notes=self._about_failures(intent.notes),
         )  # fmt: skip
 
     def _masked_difference(self, difference: Difference) -> Difference:

@@ -57,7 +57,7 @@ def test_an_export_applies_without_a_change(settings, keys):
     ("{command: [a, b]}", "expected one value"), (f"{{command: a}}, {AS_META}", "either 'check' or"),
     *((f"{{http: '{url}'}}", "invalid check-http") for url in (
         "", "a/b", "file:///a", "http://", "http://a:x", "http://a:65536", "http://a/b c", "http://[::1", "http://a..b",
-        "htp://me:hunter2@a",
+        "htp://me:hunter2@a", "htp://a/health/Kx7hunter2Qm2Vb9", "a/health/Kx7hunter2Qm2Vb9",
     )),
     *((f"{{tcp: '{place}'}}", "invalid check-tcp") for place in ("a", "80", ":80", "a:0", "::1:80", "a:1/", "b@a:1")),
     *((f"{{command: '{name}'}}", "invalid check-command") for name in ("/bin/true", "../a", "..", "a b", "a;b", "-a")),

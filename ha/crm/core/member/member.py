@@ -10,6 +10,7 @@ from ha.cib.model.patience import patience_ms
 from ha.cib.msg import Follow
 from ha.crm.core.member.agent_metadata import MetadataCache
 from ha.crm.core.member.alerts import Alerts
+from ha.crm.core.member.check_trials import CheckTrials
 from ha.crm.core.member.cold_start import ColdStart
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.confirmations import Confirmations
@@ -86,6 +87,7 @@ class Member:
         self.shutdown = Shutdown(context, role, self.executor, self.lease)
         self.router = RequestRouter(context, membership, role)
         self.node_reports = NodeReports(context, self.executor)
+        self.check_trials = CheckTrials(context, self.router)
         self.node_list = NodeListChanges(context, self.router)
         self._feature_sets = feature_sets = FeatureSets(context)
         ranking = Ranking(context.node, membership, feature_sets, self.shutdown)

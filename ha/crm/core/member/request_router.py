@@ -16,6 +16,7 @@ from ha.crm.core.member.role import Role
 from ha.crm.msg import (
     Absence,
     AddNode,
+    ChecksTried,
     Cleanup,
     Done,
     FailResource,
@@ -28,12 +29,13 @@ from ha.crm.msg import (
     State,
     Timeline,
     TrialResults,
+    TryChecks,
     WatchTimeline,
 )
 from ha.machine import Client, Local
 
-Request: TypeAlias = GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline | FollowTrial
-Answer: TypeAlias = State | Done | Timeline | TrialResults
+Request: TypeAlias = GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline | FollowTrial | TryChecks
+Answer: TypeAlias = State | Done | Timeline | TrialResults | ChecksTried
 
 RELAY_WAIT_MS = 5_000
 MAX_RELAYED = 256
@@ -95,12 +97,12 @@ class RequestRouter:
         serial = self._context.next_serial()
         self.forwarded[serial] = call
         self._context.send_to_peer(target, Relay(serial=serial, request=call.request))
-        self._context.arm_in(f"requests/{serial}", RELAY_WAIT_MS)
+        self._context.arm_in(f"requests/{serial}", _wait_ms(call.request))
 
     def on_relay(self, sender: str, message: Relay) -> Call | None:
         """Return the call that a peer has forwarded. If it needs the DC and this node is not, refuse it instead."""
         call = Call(RemoteCaller(sender, message.serial), message.request)
-        if isinstance(message.request, GetState | WatchTimeline | FollowTrial) or self._role.is_dc:
+        if isinstance(message.request, GetState | WatchTimeline | FollowTrial | TryChecks) or self._role.is_dc:
             return call
         self._refuse(call, f"{self._context.node} is not DC")
         return None
@@ -122,7 +124,7 @@ class RequestRouter:
 
     def on_timer(self, timer: str) -> None:
         if (call := self.forwarded.pop(int(timer.partition("/")[2]), None)) is not None:
-            self._refuse(call, f"no reply within {RELAY_WAIT_MS} ms", "silent")
+            self._refuse(call, f"no reply within {_wait_ms(call.request)} ms", "silent")
 
     def on_client_closed(self, client: Client | Local) -> None:
         for serial in [serial for serial, call in self.forwarded.items() if call.caller == client]:
@@ -135,7 +137,7 @@ class RequestRouter:
             if request.node == THE_DC and THE_DC not in self._membership.nodes:
                 return self._role.dc_node
             return request.node or self._context.node
-        if isinstance(request, FollowTrial):
+        if isinstance(request, FollowTrial | TryChecks):
             return request.node
         if isinstance(request, WatchTimeline):
             return self._role.dc_node or self._context.node
@@ -148,5 +150,11 @@ class RequestRouter:
             self.answer(call, State(request_id=request.request_id, node=request.node, fsm="", dc=dc, absence=absence))
         elif isinstance(request, FollowTrial):
             self.answer(call, TrialResults(request_id=request.request_id, failure=reason))
+        elif isinstance(request, TryChecks):
+            self.answer(call, ChecksTried(request_id=request.request_id, failure=reason))
         else:
             self.answer(call, Done(request_id=request.request_id, rc=RC_NO_DC, reason=reason))
+
+
+def _wait_ms(request: Request) -> int:
+    return RELAY_WAIT_MS + (request.within_ms if isinstance(request, TryChecks) else 0)

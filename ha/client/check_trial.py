@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Tries the checks that a plan adds or changes, before the plan is written.
+
+A wrong check stops a healthy service. So lrmd runs each such check once on every node where its resource runs. On the
+other nodes that may run the resource, it only finds out whether a command could run. All nodes work at the same time.
+
+A check runs as root, and may name any address. Call this only for a user who may write the plan. The crmd refuses a
+user under ACLs.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from ha.cib.language.node_names import node_key
+from ha.client.check.resource_checks import COMMAND_REMEDY
+from ha.client.plan.model import ChangedCheck, Plan
+from ha.client.source.member_reports import MemberReport, member_reports
+from ha.config.name_lists import listed
+from ha.crm.msg import MAX_CHECK_TRIAL_MS, ChecksTried, TryChecks
+from ha.ipc.client import Connection, NotConnected
+from ha.lrm.msg import CheckOutcome, CheckTrial
+from ha.masking import MASK
+from ha.root import Root
+
+MIN_TRIAL_MS = 10_000
+STARTUP_MS = 5_000
+"""The time that a check gets on top of its timeout, to wait for its turn and to start."""
+ANSWER_MARGIN_MS = 7_000
+"""Longer than the margin of the crmd that relays the request, so that its reason arrives."""
+MAX_LISTED = 10
+_EARLIER_RELEASE = "the node has an earlier release"
+_GAPS = {
+    "earlier release": _EARLIER_RELEASE, "not a member": "the node is offline", "crmd down": "its crmd is not running",
+    "crmd silent": "its crmd does not answer", "not asked": "the crmd of this node cannot ask it",
+}  # fmt: skip
+
+
+class CheckReport(NamedTuple):
+    """Sentences for the operator. Both parts are empty if every check has passed."""
+
+    failures: tuple[str, ...] = ()
+    """The checks that fail or cannot run."""
+    gaps: tuple[str, ...] = ()
+    """The checks that could not be tried."""
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        return (*self.failures, *self.gaps)
+
+
+class Tried(NamedTuple):
+    """The outcome of one check on one node."""
+
+    changed: ChangedCheck
+    node: str
+    outcome: CheckOutcome
+
+
+def try_checks(root: Root, plan: Plan) -> CheckReport:
+    """Try the plan's checks, for about 40 s at most. It changes nothing, and reports its own failures as gaps."""
+    wanted: dict[str, list[ChangedCheck]] = defaultdict(list)
+    tried = []
+    for changed in plan.checks:
+        for node in (*changed.running_on, *changed.possible_on):
+            if MASK in changed.check.target:
+                reason = "a plan does not use the secret in its URL, so it is tried only when the change is made"
+                tried.append(Tried(changed, node, CheckOutcome("unknown", reason)))
+            else:
+                wanted[node].append(changed)
+    if wanted:
+        own = node_key(root.node_name())
+        reports = member_reports(root, {own, *map(node_key, wanted)})
+        gaps = {node: gap_of(reports[node_key(node)], reports[own]) for node in wanted}
+        answers = _ask(root, {node: checks for node, checks in wanted.items() if not gaps[node]})
+        for node, checks in wanted.items():
+            answer = answers.get(node, ChecksTried(request_id="", failure=gaps[node]))
+            unknown = [CheckOutcome("unknown", answer.failure or "its answer does not fit the request")] * len(checks)
+            outcomes = answer.outcomes if len(answer.outcomes) == len(checks) else unknown
+            tried += (Tried(changed, node, outcome) for changed, outcome in zip(checks, outcomes, strict=True))
+    return report_of(tried)
+
+
+def gap_of(member: MemberReport, relay: MemberReport) -> str:
+    """Return why a member must not be asked through the crmd of this node, or "" if it may be."""
+    if member.gap is not None:
+        return _GAPS[member.gap]
+    if member.release.startswith("0.3."):
+        return _EARLIER_RELEASE
+    if relay.gap is not None or relay.release.startswith("0.3."):
+        return _GAPS["not asked"]
+    return ""
+
+
+def _ask(root: Root, wanted: Mapping[str, Sequence[ChangedCheck]]) -> dict[str, ChecksTried]:
+    """Return an answer for each node."""
+    if not wanted:
+        return {}
+    longest_ms = max(changed.check.timeout_ms for checks in wanted.values() for changed in checks)
+    within_ms = min(max(longest_ms + STARTUP_MS, MIN_TRIAL_MS), MAX_CHECK_TRIAL_MS)
+    deadline_s = time.monotonic() + (within_ms + ANSWER_MARGIN_MS) / 1000
+    answers: dict[str, ChecksTried] = {}
+    try:
+        with Connection.open(root, "crmd", program="ha") as crmd:
+            asked = {crmd.new_request_id(): node for node in wanted}
+            for request_id, node in asked.items():
+                trials = tuple(_trial(changed, node) for changed in wanted[node])
+                crmd.send(TryChecks(request_id=request_id, node=node, trials=trials, within_ms=within_ms))
+            while asked:
+                answer = crmd.receive(int((deadline_s - time.monotonic()) * 1000))
+                if isinstance(answer, ChecksTried) and answer.request_id in asked:
+                    answers[asked.pop(answer.request_id)] = answer
+    except NotConnected as error:
+        return dict.fromkeys(wanted, ChecksTried(request_id="", failure=str(error))) | answers
+    return answers
+
+
+def _trial(changed: ChangedCheck, node: str) -> CheckTrial:
+    values = {changed.check.kind: changed.check.target, "timeout": f"{changed.check.timeout_ms}ms"}
+    return CheckTrial(changed.resource, values, is_examination=node not in changed.running_on)
+
+
+def report_of(tried: Iterable[Tried]) -> CheckReport:
+    """Return one sentence for each check and cause, and one for each reason why checks could not be tried."""
+    failed: dict[tuple[ChangedCheck, CheckOutcome], list[str]] = defaultdict(list)
+    unknown: dict[str, list[Tried]] = defaultdict(list)
+    for each in tried:
+        if each.outcome.verdict == "unknown":
+            unknown[each.outcome.reason].append(each)
+        elif each.outcome.verdict != "passed":
+            failed[each.changed, each.outcome].append(each.node)
+    failures = [_failure(changed, outcome, nodes) for (changed, outcome), nodes in failed.items()]
+    if more := [changed.resource for changed, _ in list(failed)[MAX_LISTED:]]:
+        failures[MAX_LISTED:] = [f"further checks fail or cannot run: those of {listed(more)}"]
+    gaps = (
+        f"could not try the check of {listed(each.changed.resource for each in group)} "
+        f"on {listed(each.node for each in group)}: {reason}"
+        for reason, group in unknown.items()
+    )
+    return CheckReport(tuple(failures), tuple(gaps))
+
+
+def _failure(changed: ChangedCheck, outcome: CheckOutcome, nodes: list[str]) -> str:
+    name, is_running = changed.resource, any(node in changed.running_on for node in nodes)
+    verb = "fails" if outcome.verdict == "failed" else "cannot run"
+    effect = f"the cluster would stop {name} there" if is_running else f"{name} could not start there"
+    remedy = "correct the check or the service" if outcome.verdict == "failed" else COMMAND_REMEDY
+    return f"resource {name}: {changed.check} {verb} on {listed(nodes)}: {outcome.reason}. With it, {effect}; {remedy}"

@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A check that is tried before it is configured counts for nothing, delays nothing, and ends in time."""
+
+from ha.lrm.core.check_trials import MAX_PARALLEL
+from ha.lrm.model.peers import CRMD
+from ha.lrm.msg import CheckOutcome, CheckTrial, CheckTrialsEnded, RunCheckTrials
+from ha.machine import Lost
+from tests.unit.lrm.test_checks import PASSES, REFUSED, STUCK, Checked
+from tests.unit.lrm.world import order, told
+
+WEB = CheckTrial("web", {"tcp": "127.0.0.1:80"})
+
+
+def request(*trials):
+    return RunCheckTrials(serial=7, trials=trials, within_ms=10_000)
+
+
+def outcomes(world):
+    return [each.outcomes for each in world.sent if isinstance(each, CheckTrialsEnded)]
+
+
+def test_each_check_is_tried_once_and_no_result_is_reported():
+    world = Checked(REFUSED).run(request(*[WEB] * 20), 20_000)
+    assert outcomes(world) == [(CheckOutcome("failed", REFUSED),) * 20]
+    assert (len(world.attempts), told(world), world.records) == (20, [], {})
+
+
+def test_an_invalid_check_is_not_run():
+    world = Checked(PASSES).run(request(CheckTrial("web", {"command": "../x"}), WEB))
+    assert [each.verdict for each in outcomes(world)[0]] == ["cannot run", "passed"]
+    assert len(world.attempts) == 1
+
+
+def test_checks_that_hang_delay_no_operation_and_are_killed_at_the_deadline():
+    world = Checked(STUCK).run(request(*[WEB] * 300))
+    world.run(order("web", "start"), 9_000)
+    assert (told(world), outcomes(world), len(world.attempts)) == (["web start 0 done"], [], MAX_PARALLEL)
+    world.advance(1_000)
+    assert outcomes(world) == [(CheckOutcome("unknown", "no result within 10 s"),) * 300]
+    assert world.killed == world.attempts
+    world.service = PASSES
+    assert outcomes(world.run(request(WEB)))[1] == (CheckOutcome("passed"),)
+
+
+def test_the_next_crmd_gets_no_answer_to_its_predecessor():
+    world = Checked(STUCK).run(request(WEB))
+    world.give(Lost(CRMD))
+    world.advance(20_000)
+    assert (outcomes(world), len(world.killed)) == ([], 1)
