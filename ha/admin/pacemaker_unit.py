@@ -14,6 +14,7 @@ from pathlib import Path
 from ha import whole_file
 from ha.admin.kit import systemd
 from ha.admin.kit.programs import execute
+from ha.client.check.boot import SWITCH_MARK
 from ha.root import Root
 
 UNIT = "/etc/systemd/system/pacemaker.service"
@@ -22,12 +23,11 @@ SOURCE = "share/pacemaker.service"
 FOLLOWER = "share/pacemaker-follower"
 PACKAGED = ("/lib/systemd/system/pacemaker.service", "/usr/lib/systemd/system/pacemaker.service")
 _KEPT = f"{UNIT}.before-ha"
-_MARK = b"# Installed by `ha commands switch`"
 
 
 def is_installed(root: Root) -> bool:
     place = root.path(UNIT)
-    return place.is_file() and place.read_bytes().startswith(_MARK)
+    return place.is_file() and place.read_bytes().startswith(SWITCH_MARK)
 
 
 def is_due(root: Root, program: Path) -> bool:

@@ -25,12 +25,12 @@ class Entry(msgspec.Struct, frozen=True):
 
 
 class CachedAgentFiles(AgentFiles):
-    """Always writes the cache, and reads it only if `trusts_cache` is set."""
+    """Always writes the cache, and reads it only if `trusts_cache` is set. `retries` ignores the cached failures."""
 
-    def __init__(self, root: Root, timeout_s: int, *, trusts_cache: bool) -> None:
+    def __init__(self, root: Root, timeout_s: int, *, trusts_cache: bool, retries: bool = False) -> None:
         super().__init__(root, timeout_s)
         self._directory = root.run_dir / "agent-metadata"
-        self._trusts_cache = trusts_cache
+        self._trusts_cache, self._retries = trusts_cache, retries
 
     def metadata_xml(self, agent: Agent) -> str:
         if agent.agent_class not in ("ocf", "stonith"):
@@ -38,7 +38,7 @@ class CachedAgentFiles(AgentFiles):
         path = self._directory / hashlib.sha256(str(agent).encode()).hexdigest()[:32]
         stamp = self._stamp(agent)
         entry = _load(path) if self._trusts_cache else None
-        if entry is None or entry.stamp != stamp:
+        if entry is None or entry.stamp != stamp or (entry.error and self._retries):
             try:
                 entry = Entry(stamp, xml=super().metadata_xml(agent))
             except AgentError as error:

@@ -155,3 +155,8 @@ def installed_catalog(root: Root, *, quick: bool = False) -> Catalog:
     catalog asks the agents, and refreshes the cache.
     """
     return Catalog(CachedAgentFiles(root, QUICK_TIMEOUT_S if quick else METADATA_TIMEOUT_S, trusts_cache=quick))
+
+
+def unattended_catalog(root: Root) -> Catalog:
+    """Return the catalog for a check that repeats by itself. It asks only the agents without metadata in the cache."""
+    return Catalog(CachedAgentFiles(root, METADATA_TIMEOUT_S, trusts_cache=True, retries=True))

@@ -80,10 +80,12 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     disks: tuple[DiskFault, ...] = ()
     """The node's disks that cannot be written, if the request has `with_disks`."""
     media: tuple[MediumLine, ...] = ()
-    """Releases before 0.4.0 send neither this nor the next two."""
+    """Releases before 0.4.0 send none of the fields from here on."""
     voting: Voting | None = None
     """The votes and the arbiter as ccm sees them, if the request has `with_votes` and ccm has answered."""
     failing_checks: tuple[FailingCheck, ...] = ()
+    view_age_ms: int = 0
+    """The time since the crmd's current view arrived."""
 
 
 class RestartLoop(msgspec.Struct, frozen=True, kw_only=True):

@@ -20,7 +20,7 @@ from ha.cib.language.history import NOT_RUNNING, TransitionKey
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
 from ha.cib.model.validated_write import apply_write
-from ha.cib.msg import Answer, Query, Write, Written
+from ha.cib.msg import Answer, GetStorage, Query, Storage, Write, Written
 from ha.cib.schema import load as load_schema
 from ha.client.plan.prediction import step_of
 from ha.crm.msg import Cleanup, Done, FollowTrial, GetState, NodeReport, State, TrialResults
@@ -74,6 +74,8 @@ class FakeNode:
                 return Answer(request_id=name, xml=self.cib.decode(), version=Document.from_bytes(self.cib).version)
             case Write():
                 return self._write(request)
+            case GetStorage():
+                return Storage(request_id=request.request_id, failing={})
             case GetState():
                 return self._state(request)
             case Cleanup():

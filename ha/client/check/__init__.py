@@ -4,6 +4,9 @@
 `examine` runs every check. Some checks are too slow for `ha status`: those of the tie-breaker and of corosync's links,
 which use the network, and loading every worker. `examine` stores their result, and `current_findings` reports that
 instead.
+
+Each node also shares the findings that threaten a takeover (`shared_result`), so that the other nodes' status has them.
+`examine` does that, and so does toolsd (`background`), periodically and after a change of the `watched_files`.
 """
 
 from __future__ import annotations
@@ -13,18 +16,21 @@ import time
 from collections.abc import Iterator
 
 from ha import node_config
-from ha.client.check import cib, corosync_conf, last_result, node_files, remote_nodes, timing, two_nodes
+from ha.client.check import cib, corosync_conf, last_result, node_files, remote_nodes, shared_result, timing, two_nodes
 from ha.client.check.alerts import alert_obstacles
 from ha.client.check.environment import environment_findings
 from ha.client.check.power_off import power_off_findings
 from ha.client.check.sbd import sbd_findings, sbd_timeout_findings
 from ha.client.check.tie_breaker import tie_breaker_errors
-from ha.client.errors import SourceError
+from ha.client.check.watched_files import WatchedFiles
+from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.problems import Problem, error, told_apart, warning
+from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.cluster_layer import is_corosync
 from ha.client.source.optional import cib_errors
+from ha.config.agents import Catalog, installed_catalog, unattended_catalog
 from ha.config.watchdog_findings import watchdog_concerns
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.pe.model.cluster import Cluster
@@ -45,43 +51,41 @@ def examine(root: Root) -> Iterator[Problem]:
     except RootError as failure:
         yield error("node-name-invalid", (), str(failure))
         return
-    stamp = last_result.files_stamp(root)
-    ha_cf, findings = _ha_cf(root)
-    findings += node_files.file_findings(root, ha_cf)
-    data, cluster = None, None
-    try:
-        if not haresources_mode(root):
-            data = read_cib(root, "ha")
-            cluster = view_of(data, int(time.time()))
-            findings += cib_findings(root, data, cluster)
-            findings += power_off_findings(root, ha_cf, data, is_pair=two_nodes.is_pair(root, cluster))
-            findings += two_nodes.race_findings(root, ha_cf, cluster)
-            findings += remote_nodes.connection_findings(root, cluster) if chosen_file() is None else ()
-            for configuration in cluster.document.root.findall("configuration") if chosen_file() is None else ():
-                findings += alert_obstacles(root, configuration)
-    except SourceError as failure:
-        if failure.code == Exit.NOT_CONNECTED and chosen_file() is None:
-            text = "the CIB was not checked: the cluster is not running on this node"
-            findings.append(warning("cib-unchecked", [root.node_name()], text))
-        else:
-            findings.append(error("cib-unchecked", [root.node_name()], str(failure)))
-    except CibError as failure:
-        findings.append(error("cib-invalid", (), f"the CIB cannot be used: {failure}"))
-    findings += _node_findings(root, ha_cf, data, cluster)
-    findings += sbd_timeout_findings(root, data)
-    for each in watchdog_concerns(root):
-        findings.append(warning("watchdog", [root.node_name(), each.topic], each.what, each.remedy))
-    findings += node_files.other_managers(root)
-    yield from told_apart(findings)
+    stamp, watched = last_result.files_stamp(root), WatchedFiles(root).stamp()
+    ha_cf, cluster, findings = _ordinary_findings(root, installed_catalog(root))
+    yield from findings
     slow = list(told_apart(_slow_findings(root, ha_cf, findings)))
     if _may_read_node_files(root):
         last_result.store(root, stamp, slow)
+    if cluster is not None and _sees_everything(root, cluster):
+        try:
+            shared_result.share(root, watched, cluster, [*findings, *slow])
+        except (ClientError, OSError) as failure:
+            text = f"the result is not in the nodes' status yet, because it could not be shared: {failure}"
+            slow.append(warning("check-not-shared", [root.node_name()], text, "ha status"))
     yield from slow
 
 
-def cib_findings(root: Root, data: bytes, cluster: Cluster) -> list[Problem]:
-    """Return the findings about the CIB `data`, whose view is `cluster`."""
-    return list(told_apart([*cib.errors(root, cluster), *cib.cycles(cluster), *cib.warnings(root, data, cluster)]))
+def examine_unattended(root: Root) -> shared_result.NodeCheck:
+    """Run the checks for the shared record, and store and return it. Raises ClientError and OSError.
+
+    The tie-breaker is left to ccm, because its test sends hundreds of requests.
+    """
+    stamp, watched = last_result.files_stamp(root), WatchedFiles(root).stamp()
+    ha_cf, cluster, findings = _ordinary_findings(root, unattended_catalog(root))
+    if cluster is None:
+        raise ClientError(Exit.NOT_CONNECTED, "the CIB cannot be read; to see why, run: ", "ha config check")
+    slow = list(told_apart(_start_findings(root, ha_cf, findings)))
+    if not slow:
+        last_result.forget_repaired(root, stamp)
+    return shared_result.share(root, watched, cluster, [*findings, *slow])
+
+
+def cib_findings(root: Root, data: bytes, cluster: Cluster, catalog: Catalog | None = None) -> list[Problem]:
+    """Return the findings about the CIB `data`, whose view is `cluster`. By default, every agent is asked."""
+    catalog = catalog or installed_catalog(root)
+    errors = [*cib.errors(root, cluster, catalog), *cib.cycles(cluster)]
+    return list(told_apart([*errors, *cib.warnings(root, data, cluster, catalog)]))
 
 
 def before_start(root: Root, data: bytes, cluster: Cluster) -> list[Problem]:
@@ -104,7 +108,7 @@ def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = N
     if data is not None:
         try:
             cluster = cluster or view_of(data, int(time.time()))
-            findings += cib.errors(root, cluster, quick=True)
+            findings += cib.errors(root, cluster, installed_catalog(root, quick=True))
         except CibError as failure:
             findings.append(error("cib-invalid", (), f"the CIB cannot be used: {failure}"))
     if chosen_file() is None:
@@ -115,6 +119,43 @@ def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = N
             findings += () if cluster is None else remote_nodes.connection_findings(root, cluster)
         stored = last_result.load(root)
     return [*(each for each in told_apart(findings) if each.severity == "error"), *stored]
+
+
+def _ordinary_findings(root: Root, catalog: Catalog) -> tuple[HaCf | None, Cluster | None, list[Problem]]:
+    """Run all but the slow checks. Also return ha.cf and the CIB's view, each None if it is not usable."""
+    ha_cf, findings = _ha_cf(root)
+    findings += node_files.file_findings(root, ha_cf)
+    data, cluster = None, None
+    try:
+        if not haresources_mode(root):
+            data = read_cib(root, "ha")
+            cluster = view_of(data, int(time.time()))
+            findings += cib_findings(root, data, cluster, catalog)
+            findings += power_off_findings(root, ha_cf, data, is_pair=two_nodes.is_pair(root, cluster))
+            findings += two_nodes.race_findings(root, ha_cf, cluster)
+            findings += remote_nodes.connection_findings(root, cluster) if chosen_file() is None else ()
+            for configuration in cluster.document.root.findall("configuration") if chosen_file() is None else ():
+                findings += alert_obstacles(root, configuration)
+    except SourceError as failure:
+        if failure.code == Exit.NOT_CONNECTED and chosen_file() is None:
+            text = "the CIB was not checked: the cluster is not running on this node"
+            findings.append(warning("cib-unchecked", [root.node_name()], text))
+        else:
+            findings.append(error("cib-unchecked", [root.node_name()], str(failure)))
+    except CibError as failure:
+        findings.append(error("cib-invalid", (), f"the CIB cannot be used: {failure}"))
+    findings += _node_findings(root, ha_cf, data, cluster)
+    findings += sbd_timeout_findings(root, data)
+    for each in watchdog_concerns(root):
+        findings.append(warning("watchdog", [root.node_name(), each.topic], each.what, each.remedy))
+    findings += node_files.other_managers(root)
+    return ha_cf, cluster, list(told_apart(findings))
+
+
+def _sees_everything(root: Root, cluster: Cluster) -> bool:
+    """Return True if a check by this process finds what one by toolsd would."""
+    is_owner = os.geteuid() == 0 or (bool(root.prefix) and _may_read_node_files(root))
+    return is_owner and chosen_file() is None and sees_whole_cib(root, cluster.document.root)
 
 
 def _may_read_node_files(root: Root) -> bool:
@@ -143,12 +184,17 @@ def _node_findings(root: Root, ha_cf: HaCf | None, data: bytes | None, cluster: 
 
 
 def _slow_findings(root: Root, ha_cf: HaCf | None, known: list[Problem]) -> Iterator[Problem]:
+    if ha_cf is not None and ha_cf.tie_breaker is not None:
+        yield from tie_breaker_errors(root, ha_cf.tie_breaker)
+    yield from _start_findings(root, ha_cf, known)
+
+
+def _start_findings(root: Root, ha_cf: HaCf | None, known: list[Problem]) -> Iterator[Problem]:
+    """Yield what would keep corosync or a worker from starting, except the errors that are `known`."""
     # Imported here to keep supervisor out of mgmtd and of the tools that only read a status.
     from ha.rmd.io.config_check import problems
 
     errors = [each for each in known if each.severity == "error"]
-    if ha_cf is not None and ha_cf.tie_breaker is not None:
-        yield from tie_breaker_errors(root, ha_cf.tie_breaker)
     if ha_cf is not None and is_corosync(root) and not any(corosync_conf.FILE in each.subjects for each in errors):
         yield from corosync_conf.link_findings(root)
     yield from (error("worker", [root.node_name()], text) for text in problems(root, [each.text for each in errors]))

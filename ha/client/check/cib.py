@@ -18,7 +18,7 @@ from ha.client.problems import Problem, error, problem, warning
 from ha.client.source.cib import chosen_file
 from ha.client.source.member_reports import member_reports
 from ha.config import validation
-from ha.config.agents import installed_catalog
+from ha.config.agents import Catalog
 from ha.config.cluster_findings import constraint_errors, fences, fences_by_watchdog, value_errors
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.explain.order_cycles import order_cycles
@@ -31,8 +31,8 @@ PREVENT_A_START = ("agent", "missing-parameter")
 NOT_IN_VALUE_ERRORS = ("multiple-active", "requires")
 
 
-def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Problem]:
-    """Yield the errors. `quick` does not ask an agent again whose metadata could not be read before."""
+def errors(root: Root, cluster: Cluster, catalog: Catalog) -> Iterator[Problem]:
+    """Yield the errors, except order cycles."""
     if cluster.fencing_enabled and not fences(cluster):
         text = "stonith-enabled is true and there is no fence device: no resource is started"
         remedy = "add one with `ha fencing add`; `ha agent list stonith` shows the agents"
@@ -50,15 +50,15 @@ def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Pro
     yield from checks.value_errors()
     if chosen_file() is None:
         yield from checks.command_errors(root)
-        yield from _agent_errors(root, cluster, quick=quick)
+        yield from _agent_errors(cluster, catalog)
 
 
-def _agent_errors(root: Root, cluster: Cluster, *, quick: bool) -> Iterator[Problem]:
+def _agent_errors(cluster: Cluster, catalog: Catalog) -> Iterator[Problem]:
     """Yield the missing agents and parameters of the resources that do not run."""
     active = _active(cluster)
     for configuration in cluster.document.root.findall("configuration"):
         if any(each.get("id") not in active for each in configuration.iter("primitive")):
-            found = validation.validate_agents(configuration, installed_catalog(root, quick=quick))
+            found = validation.validate_agents(configuration, catalog)
             yield from (_finding(each, is_error=True) for each in found if _is_error(each, active))
 
 
@@ -69,12 +69,12 @@ def cycles(cluster: Cluster) -> Iterator[Problem]:
             yield error("order-cycle", sorted(each.constraints), each.text, each.remedy)
 
 
-def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Problem]:
+def warnings(root: Root, data: bytes, cluster: Cluster, catalog: Catalog) -> Iterator[Problem]:
     """Yield warnings about settings that are valid but probably unintended, and about mistakes that `errors` omits."""
     yield from () if cluster.fencing_enabled else _without_fencing(cluster, is_pair=is_pair(root, cluster))
     active = _active(cluster)
     for configuration in cluster.document.root.findall("configuration"):
-        for each in validation.validate(configuration, installed_catalog(root), offline=chosen_file() is not None):
+        for each in validation.validate(configuration, catalog, offline=chosen_file() is not None):
             if not _is_reported(each) and not _is_error(each, active):
                 yield _finding(each, is_error=False)
     yield from (*traps(cluster), *fence_traps(data))

@@ -55,15 +55,27 @@ def store(root: Root, stamp: str, findings: list[Problem]) -> None:
 
 def load(root: Root) -> list[Problem]:
     """Return the stored findings with their time. If the files have changed since, return one warning instead."""
-    try:
-        result = msgspec.json.decode(_path(root).read_bytes(), type=LastResult)
-    except (OSError, msgspec.DecodeError):
+    if (result := _read(root)) is None:
         return []
     found = [_problem_of(root.node_name(), each) for each in result.findings]
     if found and result.stamp != files_stamp(root):
         text = "the last configuration check found errors, and the node's files have changed since"
         found = [warning("outdated", [root.node_name()], text, "ha config check")]
     return [msgspec.structs.replace(each, checked_at_s=result.checked_at) for each in told_apart(found)]
+
+
+def forget_repaired(root: Root, stamp: str) -> None:
+    """Drop the stored findings after a check that has passed, unless one is the tie-breaker's, which it has skipped."""
+    found = [] if (result := _read(root)) is None else result.findings
+    if found and all(each.code != "tie-breaker" for each in found):
+        store(root, stamp, [])
+
+
+def _read(root: Root) -> LastResult | None:
+    try:
+        return msgspec.json.decode(_path(root).read_bytes(), type=LastResult)
+    except (OSError, msgspec.DecodeError):
+        return None
 
 
 def _problem_of(node: str, stored: StoredProblem) -> Problem:

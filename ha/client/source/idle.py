@@ -41,13 +41,13 @@ def await_idle(
         Connection.open(root, "cib", program=PROGRAM, timeout_ms=timeout_ms) as cib,
         Connection.open(root, "crmd", program=PROGRAM, timeout_ms=timeout_ms) as crmd,
     ):
-        wanted = _version_here(cib, timeout_ms)
+        wanted = version_here(cib, timeout_ms)
         active_at = time.monotonic()
         while time.monotonic() < deadline:
             with contextlib.suppress(TimedOut):  # for example, if the DC has just failed
                 state = crmd.ask_with_retry(GetState(request_id=crmd.new_request_id(), node="dc"), ASK_TIMEOUT_MS)
                 decided = state.version if isinstance(state, State) and state.idle else None
-                if decided is not None and wanted <= decided <= _version_here(cib, timeout_ms):
+                if decided is not None and wanted <= decided <= version_here(cib, timeout_ms):
                     return True
                 if not isinstance(state, State) or not state.is_backing_off:
                     active_at = time.monotonic()
@@ -65,7 +65,8 @@ def is_idle_at(root: Root, epoch: int) -> bool:
     return state is not None and state.idle and state.version is not None and state.version.epoch == epoch
 
 
-def _version_here(cib: Connection, timeout_ms: int) -> Version:
+def version_here(cib: Connection, timeout_ms: int) -> Version:
+    """Return the version of this node's CIB. Raises NotConnected."""
     answer = cib.ask_with_retry(Query(request_id=cib.new_request_id(), xpath="/cib", no_children=True), timeout_ms)
     if not isinstance(answer, Answer) or answer.version is None:
         raise NotConnected(f"the cib answered {type(answer).__name__} without a version")

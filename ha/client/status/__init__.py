@@ -15,6 +15,7 @@ members      whether the workers of every member are up
 readiness    whether the next failover would work
 live_readiness  its part that the members report: `links`, `votes`, `newcomers` and failing checks
 accepted     the warnings that the operator has accepted
+node_checks  what each node's configuration check has found
 disks        disks that cannot be written, and what that costs the cluster
 actions      the actions that take long
 from_cib     the part that follows from the CIB alone, made of `cluster`, `nodes` and `resources`

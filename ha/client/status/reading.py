@@ -13,7 +13,7 @@ from ha import __version__
 from ha.apphbd.msg import Clients, GetClients
 from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus, View
 from ha.cib.language.node_names import node_key
-from ha.client.check import current_findings
+from ha.client.check import current_findings, shared_result
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.fence_state import history
@@ -35,6 +35,7 @@ from ha.client.status.links import Reception, link_problems
 from ha.client.status.members import online_members
 from ha.client.status.model import Finding, Links, Peer, Pulse, Status
 from ha.client.status.newcomers import configured_nodes, isolation_problems
+from ha.client.status.node_checks import NO_ANSWER, node_check_findings
 from ha.client.status.observations import Observations
 from ha.client.status.readiness import readiness_of
 from ha.client.status.verdict import concluded, judge
@@ -142,7 +143,20 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
         is_cib_partial=is_partial,
         causes=(*local.worker_problems(root, down), *disks, *(() if is_partial else _isolation(root, cluster, peers))),
         other_findings=findings,
+        readiness=() if is_partial else (*_node_checks(root, cluster, reports, down, findings),),
     )
+
+
+def _node_checks(
+    root: Root, cluster: Cluster, reports: dict[str, MemberReport], down: dict[str, str], own: Iterable[Finding]
+) -> Iterable[Finding]:
+    """Return what the nodes' configuration checks add to this node's `own` findings."""
+    try:
+        records = None if "attrd" in down else shared_result.load(root)
+    except ClientError:
+        records = None
+    errors = {each.id for each in own if isinstance(each, Problem) and each.severity == "error"}
+    return [NO_ANSWER] if records is None else node_check_findings(cluster, root.node_name(), records, reports, errors)
 
 
 def disk_warnings(root: Root, leaving: Iterable[str]) -> list[str]:

@@ -86,7 +86,7 @@ class Member:
         self.own_fencing = OwnFencing(membership, self.lease)
         self.shutdown = Shutdown(context, role, self.executor, self.lease)
         self.router = RequestRouter(context, membership, role)
-        self.node_reports = NodeReports(context, self.executor)
+        self.node_reports = NodeReports(context, membership, self.executor)
         self.check_trials = CheckTrials(context, self.router)
         self.node_list = NodeListChanges(context, self.router)
         self._feature_sets = feature_sets = FeatureSets(context)

@@ -24,6 +24,7 @@ class Membership:
     def __init__(self, context: Context, proofs: ViewProofs) -> None:
         self._context, self._proofs = context, proofs
         self.view: View | None = None
+        self.view_arrived_at: Instant = 0
         self.was_dc_before = False
         """This node was the DC when the current view arrived."""
         self.has_lost_quorum_by_failure = False
@@ -149,7 +150,7 @@ class Membership:
         assert self.view is None or view.id > self.view.id, "ccm went back to an older view"
         before = self.view.members if self.view is not None else ()
         self._note_quorum(view, is_failure=any(node not in view.left for node in view.lost))
-        self.view, self.was_dc_before = view, was_dc
+        self.view, self.view_arrived_at, self.was_dc_before = view, self._context.now, was_dc
         stayed = {member.node for member in view.members if member in before}
         for node in view.names():
             if node not in stayed:

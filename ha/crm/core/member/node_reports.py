@@ -11,11 +11,13 @@ from collections.abc import Callable, Collection, Mapping
 from typing import TypeAlias
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 import ha
 from ha.ccm.msg import GetVoting, Voting
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.executor import Executor
+from ha.crm.core.member.membership import Membership
 from ha.crm.msg import NodeReport
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.disks import DiskFault, ReadDiskFaults
@@ -42,8 +44,8 @@ class _Collection(Struct):
 
 
 class NodeReports:
-    def __init__(self, context: Context, executor: Executor) -> None:
-        self._context, self._executor = context, executor
+    def __init__(self, context: Context, membership: Membership, executor: Executor) -> None:
+        self._context, self._membership, self._executor = context, membership, executor
         self._collections: dict[int, _Collection] = {}
         """By serial. Each lasts for at most ANSWER_TIMEOUT_MS."""
         self._is_reading_disks = False
@@ -109,7 +111,8 @@ class NodeReports:
 
     def _finish(self, serial: int) -> None:
         if (collection := self._collections.pop(serial, None)) is not None:
-            collection.deliver(report_of(collection.asked, collection.answers))
+            view_age_ms = self._context.now - self._membership.view_arrived_at
+            collection.deliver(replace(report_of(collection.asked, collection.answers), view_age_ms=view_age_ms))
 
 
 def report_of(asked: Collection[str], answers: Answers) -> NodeReport:

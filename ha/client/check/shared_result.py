@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The part of a node's configuration check that every node's status shows, as a shared record.
+
+It has the findings that threaten a takeover on this node. Advice is left out, and so is what the status of each node
+finds by itself: a copy of that would outlast its repair.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Iterator
+from functools import cache
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.cib.model.version import version_of
+from ha.client.check.boot import Boot, read_boot
+from ha.client.check.fence_traps import PROGRAMS
+from ha.client.problems import Problem
+from ha.client.source import attributes, shared_records
+from ha.client.source.optional import ANSWER_TIMEOUT_MS
+from ha.client.source.workers import connected
+from ha.masking import mask
+from ha.pe.model.cluster import Cluster
+from ha.pe.possible_nodes import possible_nodes
+from ha.pe.view import primitives
+from ha.root import Root
+
+ATTRIBUTE = "#node-check"
+LIFETIME_S = 20 * 60
+MAX_FINDINGS = 50
+MAX_TEXT_CHARACTERS = 500
+"""With these two limits, a record fits into an attribute."""
+
+ABOUT_A_RESOURCE = ("agent", "metadata", "enabled-at-boot", "check")
+"""The codes whose first subject is a resource or its template."""
+_THREATENING_WARNINGS = ("agent", "metadata", "enabled-at-boot", "pacemaker-running")
+_ERRORS_IN_EVERY_STATUS = (
+    "no-fence-device", "option-conflict", "value", "constraint", "order-cycle", "missing-parameter", "disk",
+    "tie-breaker",
+)  # fmt: skip
+_PROGRAM_PARAMETERS = {parameter for programs in PROGRAMS.values() for parameter, _, _ in programs}
+
+
+class NodeCheck(Struct, frozen=True, kw_only=True):
+    """One node's record. The times are in seconds since the epoch. The defaults stand for a damaged record."""
+
+    checked_at_s: int = 0
+    expires_at_s: int = 0
+    files: str = ""
+    """The stamp of the watched files before the check."""
+    configuration: tuple[int, int] = (0, 0)
+    """The admin_epoch and the epoch of the checked CIB."""
+    findings: tuple[Problem, ...] = ()
+    omitted: int = 0
+    """The number of findings beyond MAX_FINDINGS."""
+    unchanged_since_s: int = 0
+    """The time of the first check with these findings."""
+    boot: Boot | None = None
+
+
+def load(root: Root) -> dict[str, NodeCheck]:
+    """Return the records by node. Raises ClientError."""
+    with connected(root, "attrd", timeout_ms=ANSWER_TIMEOUT_MS) as attrd:
+        return {each.node: _decoded(each.value) for each in attributes.query(attrd, "", ATTRIBUTE, ANSWER_TIMEOUT_MS)}
+
+
+def store(root: Root, record: NodeCheck) -> None:
+    """Replace this node's record. Raises ClientError."""
+    with connected(root, "attrd", timeout_ms=ANSWER_TIMEOUT_MS) as attrd:
+        shared_records.store(attrd, root.node_name(), ATTRIBUTE, record, ANSWER_TIMEOUT_MS)
+
+
+def share(root: Root, files: str, cluster: Cluster, findings: Iterable[Problem]) -> NodeCheck:
+    """Store and return the record of a check that has just ended. Raises ClientError and OSError."""
+    node, now_s, version = root.node_name(), int(time.time()), version_of(cluster.document.root)
+    threats = sorted(takeover_threats(node, cluster, findings), key=lambda each: each.severity != "error")
+    kept = tuple(replace(each, text=_short(each.text), remedy=_short(each.remedy)) for each in threats[:MAX_FINDINGS])
+    last = load(root).get(node) if kept else None
+    record = NodeCheck(
+        checked_at_s=now_s,
+        expires_at_s=now_s + LIFETIME_S,
+        files=files,
+        configuration=(version.admin_epoch, version.epoch),
+        findings=kept,
+        omitted=len(threats) - len(kept),
+        unchanged_since_s=last.unchanged_since_s if last is not None and last.findings == kept else now_s,
+        boot=read_boot(root),
+    )
+    store(root, record)
+    return record
+
+
+def takeover_threats(node: str, cluster: Cluster, findings: Iterable[Problem]) -> Iterator[Problem]:
+    """Yield those findings of a node that belong in its record."""
+    own = cluster.node(node)
+    name = node if own is None else own.name
+    places = cache(lambda: possible_nodes(cluster))
+    for each in (each for each in findings if _is_threat(node, cluster, each)):
+        nodes = places().get(each.subjects[0]) if each.code in ABOUT_A_RESOURCE else None
+        if nodes is None:
+            yield each
+        elif each.code == "enabled-at-boot":  # it also starts on a node that the constraints exclude
+            if nodes != {name} and _is_managed(cluster, each.subjects[0]):
+                yield each
+        elif name in nodes and len(nodes) > 1:
+            yield each
+
+
+def _is_threat(node: str, cluster: Cluster, found: Problem) -> bool:
+    match found.severity, found.code, found.subjects:
+        case "error", "check", (_, "invalid"):
+            return False
+        case "error", "sbd", (_, second, *_):
+            return cluster.node(second) is None  # stonithd reports a device and a node to every status
+        case "error", code, _:
+            return code not in _ERRORS_IN_EVERY_STATUS
+        case _, "fence-device-setting", (_, setting):
+            return setting in _PROGRAM_PARAMETERS
+        case _, "alert", (_, topic):
+            return topic == node
+        case _:
+            return found.code in _THREATENING_WARNINGS
+
+
+def _is_managed(cluster: Cluster, name: str) -> bool:
+    """Return False if the resource is configured as unmanaged. Maintenance passes, so it does not count."""
+    return any(each.managed or each.maintenance for each in primitives(cluster.resources) if each.xml_id == name)
+
+
+def _short(text: str) -> str:
+    return mask(text)[:MAX_TEXT_CHARACTERS]
+
+
+def _decoded(value: str) -> NodeCheck:
+    try:
+        return shared_records.decode(value, NodeCheck)
+    except shared_records.DamagedRecord:
+        return NodeCheck()  # it has expired, so the status reports it and the next check replaces it
