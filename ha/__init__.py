@@ -15,7 +15,7 @@
            ├─ pengine ─── on the DC: computes a transition graph from the CIB (package ha.pe)
            ├─ tengine ─── on the DC: releases the graph's actions in order   (package ha.te)
            ├─ connectd ── connects to remote nodes; started on demand        (package ha.remote)
-           ├─ toolsd ──── forks commands from a preloaded image
+           ├─ toolsd ──── forks commands from a preloaded image, and the slow checks of readiness
            └─ mgmtd ───── serves the HTTP API and the web console; off by default
 
 With `cluster_layer corosync`, the workers heartbeat and ccm run the code of ha.corosync.
@@ -53,7 +53,7 @@ Most workers' packages have these five parts, each a file or a folder:
     daemon  the process: `main(root) -> int` gives the core and the adapters to ha.shell
 
 attrd, crm and te need no `io`. corosync has no `msg`, because it uses the messages of heartbeat and ccm. rmd and apphbd
-run their own event loops instead of ha.shell. Of the five parts, toolsd and mgmtd have only `daemon`.
+run their own event loops instead of ha.shell. toolsd has no `msg` and two adapters. mgmtd has only `daemon`.
 
 Imports form no cycle, and point down in the order below, which pyproject.toml enforces. Apart from imports of a `msg`,
 there are three exceptions: rmd asks ha.corosync for corosync.conf and the node's name, connectd uses lrmd's model,

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""toolsd makes commands start quickly, by forking them from a worker that has their modules loaded.
+"""toolsd has the commands' modules loaded. It forks the commands from them, and the slow checks of readiness.
 
 Most of a tool's time goes into starting Python and importing, and agents call tools very often. So the first line of a
 served command names a small C client as its interpreter, which contacts the node's toolsd. toolsd forks a process that
 takes on the caller's user, groups, directory, limits, environment and streams, runs the tool, and sends the exit code.
-If toolsd is absent, slow or refuses, the client runs the command in Python as usual. Nothing depends on this worker.
+If toolsd is absent, slow or refuses, the client runs the command in Python as usual.
 
 toolsd runs as long as the node, so that the first command after a pause is quick too. Between an upgrade and its reload
 it refuses all calls, so that a command always runs the installed code.
@@ -13,7 +13,6 @@ request    what the client sends (ha/cli/server/client.c, compiled by init/quick
 calls      which calls are served
 listener   accepts calls and forks
 caller     the forked process takes on the caller's identity
-daemon     the worker, which imports the served commands
 
     client                      toolsd                  forked process
       │── request ────────────────┼─ fork ────────────────►│ takes on the caller's identity
@@ -22,4 +21,14 @@ daemon     the worker, which imports the served commands
       │◄──────────────── exit code ────────────────────────│
 
 Prior art: Mercurial's command server and its client chg.
+
+The slow checks run in processes of their own, each of which calls one producer. A producer stores a shared record in
+attrd for the status to read. Without toolsd the records expire, and readiness is "not checked". No service depends on
+this worker.
+
+model             the producers, and the requests of the core
+core              when each producer is called
+background        samples the CIB's generation and the watched files, and forks
+producer_process  the forked process calls a producer
+daemon            the worker, which imports the served commands
 """
