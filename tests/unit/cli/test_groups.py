@@ -58,6 +58,7 @@ def test_each_problem_has_a_remedy() -> None:
     assert [problem.text for problem in status_of_pair(holding(world), "pair").problems] == [
         "ip::1 cannot be stopped", "no device can fence beta: if it is lost, its resources wait for an operator",
     ]  # fmt: skip
+    assert status_of_pair(holding(world), "pair").problems[1].check == "readiness"
     world.cut_network(True)
     world.run(5_000)
     status = status_of_pair(holding(world), "pair")

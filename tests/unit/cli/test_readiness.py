@@ -2,10 +2,12 @@
 """The cluster is "ready" only if every part of that was checked, and accepted warnings do not count."""
 
 import pytest
+from msgspec.structs import replace
 
 from ha.cib.language.acceptances import Acceptance, pair_name, pair_value
 from ha.cli.render.screen import Screen
 from ha.cli.render.status import status_lines
+from ha.client.forecast.record import Effect, NodeLoss
 from ha.client.problems import error, warning
 from ha.client.source.member_reports import MemberReport
 from tests.unit.cli.test_verdict import STOPPED_A, cluster, member, status, worker
@@ -76,3 +78,18 @@ def test_accepting_that_a_node_does_not_answer_does_not_check_it():
 def test_a_user_under_acls_sees_no_acceptance_of_a_warning_that_may_be_hidden():
     text = accepting("resource-unmanaged:secret", "secret")
     assert len(status(text).accepted) == 1 and status(text, is_cib_partial=True).accepted == ()
+
+
+def test_only_the_full_status_shows_what_the_loss_of_each_node_would_do():
+    moved = tuple(Effect(name, "moved", "shop", ("n3",)) for name in ("db", "app"))
+    losses = (
+        NodeLoss("n1", True),
+        NodeLoss("n2", False, (Effect("sql", "demoted", "sql-clone", is_problem=True), *moved), omitted=2),
+    )
+    found = replace(status(), losses=losses)
+    assert list(status_lines(found, Screen())) == list(status_lines(replace(found, losses=()), Screen()))
+    assert list(status_lines(found, Screen(), full=True))[-5:-2] == [
+        "IF LOST  CLUSTER   SERVICES",
+        "n1       survives  none is affected",
+        "n2       outage    demoted: sql-clone; moved to n3: shop; 2 more resources",
+    ]

@@ -96,6 +96,7 @@ def test_only_check_changes_the_exit_code(tmp_path, monkeypatch):
     ("line", "options"),
     [
         ("status", {}), ("status --check --output-as json", {"check": True, "as_json": True}),
+        ("status --check --strict", {"check": True, "strict": True}),
         ("status --watch", None), ("status --output-as", None), ("status json", None), ("explain", None), ("", None),
     ],
 )  # fmt: skip
