@@ -147,7 +147,7 @@ class Schedule:
     def _start(self, job: _Job) -> None:
         now, producer = self._outbox.now, job.producer
         is_overdue = producer.busy_timeout_ms is not None and now - job.wanted_at >= producer.busy_timeout_ms
-        job.run, job.wanted_at = _Process(job.wanted_at, now + producer.time_limit_ms), NEVER
+        job.run, job.wanted_at = _Process(job.wanted_at, now + producer.time_limit_s * 1000), NEVER
         self._outbox.emit(Execute(producer.name, Run(producer, even_if_busy=is_overdue)))
         if is_overdue:
             self._demote(job)
@@ -178,7 +178,7 @@ class Schedule:
                     self._outbox.log("notice", text)
                 self._is_upgraded = True
             case Failed() as failure:
-                limit = Failed(f"it did not finish within {job.producer.time_limit_ms // 1000} s")
+                limit = Failed(f"it did not finish within {job.producer.time_limit_s} s")
                 self._on_failure(job, limit if run.is_killed else failure)
 
     def _set_role(self, source: _Job, *, is_dc: bool) -> None:

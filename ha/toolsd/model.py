@@ -7,6 +7,9 @@ from typing import TypeAlias
 
 from msgspec import Struct
 
+TIME_LIMIT_S = 900
+CHECK_TIME_LIMIT_S = 180
+
 
 class Producer(Struct, frozen=True):
     """A module with a function `refresh(root) -> int`.
@@ -18,7 +21,7 @@ class Producer(Struct, frozen=True):
     name: str
     """For the log and the process's title."""
     module: str
-    time_limit_ms: int = 900_000
+    time_limit_s: int = TIME_LIMIT_S
     is_for_dc: bool = False
     watches_files: bool = False
     first_delay_ms: int = 0
@@ -30,7 +33,7 @@ class Producer(Struct, frozen=True):
 PRODUCERS = (
     # rmd has just checked the node's files. A stuck recovery may be due to what this check finds.
     Producer(
-        "configuration check", "ha.client.check.background", time_limit_ms=180_000, watches_files=True,
+        "configuration check", "ha.client.check.background", time_limit_s=CHECK_TIME_LIMIT_S, watches_files=True,
         first_delay_ms=10_000, busy_timeout_ms=60_000,
     ),
     Producer("rehearsal", "ha.client.forecast.background", is_for_dc=True),

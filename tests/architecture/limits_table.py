@@ -61,6 +61,12 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("logd.core.logd.MAX_QUEUED_LINES", "lines", "lines queued for the log", "dropped, and counted"),
         ("logd.core.evidence.MAX_ARCHIVES", "requests", "simultaneous reports of a node", REFUSED),
     ),
+    "Background checks": (
+        ("toolsd.model.CHECK_TIME_LIMIT_S", "s", "a node's configuration check", "killed, and retried"),
+        ("toolsd.model.TIME_LIMIT_S", "s", "a rehearsal or a drill", "killed, and retried"),
+        ("toolsd.core.CPU_PERCENT", "%", "the share of a core for each of the three", "the next run waits"),
+        ("client.check.shared_result.MAX_FINDINGS", "findings", "what a node shares of its check", "counted"),
+    ),
     "Connections": (
         ("remote.model.frames.MAX_FRAME_BYTES", "bytes", "a remote host's message, with an agent's output", CLOSED),
         ("remote.core.proxy.router.MAX_SESSIONS", "connections", "tools on one remote host", REFUSED),

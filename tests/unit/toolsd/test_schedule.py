@@ -7,7 +7,7 @@ from ha.machine import Arm, Execute, Finished, Fired, Note, Started, Wall
 from ha.toolsd import core
 from ha.toolsd.model import Busy, Demote, Exit, Failed, Kill, NotDc, Producer, Refreshed, Run, Sample, Upgraded
 
-CHECK = Producer("check", "", time_limit_ms=60_000, watches_files=True, busy_timeout_ms=60_000)
+CHECK = Producer("check", "", time_limit_s=60, watches_files=True, busy_timeout_ms=60_000)
 REHEARSAL = Producer("rehearsal", "", is_for_dc=True)
 
 
