@@ -90,7 +90,8 @@ def test_three_nodes_reboot_and_a_failed_command_stops_the_roll(layer):
         assert [each.boots for each in cluster.machines] == [2, 2, 2]
         assert lines_of(cluster, "patched") == ["n2", "n3", "n3", "n1"]
         assert lines_of(cluster, "ready") == ["n2", "n3", "n1"]
-        assert cluster.status("n1")["problems"] == []
+        left = wait_until(lambda: cluster.status("n1")["problems"], TIMEOUT_S, every=1, what="the check of n3")
+        assert [each["id"] for each in left] == ["not-started-at-boot:n3"]
         assert_gaps_are_moves(cluster, client)
 
 
