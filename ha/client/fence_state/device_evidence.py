@@ -6,6 +6,7 @@ succeed. Each node's route to a device is judged separately:
 
 * A failed test counts until the next test, or until the device's parameters change.
 * A failed start or monitor counts until a later one succeeds on that node, or a later test passes there.
+* A later fencing with the device ends either, unless the test has failed only for another target.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from ha.crm.model.history import call_id, changed_s, shows_failure
 from ha.pe.core.status.failcounts import base_name
 from ha.stonith.model.device import Device
 from ha.stonith.model.device_test import definition
-from ha.stonith.msg import DeviceDrill
+from ha.stonith.msg import DeviceDrill, FenceEvent
 
 _CALLS = ("start", "monitor")
 """The operations of a fence device that call its agent."""
@@ -29,7 +30,8 @@ _CALLS = ("start", "monitor")
 class DeviceEvidence:
     """The latest results of each device on each node."""
 
-    def __init__(self, cib: Element, drills: Iterable[DeviceDrill]) -> None:
+    def __init__(self, cib: Element, drills: Iterable[DeviceDrill], fencings: Iterable[FenceEvent]) -> None:
+        self._fencings = [each for each in fencings if each.state == "success"]
         self._drills = {(each.device, each.node): each for each in drills}
         self._found = {
             (each.device, each.definition, check.target)
@@ -59,6 +61,9 @@ class DeviceEvidence:
         for check in drill.checks if drill else ():
             is_relevant = check.target == target if check.target else (check.action == "monitor" or needs_list)
             if is_relevant and not check.ok:
+                assert drill is not None
+                if self._has_fenced(device, drill.at_s, check.target):
+                    continue
                 return f"the last test of {device.id} from {node} failed: {check.reason}"
         entries = self._histories.get((device.id, node), [])
         failed = next((each for each in entries if each["id"].endswith(LAST_FAILURE) and shows_failure(each)), None)
@@ -66,6 +71,17 @@ class DeviceEvidence:
         if failed is None:
             return "" if drill or successes else None
         is_over = any(call_id(each) > call_id(failed) for each in successes)
-        if is_over or (drill is not None and drill.at_s > changed_s(failed)):
+        if (
+            is_over
+            or (drill is not None and drill.at_s > changed_s(failed))
+            or self._has_fenced(device, changed_s(failed))
+        ):
             return ""
         return f"the {failed['operation']} of {device.id} has failed on {node}"
+
+    def _has_fenced(self, device: Device, after_s: int, target: str = "") -> bool:
+        """Return True if the device has fenced the target, or any node for "", after that time."""
+        return any(
+            device.id in each.device.split(",") and each.at_s > after_s and target in ("", each.target)
+            for each in self._fencings
+        )

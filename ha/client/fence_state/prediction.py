@@ -28,6 +28,7 @@ from ha.stonith.model.device import Device, attempt_timeout_ms
 from ha.stonith.model.execution import FenceMetadata
 from ha.stonith.msg import FenceAction, FencingStatus, SbdState
 
+CHECK_DEVICES = "check the devices and their constraints: ha fencing status; after a repair: ha fencing drill"
 ASSUMED_WATCHDOG_TIMEOUT_MS = 60_000
 """The watchdog timeout that is assumed if apphbd.cf sets none. Most Linux drivers default to this or less."""
 
@@ -110,7 +111,8 @@ class Fencer:
             self._configuration.options.watchdog_wait_ms, watchdog_timeout_ms or ASSUMED_WATCHDOG_TIMEOUT_MS
         )
         self._watchdogs, self._sbd = _ReportedWatchdogs(reported, self.watchdog_wait_ms), _ReportedSbd(reported)
-        self._evidence = DeviceEvidence(cib, reported.drills if reported else ())
+        fencings = [each.last_fence for each in reported.nodes if each.last_fence] if reported else []
+        self._evidence = DeviceEvidence(cib, reported.drills if reported else (), fencings)
         self._registries: dict[str, Registry] = {}
         dc_id = cib.get("dc-uuid")
         states = cib.iterfind("status/node_state")
@@ -148,14 +150,20 @@ class Fencer:
             )
         if not keys:
             return _unfenceable(target, "no other node is online", "start another node")
-        coordinators = [self._dc] if self._dc in keys else keys if self._has_rules else keys[:1]
-        results = [self._fence_from(node, target, keys, quorate) for node in coordinators]
+        results = self._results(target, keys, quorate)
         fences = [each for each in results if isinstance(each, Fence)]
         if len(fences) < len(results):
-            return next(each for each in results if isinstance(each, Problem))
+            why = next(each for each in results if isinstance(each, str))
+            return _unfenceable(target, why, CHECK_DEVICES)
         slowest = max(fences, key=lambda each: each.bound_ms)
         hold_ms = options.mass_hold_ms if target in lost and options.exceeds_mass_limit(len(lost)) else 0
         return replace(slowest, bound_ms=hold_ms + slowest.bound_ms, is_sure=all(each.is_sure for each in fences))
+
+    def obstacle(self, target: str, members: Collection[str], *, quorate: bool) -> str:
+        """Return the reason that `after_loss_of` gives if the devices cannot fence the target, or ""."""
+        others = tuple(node_key(name) for name in members if node_key(name) != node_key(target))
+        results = self._results(target, others or (node_key(target),), quorate)
+        return next((each for each in results if isinstance(each, str)), "")
 
     def ends_machine(self, node: str) -> bool:
         """Return True if the node has no watchdog lease, and no level could fence it and leave it running."""
@@ -190,7 +198,12 @@ class Fencer:
                 registry.on_metadata(agent, found)
         return self._registries[node]
 
-    def _fence_from(self, node: str, target: str, members: tuple[str, ...], quorate: bool) -> Fence | Problem:
+    def _results(self, target: str, members: tuple[str, ...], quorate: bool) -> list[Fence | str]:
+        """Return the fencing, or why it fails, for each member that may come to make the plan."""
+        coordinators = [self._dc] if self._dc in members else members if self._has_rules else members[:1]
+        return [self._fence_from(node, target, members, quorate) for node in coordinators]
+
+    def _fence_from(self, node: str, target: str, members: tuple[str, ...], quorate: bool) -> Fence | str:
         registry, key = self._registry(node), node_key(target)
         levels = make_plan(registry, key, self._action).levels
         trials = [self._try_level(level, node, key, members, quorate) for level in levels]
@@ -200,9 +213,7 @@ class Fencer:
             is_sure = any(all(self._covers(registry, name, key) for name, _, _ in level) for level in working)
             uses = tuple(use for trial in trials for use in trial.uses)
             return Fence(sum(trial.bound_ms for trial in trials), tuple(devices), is_sure, uses)
-        why = "; ".join(dict.fromkeys(trial.failure for trial in trials)) or _why_no_level(registry, key)
-        remedy = f"check the devices and their constraints: ha fencing status; by hand: ha fencing confirm {target}"
-        return _unfenceable(target, why, remedy)
+        return "; ".join(dict.fromkeys(trial.failure for trial in trials)) or _why_no_level(registry, key)
 
     def _covers(self, registry: Registry, name: str, target: str) -> bool:
         """Return True if the configuration or a test shows that a device of the plan has the target."""

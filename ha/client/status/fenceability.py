@@ -8,10 +8,11 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from ha.client.fence_state.arming import disarmed_for_s
-from ha.client.fence_state.prediction import Fence, Fencer
+from ha.client.fence_state.prediction import CHECK_DEVICES, Fence, Fencer
 from ha.client.problems import error, warning
 from ha.client.status.members import online_members
 from ha.client.status.model import Finding
+from ha.client.status.nodes import START
 from ha.client.status.observations import Observations
 from ha.config.cluster_findings import fences
 from ha.config.name_lists import listed
@@ -38,7 +39,8 @@ def fencing_findings(cluster: Cluster, observed: Observations) -> Iterator[Findi
         return
     online, every = online_members(cluster), [node.name for node in cluster.nodes if not node.is_remote_kind]
     is_tied = len(every) == 2 and _lacks_arbiter(observed)
-    untested = []
+    untested: list[str] = []
+    dependent: dict[str, str] = {}
     for node in cluster.nodes:
         if node.is_guest or not (is_there(node) or node.unclean):
             continue
@@ -51,11 +53,13 @@ def fencing_findings(cluster: Cluster, observed: Observations) -> Iterator[Findi
         elif node.standby and not node.running:
             yield replace(result, severity="warning")
         elif online != every and isinstance(fencer.after_loss_of(node.name, every, quorate=quorate), Fence):
-            absent = listed(name for name in every if name not in online)
-            text = f"{node.name} cannot be fenced without {absent}"
-            yield warning("fencer-offline", [node.name], text, f"on {absent}: ha cluster start")
+            dependent[node.name] = fencer.obstacle(node.name, online, quorate=quorate)
         else:
             yield replace(result, text=f"{result.text}. If it is lost, its resources are not recovered")
+    if dependent:
+        absent = listed(name for name in every if name not in online)
+        text = f"{listed(dependent)} cannot be fenced without {absent}: {'; '.join(dict.fromkeys(dependent.values()))}"
+        yield warning("fencer-offline", (), text, f"on {absent}: {START}; or {CHECK_DEVICES}", among=dependent)
     if untested and observed.fencing is not None:
         yield f"no test has shown yet that a fence device has {listed(untested)}; to test now: ha fencing drill"
 

@@ -9,8 +9,8 @@ For an sbd device, the disks' msgwait is read after the monitor, and compared wi
 The three calls are read-only. They wait in the device's queue like a monitor, and fencing goes first. The first test
 runs a minute after a device was added or changed, and later ones every `fencing-drill-interval`. The nodes take turns,
 because many devices accept few sessions. A device with detect-power-off is tested within seconds if no test has found
-one of its members on yet, and so is any device whose last test failed for a node that joins. Commands, options and
-messages call a test a "drill".
+one of its members on yet, and so is any device whose last test failed for a node that joins, or that has fenced
+since. Commands, options and messages call a test a "drill".
 """
 
 from __future__ import annotations
@@ -18,27 +18,39 @@ from __future__ import annotations
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.machine import Execute, Instant, Outbox, Persist
 from ha.stonith.core.cluster import EVERY_STONITHD, Cluster
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.registry import Registry
-from ha.stonith.model.device import Device
-from ha.stonith.model.device_test import definition, judge_call, judge_list, judge_status, reports_off, takes_outlet
+from ha.stonith.model.device import Device, parse_host_list
+from ha.stonith.model.device_test import (
+    MAP_REMEDY,
+    definition,
+    judge_call,
+    judge_list,
+    judge_status,
+    lacks_outlet,
+    reports_off,
+    takes_outlet,
+)
 from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.model.records import DRILLS, Drills, RecordError, decode, encode
 from ha.stonith.model.sbd import disks_of, uses_sbd
 from ha.stonith.model.sbd_timeout import ReadSbdMsgwait, short_timeouts
-from ha.stonith.msg import DeviceDrill, DrillCheck, DrillReport
+from ha.stonith.msg import DeviceDrill, DrillCheck, DrillReport, FenceEvent
 
 FIRST_TEST_DELAY_MS = 60_000
 """The wait between configuring a device and its first test, in which the cluster can settle."""
 POWER_TEST_DELAY_MS = 2_000
 """The same for a device with detect-power-off, which has no effect until the device is tested."""
+RETEST_DELAY_MS = 10_000
+"""The wait after a device has fenced despite a failed test, in which it can finish further fencings."""
 STAGGER_MS = 5_000
 """The gap between the first tests of two nodes."""
 CALL_TIMEOUT_MS = 20_000
-"""The timeout of one agent call, unless the device sets pcmk_*_timeout."""
+"""The least timeout of one agent call, unless the device sets pcmk_*_timeout. It gets as long as a fencing would."""
 MAX_RESULTS = 10_000
 """The number of test results that are kept, for all nodes and devices together."""
 MAX_REQUESTS = 1_000
@@ -60,6 +72,8 @@ class RunningTest(Struct, eq=False):
     to_ask: list[str] = []
     """The targets whose status has not been read yet."""
     seen_on: set[str] = set()
+    doubts: dict[str, DrillCheck] = {}
+    """The failed checks of the list that a good status overrules, by target. "" is the call itself."""
 
 
 class DeviceTests:
@@ -130,6 +144,13 @@ class DeviceTests:
         for name in sorted({name for name, _, _ in unseen - self._unseen}):
             self._arm(name, min(self._due[name], self._own_turn(POWER_TEST_DELAY_MS)))
         self._unseen = unseen
+
+    def on_fencing(self, event: FenceEvent) -> None:
+        """Bring forward the test of a device that has fenced although its last test failed, and so was repaired."""
+        for name in event.device.split(",") if event.state == "success" else ():
+            last = self.known.get((name, self._node))
+            if name in self._due and last is not None and not last.ok:
+                self._arm(name, min(self._due[name], self._own_turn(RETEST_DELAY_MS)))
 
     def _members_to_see(self, device: Device) -> set[str]:
         """Return the members that detect-power-off waits for, and those whose status failed in the last test.
@@ -224,29 +245,36 @@ class DeviceTests:
             {*configuration.targets, *self._cluster.members},
             key=lambda name: (name in configuration.remote_nodes, name),
         )
-        targets = [node for node in nodes if self._registry.reach(device, node) is not False][:MAX_TARGETS]
+        targets = [node for node in nodes if self._may_fence(device, node)][:MAX_TARGETS]
         test = RunningTest(device, self._outbox.now, targets, [request_id] if request_id else [])
         test.seen_on = set(self.seen_on(device, self._node)).intersection(targets)
         self._running[name] = test
         self._call(test, "monitor", "")
 
+    def _may_fence(self, device: Device, target: str) -> bool:
+        """Return False if the device does not have the target, or has a fixed outlet and is in none of its levels."""
+        registry = self._registry
+        levels = (
+            registry.configuration.levels_of(target) if device.fixed_outlet(registry.metadata(device.agent)) else []
+        )
+        return registry.reach(device, target) is not False and (not levels or any(device.id in each for each in levels))
+
     def _call(self, test: RunningTest, action: str, target: str) -> None:
         self._serial += 1
-        device = test.device
+        device, timeout_ms = test.device, max(CALL_TIMEOUT_MS, self._registry.configuration.options.timeout_ms)
 
         def on_end(result: FenceAgentResult) -> None:
             self._on_call_ended(test, action, target, result)
 
         task = Task(
             kind="drill", key=f"drill {device.id} {self._serial}", device=device, action=action, target=target,
-            timeout_ms=device.timeout_ms(action, CALL_TIMEOUT_MS), requester=self._node, on_end=on_end,
+            timeout_ms=device.timeout_ms(action, timeout_ms), requester=self._node, on_end=on_end,
         )  # fmt: skip
         self._executor.submit(task)
 
     def _on_call_ended(self, test: RunningTest, action: str, target: str, result: FenceAgentResult) -> None:
         """Judge the result of one agent call, then make the next call or finish the test."""
         device = test.device
-        metadata = self._registry.metadata(device.agent)
         match action:
             case "monitor":
                 reason, remedy = judge_call(device, "monitor", result)
@@ -258,19 +286,60 @@ class DeviceTests:
                 else:
                     self._check_targets(test)
             case "list":
-                reason, remedy = judge_call(device, "list", result)
-                test.checks.append(DrillCheck("list", not reason, "", reason, remedy, result.exec_ms))
-                if not reason:
-                    if device.id in self._registry.lists:
-                        self._registry.store_list(device, result.output)  # the device's targets may have changed
-                    nodes = {*self._registry.configuration.targets, *self._cluster.members}
-                    test.checks += judge_list(device, metadata, result.output, test.targets, nodes)
+                self._on_list(test, result)
                 self._ask_targets(test)
             case _:
-                is_member = target in self._cluster.members and not self._executor.has_just_fenced(target)
-                test.checks.append(judge_status(device, metadata, target, result, is_member=is_member))
-                self._record_power(test, target, result, is_member=is_member)
+                self._on_status(test, target, result)
                 self._ask_next(test)
+
+    def _on_list(self, test: RunningTest, result: FenceAgentResult) -> None:
+        device, registry = test.device, self._registry
+        reason, remedy = judge_call(device, "list", result)
+        check = DrillCheck("list", not reason, "", reason, remedy, result.exec_ms)
+        is_needed = any(registry.check_actions(device, target, "reboot") == ("list",) for target in test.targets)
+        if reason and not is_needed:
+            test.doubts[""] = check
+        else:
+            test.checks.append(check)
+        if not reason:
+            if device.id in registry.lists:
+                registry.store_list(device, result.output)  # the device's targets may have changed
+            registry.store_labels(device, result.output)
+            self._check_outlets(test, result.output)
+
+    def _check_outlets(self, test: RunningTest, output: str) -> None:
+        """Compare the list with each target's outlets. A fixed outlet is compared only for the nodes that it serves."""
+        device, registry, names = test.device, self._registry, parse_host_list(output)
+        metadata, nodes = registry.metadata(device.agent), {*registry.configuration.targets, *self._cluster.members}
+        refused = {
+            target
+            for target in test.targets
+            if "list" in registry.check_actions(device, target, "reboot") and not device.is_in_list(target, names)
+        }
+        if device.fixed_outlet(metadata):
+            served = [target for target in test.targets if target not in refused and self._may_fence(device, target)]
+            test.targets = served or test.targets
+            test.seen_on.intersection_update(test.targets)
+        for check in judge_list(device, metadata, output, test.targets, nodes):
+            if check.ok and check.target in refused:
+                reason = f"the device does not list {check.target}, so it is not used for that node"
+                test.checks.append(replace(check, ok=False, reason=reason, remedy=MAP_REMEDY.format(device=device.id)))
+            elif check.target not in refused and lacks_outlet(device, metadata, output, check.target, nodes):
+                test.doubts[check.target] = check
+            else:
+                test.checks.append(check)
+
+    def _on_status(self, test: RunningTest, target: str, result: FenceAgentResult) -> None:
+        """Judge a target's status. Only "on" proves an unlisted outlet, because some agents call a missing one off."""
+        metadata = self._registry.metadata(test.device.agent)
+        is_member = target in self._cluster.members and not self._executor.has_just_fenced(target)
+        check = judge_status(test.device, metadata, target, result, is_member=is_member)
+        self._record_power(test, target, result, is_member=is_member)
+        if result.ok:
+            test.doubts.pop("", None)
+        if check.ok or target not in test.doubts:
+            is_unproven = test.doubts.pop(target, None) is not None and target not in test.seen_on
+            test.checks += [] if is_unproven else [check]
 
     def _record_power(self, test: RunningTest, target: str, result: FenceAgentResult, *, is_member: bool) -> None:
         if result.ok:
@@ -316,6 +385,8 @@ class DeviceTests:
         """Log the outcome of a finished test, save it, and send it to all nodes."""
         device = test.device
         del self._running[device.id]
+        test.checks += test.doubts.values()
+        test.seen_on -= test.doubts.keys()
         at_s = self._cluster.unix_s
         digest = definition(device)
         former = self.known.get((device.id, self._node))

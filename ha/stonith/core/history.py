@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from ha.machine import Outbox, Persist
 from ha.stonith.model.records import HISTORY, History, RecordError, decode, encode
 from ha.stonith.msg import FenceEvent
@@ -12,8 +14,8 @@ MAX_EVENTS = 500
 
 
 class FenceLog:
-    def __init__(self, outbox: Outbox) -> None:
-        self._outbox = outbox
+    def __init__(self, outbox: Outbox, on_added: Callable[[FenceEvent], None]) -> None:
+        self._outbox, self._on_added = outbox, on_added
         self._events: list[FenceEvent] = []
 
     def restore(self, data: bytes | None) -> None:
@@ -30,6 +32,7 @@ class FenceLog:
         self._events = [*self._events[1 - MAX_EVENTS :], event]
         assert len(self._events) <= MAX_EVENTS
         self._persist()
+        self._on_added(event)
 
     def forget(self, target: str) -> None:
         """Delete the events of `target`, or all events for ""."""

@@ -20,7 +20,8 @@ from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.change import may_concern
 from ha.stonith.model.configuration import Configuration, ConfigurationError, parse_configuration
-from ha.stonith.model.device import FENCE_WATCHDOG, AgentCapabilities, Device, parse_host_list
+from ha.stonith.model.device import FENCE_WATCHDOG, AgentCapabilities, Device, parse_host_list, split_outlets
+from ha.stonith.model.device_test import outlets
 from ha.stonith.model.execution import FenceMetadata, ReadFenceMetadata
 from ha.stonith.msg import FenceAction
 
@@ -56,6 +57,8 @@ class Registry:
         """True once a configuration has been read."""
         self.lists: dict[str, frozenset[str]] = {}
         """For each device that has answered the action `list`: the names that it printed."""
+        self._labels: dict[str, frozenset[str]] = {}
+        """The labels of each device's fixed outlets, in its last good list."""
         self._listed_at: dict[str, Instant] = {}
         self._metadata: dict[str, AgentCapabilities] = {}
         self._reading: dict[str, Instant] = {}
@@ -157,6 +160,7 @@ class Registry:
         for device_id in sorted(former.keys() | fresh.devices.keys()):
             if former.get(device_id) != fresh.devices.get(device_id):
                 self.lists.pop(device_id, None)
+                self._labels.pop(device_id, None)
                 self._outbox.log("info", f"fence device {device_id}: {_change(device_id, former, fresh.devices)}")
         self._read_metadata()
 
@@ -246,6 +250,27 @@ class Registry:
         if device == self.configuration.devices.get(device.id):
             self.lists[device.id] = parse_host_list(output)
             self._listed_at[device.id] = self._outbox.now
+        self.store_labels(device, output)
+
+    def store_labels(self, device: Device, output: str) -> None:
+        """Store how the output of the action `list` labels a device's fixed outlet."""
+        if device == self.configuration.devices.get(device.id):
+            fixed, listed = device.fixed_outlet(self.metadata(device.agent)), outlets(output)
+            self._labels[device.id] = frozenset(listed.get(outlet, "") for outlet in split_outlets(fixed))
+
+    def is_bound(self, device: Device, target: str) -> bool:
+        """Return True if a fencing level names both the device and this very target."""
+        return any(level.target == target and device.id in level.devices for level in self.configuration.levels)
+
+    def _is_for_another(self, device: Device, target: str) -> bool:
+        """Return True if the device has a fixed outlet with the name or the label of another node.
+
+        Its list may well have the target, but fencing with it would switch off that other node, and report success.
+        """
+        if not (fixed := device.fixed_outlet(self.metadata(device.agent))) or self.is_bound(device, target):
+            return False
+        owners = self.configuration.targets & {*split_outlets(fixed), *self._labels.get(device.id, ())}
+        return bool(owners) and target not in owners
 
     def reach(self, device: Device, target: str) -> bool | None:
         """Return True if the device can fence the target, False if it cannot, and None if only the device knows."""
@@ -254,13 +279,15 @@ class Registry:
                 return True
             case "static-list":
                 return target in device.host_list
+            case _ if self._is_for_another(device, target):
+                return False
             case "dynamic-list":
                 return self.has_listed(device, target) or None
             case _:
                 return None
 
     def has_listed(self, device: Device, target: str) -> bool:
-        return device.host_map.get(target, target).lower() in self.lists.get(device.id, ())
+        return device.is_in_list(target, self.lists.get(device.id, ())) and not self._is_for_another(device, target)
 
     def has_just_listed(self, device: Device, target: str) -> bool:
         return self.has_listed(device, target) and self._outbox.now - self._listed_at[device.id] <= LIST_VALID_MS
@@ -273,7 +300,7 @@ class Registry:
         """
         metadata = self.metadata(device.agent)
         if device.must_list(metadata):
-            is_known = any(level.target == target and device.id in level.devices for level in self.configuration.levels)
+            is_known = self.is_bound(device, target)
         else:
             is_known = action == "on" or device.agent == FENCE_WATCHDOG
         return () if is_known else device.check_actions(metadata)

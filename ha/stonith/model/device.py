@@ -7,6 +7,7 @@ Source: Pacemaker 2.1 documentation, "Special Meta-Attributes and parameters of 
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from typing import Literal
 
 from msgspec import Struct
@@ -242,6 +243,15 @@ class Device(Struct, frozen=True):
         """Return the device's name for the target, such as an outlet number or the name of a virtual machine."""
         return self._configured_outlet(self.host_argument(metadata)) or self.host_map.get(target, target)
 
+    def fixed_outlet(self, metadata: AgentCapabilities) -> str:
+        """Return the outlet that the device switches for any target, if no list of hosts says which node is on it."""
+        is_open = self.host_check(metadata) in ("dynamic-list", "status") and not self.host_list
+        return self._configured_outlet(self.host_argument(metadata)) if is_open else ""
+
+    def is_in_list(self, target: str, names: Collection[str]) -> bool:
+        """Return True if the result of `parse_host_list` has the target, or all outlets that it is mapped to."""
+        return all(outlet in names for outlet in split_outlets(self.host_map.get(target, target)))
+
     def _configured_outlet(self, argument: str) -> str:
         """Return a fixed outlet from the parameters, such as plug=3, or "" if there is none or it is "dynamic"."""
         names = PORT if argument in PORT else (argument,)
@@ -286,6 +296,11 @@ def parse_host_map(text: str) -> dict[str, str]:
         if found := re.fullmatch(r"([^:=]+)[:=](.+)", entry):
             hosts[node_key(found[1])] = found[2].replace("\\", "")
     return hosts
+
+
+def split_outlets(value: str) -> list[str]:
+    """Return the outlets of a value such as "2,3" in lower case. The fence-agents library switches all of them."""
+    return [outlet.strip().lower() for outlet in value.split(",") if outlet.strip()] or [value]
 
 
 def parse_host_list(output: str) -> frozenset[str]:

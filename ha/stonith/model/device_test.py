@@ -6,6 +6,9 @@
     list     the device has each node's outlet   a missing outlet, an outlet labelled with another node's name
     status   the outlet's state can be read      an outlet that is off although its supposed node is a member
 
+A list can fail or lack an outlet although the device works, so a good status overrules it, unless fencing needs the
+list too.
+
 Swapped outlets are detected by their labels, or when one of the two nodes is off. If the device has no labels and both
 nodes run, no read-only call can detect the swap: fence one node by hand once.
 """
@@ -14,9 +17,9 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
 
-from ha.stonith.model.device import AgentCapabilities, Device
+from ha.stonith.model.device import AgentCapabilities, Device, split_outlets
 from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.msg import DrillCheck
 
@@ -30,7 +33,17 @@ REMEDIES = {
     10: "give {device} a password (option password, or password_script)",
     11: "give the account that {device} logs in with the right to switch outlets",
 }
-"""The advice for each exit code of the fence-agents library."""
+"""The advice for each exit code that the fence-agents library defines."""
+LIBRARY_MESSAGES = {
+    "connect/login": "check the address, the login and the password of {device}, then: ha fencing drill {device}",
+    "Connection lost": REMEDIES[4],
+    "Connection timed out": REMEDIES[5],
+    "plug status": "check the login and the password of {device}, and the outlet or machine that it has for the node",
+    "find VM UUID": MAP_REMEDY,
+    "set login password": REMEDIES[10],
+    "correct privileges": REMEDIES[11],
+}
+"""The same by a part of its last message, because the library itself exits with 1 for all of these."""
 OTHER_REMEDY = "try the agent by hand on that node: {agent} --action={action}, with the options of {device}"
 
 
@@ -48,8 +61,13 @@ def judge_call(device: Device, action: str, result: FenceAgentResult) -> tuple[s
         return result.reason, f"install {device.agent} on that node"
     if result.fate == "no secrets":
         return result.reason, "on a node that has the secret, run: cibsecret sync"
-    template = REMEDIES[5] if result.fate == "timeout" else REMEDIES.get(result.rc, OTHER_REMEDY)
+    template = REMEDIES[5] if result.fate == "timeout" else _remedy(result)
     return result.reason, template.format(device=device.id, agent=device.agent, action=action)
+
+
+def _remedy(result: FenceAgentResult) -> str:
+    by_message = (remedy for message, remedy in LIBRARY_MESSAGES.items() if message in result.reason)
+    return REMEDIES.get(result.rc) or next(by_message, OTHER_REMEDY)
 
 
 def outlets(output: str) -> dict[str, str]:
@@ -74,25 +92,40 @@ def judge_list(
 
     An empty list gives no checks, because some agents support the action but print nothing.
     """
-    listed = outlets(output)
-    by_label = {label: port for port, label in listed.items() if label}
-    remedy = MAP_REMEDY.format(device=device.id)
+    listed, remedy = outlets(output), MAP_REMEDY.format(device=device.id)
     checks = []
     for target in sorted(targets) if listed else ():
-        outlet = device.outlet(target, metadata).lower()
-        label = listed.get(outlet, "")
-        elsewhere = target if target in listed else by_label.get(target, "")
-        reason = ""
-        if outlet not in listed and outlet not in by_label:
-            reason = f"{target} is mapped to outlet {outlet}, which the device does not have"
-        elif label and label != target and label in nodes:
-            reason = f"{target} is mapped to outlet {outlet}, which is labelled {label}: are they swapped?"
-        elif elsewhere and outlet not in (elsewhere, target, listed.get(elsewhere, "")):
-            reason = (
-                f"{target} is mapped to outlet {outlet}, but outlet {elsewhere} is labelled {target}: are they swapped?"
-            )
+        mapped = split_outlets(device.outlet(target, metadata))
+        reason = _contradiction(target, mapped, listed, nodes)
         checks.append(DrillCheck("list", not reason, target, reason, remedy if reason else ""))
     return checks
+
+
+def lacks_outlet(device: Device, metadata: AgentCapabilities, output: str, target: str, nodes: Collection[str]) -> bool:
+    """Return True if all that is wrong is an outlet missing from the list, which a UUID or an inventory path is too."""
+    listed, mapped = outlets(output), split_outlets(device.outlet(target, metadata))
+    return bool(_unlisted(mapped, listed)) and not _foreign(target, mapped, listed, nodes)
+
+
+def _unlisted(mapped: Sequence[str], listed: Mapping[str, str]) -> list[str]:
+    return [outlet for outlet in mapped if outlet not in listed and outlet not in listed.values()]
+
+
+def _foreign(target: str, mapped: Sequence[str], listed: Mapping[str, str], nodes: Collection[str]) -> list[str]:
+    return [outlet for outlet in mapped if listed.get(outlet, target) != target and listed[outlet] in nodes]
+
+
+def _contradiction(target: str, mapped: Sequence[str], listed: Mapping[str, str], nodes: Collection[str]) -> str:
+    """Return how the list contradicts the target's outlets, or ""."""
+    start = f"{target} is mapped to outlet"
+    if foreign := _foreign(target, mapped, listed, nodes):
+        return f"{start} {foreign[0]}, which is labelled {listed[foreign[0]]}: are they swapped?"
+    if unlisted := _unlisted(mapped, listed):
+        return f"{start} {unlisted[0]}, which the device does not have"
+    own = {port: label for port, label in listed.items() if target in (port, label)}
+    if own and not {*own, *own.values()}.intersection(mapped):
+        return f"{start} {','.join(mapped)}, but outlet {next(iter(own))} is labelled {target}: are they swapped?"
+    return ""
 
 
 def reports_off(result: FenceAgentResult) -> bool:

@@ -132,6 +132,13 @@ def test_a_node_must_be_fenceable_if_it_may_run_resources(parts, verdict, start)
     assert [text[: len(start)] for text in own] == [start] if start else not own
 
 
+def test_nodes_that_only_an_offline_node_could_fence_are_one_warning_with_the_reason():
+    bans = "".join(f'<rsc_location id="no-{n}" rsc="switch" node="{n}" score="-INFINITY"/>' for n in ("n1", "n2"))
+    (problem,) = (each for each in status(cluster(down=["n3"], constraints=bans)).problems if each.check == "fencing")
+    assert (problem.id, problem.subjects) == ("fencer-offline", ("n1", "n2"))
+    assert problem.text == "n1, n2 cannot be fenced without n3: no remaining node can use switch"
+
+
 # Monitors
 
 

@@ -13,7 +13,7 @@ from ha.sim.configuration import to_xml
 from ha.stonith.model.device import Device
 from ha.stonith.model.device_test import definition
 from ha.stonith.model.execution import FenceMetadata
-from ha.stonith.msg import DeviceDrill, DrillCheck, FencingStatus, Finding, NodeFencing
+from ha.stonith.msg import DeviceDrill, DrillCheck, FenceEvent, FencingStatus, Finding, NodeFencing
 
 NODES = ("n1", "n2", "n3")
 POWER = "primitive power stonith:fence_x params pcmk_host_list=n1,n2,n3"
@@ -81,6 +81,27 @@ def test_a_node_that_cannot_be_fenced(cib, reported, text):
     assert isinstance(result, Problem)
     assert result.text.startswith("n3 ")
     assert text in result.text
+    assert "confirm" not in result.remedy
+
+
+@pytest.mark.parametrize(
+    ("failure", "changes", "works"),
+    [
+        (drill("n1"), {}, True),
+        (None, {}, True),
+        (drill("n1"), {"device": "other,power"}, True),
+        (drill("n1"), {"at_s": 800}, False),
+        (None, {"at_s": 400}, False),
+        (drill("n1"), {"state": "failed"}, False),
+        (drill("n1"), {"device": "other"}, False),
+        (drill("n1", "list", "n3"), {}, False),
+    ],
+)
+def test_a_device_that_has_fenced_since_its_failure_works(failure, changes, works):
+    event = replace(FenceEvent("n2", "reboot", "crmd", "n1", "power", "n1", "success", 950), **changes)
+    reported = replace(status([failure] if failure else []), nodes=[NodeFencing("n2", [], event)])
+    cib = cib_of(POWER, histories=None if failure else {"n1": [("start", 1)]})
+    assert isinstance(loss_of_n3(cib, reported), Fence) is works
 
 
 @pytest.mark.parametrize(

@@ -6,17 +6,19 @@ from __future__ import annotations
 import pytest
 
 from ha.stonith.model.device import AgentCapabilities, Device
-from ha.stonith.model.device_test import judge_list, judge_status
+from ha.stonith.model.device_test import judge_call, judge_list, judge_status
 from ha.stonith.model.execution import FenceAgentResult, RunFenceAgent
 from ha.stonith.msg import DrillDevices, DrillsBegun, FenceNode, FencingStatus, Finding, GetFencingStatus
 from tests.unit.stonith.test_devices import APC
-from tests.unit.stonith.world import HANGS, OK, POWER, Behaviour, World, primitive
+from tests.unit.stonith.world import FAILS, HANGS, OK, POWER, Behaviour, World, primitive
 
 MAPPED = primitive("pdu", pcmk_host_map="n1:1;n2:2;n3:3")
 HOUR_MS = 3_600_000
 
 
-def pdu(labels: str = "", off: tuple[str, ...] = (), lists: str = "1,\n2,\n3,\n") -> object:
+def pdu(
+    labels: str = "", off: tuple[str, ...] = (), lists: str = "1,\n2,\n3,\n", lacks: tuple[str, ...] = ()
+) -> object:
     """Return the agent behaviour of a PDU with the given outlet list and powered-off outlets."""
 
     def behave(node: str, request: RunFenceAgent) -> Behaviour:
@@ -24,7 +26,7 @@ def pdu(labels: str = "", off: tuple[str, ...] = (), lists: str = "1,\n2,\n3,\n"
             return Behaviour(result=FenceAgentResult(ok=True, output=labels or lists))
         if request.action == "status" and request.options["plug"] in off:
             return Behaviour(result=FenceAgentResult(ok=False, rc=2, reason="bad arguments (exit code 2): Status: OFF"))
-        return OK
+        return FAILS if request.action == "status" and request.options["plug"] in lacks else OK
 
     return behave
 
@@ -139,7 +141,7 @@ def test_the_outlet_of_a_member_that_was_just_fenced_may_be_off() -> None:
 
 
 def test_a_missing_outlet_is_reported() -> None:
-    world = World(MAPPED, behave=pdu(lists="1,\n2,\n"))  # type: ignore[arg-type]
+    world = World(MAPPED, behave=pdu(lists="1,\n2,\n", lacks=("3",)))  # type: ignore[arg-type]
     world.advance(90_000)
     assert "pdu from n1: list failed: n3 is mapped to outlet 3, which the device does not have" in whats(world)
 
@@ -158,6 +160,115 @@ def test_a_missing_outlet_is_reported() -> None:
 def test_the_outlet_list_is_checked_without_a_host_map(output: str, wrong: list[str]) -> None:
     device = Device("d", "fence_x", {"pcmk_host_list": "n1 n2"})
     assert [c.target for c in judge_list(device, APC, output, ["n1", "n2"], ["n1", "n2"]) if not c.ok] == wrong
+
+
+def findings_of(resources: str, behave: object, **more: str) -> list[str]:
+    world = World(resources, behave=behave, **more)  # type: ignore[arg-type]
+    world.advance(400_000)
+    return [what for what in whats(world) if " from n2" not in what and " from n3" not in what]
+
+
+@pytest.mark.parametrize(
+    ("hosts", "listing"),
+    [
+        ("n1:1,2;n2:3,4;n3:5,6", "1,n1\n2,n1\n3,n2\n4,\n5,\n6,\n"),
+        ("n1:4219-aa;n2:4219-bb;n3:4219-cc", "n1,\nn2,\nn3,\n"),
+        ("n1:/dc/vm/a;n2:/dc/vm/b;n3:/dc/vm/c", "a,\nb,\nc,\n"),
+    ],
+    ids=["two outlets", "UUIDs", "inventory paths"],
+)
+def test_a_working_map_passes(hosts: str, listing: str) -> None:
+    assert findings_of(primitive("pdu", pcmk_host_map=hosts), pdu(listing)) == []
+
+
+def test_each_of_two_outlets_is_checked() -> None:
+    device = primitive("pdu", pcmk_host_map="n1:1,2;n2:3,9;n3:5")
+    assert findings_of(device, pdu("1,n1\n2,n3\n3,\n5,\n", lacks=("3,9",))) == [
+        "pdu from n1: list failed: n1 is mapped to outlet 2, which is labelled n3: are they swapped?",
+        "pdu from n1: list failed: n3 is mapped to outlet 5, but outlet 2 is labelled n3: are they swapped?",
+        "pdu from n1: list failed: n2 is mapped to outlet 9, which the device does not have",
+    ]
+
+
+def test_an_unlisted_outlet_that_is_off_proves_nothing_and_fails_only_for_a_member() -> None:
+    world = World(MAPPED, behave=pdu("1,\n2,\n", off=("3",)))  # type: ignore[arg-type]
+    world.advance(90_000)
+    assert "pdu from n1: list failed: n3 is mapped to outlet 3, which the device does not have" in whats(world)
+    world.lose("n3")
+    world.advance(HOUR_MS)
+    own = status(world).drills[0]
+    assert own.ok and "n3" not in {check.target for check in own.checks}
+
+
+@pytest.mark.parametrize("listing", [FAILS, HANGS])
+def test_a_status_overrules_a_failing_list_unless_fencing_needs_the_list(listing: Behaviour) -> None:
+    def behave(node: str, request: RunFenceAgent) -> Behaviour:
+        return listing if request.action == "list" else OK
+
+    assert findings_of(MAPPED, behave) == []
+    (what,) = findings_of(primitive("pdu", pcmk_host_check="dynamic-list"), behave)
+    assert what.startswith("pdu from n1: list failed")
+
+
+def test_a_status_does_not_overrule_the_list_by_which_fencing_chooses_the_device() -> None:
+    (what,) = findings_of(primitive("pdu"), pdu("n1,\nn2,\n"))
+    assert what == "pdu from n1: list failed: n3 is mapped to outlet n3, which the device does not have"
+
+
+def test_a_call_may_take_as_long_as_in_a_fencing() -> None:
+    assert findings_of(POWER, lambda node, request: Behaviour(duration_ms=25_000)) == []
+
+
+LEVELS = "".join(f'<fencing-level id="l{n}" index="1" target="n{n}" devices="d{n}"/>' for n in "123")
+
+
+@pytest.mark.parametrize(
+    ("prefix", "listing", "topology"),
+    [("n", "n1,\nn2,\nn3,\n", ""), ("", "1,n1\n2,n2\n3,n3\n", ""), ("", "1,\n2,\n3,\n", LEVELS)],
+    ids=["by name", "by label", "by level"],
+)
+def test_one_device_for_each_node_passes_and_fences_only_its_own(prefix: str, listing: str, topology: str) -> None:
+    devices = "".join(primitive(f"d{number}", plug=f"{prefix}{number}") for number in "123")
+    assert findings_of(devices, pdu(listing), topology=topology) == []
+    world = World(devices, behave=pdu(listing), topology=topology)  # type: ignore[arg-type]
+    world.advance(5_000)
+    world.lose("n3")
+    world.nodes["n1"].fences("n3")
+    world.advance(20_000)
+    assert world.called() == ["n1: d3 reboot n3"]
+
+
+def test_a_fixed_outlet_that_no_node_is_known_to_be_on_fails() -> None:
+    found = findings_of(primitive("pdu", plug="1"), pdu())
+    assert "pdu from n1: list failed: the device does not list n2, so it is not used for that node" in found
+
+
+@pytest.mark.parametrize(
+    ("message", "remedy"),
+    [
+        ("Unable to connect/login to fencing device", "check the address, the login and the password of d,"),
+        ("Connection timed out", "check the address of d, its network"),
+        ("Failed: You have to set login password", "give d a password"),
+        ("Failed: The user does not have the correct privileges to do the requested action.", "give the account"),
+        ("Failed: Unable to obtain correct plug status or plug is not available", "check the login"),
+        ("something else", "try the agent by hand"),
+    ],
+)
+def test_a_stock_agents_message_chooses_the_remedy(message: str, remedy: str) -> None:
+    result = FenceAgentResult(ok=False, rc=1, reason=f"failed (exit code 1): 2026-01-01 10:00:00,000 ERROR: {message}")
+    assert judge_call(Device("d", "fence_x"), "monitor", result)[1].startswith(remedy)
+
+
+def test_a_device_that_has_fenced_since_a_failed_test_is_tested_again() -> None:
+    answers = [FAILS]
+    world = World(POWER, behave=lambda node, request: answers[0])
+    world.advance(90_000)
+    assert len(whats(world)) == 3
+    answers[0] = OK
+    world.lose("n3")
+    world.nodes["n1"].fences("n3")
+    world.advance(30_000)
+    assert [(each.node, each.ok) for each in status(world).drills] == [("n1", True), ("n2", True), ("n3", False)]
 
 
 def test_bad_arguments_are_not_mistaken_for_status_off() -> None:
